@@ -43,6 +43,8 @@ pub(crate) struct Host {
     pub(crate) spins: RefCell<spin::Known>,
     /// How much longer a thread computes before it is checked for a loop, after checks that found none.
     pub(crate) spin_delay: Cell<std::time::Duration>,
+    /// Number of turns for which loops are still looked for early.
+    pub(crate) wary_turns: Cell<u32>,
     /// Number of threads that use a core, or wait for one.
     pub(crate) computing: Cell<u32>,
     /// Number of calls that weren't a way to wait.
@@ -99,6 +101,7 @@ impl Host {
             sleepers: RefCell::default(),
             spins: RefCell::default(),
             spin_delay: Cell::default(),
+            wary_turns: Cell::default(),
             computing: Cell::new(0),
             calls: Cell::new(0),
             entropy: RefCell::new(sim::node::stream("entropy")),

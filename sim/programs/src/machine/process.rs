@@ -3,6 +3,7 @@
 pub(crate) mod bare;
 pub(crate) mod children;
 pub(crate) mod cores;
+mod counter;
 pub(crate) mod elf;
 pub(crate) mod exec;
 pub(crate) mod futex;

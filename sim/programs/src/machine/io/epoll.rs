@@ -89,9 +89,10 @@ impl Epoll {
     fn collect(&self, thread: &Thread, context: &mut Context<'_>, most: usize) -> Vec<u8> {
         let mut found = Vec::new();
         let mut all = self.all.borrow_mut();
-        all.retain(|_, interest| interest.open.strong_count() > 0);
+        let mut has_closed = false;
         let next = self.next.take();
         for ((descriptor, inode), interest) in all.range(next..).chain(all.range(..next)) {
+            has_closed |= interest.open.strong_count() == 0;
             let events = interest.news(thread, context);
             if events != 0 {
                 interest.report(events);
@@ -104,6 +105,9 @@ impl Epoll {
                     break;
                 }
             }
+        }
+        if has_closed {
+            all.retain(|_, interest| interest.open.strong_count() > 0);
         }
         found
     }

@@ -1,6 +1,5 @@
 //! Futexes.
 
-use super::mappings::Mapping;
 use super::robust::{OWNER, WAITERS};
 use super::thread::{CALL_NS, Thread};
 use crate::machine::errno::{Answer, Errno, INTERRUPTED};
@@ -25,7 +24,7 @@ const WAKES_IN_VAIN: u32 = 8;
 enum Word {
     /// A process, and the address there.
     Private(i32, u64),
-    /// A [file](Mapping::file) and the offset there, since processes may map it at different addresses.
+    /// A [file](super::mappings::Mapping::file) and the offset there, since processes may map it at different addresses.
     Shared((u64, u64), u64),
 }
 
@@ -147,15 +146,11 @@ impl Thread {
         if is_private {
             return private;
         }
-        let find = |all: &[Mapping]| {
-            let mapping = all.iter().find(|mapping| mapping.addresses.contains(&at))?;
-            Some(Word::Shared(mapping.file, mapping.offset + (at - mapping.addresses.start)))
-        };
         // Libc joins threads by such futexes, so this saves a look at the maps for each.
         if self.process.threads.borrow().values().any(|thread| thread.cleared.get() == at) {
             return private;
         }
-        find(&self.process.shared_mappings()).unwrap_or(private)
+        self.process.shared_at(at).map_or(private, |(file, offset)| Word::Shared(file, offset))
     }
 
     async fn sleep_at(

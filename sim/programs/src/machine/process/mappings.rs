@@ -2,7 +2,10 @@
 
 use super::Process;
 use crate::machine::disk::read;
+use std::fs::OpenOptions;
+use std::io;
 use std::ops::Range;
+use std::os::fd::AsRawFd;
 
 /// A shared map.
 pub(crate) struct Mapping {
@@ -18,6 +21,49 @@ impl Process {
         let maps = read(format!("/proc/{}/maps", self.pid.get()).as_ref()).unwrap_or_default();
         String::from_utf8_lossy(&maps).lines().filter_map(shared).collect()
     }
+
+    /// The file and offset of the address `at`, if it lies in a shared map.
+    pub(crate) fn shared_at(&self, at: u64) -> Option<((u64, u64), u64)> {
+        let listed = || self.shared_mappings().into_iter().find(|mapping| mapping.addresses.contains(&at));
+        let mapping = query(self.pid.get(), at).unwrap_or_else(|_| listed())?;
+        Some((mapping.file, mapping.offset + (at - mapping.addresses.start)))
+    }
+}
+
+/// Linux's `struct procmap_query`.
+#[repr(C)]
+#[derive(Default)]
+struct Query {
+    size: u64,
+    flags: u64,
+    address: u64,
+    start: u64,
+    end: u64,
+    access: u64,
+    page_bytes: u64,
+    offset: u64,
+    inode: u64,
+    device: [u32; 2],
+    name_and_build: [u64; 3],
+}
+
+/// Asks for one map, which is much faster than listing all. Fails before Linux 6.11.
+fn query(pid: i32, address: u64) -> io::Result<Option<Mapping>> {
+    const PROCMAP_QUERY: libc::Ioctl = 0xC068_6611;
+    const WRITABLE: u64 = 2;
+    const SHARED: u64 = 8;
+    let maps = OpenOptions::new().read(true).open(format!("/proc/{pid}/maps"))?;
+    let mut query = Query { size: size_of::<Query>() as u64, address, ..Query::default() };
+    // SAFETY: the kernel reads and fills in a structure of this size.
+    if unsafe { libc::ioctl(maps.as_raw_fd(), PROCMAP_QUERY, &raw mut query) } != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    Ok((query.access & SHARED != 0).then(|| Mapping {
+        addresses: query.start..query.end,
+        file: (libc::makedev(query.device[0], query.device[1]), query.inode),
+        offset: query.offset,
+        is_writable: query.access & WRITABLE != 0,
+    }))
 }
 
 /// Reads a line with addresses, access, offset, device and inode.

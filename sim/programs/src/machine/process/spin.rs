@@ -22,6 +22,9 @@ use traced::Traced;
 /// CPU time after which a thread may be spinning: in a known loop, and in any.
 const QUICK_CHECK: Duration = Duration::from_micros(200);
 const FIRST_CHECK: Duration = Duration::from_millis(5);
+/// Number of turns after a spin that get the quick check. Its timer doubles the cost of a hand-over in a virtual machine, so this
+/// many cost as much as one late check.
+const WARY_TURNS: u32 = 1000;
 /// Maximum delay of the first check. Following one instruction takes up to 50 µs in a virtual machine.
 const DELAY_MAX: Duration = Duration::from_millis(100);
 /// CPU time for each instruction that may be followed, so that checks slow a computation down by a few percent.
@@ -80,6 +83,7 @@ impl Thread {
             return None;
         }
         stop.content = None;
+        self.process.host.wary_turns.update(|turns| turns.saturating_sub(1));
         let (next, delay) = if has_spun {
             (QUICK_CHECK, Duration::ZERO)
         } else {
@@ -97,7 +101,7 @@ impl Thread {
 impl Watch<'_> {
     /// Real time until the first check.
     pub(crate) fn first(&self) -> Duration {
-        if self.thread.process.host.spins.borrow().is_empty() { FIRST_CHECK } else { QUICK_CHECK }
+        if self.has_spun || self.thread.process.host.wary_turns.get() > 0 { QUICK_CHECK } else { FIRST_CHECK }
     }
 
     /// Whether the thread does nothing but spin, after this much CPU time. It then hands over with `notice::SPINS`.
@@ -125,6 +129,7 @@ impl Watch<'_> {
         if stops {
             traced.interrupt();
             host.spin_delay.take();
+            host.wary_turns.set(WARY_TURNS);
         } else if is_due {
             host.spin_delay.update(|delay| (delay + FIRST_CHECK).min(DELAY_MAX));
         }

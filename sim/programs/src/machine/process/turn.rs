@@ -104,6 +104,7 @@ impl Thread {
             page.sleepers = host.sleepers.borrow().count();
             page.ahead_ns
         });
+        super::counter::hide();
         give(host.shared.turn(self.slot));
         ahead_ns
     }
