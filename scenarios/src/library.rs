@@ -117,6 +117,7 @@ built_in![
     "swarm/calm",
     "swarm/catch-up",
     "swarm/clocks",
+    "swarm/cold-reads",
     "swarm/damaged-replies",
     "swarm/dark-archive",
     "swarm/deploys",

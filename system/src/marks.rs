@@ -4,6 +4,7 @@
 pub(crate) const MARKS: &[&str] = &[
     "a candidate comes with a ballot that is too low",
     "a client of the queue asks a replica that does not lead",
+    "a client of the queue reads an image from the replicas",
     "a comparison finds usage that a node lacks",
     "a connection falls silent",
     "a deposed leader is refused",

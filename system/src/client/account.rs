@@ -1,6 +1,7 @@
 //! A user's account: created first, and revoked if the plan says so.
 
-use super::{BACK_OFF, BACK_OFF_MAX, options};
+use super::options;
+use super::want::{BACK_OFF, BACK_OFF_MAX};
 use crate::api;
 use crate::http::HttpClient;
 use bytes::Bytes;

@@ -177,6 +177,16 @@ fn a_server_that_is_dead_costs_a_second_try_and_then_nothing() {
 }
 
 #[test]
+fn a_load_balancer_finds_its_servers_again_after_wrong_names() {
+    let on = On { nodes: vec!["balancer-1".to_owned()] };
+    let faults = vec![Fault { inject: Inject::WrongNames(on), ..crash("names", 0, 20) }];
+    let events = run(&Setup { faults, ..whole(&[]) }, async |_| sleep(Duration::from_secs(80)).await);
+    let count = |text: &str| notes(&events).iter().filter(|note| note.ends_with(text)).count();
+    assert!(count("does not answer checks") > 0, "other nodes answer, but not with 200");
+    assert_eq!(count("answers checks again"), count("does not answer checks"));
+}
+
+#[test]
 fn where_most_servers_seem_dead_the_load_balancer_fails_open() {
     // All servers are down for a moment, so that checks fail; then they answer their users again.
     let setup = Setup {

@@ -142,6 +142,7 @@ impl Replicas {
     /// [`QueueError::NotFound`] if all answer and none has it.
     pub(super) async fn blob(&self, digest: Digest, deadline: Instant) -> Result<Bytes, QueueError> {
         let mut failures = 0;
+        sim::sometimes!("a client of the queue reads an image from the replicas");
         loop {
             match self.blobs.get(digest, deadline).await {
                 Ok(Some(bytes)) => return Ok(bytes),
