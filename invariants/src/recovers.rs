@@ -31,6 +31,8 @@ struct Recovers {
     /// Whether all servers are unedited programs.
     programs: bool,
     bound_ns: u64,
+    /// From what that counts.
+    since: &'static str,
     /// Requests that clients wait for, and acknowledged jobs that aren't done.
     waiting: Table<Id, (u32, Stamp)>,
     /// With the event since which it waits: the acknowledgement or the redrive.
@@ -61,6 +63,7 @@ impl Recovers {
             names: Names::of(plan),
             programs: plan.stack == PROGRAMS,
             bound_ns: plan.drain_ns,
+            since: if plan.faults.is_empty() { "the load" } else { "the faults" },
             waiting: Table::default(),
             undone: Table::default(),
             done: IdSet::default(),
@@ -88,7 +91,7 @@ impl Recovers {
             _ => format!("requests without an answer: {waiting}, acknowledged jobs not done: {undone}"),
         });
         let what = if self.programs { "the service isn't back" } else { "the backlog wasn't done" };
-        let message = format!("{what} {bound} after the faults: {why}");
+        let message = format!("{what} {bound} after {}: {why}", self.since);
         let undone = self.undone.sorted().into_iter().map(|(id, event)| (*id, event.clone()));
         let submit = |(id, (attempt, stamp)): (&Id, &(u32, Stamp))| {
             (*id, stamp.event(Fact::Submit { id: *id, attempt: *attempt }))

@@ -195,6 +195,8 @@ fn broken(laws: &[LawReport], programs: bool) -> Vec<String> {
     let more: Vec<&str> = broken.iter().skip(VIOLATIONS_MOST).map(|law| law.law.name).collect();
     if !more.is_empty() {
         lines.push(line("and", &listed(&more)));
+    } else if violations.len() > VIOLATIONS_MOST {
+        lines.push(line("and", &format!("{} more, with -v", violations.len() - VIOLATIONS_MOST)));
     }
     lines
 }

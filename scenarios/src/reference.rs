@@ -197,6 +197,18 @@ fn table(keys: &[Key]) -> Value {
     json!({"type": "object", "properties": properties, "required": needed, "additionalProperties": others})
 }
 
+/// Like [`explain_key`], for all keys whose explanation has `word`, such as `DNS` or `partition`.
+pub fn explain_word(keys: &[Key], word: &str) -> String {
+    let (mut left, mut names): (Vec<&Key>, BTreeSet<&str>) = (keys.iter().collect(), BTreeSet::new());
+    while let Some(key) = left.pop() {
+        if key.why.split(|letter: char| !letter.is_alphanumeric()).any(|one| one.eq_ignore_ascii_case(word)) {
+            names.insert(&key.name);
+        }
+        left.extend(key.shape.keys());
+    }
+    names.into_iter().map(|name| explain_key(keys, name)).collect()
+}
+
 /// `above` has the keys that lead here, each with whether it is written already.
 fn explain_named<'a>(
     text: &mut String,

@@ -21,9 +21,11 @@ pub fn noted_failure(text: &str) -> Option<(Id, &str)> {
 pub(crate) struct Obstacles {
     /// Programs that others wait for, with the port and the waiting nodes.
     awaited: BTreeMap<(String, u32), BTreeSet<NodeIndex>>,
-    /// Nodes whose program ended by itself.
-    ended: BTreeSet<NodeIndex>,
+    /// Nodes whose program ended by itself, the earliest first.
+    ended: Vec<NodeIndex>,
     sent: bool,
+    /// Whether a read was answered.
+    found: bool,
     /// Why the last request failed, as its client noted, and the status of the last refusal.
     why: Option<String>,
     status: Option<u32>,
@@ -45,7 +47,10 @@ impl Obstacles {
                 self.awaited.entry((program.clone(), *port)).or_default().insert(event.node);
             }
             Fact::Ready { program, port } => drop(self.awaited.remove(&(program.clone(), *port))),
-            Fact::Exit { cause: Down::Returned } => drop(self.ended.insert(event.node)),
+            Fact::Found { .. } => self.found = true,
+            Fact::Exit { cause: Down::Returned } if !self.ended.contains(&event.node) => {
+                self.ended.push(event.node)
+            }
             Fact::Note { text } => {
                 if let Some((_, why)) = noted_failure(text) {
                     self.why = Some(why.to_owned());
@@ -74,9 +79,14 @@ impl Obstacles {
         if let Some(failed) = self.ended.iter().filter_map(node).find(|node| is_once(&node.role)) {
             return format!("the program of {} failed", failed.name);
         }
+        // Reads that find nothing don't count as served.
+        let request = if self.found { "write" } else { "request" };
         match (&self.why, self.status, &self.invalid) {
-            (Some(why), ..) => format!("no request succeeded: {why}"),
-            (_, Some(status), _) => format!("no request succeeded: status {status}"),
+            (Some(why), ..) if why.starts_with(|first: char| first.is_ascii_digit()) => {
+                format!("no {request} succeeded: status {why}")
+            }
+            (Some(why), ..) => format!("no {request} succeeded: {why}"),
+            (_, Some(status), _) => format!("no {request} succeeded: status {status}"),
             (.., Some(why)) => format!("no request succeeded, and a program printed an invalid fact: {why}"),
             _ if self.sent => "no request was answered".to_owned(),
             _ if plan.nodes.iter().any(|node| is_once(&node.role)) => {

@@ -335,25 +335,47 @@ impl<'a> Batch<'a> {
         }
     }
 
+    /// What fails the batch without being a run: regressions that can't be read, and expected violations that no seed showed. Each
+    /// with its scenario or file.
+    fn other_failures(&self) -> Vec<(String, String)> {
+        let unreadable = self.started.unreadable.iter().map(|(path, why)| {
+            (path.clone(), format!("it can't be read: {}", why.lines().next().unwrap_or_default()))
+        });
+        let unseen = self.summary.missing.iter().map(|(target, law)| (plain(target), missing(target, law)));
+        unreadable.chain(unseen).collect()
+    }
+
     /// GitHub workflow commands: an error for each failure.
     pub(crate) fn annotations(&self) -> String {
-        let mut text = String::new();
-        let shown =
-            if self.failures.len() > ANNOTATIONS_MOST { ANNOTATIONS_MOST - 1 } else { self.failures.len() };
-        for one in &self.failures[..shown] {
+        let of_runs = self.failures.iter().map(|one| {
             let title = format!("{}: {}", one.target, one.headline(&counted(one.runs, "seed")));
             let message = format!("{}\nReproduce with: {}", one.message, one.reproduce);
-            text.push_str(&github::annotation("error", one.file.as_deref(), &title, &message));
+            github::annotation("error", one.file.as_deref(), &title, &message)
+        });
+        let others = self.other_failures();
+        let others = others.iter().map(|(title, message)| github::annotation("error", None, title, message));
+        let mut all: Vec<String> = of_runs.chain(others).collect();
+        if all.len() > ANNOTATIONS_MOST {
+            let more = all.split_off(ANNOTATIONS_MOST - 1).len();
+            all.push(format!("::error::{more} more failures are in the log\n"));
         }
-        if shown < self.failures.len() {
-            let _ = writeln!(text, "::error::{} more failures are in the log", self.failures.len() - shown);
+        all.concat()
+    }
+
+    /// The number of runs by result, and of files that can't be read.
+    pub(crate) fn outcome(&self) -> String {
+        match self.started.unreadable.len() {
+            0 => outcome(self.summary),
+            count => format!("{}; {} can't be read", outcome(self.summary), counted(count, "regression")),
         }
-        text
     }
 
     /// The summary in Markdown.
     pub(crate) fn markdown(&self) -> String {
-        let mut text = format!("### hogwash: {}\n\n", outcome(self.summary));
+        let mut text = format!("### hogwash: {}\n\n", self.outcome());
+        for (title, message) in self.other_failures() {
+            let _ = writeln!(text, "{}: {}\n", github::markdown(&title), github::markdown(&message));
+        }
         if self.failures.is_empty() {
             return text;
         }
@@ -397,7 +419,7 @@ fn class(target: &str) -> String {
 }
 
 /// Number of runs by result.
-pub(crate) fn outcome(summary: &Summary) -> String {
+fn outcome(summary: &Summary) -> String {
     let Summary {
         runs, violated, expected, cut_off, bugs, not_deterministic, nothing_served, undecided, ..
     } = summary;

@@ -2,9 +2,12 @@
 //! is missing.
 
 use crate::ledger::{Book, Customer, Ledger};
+use crate::markup::harmless;
+use crate::past::PastRun;
+use crate::requests::is_programs;
 use crate::terminal::counted;
-use crate::words::moment;
-use std::fmt::Write as _;
+use crate::words::{loss, moment};
+use invariants::store::lost_writes;
 
 /// Maximum number of missing requests that are listed.
 const NAMED_MOST: usize = 10;
@@ -13,14 +16,31 @@ const ROWS_MOST: usize = 50;
 
 /// The ledger as lines.
 pub fn text(ledger: &Ledger) -> String {
-    let mut text = String::from("ledger\n");
-    for line in table(ledger) {
-        writeln!(text, "  {line}").expect("strings take all that is written");
+    titled([table(ledger), missing(ledger)].concat())
+}
+
+/// The same for a stored run. Programs have writes instead of jobs.
+pub(crate) fn of_run(run: &PastRun) -> String {
+    let ledger = Ledger::of_run(run);
+    if !is_programs(&run.plan) {
+        return text(&ledger);
     }
-    for line in missing(ledger) {
-        writeln!(text, "  {line}").expect("strings take all that is written");
-    }
-    text
+    let Customer { sent, accepted, received, refused, given_up, .. } = ledger.all();
+    let lost = lost_writes(&run.plan, run.events());
+    let mut lines = vec![
+        format!("{}: {received} answered, {refused} refused, {given_up} given up", counted(sent, "request")),
+        format!("{}: {} lost", counted(accepted, "confirmed write"), lost.len()),
+    ];
+    lines.extend(lost.iter().take(NAMED_MOST).map(|lost| {
+        let (confirmed, noticed) = (moment(lost.acknowledged_ns), moment(lost.noticed.at_ns));
+        harmless(&format!("  {}: confirmed at {confirmed}, missed at {noticed}", loss(lost)))
+    }));
+    lines.extend(more(lost.len()));
+    titled(lines)
+}
+
+fn titled(lines: Vec<String>) -> String {
+    lines.into_iter().fold("ledger\n".to_owned(), |text, line| text + "  " + &line + "\n")
 }
 
 /// A row per customer and one for the total: requests by stage, then the units of each account, as far as

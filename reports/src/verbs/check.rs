@@ -16,7 +16,10 @@ pub(crate) fn check(program: &Program, arguments: &CheckArgs) -> Result<Exit> {
     let stack = program.stack.as_ref();
     let files = || [("scenario", reference::keys(stack)), ("review", crate::review::reference::keys(stack))];
     if let Some(key) = &arguments.about {
-        let found = files().map(|(_, keys)| reference::explain_key(&keys, key)).concat();
+        let mut found = files().map(|(_, keys)| reference::explain_key(&keys, key)).concat();
+        if found.is_empty() {
+            found = files().map(|(_, keys)| reference::explain_word(&keys, key)).concat();
+        }
         if found.is_empty() {
             bail!("no key or kind of fault is called `{key}`; `hogwash check --explain` lists all");
         }

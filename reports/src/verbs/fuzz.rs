@@ -419,16 +419,9 @@ fn show(
             println!("{}: {what}: {}", of_scenario[0].0, listed(&names));
         }
     }
-    let mut expected: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-    for one in summary.distinct.iter().filter(|one| one.expected) {
-        expected.entry(batch::target(&one.first)).or_default().insert(&one.broken.invariant);
-    }
-    for (target, laws) in expected {
-        let laws: Vec<&str> = laws.into_iter().collect();
-        println!("no failure: {target} broke {}, as expected or beyond design", listed(&laws));
-    }
+    show_expected(summary, program.common.verbose > 0);
     report.lines().iter().for_each(|line| println!("{line}"));
-    println!("{}", batch::outcome(summary));
+    println!("{}", report.outcome());
     let left = counted(how.left, "run");
     if how.failed_fast && how.left > 0 {
         println!("stopped at the first failure: {left} not tried");
@@ -439,6 +432,24 @@ fn show(
     if summary.lost > 0 {
         let (folder, lost) = (program.common.store.display(), counted(summary.lost, "result"));
         println!("`{folder}` can't be written: {lost} not stored; the same command tries these runs again");
+    }
+}
+
+/// The laws that broke without a failure. A known failure covers its whole law, so each way in which that broke is shown, since
+/// one may be new; for variants, which exist to break laws, only if `all` are wanted.
+fn show_expected(summary: &Summary, all: bool) {
+    let mut expected: BTreeMap<String, Vec<&Distinct>> = BTreeMap::new();
+    for one in summary.distinct.iter().filter(|one| one.expected) {
+        expected.entry(batch::target(&one.first)).or_default().push(one);
+    }
+    for (target, distinct) in expected {
+        let laws: BTreeSet<&str> = distinct.iter().map(|one| one.broken.invariant.as_str()).collect();
+        let laws: Vec<&str> = laws.into_iter().collect();
+        println!("no failure: {target} broke {}, as expected or beyond design", listed(&laws));
+        for one in distinct.iter().filter(|one| all || one.first.variant.is_none()) {
+            let (runs, message) = (counted(one.runs, "run"), harmless(&brief(&one.broken.message)));
+            println!("     {runs}, such as seed {}: {message}", one.first.seed);
+        }
     }
 }
 

@@ -4,7 +4,6 @@
 use crate::cli::{ReportArgs, ReportFormat};
 use crate::exit::Exit;
 use crate::forms::{github, issue, json, junit, ledger, perfetto};
-use crate::ledger::Ledger;
 use crate::page::Page;
 use crate::past::PastRun;
 use crate::program::Program;
@@ -32,7 +31,7 @@ pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> 
         ReportFormat::Perfetto => perfetto::trace(&run),
         ReportFormat::Junit => junit::xml(&run, &reproduce),
         ReportFormat::Json => json::report(&run),
-        ReportFormat::Ledger => ledger::text(&Ledger::of_run(&run)),
+        ReportFormat::Ledger => ledger::of_run(&run),
         ReportFormat::Issue => issue::text(&run),
         ReportFormat::Github => {
             github::summarize(&github::summary(&run, &reproduce))?;

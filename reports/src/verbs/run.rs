@@ -57,11 +57,10 @@ fn show_ledger(program: &Program, report: &RunReport) -> Result<()> {
     let Some(stored) = &report.stored else { return Ok(()) };
     let folder = stored.folder.display().to_string();
     let run = PastRun::find(&folder, &program.store(), program.stack.as_ref())?;
-    let ledger = Ledger::of_run(&run);
     if program.json() {
-        println!("{}", json!({"v": 1, "type": "ledger", "run": folder, "ledger": ledger}));
+        println!("{}", json!({"v": 1, "type": "ledger", "run": folder, "ledger": Ledger::of_run(&run)}));
     } else {
-        print!("{}", ledger::text(&ledger));
+        print!("{}", ledger::of_run(&run));
     }
     Ok(())
 }

@@ -88,6 +88,15 @@ fn a_kind_of_fault_is_explained_with_its_targets() {
     assert!(text.starts_with("fault: a fault\n  inject: ") && text.contains("      role: "), "{text}");
 }
 
+#[test]
+fn faults_are_found_by_the_words_of_the_field() {
+    for (word, kind) in [("dns", "late-names"), ("partition", "cut"), ("skew", "clock-step")] {
+        let output = Command::new(env!("CARGO_BIN_EXE_hogwash")).args(["check", "--about", word]).output();
+        let text = String::from_utf8(output.unwrap().stdout).unwrap();
+        assert!(text.contains(&format!(" {kind}: ")), "{word}: {text}");
+    }
+}
+
 /// Suggestions for each misspelt name, or for very long ones, would take minutes.
 #[test]
 fn many_errors_and_long_names_are_refused_in_time() {

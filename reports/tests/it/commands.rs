@@ -113,10 +113,20 @@ fn a_regression_is_repeated_from_its_committed_file() {
     // One that can't be read fails alone.
     assert!(batch.contains("FAIL scenarios/regressions/old.toml: it can't be read"), "{batch}");
     assert!(batch.lines().any(|line| line.starts_with("2 runs: ")), "{batch}");
+    assert!(batch.contains("; 1 regression can't be read\n"), "{batch}");
     let junit = std::fs::read_to_string(project.path("work/junit.xml")).unwrap();
     let junit = roxmltree::Document::parse(&junit).unwrap();
     let errors = junit.descendants().filter(|node| node.has_tag_name("error")).count();
     assert_eq!((junit.root_element().attribute("tests"), errors), (Some("3"), 1));
+}
+
+#[test]
+fn a_smallest_plan_that_was_not_saved_can_be_found_again_without_its_store() {
+    let project = Project::new();
+    let shrunk = project.hogwash("shrink scenarios/feed.toml --variant unsafe --seed 1 --no-explain");
+    std::fs::remove_dir_all(project.path("work/target")).unwrap();
+    let (code, again) = project.paste(&commands(&shrunk, "Without this store:")[0]);
+    assert!(code == Some(0) && again.contains("saved as scenarios/regressions/"), "{again}");
 }
 
 #[test]

@@ -98,3 +98,25 @@ fn each_crash_of_another_kind_or_program_is_a_failure_of_its_own() {
         assert_eq!(printed.matches(failure).count(), 1, "{printed}");
     }
 }
+
+#[test]
+fn a_known_failure_hides_no_other_way_to_break_its_law() {
+    let store = tempfile::tempdir().unwrap();
+    let (code, printed) = hogwash(store.path(), &["fuzz", "known-crashes.toml", "--seeds", "1"]);
+    assert_eq!(code, 0, "{printed}");
+    assert!(["alpha", "beta", "gamma", "delta"].iter().all(|why| printed.contains(why)), "{printed}");
+}
+
+#[test]
+fn github_is_told_of_a_known_failure_that_is_mended() {
+    let store = tempfile::tempdir().unwrap();
+    let (file, summary) = (store.path().join("mended.toml"), store.path().join("summary.md"));
+    let scenario = "name = 'mended'\nduration = '1s'\nnodes.a = { run = 'true', once = true }\nexpect.processes = 'violated'";
+    std::fs::write(&file, scenario).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    command.arg("--store").arg(store.path()).args(["fuzz", "--seeds", "1"]).arg(file);
+    let output = command.env("GITHUB_ACTIONS", "true").env("GITHUB_STEP_SUMMARY", &summary).output().unwrap();
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(printed.contains("::error title=mended::no seed violated processes"), "{printed}");
+    assert!(std::fs::read_to_string(summary).unwrap().contains("no seed violated processes"));
+}

@@ -290,7 +290,8 @@ fn of_setting(setting: &Setting) -> Key {
         SettingKind::Text => Shape::Text,
     };
     let quoted = !matches!(setting.kind, SettingKind::Flag | SettingKind::Number { .. });
-    let value = if quoted { format!("\"{}\"", setting.default) } else { setting.default.to_owned() };
+    let value =
+        if quoted { toml::Value::from(setting.default).to_string() } else { setting.default.to_owned() };
     let name =
         if setting.name.contains('.') { format!("\"{}\"", setting.name) } else { setting.name.to_owned() };
     key(setting.name, setting.why, Shape::Setting(Box::new(shape)), &format!("{name} = {value}"))
