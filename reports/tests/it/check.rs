@@ -90,7 +90,7 @@ fn a_kind_of_fault_is_explained_with_its_targets() {
 
 #[test]
 fn faults_are_found_by_the_words_of_the_field() {
-    for (word, kind) in [("dns", "late-names"), ("partition", "cut"), ("skew", "clock-step")] {
+    for (word, kind) in [("dns", "late-names"), ("partition", "cut"), ("skew", "clock-drift")] {
         let output = Command::new(env!("CARGO_BIN_EXE_hogwash")).args(["check", "--about", word]).output();
         let text = String::from_utf8(output.unwrap().stdout).unwrap();
         assert!(text.contains(&format!(" {kind}: ")), "{word}: {text}");
