@@ -14,6 +14,7 @@ mod guess;
 mod http;
 mod lines;
 mod memcached;
+mod mongodb;
 mod mysql;
 mod operations;
 mod passwords;
@@ -83,15 +84,15 @@ trait Speak: Sized {
 }
 
 macro_rules! protocols {
-    ($($name:ident = $word:literal in $file:ident)+) => {
+    ($($name:ident $(= $word:literal)? in $file:ident)+) => {
         /// The protocol of clients.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         enum Protocol { $($name),+ }
 
         impl Protocol {
             const ALL: &[Self] = &[$(Self::$name),+];
-            /// The choices of `workload.client`.
-            const WORDS: &[&str] = &["none", $($word),+];
+            /// The choices of `workload.client`. Protocols without a word are only for `workload.beside`.
+            const WORDS: &[&str] = &["none", $($($word,)?)+];
 
             fn about(self) -> &'static About {
                 match self { $(Self::$name => &$file::ABOUT),+ }
@@ -153,6 +154,7 @@ protocols! {
     Memcached = "memcached" in memcached
     Mysql = "mysql" in mysql
     Web = "web" in web
+    Mongodb in mongodb
 }
 
 impl Protocol {

@@ -254,7 +254,7 @@ fn web_clients_register_log_in_and_use_what_a_service_describes() {
     let notes = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/notes.py:/app/notes.py");
     let settings = [
         ("workload.client", "web"),
-        ("workload.port", "8000"),
+        ("store.ready", "8000"),
         ("workload.http-id", "data.id"),
         ("workload.keys", "5"),
         ("store.run", "python3 notes.py"),

@@ -11,17 +11,29 @@ pub(super) const PASSWORD: &str = "Hogwash-2024";
 /// How deep schemas are followed.
 const DEPTH_MAX: usize = 8;
 
+/// The OpenAPI description that `body` is, or that it has as a script of Swagger UI.
+pub(super) fn description(body: &str) -> Option<Value> {
+    let text = body.split_once("\"swaggerDoc\":").map_or(body, |(_, rest)| rest);
+    let document: Value = serde_json::Deserializer::from_str(text).into_iter().next()?.ok()?;
+    document.get("paths").is_some().then_some(document)
+}
+
 /// The id in `body`, at `path` such as `data.id`. Without it there, the usual names of ids are tried.
 pub(super) fn id(body: &str, path: &str) -> Option<String> {
     let body: Value = serde_json::from_str(body).ok()?;
     if let Some(id) = plain(&body) {
         return Some(id);
     }
-    at(&body, path).or_else(|| {
-        let nested = body.as_object()?.values().filter(|value| value.is_object());
-        let names = ["id", "_id", "uuid", "key", "slug"];
-        std::iter::once(&body).chain(nested).find_map(|value| names.iter().find_map(|name| at(value, name)))
-    })
+    at(&body, path).or_else(|| outermost(&body, &["id", "_id", "uuid", "key", "slug"]))
+}
+
+/// The value of one of `names` in `body`, or else in its objects, or else in theirs.
+fn outermost(body: &Value, names: &[&str]) -> Option<String> {
+    fn inner(value: &Value) -> impl Iterator<Item = &Value> {
+        value.as_object().into_iter().flat_map(Map::values)
+    }
+    let mut all = std::iter::once(body).chain(inner(body)).chain(inner(body).flat_map(inner));
+    all.find_map(|value| names.iter().find_map(|name| at(value, name)))
 }
 
 /// The entries of the list in `body`, as JSON; `None` if it is none, or may be one of several pages.
@@ -49,9 +61,7 @@ pub(super) fn token(body: &str, path: &str) -> Option<String> {
     if !path.is_empty() {
         return at(&body, path);
     }
-    let nested = body.as_object().into_iter().flat_map(Map::values).filter(|value| value.is_object());
-    let names = ["access_token", "accessToken", "token", "jwt", "id_token", "auth_token", "key"];
-    std::iter::once(&body).chain(nested).find_map(|value| names.iter().find_map(|name| at(value, name)))
+    outermost(&body, &["access_token", "accessToken", "token", "jwt", "id_token", "auth_token", "key"])
 }
 
 /// `/notes/7` is about 7.
@@ -408,11 +418,20 @@ mod tests {
     fn ids_and_tokens_are_found_where_services_usually_have_them() {
         assert_eq!(id(r#"{"data": {"id": 7}}"#, "data.id"), Some("7".to_owned()));
         assert_eq!(id(r#"{"note": {"_id": "a7"}}"#, "id"), Some("a7".to_owned()));
+        assert_eq!(id(r#"{"data": {"note": {"_id": "a7"}}}"#, "id"), Some("a7".to_owned()));
         assert_eq!(id("[]", "id"), None);
         assert_eq!(entries(r#"{"notes": [{"id": 7}]}"#), Some(vec![r#"{"id":7}"#.to_owned()]));
         assert_eq!(entries(r#"{"notes": [], "nextPage": null}"#), None);
         assert_eq!(last_segment("http://web/notes/7/?new=1"), Some("7".to_owned()));
         assert_eq!(token(r#"{"user": {"token": "t"}}"#, ""), Some("t".to_owned()));
+    }
+
+    #[test]
+    fn a_description_may_stand_in_a_script() {
+        let found = Some(json!({"paths": {}}));
+        assert_eq!(description(r#"{"paths": {}}"#), found);
+        assert_eq!(description(r#"var options = {"swaggerDoc": {"paths": {}}, "more": 1};"#), found);
+        assert_eq!(description(r#"{"error": "not found"}"#), None);
     }
 
     #[test]

@@ -177,6 +177,8 @@ pub(super) struct Settings {
     pub(super) fields: Vec<String>,
     /// The paths to visit.
     pub(super) pages: Vec<String>,
+    /// Whether some services don't run.
+    pub(super) has_absent: bool,
     pub(super) login: Login,
 }
 
@@ -259,7 +261,7 @@ impl Settings {
         let (user, password) = login.split_once(':').unwrap_or((login, ""));
         let user = or(decoded(user), "postgres".to_owned());
         let role = host.split(':').next().unwrap_or_default();
-        let targets = endpoints(deployment, host, protocol.about().port);
+        let targets = endpoints(deployment, host, |_| protocol.about().port);
         Some(Self {
             protocol,
             store: format!("{role}/"),
@@ -285,10 +287,12 @@ impl Settings {
         let runs_a_program = |node: &&NodePlan| deployment.program(&node.role, RUN).is_some();
         let mut nodes = deployment.nodes.iter().filter(|node| !node.is_client());
         let first = nodes.clone().find(runs_a_program).or_else(|| nodes.next()).map(|node| node.role.clone());
-        let port = u16::try_from(whole("workload.port"))
-            .ok()
-            .filter(|port| *port > 0)
-            .unwrap_or(protocol.about().port);
+        let given = u16::try_from(whole("workload.port")).ok().filter(|port| *port > 0);
+        // With other protocols, `ready` may be the port of a health check.
+        let is_web = protocol == Protocol::Web;
+        let ready =
+            |role: &str| deployment.program(role, "ready")?.parse().ok().filter(|port| is_web && *port > 0);
+        let port = |role: &str| given.or_else(|| ready(role)).unwrap_or(protocol.about().port);
         let targets = or(text("workload.target"), first.unwrap_or_default());
         let replicas = or(text("workload.replicas"), targets.clone());
         let login = Login {
@@ -309,6 +313,7 @@ impl Settings {
             paths: words("workload.paths"),
             fields: words("workload.fields"),
             pages: words("workload.pages"),
+            has_absent: !deployment.setting("workload.absent").is_empty(),
             targets: endpoints(deployment, &targets, port),
             replicas: endpoints(deployment, &replicas, port),
             keys: whole("workload.keys"),
@@ -383,11 +388,11 @@ fn headers(text: &str) -> Vec<String> {
     text.lines().map(|line| line.trim().to_owned()).filter(|line| !line.is_empty()).collect()
 }
 
-/// The nodes of `roles`, in the plan's order; those that name no port listen at `port`.
-fn endpoints(deployment: &Deployment, roles: &str, port: u16) -> Vec<Endpoint> {
+/// The nodes of `roles`, in the plan's order; those that name no port listen at their `port`.
+fn endpoints(deployment: &Deployment, roles: &str, port: impl Fn(&str) -> u16) -> Vec<Endpoint> {
     let role = |text: &str| {
         let (role, own) = text.split_once(':').unwrap_or((text, ""));
-        (role.trim().to_owned(), own.trim().parse().unwrap_or(port))
+        (role.trim().to_owned(), own.trim().parse().unwrap_or_else(|_| port(role.trim())))
     };
     let roles: BTreeMap<String, u16> = roles.split(',').map(role).collect();
     let endpoint =

@@ -19,7 +19,7 @@ pub const USES: &str = "users send ";
 pub const FOUND: &str = "found by trial: ";
 
 /// Where services usually describe themselves.
-const USUAL: [&str; 12] = [
+const USUAL: [&str; 18] = [
     "/openapi.json",
     "/api/openapi.json",
     "/api/v1/openapi.json",
@@ -32,6 +32,12 @@ const USUAL: [&str; 12] = [
     "/api-docs.json",
     "/api-docs/openapi.json",
     "/api/schema/?format=json",
+    "/swagger/?format=openapi",
+    "/apispec.json",
+    "/apispec_1.json",
+    "/api-docs/swagger-ui-init.js",
+    "/docs/swagger-ui-init.js",
+    "/api/docs/swagger-ui-init.js",
 ];
 /// Words of paths whose visit changes something.
 const ACTIONS: [&str; 8] = ["logout", "delete", "remove", "reset", "shutdown", "crash", "exit", "kill"];
@@ -136,13 +142,25 @@ async fn offer(settings: &Settings, endpoint: &Endpoint) -> Result<Offer, Troubl
     if !given.pages.is_empty() || !given.http.create.is_empty() {
         return Ok(given);
     }
-    if let Some(Ok(offer)) = OFFER.with_borrow(Clone::clone) {
+    let last = OFFER.with_borrow(Clone::clone);
+    if let Some(Ok(offer)) = last {
         return Ok(offer);
     }
     if !IS_SEARCHING.replace(true) {
-        let mut search =
-            Search { settings: settings.clone(), endpoint: endpoint.clone(), http: given.http, trials: 0 };
+        let mut search = Search {
+            settings: settings.clone(),
+            endpoint: endpoint.clone(),
+            http: given.http,
+            trials: 0,
+            is_partial: false,
+        };
         sim::task::spawn(async move { OFFER.set(Some(search.run().await)) });
+    }
+    // The client's own timeout wouldn't say which request hangs.
+    if let Some(Err(trouble)) = last
+        && trouble.why().ends_with("in time")
+    {
+        return Err(trouble);
     }
     while IS_SEARCHING.get() {
         sleep(POLL).await;
@@ -159,6 +177,8 @@ struct Search {
     /// What is known so far, such as the login.
     http: settings::Http,
     trials: usize,
+    /// Whether a proxy passes some paths to a service that doesn't run.
+    is_partial: bool,
 }
 
 impl Drop for Search {
@@ -169,13 +189,13 @@ impl Drop for Search {
 
 impl Search {
     async fn run(&mut self) -> Result<Offer, Trouble> {
+        self.check_proxy().await?;
         let document = self.description().await?.unwrap_or_default();
         let mut paths = api::pages(&document);
-        let described = paths.len();
         paths.extend(
             self.settings.paths.iter().filter(|path| !paths.contains(path)).cloned().collect::<Vec<_>>(),
         );
-        paths.retain(|path| !ACTIONS.iter().any(|word| path.to_lowercase().contains(word)));
+        paths.retain(|path| !is_action(path));
         let mut answers = self.visit(&paths).await?;
         let closed = answers.iter().find(|(_, answer)| answer.is_for_users()).map(|(path, _)| path.clone());
         if self.log_in(&document, closed).await? {
@@ -183,7 +203,7 @@ impl Search {
         }
         let mut offers = api::offers(&document, &self.http, self.settings.value_bytes);
         let lists = answers.iter().filter(|(path, answer)| is_data(answer) && !api::is_about_logins(path));
-        if described == 0 && !self.settings.fields.is_empty() {
+        if offers.is_empty() && !self.settings.fields.is_empty() {
             offers.extend(lists.flat_map(|(path, _)| guess::offers(path, &self.settings.fields, &self.http)));
             offers.extend(offers.iter().map(guess::in_list).collect::<Vec<_>>());
         }
@@ -205,7 +225,9 @@ impl Search {
             }
             pages.push("/".to_owned());
         }
-        let failing: Vec<String> = with(|status| status >= 500).collect();
+        let hanging =
+            paths.iter().filter(|path| answers.iter().all(|(answered, _)| answered != *path)).cloned();
+        let failing: Vec<String> = with(|status| status >= 500 && status != 502).chain(hanging).collect();
         Ok(announced(Offer { http: self.http.clone(), pages }, &failing))
     }
 
@@ -221,11 +243,19 @@ impl Search {
         let answer = timeout(PATIENCE, connection.ask_as_user(&format!("GET {path}"), "")).await;
         let answer =
             answer.map_err(|_| Trouble::Unavailable(format!("no answer to `GET {path}` in time")))??;
-        if answer.status == 502 {
-            Err(Trouble::Unavailable("502 Bad Gateway".to_owned()))
-        } else {
-            Ok(answer)
+        if answer.status == 502 && !self.is_partial { Err(bad_gateway()) } else { Ok(answer) }
+    }
+
+    /// Notes whether `/` leads to a service that is left out, such as a server of pages. Then another path must be ready.
+    async fn check_proxy(&mut self) -> Result<(), Trouble> {
+        if !self.settings.has_absent || self.get("/").await.err() != Some(bad_gateway()) {
+            return Ok(());
         }
+        self.is_partial = true;
+        let mut paths = self.settings.paths.clone();
+        paths.retain(|path| !is_action(path));
+        let answers = self.visit(&paths).await?;
+        if answers.iter().any(|(_, answer)| answer.status != 502) { Ok(()) } else { Err(bad_gateway()) }
     }
 
     async fn description(&self) -> Result<Option<Value>, Trouble> {
@@ -233,9 +263,8 @@ impl Search {
         let named = self.settings.paths.iter().map(String::as_str).filter(|path| path.ends_with(".json"));
         let usual = if own == [""] { &USUAL[..] } else { &own[..] };
         for path in usual.iter().copied().chain(named) {
-            let document = serde_json::from_str::<Value>(&self.get(path).await?.body).ok();
-            if document.as_ref().is_some_and(|document| document.get("paths").is_some()) {
-                return Ok(document);
+            if let Some(document) = api::description(&self.get(path).await?.body) {
+                return Ok(Some(document));
             }
         }
         Ok(None)
@@ -341,6 +370,14 @@ impl Search {
         };
         matches!(timeout(PATIENCE, kept).await, Ok(true))
     }
+}
+
+fn bad_gateway() -> Trouble {
+    Trouble::Unavailable("502 Bad Gateway".to_owned())
+}
+
+fn is_action(path: &str) -> bool {
+    ACTIONS.iter().any(|word| path.to_lowercase().contains(word))
 }
 
 /// Whether an answer is JSON.
