@@ -48,6 +48,62 @@ fn script(words: &[String]) -> Option<&str> {
     }
 }
 
+fn is_install(command: &str) -> bool {
+    INSTALLS.iter().any(|start| format!("{command} ").starts_with(start)) || command == "yarn"
+}
+
+/// The commands of a shell script that install dependencies, as a script.
+pub(super) fn installs(script: &str) -> String {
+    let lines = script.lines().filter(|line| script.starts_with("#!") && !line.trim_start().starts_with('#'));
+    let commands = lines.flat_map(steps::commands).filter(|(command, _)| is_install(command));
+    commands.map(|(command, _)| format!("{command}\n")).collect()
+}
+
+/// What `npm run dev` and the like run, if the `manifest` says that it is only nodemon. That outlives a crash of its program.
+pub(super) fn watcher(words: &[String], manifest: &str) -> Option<Vec<String>> {
+    let line = line(words);
+    let (["npm" | "yarn" | "pnpm", name] | ["npm" | "yarn" | "pnpm", "run", name]) =
+        line.split_whitespace().collect::<Vec<_>>()[..]
+    else {
+        return None;
+    };
+    let manifest: serde_json::Value = serde_json::from_str(manifest).ok()?;
+    let scripts = manifest.get("scripts")?;
+    let script = scripts.get(name)?.as_str().filter(|script| !script.contains(['&', ';', '|', '$']))?;
+    let is_alone = scripts.get(format!("pre{name}")).is_none() && manifest.get("nodemonConfig").is_none();
+    // Without a file, it may have a configuration that runs another program.
+    let has_file = |words: &[String]| {
+        words.iter().any(|word| word.ends_with("js"))
+            || manifest.pointer("/devDependencies/typescript").is_none()
+    };
+    programs::words(script).filter(|words| is_alone && has_file(words) && without_nodemon(words).is_some())
+}
+
+/// The command of Node that `nodemon` would run; `None` for other commands.
+fn without_nodemon(words: &[String]) -> Option<Vec<String>> {
+    let runs_other = |word: &String| word.starts_with("--exec") || word == "-x" || word.ends_with(".ts");
+    if name(words.first()?) != "nodemon" || words.iter().any(runs_other) {
+        return None;
+    }
+    let (mut kept, mut files, mut rest) = (vec!["node".to_owned()], Vec::new(), words[1..].iter().cloned());
+    while let Some(word) = rest.next() {
+        match word.as_str() {
+            "-w" | "--watch" | "-e" | "--ext" | "-i" | "--ignore" | "-d" | "--delay" | "--config"
+            | "--signal" => {
+                rest.next();
+            }
+            "-r" | "--require" | "--import" | "--env-file" => {
+                kept.extend([word].into_iter().chain(rest.next()))
+            }
+            flag if flag.starts_with("--env-file=") || flag.starts_with("--experimental") => kept.push(word),
+            flag if flag.starts_with('-') => {}
+            _ => files.push(word),
+        }
+    }
+    files.extend(files.is_empty().then(|| ".".to_owned()));
+    Some([kept, files].concat())
+}
+
 pub(super) fn adapted(command: &[String]) -> Adapted {
     let mut adapted = Adapted::default();
     let mut words = command.to_vec();
@@ -57,7 +113,7 @@ pub(super) fn adapted(command: &[String]) -> Adapted {
     if let Some(script) = script(&words) {
         let mut kept = String::new();
         for (command, operator) in steps::commands(script) {
-            if INSTALLS.iter().any(|start| format!("{command} ").starts_with(start)) || command == "yarn" {
+            if is_install(command) {
                 adapted.build.push_str(&format!("{command}\n"));
                 continue;
             }
@@ -89,11 +145,10 @@ impl Adapted {
         let second = words.get(1).cloned().unwrap_or_default();
         let mut watching = "reloading of changed files".to_owned();
         match (name(&first), second.as_str()) {
-            ("nodemon", _) if !has("--exec") && !words.iter().any(|word| word.ends_with(".ts")) => {
-                words.retain(|word| !word.starts_with('-'));
-                "node".clone_into(&mut words[0]);
-                words.extend((words.len() == 1).then(|| ".".to_owned()));
-            }
+            ("nodemon", _) => match without_nodemon(&words) {
+                Some(plain) => words = plain,
+                None => return words,
+            },
             ("go", "run") | ("air", _) => {
                 let rest = if second == "run" { &words[2..] } else { &[] };
                 let files =

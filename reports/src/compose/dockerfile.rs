@@ -30,6 +30,7 @@ pub(super) struct Stage {
     pub(super) folder: String,
     pub(super) user: String,
     pub(super) ports: Vec<u16>,
+    pub(super) volumes: Vec<String>,
     pub(super) health: Option<Vec<String>>,
     pub(super) steps: Vec<Step>,
 }
@@ -229,6 +230,10 @@ fn instruct(
         "EXPOSE" => stage.ports.extend(
             fill(rest).split_whitespace().filter_map(|port| port.split('/').next()?.parse::<u16>().ok()),
         ),
+        "VOLUME" => {
+            let paths = serde_json::from_str(&fill(rest)).ok().or_else(|| programs::words(&fill(rest)));
+            stage.volumes.extend(paths.unwrap_or_default());
+        }
         "ENTRYPOINT" => {
             stage.entrypoint = Some(command(rest));
             stage.command.take_if(|_| stage.is_command_inherited);

@@ -2,6 +2,7 @@
 //! and keys that have two forms have one.
 #![expect(clippy::disallowed_methods, reason = "compose files are the machine's")]
 
+use super::dockerfile::image_name;
 use super::variables::{self, Variables, interpolated};
 use anyhow::{Context, Result, bail};
 use serde_yaml_ng::{Mapping, Value};
@@ -26,8 +27,35 @@ pub(super) fn read(path: &Path, others: &[PathBuf], notes: &mut Vec<String>) -> 
         merge(&mut document, load(other, &folder, &variables, 0)?);
     }
     untag(&mut document);
+    let unset = variables::unset(&read_text(path)?, &variables);
+    if !unset.is_empty() {
+        let is_template =
+            |name: &&str| ["example", "sample", "template"].iter().any(|word| name.contains(word));
+        let files = super::steps::matching(&folder, "*env*");
+        let names = files.iter().filter_map(|file| file.file_name()?.to_str());
+        let names: Vec<&str> = names.filter(is_template).collect();
+        let like = if names.is_empty() { String::new() } else { format!(", as in {}", names.join(" or ")) };
+        notes.push(format!("no value for {}: set variables in `.env`{like}", unset.join(", ")));
+    }
+    build_own_image(&mut document, &folder, notes);
     let profiles = variables.get("COMPOSE_PROFILES").into_iter().flat_map(|names| names.split(','));
     Ok((document, profiles.map(|name| name.trim().to_owned()).collect()))
+}
+
+/// A project's compose file often names the image that the project publishes. Its Dockerfile builds the same.
+fn build_own_image(document: &mut Value, folder: &Path, notes: &mut Vec<String>) {
+    let services = document.get_mut("services").and_then(Value::as_mapping_mut).into_iter().flatten();
+    for (name, service) in services.filter(|_| folder.join("Dockerfile").is_file()) {
+        let image = service.get("image").and_then(text).unwrap_or_default();
+        let is_own = folder.file_name().is_some_and(|own| own.eq_ignore_ascii_case(image_name(&image)));
+        let has_source = service.get("build").or_else(|| service.get("x-hogwash")?.get("image")).is_some();
+        if is_own && !has_source && programs::images::Image::find(&image).is_none() {
+            let name = text(name).unwrap_or_default();
+            notes.push(format!("{name} runs from the `Dockerfile` of this folder, in place of `{image}`"));
+            service["build"] =
+                Mapping::from_iter([("context".into(), folder.display().to_string().into())]).into();
+        }
+    }
 }
 
 /// The text of a file in any usual encoding, with Unix line ends.

@@ -27,6 +27,19 @@ const ROUTES: [&str; 9] =
 /// Words of lines whose paths have no slash at the start.
 const RELATIVE: [&str; 6] =
     ["path(", "controller(", "setglobalprefix(", "router.register(", "@post(", "mapping("];
+/// How models declare a text.
+const TEXTS: [&str; 10] = [
+    "String",
+    "DataTypes.STRING",
+    "DataTypes.TEXT",
+    "Sequelize.STRING",
+    "Sequelize.TEXT",
+    "db.Column(db.String",
+    "db.Column(db.Text",
+    "Column(String",
+    "models.CharField",
+    "models.TextField",
+];
 const FILES_MOST: usize = 1_000;
 const FILE_BYTES_MOST: u64 = 200_000;
 const PATHS_MOST: usize = 60;
@@ -37,6 +50,10 @@ pub(super) struct Routes {
     prefixes: BTreeSet<String>,
     routes: BTreeSet<String>,
     fields: BTreeSet<String>,
+    /// The fields of models that are texts.
+    of_models: BTreeSet<String>,
+    /// Whether a body is passed on as a whole, so that only a model names its fields.
+    passes_body: bool,
 }
 
 impl Routes {
@@ -46,8 +63,34 @@ impl Routes {
         let mut routes = Self::default();
         for text in files.iter().filter_map(|file| read_text(file).ok()) {
             text.lines().for_each(|line| routes.read(line.trim()));
+            routes.read_models(&text);
         }
         routes
+    }
+
+    /// Adds the locations in a configuration of nginx, below which other routes may be.
+    pub(super) fn add_locations(&mut self, configuration: &str) {
+        let locations = configuration.lines().filter_map(|line| line.trim().strip_prefix("location "));
+        let paths = locations
+            .filter_map(|rest| path(rest.split([' ', '{']).find(|word| word.starts_with('/'))?, false));
+        self.prefixes.extend(paths.map(|path| path.trim_end_matches('/').to_owned()));
+    }
+
+    /// Adds the texts of models of Mongoose, Sequelize, SQLAlchemy and Django.
+    fn read_models(&mut self, source: &str) {
+        self.passes_body |= source.contains("(req.body)") || source.contains("(request.body)");
+        let mut previous = "";
+        for line in source.lines() {
+            let Some((name, kind)) = line.split_once([':', '=']) else { continue };
+            let name = if name.trim() == "type" { previous } else { name.trim() };
+            let kind = kind.trim_start_matches([' ', '{']).trim_start_matches("type:").trim_start();
+            let is_name = !name.is_empty()
+                && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+            if is_name && TEXTS.iter().any(|start| kind.starts_with(start)) {
+                self.of_models.insert(name.to_owned());
+            }
+            previous = name;
+        }
     }
 
     fn read(&mut self, line: &str) {
@@ -59,7 +102,13 @@ impl Routes {
         let has = |words: &[&str]| words.iter().any(|word| lower.contains(word));
         let texts: Vec<&str> = line.split(['"', '\'', '`']).skip(1).step_by(2).collect();
         let path = texts.iter().find_map(|text| {
-            path(text, has(&RELATIVE) && !lower.contains("os.path") && !line.contains("Path("))
+            path(
+                text,
+                has(&RELATIVE)
+                    && !lower.contains("os.path")
+                    && !lower.contains("_path(")
+                    && !line.contains("Path("),
+            )
         });
         // Python's `@app.route(…)` is no group.
         if has(&PREFIXES) && !(line.starts_with('@') && lower.contains(".route(")) {
@@ -121,7 +170,9 @@ impl Routes {
     }
 
     pub(super) fn fields(&self) -> Vec<String> {
-        let found = self.fields.iter().filter(|name| !name.is_empty()).cloned();
+        let of_models =
+            self.of_models.difference(&self.fields).filter(|_| self.passes_body || self.fields.is_empty());
+        let found = self.fields.iter().chain(of_models).filter(|name| !name.is_empty()).cloned();
         let fields: Vec<String> = found.take(FIELDS_MOST).collect();
         if fields.is_empty() {
             ["name", "title", "description", "content"].map(str::to_owned).to_vec()
@@ -192,5 +243,9 @@ mod tests {
             "/ /api/v1 /notes /polls/ /users /api/v1/notes /api/v1/polls/ /api/v1/users"
         );
         assert_eq!(routes.fields(), ["done", "name", "title"]);
+        routes.read_models(
+            "body: {\n type: String,\n},\nstars: Number,\ntag: { type: String },\nPost.create(req.body)",
+        );
+        assert_eq!(routes.fields(), ["done", "name", "title", "body", "tag"]);
     }
 }

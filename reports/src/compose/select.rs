@@ -113,6 +113,7 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
         () if service.replicas == 0 => "it has no replicas".to_owned(),
         () if service.archive.is_some() => return None,
         () if is(TOOLS)
+            || TOOLS.split_whitespace().any(|tool| tool == service.name)
             || ["test", "tests", "e2e"].contains(&service.name.as_str())
             || service.command.iter().any(|word| word == "flower") =>
         {
@@ -143,7 +144,7 @@ fn add_migration(services: &mut Vec<Service>, notes: &mut Vec<String>) {
         .filter(is_database)
         .map(|service| (service.name.clone(), Condition::Started))
         .collect();
-    if databases.is_empty() || services.iter().any(migrates) {
+    if services.iter().any(migrates) {
         return;
     }
     let of = |(index, service): (usize, &Service)| {
@@ -156,13 +157,19 @@ fn add_migration(services: &mut Vec<Service>, notes: &mut Vec<String>) {
     let Some((index, command)) = services.iter().enumerate().find_map(of) else { return };
     let service = &mut services[index];
     notes.push(format!("no service runs the migrations of {}, so `{command}` runs before it", service.name));
+    // The service may do without.
+    let script = format!("{command} || echo 'error: the migration failed'");
+    if databases.is_empty() || uses_sqlite(service) {
+        // The database is a file on its own disk.
+        // Its command may name another copy of the sources than its folder.
+        let own = service.command.iter().find(|word| word.ends_with("/manage.py") && !word.contains(' '));
+        service.setup.push(own.map_or(script.clone(), |own| script.replace("manage.py", own)));
+        return;
+    }
     let migration = Service {
         name: format!("{}-migrate", service.name),
         aliases: Vec::new(),
-        // The service may do without.
-        command: ["sh", "-c", &format!("{command} || echo 'error: the migration failed'")]
-            .map(str::to_owned)
-            .to_vec(),
+        command: ["sh", "-c", &script].map(str::to_owned).to_vec(),
         after: databases,
         health: None,
         ports: Vec::new(),
@@ -175,6 +182,20 @@ fn add_migration(services: &mut Vec<Service>, notes: &mut Vec<String>) {
     };
     service.after.push((migration.name.clone(), Condition::Completed));
     services.push(migration);
+}
+
+/// Whether Django's settings name no other database than SQLite.
+fn uses_sqlite(service: &Service) -> bool {
+    let folder = service.find("manage.py").and_then(|path| Some(path.parent()?.to_owned()));
+    let files = folder.iter().flat_map(|folder| steps::matching(folder, "*/settings.py"));
+    let text: String = files.filter_map(|file| read_text(&file).ok()).collect();
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let mut engines = lines
+        .filter(|line| {
+            line.contains("ENGINE") || line.contains("DATABASE_URL") || line.contains("database_url")
+        })
+        .peekable();
+    engines.peek().is_some() && engines.all(|line| line.contains("backends.sqlite3") && !line.contains("env"))
 }
 
 /// Whether the command of `service`, or a script that it names, runs migrations.

@@ -47,6 +47,8 @@ pub(super) struct Service {
     /// Secrets and configs that have no file: path and content.
     pub(super) texts: Vec<(String, String)>,
     pub(super) named_volumes: Vec<String>,
+    /// Lines for a shell that prepare its disk.
+    pub(super) setup: Vec<String>,
     /// The folders of the programs that its build installed.
     pub(super) installed: Option<String>,
     pub(super) folder: String,
@@ -66,6 +68,10 @@ pub(super) struct Service {
 const KNOWN: &str = "image build command entrypoint environment env_file depends_on ports expose volumes working_dir user restart \
     deploy scale cpus mem_limit profiles secrets configs networks healthcheck links container_name hostname \
     labels logging platform pull_policy stdin_open tty init develop";
+
+/// The programs of known images whose names don't end with `-server`.
+const SERVERS: [&str; 8] =
+    ["postgres", "mysqld", "mariadbd", "mongod", "nginx", "nginx-debug", "haproxy", "memcached"];
 
 impl Service {
     pub(super) fn read(name: &str, value: &Value, document: &Value, notes: &mut Vec<String>) -> Result<Self> {
@@ -114,9 +120,14 @@ impl Service {
         if archive.is_none() {
             service.adapt(&command.concat());
             service.follow_conventions(notes);
-            // Debian's tools look for another node, and each call starts Erlang. The port opens when the node has booted.
-            let is_rabbitmq = service.known().is_some_and(|image| image.names[0] == "rabbitmq");
-            let check = service.health.take_if(|check| is_rabbitmq && check.contains("rabbitmq"));
+            service.make_mount_points(value, &stage.volumes);
+            // Debian's tools for RabbitMQ look for another node, and each call starts Erlang. MongoDB's shell is a package of its own.
+            let name = service.known().map_or("", |image| image.names[0]);
+            let check = service.health.take_if(|check| {
+                ["rabbitmq", "mongo"].contains(&name)
+                    && check.contains(name)
+                    && !check.contains("rs.initiate")
+            });
             service
                 .left_out
                 .extend(check.map(|check| format!("healthcheck `{check}`: others wait for its port")));
@@ -143,6 +154,14 @@ impl Service {
     /// Its image, if hogwash has an entrypoint for it.
     pub(super) fn known(&self) -> Option<&'static Image> {
         Image::find(&self.image)
+    }
+
+    /// Whether it runs the server of its known image, and not one of the tools that come with it.
+    pub(super) fn runs_server(&self) -> bool {
+        let is_server = |word: &str| {
+            word.ends_with("-server") || word.ends_with(".conf") || SERVERS.contains(&steps::name(word))
+        };
+        self.command.first().is_none_or(|first| first.starts_with('-') || is_server(first))
     }
 
     /// The folders of the repository with its sources.
@@ -202,6 +221,20 @@ impl Service {
         self.recipe.as_ref().filter(|recipe| self.archive.is_none() && recipe.has_work())
     }
 
+    /// Makes the folders of volumes that start empty, as Docker does. Entrypoints of known images make their own.
+    fn make_mount_points(&mut self, value: &Value, of_image: &[String]) {
+        let is_folder = |(target, source): &(String, &Value)| {
+            !text(source).is_some_and(|source| is_of_machine(&source, target))
+                && !steps::name(target).contains('.')
+        };
+        let targets = entries(value.get("volumes")).filter(is_folder).map(|(target, _)| target);
+        let mut missing: Vec<String> = targets.chain(of_image.iter().cloned()).collect();
+        missing.retain(|target| self.find(target).is_none() && !target.ends_with("node_modules"));
+        if !missing.is_empty() && self.known().is_none() {
+            self.setup.push(format!("mkdir -p {}", command::line(&missing)));
+        }
+    }
+
     /// Does what the READMEs of repositories usually ask for.
     fn follow_conventions(&mut self, notes: &mut Vec<String>) {
         let template = variables::TEMPLATES.iter().find_map(|end| self.find(&format!(".env{end}")));
@@ -215,11 +248,35 @@ impl Service {
             notes.push(format!("{} has no command, so `npm start` runs", self.name));
             self.command = ["npm", "start"].map(str::to_owned).to_vec();
         }
+        // Images from before 2020 needed no password.
+        let passwords = ["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD", "POSTGRES_HOST_AUTH_METHOD"];
+        if self.known().is_some_and(|image| image.names[0] == "postgres")
+            && self.runs_server()
+            && passwords.iter().all(|name| self.secret(name).is_none())
+        {
+            notes.push(format!("{} has no `POSTGRES_PASSWORD`, so it accepts any password", self.name));
+            self.environment.insert(passwords[2].to_owned(), "trust".to_owned());
+        }
     }
 
     /// Sets the command. What it would install at each start becomes part of the build.
     fn adapt(&mut self, words: &[String]) {
-        let adapted = command::adapted(words);
+        let manifest = self.find("package.json").and_then(|path| read_text(&path).ok()).unwrap_or_default();
+        let mut adapted =
+            command::adapted(&command::watcher(words, &manifest).unwrap_or_else(|| words.to_vec()));
+        if let Some(first) = adapted.words.first_mut() {
+            // An entrypoint may install what its Dockerfile doesn't.
+            let script =
+                self.find(first).filter(|_| self.to_build().is_none()).and_then(|path| read_text(&path).ok());
+            adapted.build.insert_str(0, &command::installs(&script.unwrap_or_default()));
+            // Package managers install programs elsewhere here.
+            let is_installed = ["python", "node", "ruby"].contains(&image_name(&self.image))
+                && first.starts_with("/usr/local/bin/")
+                && self.find(first).is_none();
+            if is_installed {
+                *first = steps::name(first).to_owned();
+            }
+        }
         self.command = adapted.words;
         self.left_out.extend(adapted.changes);
         if adapted.build.is_empty() {
@@ -266,6 +323,8 @@ impl Service {
                 self.named_volumes.extend(Some(source).filter(|name| !name.is_empty()));
             } else if is_of_machine(&source, &target) {
                 self.left_out.push(format!("volume `{source}`, which belongs to the machine"));
+            } else if let Some(template) = variables::template(&path).filter(|_| !path.exists()) {
+                self.mounts.push((template, target));
             } else if !path.exists() || is_data(&target) {
                 self.left_out.push(format!("what is in `{target}`: it starts empty"));
             } else {
@@ -305,7 +364,8 @@ impl Service {
             reason = "a number of cores; saturates"
         )]
         let whole = |cores: f64| cores.ceil().max(1.0) as u64;
-        self.cores = cores.and_then(|cores| cores.parse().ok()).map(whole);
+        // A limit of 0 is none.
+        self.cores = cores.and_then(|cores| cores.parse().ok()).filter(|cores| *cores > 0.0).map(whole);
         let memory = limits.and_then(|limits| limits.get("memory")).or_else(|| value.get("mem_limit"));
         self.memory = memory.and_then(text).and_then(|memory| bytes(&memory));
         if let Some(policy) =
@@ -399,7 +459,7 @@ fn health(check: &Value) -> Option<String> {
 /// `512m` as a scenario writes it.
 fn bytes(text: &str) -> Option<String> {
     let end = text.find(|letter: char| !letter.is_ascii_digit() && letter != '.').unwrap_or(text.len());
-    let number: f64 = text[..end].parse().ok()?;
+    let number: f64 = text[..end].parse().ok().filter(|number| *number > 0.0)?;
     let unit = match text[end..].trim().to_ascii_lowercase().chars().next() {
         None | Some('b') => "B",
         Some('k') => "KiB",

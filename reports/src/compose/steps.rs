@@ -207,6 +207,9 @@ fn repeated(mut words: Vec<String>, mut run: Run) -> Option<Run> {
     if matches!(words[0].as_str(), "pip" | "uv" | "pipenv") {
         words = for_one_environment(words)?;
     }
+    if words[0] == "poetry" {
+        words = for_newest_poetry(words);
+    }
     // Other commands of `gem`, and this flag, change the machine's Ruby.
     if words[0] == "gem" {
         words.retain(|word| word != "--user-install");
@@ -235,6 +238,17 @@ fn for_one_environment(words: Vec<String>) -> Option<Vec<String>> {
     }
     let is_only_pip = kept.iter().filter(|word| !word.starts_with('-')).eq(["pip", "install", "pip"]);
     (!is_only_pip).then_some(kept)
+}
+
+/// A command of Poetry without the flags that its version 2 has removed.
+fn for_newest_poetry(mut words: Vec<String>) -> Vec<String> {
+    words.retain(|word| word != "--no-update");
+    let flag = |word: String| match word.as_str() {
+        "--no-dev" => "--only=main".to_owned(),
+        "--dev" => "--all-groups".to_owned(),
+        _ => word,
+    };
+    words.into_iter().map(flag).collect()
 }
 
 /// Whether `name` fits `pattern`, in which `*` is any text and `?` any letter.
@@ -293,6 +307,15 @@ mod tests {
         let told = |run: &Run| format!("{} in {}: {}", run.words.join(" "), run.folder, run.is_optional);
         let told: Vec<String> = runs.iter().map(told).collect();
         assert_eq!(told, ["uv sync in /app: true", "yarn in /app/ui: true", "npm ci in /app/bin: false"]);
+    }
+
+    #[test]
+    fn flags_of_an_old_poetry_are_replaced() {
+        let runs = runs("poetry lock --no-update; poetry install --no-dev", "/", &Variables::new());
+        assert_eq!(
+            [runs[0].words.join(" "), runs[1].words.join(" ")],
+            ["poetry lock", "poetry install --only=main"]
+        );
     }
 
     #[test]

@@ -209,3 +209,80 @@ fn variables_are_filled_in_as_compose_does() {
     assert_eq!(filled("${B:-${A}0}"), "10");
     assert!(interpolated("${B:?say where}", &variables).unwrap_err().to_string().contains("say where"));
 }
+
+#[test]
+fn empty_variables_and_words_are_kept_and_a_limit_of_zero_is_none() {
+    let compose = "services: { cache: { image: redis, command: redis-server --save '', environment: { A: '', B: b c }, \
+                   deploy: { resources: { limits: { cpus: '0', memory: '0' } } } } }";
+    let text = imported(compose, &[]);
+    assert_has(&text, &["run = \"redis-server --save ''\"", "env = [", "  \"A=\",", "  \"B=b c\","]);
+    assert!(!text.contains("memory") && !text.contains("cores"), "{text}");
+}
+
+#[test]
+fn only_servers_of_known_images_are_awaited_and_they_start_without_a_password() {
+    let text =
+        imported("services: { data: { image: postgres, command: 'true' }, db: { image: postgres } }", &[]);
+    assert_eq!([text.matches("ready = ").count(), text.matches("\"trust\"").count()], [1, 1], "{text}");
+}
+
+#[test]
+fn commands_behind_scripts_are_adapted_too() {
+    let compose = "services:\n  a: { image: node, command: npm run dev, working_dir: /a, volumes: ['.:/a'] }\n  \
+                   b: { image: ruby, command: /a/enter rails s, volumes: ['.:/a'] }\n  \
+                   c: { image: python, command: /usr/local/bin/gunicorn c }\n  \
+                   maildev: { image: node, command: maildev }";
+    let files = [
+        ("package.json", r#"{"scripts": {"dev": "nodemon -L --watch src -r dotenv/config src/a.js"}}"#),
+        ("enter", "#!/bin/sh\n# Don't.\nbundle check || bundle install\nexec \"$@\""),
+    ];
+    let lines = [
+        "run = \"node -r dotenv/config src/a.js\"",
+        "# left out without `--build`: bundle install",
+        "run = \"gunicorn c\"",
+        "absent = \"maildev\"",
+    ];
+    assert_has(&imported(compose, &files), &lines);
+}
+
+#[test]
+fn users_try_routes_below_the_locations_of_a_proxy_and_mongodb_is_checked_beside_them() {
+    let compose = "services:\n  nginx: { image: nginx, ports: ['80:80'], volumes: ['./a.conf:/etc/nginx/conf.d/a.conf'] }\n  \
+                   api: { image: node, command: node a.js, volumes: ['./api:/api'], environment: [URL=mongodb://db/a?w=majority] }\n  \
+                   db: { image: mongo }";
+    let files =
+        [("a.conf", "location /api/ {\n proxy_pass http://api/;\n}"), ("api/a.js", "app.get('/notes', all)")];
+    let lines = ["paths = \"/ /notes /api/notes\"", "beside = \"mongodb://db:27017/hogwash?journal=true\""];
+    assert_has(&imported(compose, &files), &lines);
+}
+
+#[test]
+fn the_image_of_the_project_is_built_and_missing_variables_are_named() {
+    let compose =
+        "services: { app: { image: 'ghcr.io/a/shop:1', environment: ['A=${NO_A}$$B${NO_C:-c}$NO_D'] } }";
+    let files = [
+        ("Shop/compose.yaml", compose),
+        ("Shop/Dockerfile", "FROM python\nCMD shop"),
+        ("Shop/env-example-a", ""),
+    ];
+    let folder = folder("", &files);
+    let project = Project::read(&folder.path().join("Shop"), &ComposeArgs::default()).unwrap();
+    assert_eq!(project.services[0].command, ["sh", "-c", "shop"]);
+    assert_eq!(project.notes[0], "no value for NO_A, NO_D: set variables in `.env`, as in env-example-a");
+}
+
+#[test]
+fn a_database_in_a_file_is_migrated_on_the_disk_of_its_service() {
+    let compose = "services: { web: { image: python, command: gunicorn, working_dir: /a, volumes: ['.:/a'] }, db: { image: postgres } }";
+    let of = |settings: &str| imported(compose, &[("manage.py", "django"), ("site/settings.py", settings)]);
+    let setup = "setup = \"python manage.py migrate --noinput || echo 'error: the migration failed'\"";
+    assert_has(&of("'ENGINE': 'django.db.backends.sqlite3'\n# 'ENGINE': 'other'"), &[setup]);
+    assert_has(&of("'ENGINE': 'django.db.backends.postgresql'"), &["[nodes.web-migrate]"]);
+}
+
+#[test]
+fn volumes_that_start_empty_are_folders() {
+    let compose = "services: { app: { build: ., volumes: ['data:/data', './logs:/logs', './.env:/.env', /app/node_modules] } }";
+    let text = imported(compose, &[("Dockerfile", "FROM python\nVOLUME [\"/up loads\"]\nCMD app")]);
+    assert_has(&text, &["setup = \"mkdir -p /data /logs '/up loads'\""]);
+}

@@ -119,6 +119,9 @@ impl<'a> Tools<'a> {
                 start(&["npm", "install", "--no-package-lock", "--legacy-peer-deps"].map(str::to_owned))
                     .map_err(|_| error)
             }
+            Err(error) if lacks_own_package(&words, &error.to_string()) => {
+                start(&[&words[..], &["--no-root".to_owned()]].concat())
+            }
             result => result,
         }
     }
@@ -251,6 +254,11 @@ impl<'a> Tools<'a> {
     }
 }
 
+/// Whether Poetry has failed only because the project is no package, which its version 1 accepted.
+fn lacks_own_package(words: &[String], error: &str) -> bool {
+    words[0] == "poetry" && error.contains("The current project could not be installed")
+}
+
 /// The `PATH` of this process.
 pub(super) fn machine_path() -> String {
     let path = std::env::var_os("PATH").unwrap_or_default();
@@ -272,6 +280,22 @@ pub(super) fn is_installed(program: &str) -> bool {
 
 /// How to get `program`.
 pub(crate) fn missing(program: &str) -> String {
+    if program == "mongosh" {
+        return "this machine has no `mongosh`: install it, for example with `npm install -g mongosh`"
+            .to_owned();
+    }
     let package = PACKAGES.iter().find(|(name, _)| *name == program).map_or(program, |(_, package)| package);
     format!("this machine has no `{program}`: install it, for example with `apt-get install {package}`")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn poetry_is_run_again_only_if_the_project_is_no_package() {
+        let words = ["poetry".to_owned()];
+        assert!(lacks_own_package(&words, "Error: The current project could not be installed: no folder"));
+        assert!(!lacks_own_package(&words, "version solving failed"));
+    }
 }

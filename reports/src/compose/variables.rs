@@ -3,7 +3,7 @@
 use super::file::read_text;
 use anyhow::{Context, Result, bail};
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Variables by name.
 pub(super) type Variables = BTreeMap<String, String>;
@@ -16,14 +16,36 @@ pub(super) fn of_file(path: &Path, outer: &Variables, notes: &mut Vec<String>) -
     if let Ok(text) = read_text(path) {
         return Some(parse(&text, outer));
     }
+    let template = template(path)?;
+    let [name, other] = [path, &template].map(|path| path.file_name().unwrap_or_default().to_string_lossy());
+    notes.push(format!("`{name}` doesn't exist, so `{other}` is used"));
+    Some(parse(&read_text(&template).ok()?, outer))
+}
+
+/// The file that users copy to `path`, such as `.env.example`.
+pub(super) fn template(path: &Path) -> Option<PathBuf> {
     let name = path.file_name()?.to_string_lossy();
+    let bare = name.trim_start_matches('.');
     let others = TEMPLATES.iter().map(|end| format!("{name}{end}"));
     let others = others.chain(["example", "sample"].map(|start| format!("{start}{name}")));
-    let template = others
-        .chain([format!("{}.example", name.trim_start_matches('.'))])
-        .find(|other| path.with_file_name(other).is_file())?;
-    notes.push(format!("`{name}` doesn't exist, so `{template}` is used"));
-    Some(parse(&read_text(&path.with_file_name(template)).ok()?, outer))
+    let others = others.chain(TEMPLATES.iter().map(|end| format!("{bare}{end}")));
+    let others =
+        others.chain([format!("{name}_example"), format!("{name}_sample"), format!(".example{name}")]);
+    others.map(|other| path.with_file_name(other)).find(|other| other.is_file())
+}
+
+/// The variables that `text` needs, since they have no default, and that aren't set.
+pub(super) fn unset(text: &str, variables: &Variables) -> Vec<String> {
+    let name = |rest: &str| {
+        let inner = rest.strip_prefix('{');
+        let is_end = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
+        let name = inner.unwrap_or(rest).split(is_end).next()?;
+        let has_default = inner.is_some_and(|inner| !inner[name.len()..].starts_with('}'));
+        (!name.is_empty() && !has_default && !variables.contains_key(name)).then(|| name.to_owned())
+    };
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let parts = lines.flat_map(|line| line.split("$$")).flat_map(|part| part.split('$').skip(1));
+    Vec::from_iter(parts.filter_map(name).collect::<std::collections::BTreeSet<_>>())
 }
 
 /// The lines `NAME=value` of an env file. A value in quotation marks may have several lines.

@@ -10,6 +10,8 @@ use super::write::quoted;
 const FRONTS: [&str; 9] = ["nginx", "haproxy", "proxy", "gateway", "api", "backend", "web", "app", "server"];
 /// Requests per second to each store.
 const RATE: usize = 10;
+/// A protocol that clients only use beside another.
+const MONGODB: &str = "mongodb";
 
 /// The keys of `[workload]`, each with its value in TOML and a comment.
 pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
@@ -28,7 +30,8 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         let own = project.services.iter().filter(|service| {
             service.known().is_none() && (front.known().is_some() || service.name == front.name)
         });
-        let routes = Routes::of(&own.flat_map(Service::sources).collect::<Vec<_>>());
+        let mut routes = Routes::of(&own.flat_map(Service::sources).collect::<Vec<_>>());
+        configurations(front).iter().for_each(|text| routes.add_locations(text));
         if given("client").is_none_or(|client| client == "web") {
             let how = "Clients use what an OpenAPI description offers, or else try out these guesses from the sources.\n\
                        `http-create`, `http-read` and `http-login` say it by hand.";
@@ -36,8 +39,8 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
             key("fields", quoted(&routes.fields().join(" ")), "");
         }
         stores.retain(|store| store.role != front.role());
-    } else if !stores.is_empty() {
-        let first = stores.remove(0);
+    } else if let Some(first) = stores.iter().position(|store| store.protocol != MONGODB) {
+        let first = stores.remove(first);
         for (name, value) in [
             ("client", first.protocol),
             ("target", &first.role),
@@ -50,6 +53,14 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
             }
         }
         key("port", first.port.to_string(), "");
+    } else {
+        stores.retain(|_| given("client").is_some());
+    }
+    // Clients ask for as much durability as the services do.
+    let mut values = project.services.iter().flat_map(|service| service.environment.values());
+    if values.any(|value| value.contains("journal=true") || value.contains("w=majority")) {
+        let of_mongo = stores.iter_mut().filter(|store| store.protocol == MONGODB);
+        of_mongo.for_each(|store| store.database.push_str("?journal=true"));
     }
     if !stores.is_empty() {
         let urls: Vec<String> = stores.iter().map(Store::url).collect();
@@ -90,15 +101,18 @@ fn front(services: &[Service]) -> Option<&Service> {
 
 /// Whether nginx passes plain HTTP on, and doesn't only serve files.
 fn is_proxy(service: &Service) -> bool {
+    configurations(service).iter().any(|text| text.contains("_pass ") && !text.contains("301 https"))
+}
+
+/// The texts of its files for nginx.
+fn configurations(service: &Service) -> Vec<String> {
     let own =
         service.files.iter().chain(&service.mounts).filter(|(_, target)| target.starts_with("/etc/nginx"));
     let files = own.flat_map(|(source, _)| {
         [vec![source.clone()], super::steps::matching(source, "*"), super::steps::matching(source, "*/*")]
             .concat()
     });
-    files
-        .filter_map(|file| read_text(&file).ok())
-        .any(|text| text.contains("_pass ") && !text.contains("301 https"))
+    files.filter_map(|file| read_text(&file).ok()).collect()
 }
 
 /// The port on which a known image listens.
@@ -134,7 +148,8 @@ struct Store {
 
 impl Store {
     fn of(service: &Service) -> Option<Self> {
-        let protocol = service.known()?.names[0];
+        let protocol = Some(service.known()?.names[0]).filter(|name| *name != "mongo").unwrap_or(MONGODB);
+        let has_none = |flags: &[&str]| flags.iter().all(|name| !service.command.join(" ").contains(name));
         let (user, password, database) = match protocol {
             "postgres" => {
                 let user = service.secret("POSTGRES_USER").unwrap_or_else(|| "postgres".to_owned());
@@ -146,11 +161,11 @@ impl Store {
             }
             // The entrypoint makes this user.
             "mysql" => ("hogwash".to_owned(), String::new(), "hogwash".to_owned()),
-            "redis"
-                if ["--replicaof", "--slaveof", "--sentinel"]
-                    .iter()
-                    .all(|name| !service.command.join(" ").contains(name)) =>
-            {
+            // These clients neither log in nor look for a primary.
+            MONGODB if has_none(&["--auth", "--keyFile", "--replSet", "--config", "-f "]) => {
+                (String::new(), String::new(), "hogwash".to_owned())
+            }
+            "redis" if has_none(&["--replicaof", "--slaveof", "--sentinel"]) => {
                 let file = service
                     .command
                     .iter()
@@ -166,11 +181,7 @@ impl Store {
             _ => return None,
         };
         // Other services of the image are its clients, such as a backup.
-        let is_server = service.command.first().is_none_or(|first| {
-            first.starts_with('-')
-                || service.command.join(" ").contains("-server")
-                || ["postgres", "mysqld", "mariadbd"].contains(&first.as_str())
-        });
+        let is_server = service.runs_server() || service.command.join(" ").contains("-server");
         is_server.then_some(Self {
             protocol,
             role: service.role(),

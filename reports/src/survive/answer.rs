@@ -209,5 +209,9 @@ impl Answer {
 /// A time that users notice: requests come too seldom to measure less than a tenth of a second.
 fn seconds(nanoseconds: u64) -> String {
     let tenths = nanoseconds.div_ceil(SECOND_NS / 10);
-    if tenths < 100 { format!("{}.{} s", tenths / 10, tenths % 10) } else { length(nanoseconds) }
+    if nanoseconds < 10 * SECOND_NS {
+        format!("{}.{} s", tenths / 10, tenths % 10)
+    } else {
+        length(nanoseconds)
+    }
 }

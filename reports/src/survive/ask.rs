@@ -149,11 +149,12 @@ impl Work<'_> {
         let (seen, _) = self.system.seen(&plan, &windows, false)?;
         let (mut rest, mut is_broken) = (Vec::new(), false);
         for (place, (index, seen)) in indexes.iter().zip(seen).enumerate() {
-            let answer = Answer::new(&plan, &self.questions[*index].name, &seen);
+            let mut answer = Answer::new(&plan, &self.questions[*index].name, &seen);
             let is_unchecked = seen.data.values().any(|fate| *fate == Fate::Unchecked);
             if is_broken || (!seen.is_over && place > 0) {
                 rest.push(*index);
             } else if matches!(answer.outcome, Outcome::Survived | Outcome::NoEffect) && !is_unchecked {
+                answer.causes = cause::delay(&plan, &self.questions[*index], &seen, &answer);
                 self.answered(answer);
             } else {
                 is_broken = answer.back_ns.is_none();
@@ -213,7 +214,7 @@ impl Work<'_> {
                     before.brief()
                 ));
             }
-            _ => {}
+            _ => answer.causes = cause::delay(&plan, question, &seen, &answer),
         }
         self.answered(answer);
         Ok(())

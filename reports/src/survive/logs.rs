@@ -50,6 +50,8 @@ impl Logs {
         let Some(node) = self.nodes.get_mut(event.node.0 as usize) else { return };
         match &event.fact {
             Fact::Boot { .. } => (node.ended, node.lines) = (None, VecDeque::new()),
+            // hogwash's own clients make their table once they miss it.
+            Fact::Note { text } if text.contains("hogwash_kv") => {}
             Fact::Note { text } | Fact::Panic { message: text } => {
                 if node.lines.len() == LINES_MOST {
                     node.lines.pop_front();

@@ -99,6 +99,13 @@ impl Question {
         self.settings.is_empty() && !self.harms.is_empty() && self.harms.iter().all(ends)
     }
 
+    /// Whether packets vanish, so that no program is told of the fault.
+    pub(super) fn drops_packets(&self) -> bool {
+        self.harms
+            .iter()
+            .any(|harm| matches!(harm.inject, Inject::Cut(_) | Inject::Loss(_) | Inject::StaleNames(_)))
+    }
+
     /// The nodes that lose their disks.
     pub(super) fn lost_disks(&self) -> Vec<&str> {
         self.harms

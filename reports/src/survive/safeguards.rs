@@ -61,6 +61,9 @@ pub(super) fn for_answer(
         let may_have_lost =
             |role: &&Role<'_>| answer.lost.contains_key(role.name) || answer.lost.contains_key(&seen.main);
         base = roles.iter().filter(may_have_lost).fold(base, durable);
+        if roles.iter().filter(may_have_lost).any(|role| role.image() == Some("mongo")) {
+            base = journaled(base, plan);
+        }
     }
     let stays_down = |role: &&Role<'_>| {
         seen.down.iter().any(|ending| ending.role == role.name && cause::is_for_good(plan, ending))
@@ -109,6 +112,35 @@ fn is(role: &Role<'_>, name: &str) -> bool {
     let program = role.key("run").split_whitespace().next().unwrap_or_default();
     let is_named = program.rsplit('/').next().is_some_and(|program| program.starts_with(name));
     is_named || (role.image() == Some(name) && !program.ends_with("sh"))
+}
+
+/// Adds `journal=true` to the URLs of MongoDB in the variables of programs, and to that of hogwash's own clients.
+fn journaled(mut safeguard: Safeguard, plan: &Plan) -> Safeguard {
+    let urls = plan.settings.iter().filter(|(name, _)| name.ends_with(".env") || *name == "workload.beside");
+    let before = safeguard.settings.len();
+    for (name, text) in urls {
+        let words = programs::words(text).unwrap_or_default();
+        let is_url = |word: &String| word.contains("mongodb://") && !word.contains("journal=");
+        let changed = |word: &String| {
+            let sign = match () {
+                () if word.contains('?') => "&",
+                () if word.matches('/').count() > 2 => "?",
+                () => "/?",
+            };
+            let word = if is_url(word) { format!("{word}{sign}journal=true") } else { word.clone() };
+            if name.ends_with(".env") { crate::program::quoted(&word) } else { word }
+        };
+        if words.iter().any(is_url) {
+            safeguard.settings.push((name.clone(), words.iter().map(changed).collect::<Vec<_>>().join(" ")));
+        }
+    }
+    let changed = safeguard.settings[before..].iter().filter_map(|(name, _)| name.rsplit_once('.'));
+    let names: Vec<&str> =
+        changed.map(|(role, key)| if key == "env" { role } else { "hogwash's clients" }).collect();
+    safeguard
+        .with
+        .extend((!names.is_empty()).then(|| format!("`journal=true` in the URLs of {}", names.join(", "))));
+    safeguard
 }
 
 fn durable(safeguard: Safeguard, role: &Role<'_>) -> Safeguard {

@@ -16,6 +16,8 @@ const PATIENCE_NS: u64 = 5 * SECOND_NS;
 const CALM_NS: u64 = 4 * SECOND_NS;
 /// A start has failed once a program has ended this often.
 const ENDINGS_MOST: usize = 5;
+/// A start has failed once a program that clients need has been down for this time.
+const GONE_NS: u64 = 15 * SECOND_NS;
 
 /// The time of one question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +87,7 @@ pub(super) struct Watching {
     pub(super) logs: Logs,
     /// The names of the stores that clients use by turns: the service, and those beside it.
     stores: Vec<String>,
+    target: String,
     are_clients: Vec<bool>,
     /// Roles whose processes may end.
     idle: BTreeSet<String>,
@@ -117,6 +120,7 @@ impl Watching {
             data: Data::default(),
             logs: Logs::new(plan),
             stores: stores(plan),
+            target: setting(plan, "workload.target").to_owned(),
             are_clients: plan.nodes.iter().map(|node| node.is_client()).collect(),
             idle: idle.clone(),
             notes: Vec::new(),
@@ -196,12 +200,19 @@ impl Watching {
         if let Some((calm_ns, _)) = self.start.filter(|(_, next_ns)| *next_ns <= self.now_ns) {
             self.start = Some((calm_ns, self.now_ns + SECOND_NS));
             let endings = &self.logs.endings;
-            let is_stuck = endings.iter().filter(|ending| !ending.is_success).count() >= ENDINGS_MOST
+            let is_gone = |ending: &Ending| !ending.is_success && ending.at_ns + GONE_NS <= self.now_ns;
+            let is_stuck = (endings.iter().filter(|ending| !ending.is_success).count() >= ENDINGS_MOST
+                || self.logs.down().iter().filter(|ending| self.is_needed(&ending.role)).any(is_gone))
                 && self.back(self.whole(), |_| true).is_none();
             if is_stuck || self.ready_ns().is_some() {
                 self.stop.store(true, Ordering::Relaxed);
             }
         }
+    }
+
+    /// Whether clients send requests to `role`.
+    fn is_needed(&self, role: &str) -> bool {
+        self.target == role || self.stores.iter().any(|store| store == role)
     }
 
     fn fail(&mut self, id: Id, otherwise: &str) {
@@ -270,7 +281,8 @@ impl Watching {
         let end_ns = self.back(window, |store| store == 0).unwrap_or(window.to_ns.min(self.now_ns));
         let notes = || self.notes.iter().filter(|(at_ns, _)| window.has(*at_ns)).map(|(_, text)| text);
         let last = self.failures(window).max_by_key(|(request, _)| {
-            (request.sent_ns + CALM_NS > window.to_ns, request.store, request.sent_ns)
+            // A store that still fails at the end explains why the service does.
+            ((request.sent_ns + CALM_NS > window.to_ns).then_some(request.store), request.sent_ns)
         });
         let has_failures = last.is_some();
         let is_own = |ending: &&Ending| window.has(ending.at_ns) && !self.idle.contains(&ending.role);
@@ -378,6 +390,15 @@ mod tests {
         assert_eq!((seen.sent, seen.out_ns), (3, 6 * SECOND_NS));
         assert_eq!(seen.failed, [("no answer".to_owned(), 1), ("status 500".to_owned(), 1)].into());
         assert!(seen.is_over && seen.back_ns.is_some());
+    }
+
+    #[test]
+    fn a_store_that_recovered_earlier_is_not_the_last_failure() {
+        let seen = seen(
+            "10s client submit id=1.0 attempt=1\n11s client give-up id=1.0\n\
+             20s client submit id=0.2 attempt=1\n21s client refuse id=0.2 status=500\n",
+        );
+        assert_eq!(seen.last_failure.unwrap().1, "500");
     }
 
     #[test]

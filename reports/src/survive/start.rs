@@ -2,6 +2,7 @@
 
 use super::cause::short;
 use super::data::Fate;
+use super::roles::{self, Role};
 use super::seen::{Watching, stores};
 use super::system::System;
 use super::{SECOND_NS, setting};
@@ -31,7 +32,7 @@ pub(crate) struct Failure {
 impl System<'_> {
     /// Runs the system without faults until it serves. What clients find out becomes part of the plan.
     pub(crate) fn start(&mut self) -> Result<Result<Start, Failure>> {
-        let mut notes = Vec::new();
+        let (mut notes, mut waits) = (Vec::new(), Vec::new());
         loop {
             let mut plan = self.plan.clone();
             (plan.duration_ns, plan.drain_ns) = (START_NS, SECOND_NS);
@@ -41,9 +42,15 @@ impl System<'_> {
             let seen = watching.all();
             let loses = seen.data.values().any(|fate| matches!(fate, Fate::Lost(_)));
             if let Some(ready_ns) = watching.ready_ns().filter(|_| !loses) {
-                notes.splice(..0, self.adopt(&watching));
+                notes.splice(..0, [self.adopt(&watching), waits].concat());
                 // Later runs start in a slightly different order.
                 return Ok(Ok(Start { ready_ns: ready_ns + SECOND_NS, notes }));
+            }
+            if waits.is_empty() && !self.is_stopped() {
+                waits = self.wait_for_stores(&watching);
+                if !waits.is_empty() {
+                    continue;
+                }
             }
             // A wrong guess may end a program, or mislead clients.
             let has_answered = seen
@@ -76,6 +83,38 @@ impl System<'_> {
                 }
             }
         }
+    }
+
+    /// Lets each program that a store has refused wait for its stores, and returns notes about it.
+    fn wait_for_stores(&mut self, watching: &Watching) -> Vec<String> {
+        let plan = self.plan.clone();
+        let roles = roles::roles(&plan, &self.idle);
+        let down = watching.logs.down();
+        let mut said = watching.logs.last_words();
+        said.extend(watching.logs.endings.iter().map(|ending| (ending.node.clone(), ending.why.clone())));
+        let is_refused = |role: &&Role<'_>| {
+            said.iter()
+                .any(|(node, line)| role.nodes.contains(node) && line.to_lowercase().contains("refused"))
+        };
+        let mut notes = Vec::new();
+        for role in roles.iter().filter(|role| !role.is_store()).filter(is_refused) {
+            let is_missing = |store: &&Role<'_>| {
+                store.is_store()
+                    && down.iter().all(|ending| ending.role != store.name)
+                    && role.key("after").split_whitespace().all(|name| name != store.name)
+            };
+            let stores: Vec<&str> = roles.iter().filter(is_missing).map(|store| store.name).collect();
+            if !stores.is_empty() {
+                let after = format!("{} {}", role.key("after"), stores.join(" "));
+                self.plan.settings.insert(format!("{}.after", role.name), after.trim().to_owned());
+                notes.push(format!(
+                    "{} doesn't work if it starts before {}, and has no `depends_on`: here, its first start waits",
+                    role.name,
+                    stores.join(", ")
+                ));
+            }
+        }
+        notes
     }
 
     /// Takes over what a successful start has shown, and returns notes about it.
@@ -136,6 +175,9 @@ fn reasons(watching: &Watching) -> Vec<String> {
     let mut said: BTreeMap<String, (&str, String)> =
         watching.logs.last_words().into_iter().map(|(node, line)| (node, ("says", line))).collect();
     said.extend(seen.endings.iter().map(|ending| (ending.node.clone(), ("ends", ending.why.clone()))));
+    // What ends is more likely the cause.
+    let mut said = Vec::from_iter(said);
+    said.sort_by_key(|(_, (verb, _))| *verb != "ends");
     for (node, (verb, line)) in said {
         reasons.push(format!("{node} {verb}: {}", short(&line)));
         let missing = line

@@ -151,8 +151,10 @@ impl Survey<'_> {
 
     /// The causes of `answer`, or a reference to the first answer with the same ones.
     pub(crate) fn causes(&self, answer: &Answer) -> Vec<String> {
-        let is_alike =
-            |other: &&Answer| other.causes == answer.causes && other.only_together == answer.only_together;
+        let is_alike = |other: &&Answer| {
+            other.causes == answer.causes
+                && (other.outcome, other.only_together) == (answer.outcome, answer.only_together)
+        };
         match self.answers.iter().find(is_alike) {
             Some(first) if first.question != answer.question && !answer.causes.is_empty() => {
                 vec![format!("the same cause as when {}", first.question)]
@@ -167,10 +169,10 @@ impl Survey<'_> {
         tried.chain([self.command(answer)]).collect()
     }
 
-    /// The lines below an answer that needs a look. The last one is its command.
+    /// The lines below an answer that needs a look. Unless it is survived, the last one is its command.
     fn details(&self, answer: &Answer) -> Vec<String> {
         if matches!(answer.outcome, Outcome::Survived | Outcome::NoEffect) {
-            return Vec::new();
+            return self.causes(answer);
         }
         [self.causes(answer), self.helps(answer)].concat()
     }
@@ -191,7 +193,11 @@ impl Survey<'_> {
             for answer in answers {
                 let mut question = escaped(&answer.question);
                 let mut details = self.details(answer);
-                details.last_mut().into_iter().for_each(|command| *command = format!("`{command}`"));
+                details
+                    .last_mut()
+                    .filter(|_| !is_long)
+                    .into_iter()
+                    .for_each(|command| *command = format!("`{command}`"));
                 for line in details {
                     let _ = write!(question, "<br><sub>{}</sub>", prose(&line));
                 }

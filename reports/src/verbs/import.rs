@@ -47,6 +47,8 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
     let text = project.scenario(output.parent().unwrap_or(Path::new("")));
     std::fs::write(&output, text).with_context(|| format!("`{}` can't be written", output.display()))?;
     println!("{}", output.display());
-    say(&format!("next: {} survive {}", program.call(), quoted(&output.display().to_string())));
+    let (call, output) = (program.call(), quoted(&output.display().to_string()));
+    let first = if unbuilt.is_empty() { "" } else { "this command again with `--build --force`, then " };
+    say(&format!("next: {first}{call} survive {output}"));
     Ok(Exit::Success)
 }

@@ -194,6 +194,12 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     } else if path.is_dir() && arguments.system.starts_with(['.', '/']) {
         bail!(compose::no_compose_file(path));
     } else {
+        if arguments.compose.build {
+            say(
+                program,
+                "note: `--build` is for compose files: `import --build --force` builds, and writes the scenario file again",
+            );
+        }
         library::find(&arguments.system, stack)?
     };
     let mut settings = arguments.set.clone();
