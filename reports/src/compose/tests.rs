@@ -215,7 +215,7 @@ fn empty_variables_and_words_are_kept_and_a_limit_of_zero_is_none() {
     let compose = "services: { cache: { image: redis, command: redis-server --save '', environment: { A: '', B: b c }, \
                    deploy: { resources: { limits: { cpus: '0', memory: '0' } } } } }";
     let text = imported(compose, &[]);
-    assert_has(&text, &["run = \"redis-server --save ''\"", "env = [", "  \"A=\",", "  \"B=b c\","]);
+    assert_has(&text, &[r#"run = ["redis-server", "--save", ""]"#, r#"A = """#, r#"B = "b c""#]);
     assert!(!text.contains("memory") && !text.contains("cores"), "{text}");
 }
 

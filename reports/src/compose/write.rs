@@ -46,16 +46,6 @@ fn write_service(text: &mut String, service: &Service, all: &[Service], folder: 
     keys.extend((!aliases.is_empty()).then(|| ("aliases", listed(&aliases))));
     let user = user(service, folder);
     keys.extend(user.iter().flatten().map(|user| ("user", user.to_string())));
-    let value = |(name, value): (&String, &String)| {
-        let is_path = name == "PATH" && service.archive.is_none();
-        (name.clone(), if is_path { path(service, value) } else { value.clone() })
-    };
-    let mut variables: Vec<(String, String)> = service.environment.iter().map(value).collect();
-    // A table can't have empty values.
-    if variables.iter().any(|(_, value)| value.trim().is_empty()) {
-        let line = |(name, value)| format!("  {},\n", quoted(&format!("{name}={value}")));
-        keys.push(("env", format!("[\n{}]", variables.drain(..).map(line).collect::<String>())));
-    }
     keys.retain(|(key, _)| service.own.iter().all(|(own, _)| own != key));
     for (key, value) in
         keys.into_iter().chain(service.own.iter().map(|(key, value)| (key.as_str(), value.clone())))
@@ -69,11 +59,13 @@ fn write_service(text: &mut String, service: &Service, all: &[Service], folder: 
     for left in service.left_out.iter().chain(user.as_ref().err()) {
         comment(text, &format!("left out: {left}"));
     }
-    if !variables.is_empty() {
+    if !service.environment.is_empty() {
         let _ = write!(text, "\n[nodes.{role}.env]\n");
     }
-    for (name, value) in &variables {
-        let _ = writeln!(text, "{} = {}", quoted_key(name), quoted(value));
+    for (name, value) in &service.environment {
+        let value =
+            if name == "PATH" && service.archive.is_none() { path(service, value) } else { value.clone() };
+        let _ = writeln!(text, "{} = {}", quoted_key(name), quoted(&value));
     }
 }
 
@@ -196,14 +188,6 @@ fn listed(words: &[impl AsRef<str>]) -> String {
     if words.iter().all(|word| is_plain(word.as_ref())) {
         let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
         return quoted(&words.join(" "));
-    }
-    // A list can't have empty words.
-    if words.iter().any(|word| word.as_ref().trim().is_empty()) {
-        let words = words.iter().map(|word| match word.as_ref() {
-            word if is_plain(word) => word.to_owned(),
-            word => format!("'{}'", word.replace('\'', r"'\''")),
-        });
-        return quoted(&words.collect::<Vec<_>>().join(" "));
     }
     let words: Vec<String> = words.iter().map(|word| quoted(word.as_ref())).collect();
     format!("[{}]", words.join(", "))

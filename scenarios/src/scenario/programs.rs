@@ -103,7 +103,7 @@ pub(super) fn of_file(setting: &Setting, text: String, log: &Log) -> String {
 
 /// A list of words, as of a command: `["sh", "-c", "…"]`.
 fn listed(items: &[Spanned<DeValue<'_>>], of_file: impl Fn(&str) -> String) -> Result<String, Wrong> {
-    let words = items.iter().map(|item| Ok(quoted(&of_file(&plain(item.get_ref())?))));
+    let words = items.iter().map(|item| Ok(quoted(&of_file(&word(item.get_ref())?))));
     Ok(words.collect::<Result<Vec<_>, Wrong>>()?.join(" "))
 }
 
@@ -116,11 +116,16 @@ fn plain(value: &DeValue<'_>) -> Result<String, Wrong> {
     }
 }
 
+/// Like [`plain`], for an argument or a variable's value, which may be empty.
+fn word(value: &DeValue<'_>) -> Result<String, Wrong> {
+    value.as_str().map_or_else(|| plain(value), |text| Ok(text.to_owned()))
+}
+
 /// A table of texts as shell assignments: `A=1 B='two words'`.
 fn assignments(table: &toml::de::DeTable<'_>) -> Result<String, Wrong> {
     let one = |(name, value): (&Spanned<_>, &Spanned<DeValue<'_>>)| {
         let name: &std::borrow::Cow<'_, str> = name.get_ref();
-        Ok(format!("{name}={}", quoted(&plain(value.get_ref())?)))
+        Ok(format!("{name}={}", quoted(&word(value.get_ref())?)))
     };
     Ok(table.iter().map(one).collect::<Result<Vec<_>, Wrong>>()?.join(" "))
 }

@@ -66,11 +66,12 @@ nodes.redis.count = 2
 
 #[test]
 fn an_environment_and_a_user_are_written_as_people_do() {
-    let with = r#"run = "server", env = { PORT = 80, GREETING = "it's me" }, user = 1000, once = true"#;
+    let with = r#"run = ["server", ""], env = { PORT = 80, GREETING = "it's me", X = "" }, user = 1000, once = true"#;
     let scenario =
         read(&REDIS.replace(r#"run = "redis-server --appendonly yes --appendfsync no""#, with)).unwrap();
     let setting = |key: &str| scenario.settings[&format!("redis.{key}")].as_str();
-    assert_eq!(setting("env"), r"GREETING='it'\''s me' PORT=80");
+    assert_eq!(setting("env"), r"GREETING='it'\''s me' PORT=80 X=''");
+    assert_eq!(setting("run"), "server ''");
     assert_eq!((setting("user"), setting("once")), ("1000", "true"));
 }
 

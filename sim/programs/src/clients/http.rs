@@ -376,8 +376,11 @@ fn kind(body: &str) -> &'static str {
 impl Answer {
     /// Whether the request is only for users that are logged in. Pages redirect others to their login.
     pub(super) fn is_for_users(&self) -> bool {
-        let location = self.location.to_ascii_lowercase();
-        let is_login = ["login", "signin", "sign_in", "sign-in"].iter().any(|word| location.contains(word));
+        let path = self.location.split(['?', '#']).next().unwrap_or_default().to_ascii_lowercase();
+        // As `/accounts/login/` and `/wp-login.php`, but not `/devices/login-history`.
+        let is_page =
+            |part: &str| ["login", "signin", "sign_in", "sign-in"].iter().any(|word| part.ends_with(word));
+        let is_login = path.split(['/', '.']).any(is_page);
         matches!(self.status, 401 | 403) || (matches!(self.status, 302 | 303) && is_login)
     }
 
@@ -392,7 +395,13 @@ impl Answer {
         let why = || format!("{} {}", self.status, self.body.lines().next().unwrap_or_default());
         match self.status {
             200..=299 => Ok(self.body),
-            302 | 303 if self.is_for_users() => Err(Trouble::Refused { status: 401, why: why() }),
+            302 | 303 if self.is_for_users() && self.is_read => {
+                Err(Trouble::Refused { status: 401, why: why() })
+            }
+            // A form may lead there once it is processed, too.
+            302 | 303 if self.is_for_users() => {
+                Err(Trouble::Unknown(format!("{} to the login", self.status)))
+            }
             // Forms redirect the browser once they are processed.
             302 | 303 if !self.is_read => Ok(self.body),
             // The request was refused before it had an effect.
@@ -416,7 +425,11 @@ mod tests {
     fn a_form_that_leads_to_another_page_was_accepted() {
         assert!(done(303, false, "/notes/7").is_ok());
         assert!(done(302, false, "/").is_ok());
-        assert!(matches!(done(302, false, "/login?next=/"), Err(Trouble::Refused { status: 401, .. })));
+        assert!(done(303, false, "/devices/login-history?from=login").is_ok());
+        for login in ["/login?next=/", "/accounts/login/", "/wp-login.php", "/users/sign_in"] {
+            assert!(matches!(done(302, true, login), Err(Trouble::Refused { status: 401, .. })), "{login}");
+            assert!(matches!(done(302, false, login), Err(Trouble::Unknown(_))), "{login}");
+        }
         assert!(matches!(done(307, false, "/elsewhere"), Err(Trouble::Unknown(_))));
         assert!(matches!(done(503, false, ""), Err(Trouble::Unknown(_))));
     }

@@ -82,6 +82,8 @@ pub(crate) struct Process {
     pub(crate) calls: Cell<u64>,
     pub(crate) memory_bytes: Cell<u64>,
     pub(crate) has_grown: Cell<u32>,
+    /// When its memory may be measured again without having grown.
+    next_measure_ns: Cell<u64>,
     /// CPU time of the children that it has waited for.
     pub(crate) children_ns: Cell<u64>,
     /// When it started, on the node's monotonic clock.
@@ -134,6 +136,7 @@ impl Process {
             calls: Cell::new(0),
             memory_bytes: Cell::new(0),
             has_grown: Cell::new(0),
+            next_measure_ns: Cell::new(0),
             children_ns: Cell::new(0),
             begun: super::time::now(false),
             limits: Cell::new(limits::LIMITS),
@@ -177,6 +180,7 @@ impl Process {
             calls: Cell::new(0),
             memory_bytes: Cell::new(0),
             has_grown: Cell::new(0),
+            next_measure_ns: Cell::new(0),
             children_ns: Cell::new(0),
             begun: super::time::now(false),
             limits: self.limits.clone(),

@@ -111,6 +111,7 @@ mod tests {
     use std::process::Command;
 
     #[test]
+    #[expect(clippy::disallowed_methods, reason = "threads of the machine inherit the setting")]
     fn the_thread_can_still_read_the_counter_and_start_processes() {
         // SAFETY: every x86_64 has this instruction.
         let read = || unsafe { std::arch::x86_64::_rdtsc() };

@@ -11,6 +11,8 @@ use std::time::Duration;
 
 /// Number of calls between two checks of a process's memory.
 const CALLS: u64 = 1024;
+/// Such a check is left out this soon after the last one, since it takes a millisecond of real time for each 100 MB.
+const SOON_NS: u64 = 20_000_000;
 /// Interval in which a node's limit is compared with what its processes use, since other programs may take memory.
 const WATCH: Duration = Duration::from_millis(500);
 /// Clock ticks, in which some calls have CPU time.
@@ -50,7 +52,11 @@ impl Process {
         self.calls.set(calls);
         let grown = self.has_grown.get();
         self.has_grown.set(grown.saturating_sub(1));
-        if calls.is_multiple_of(CALLS) || grown == 1 {
+        let now_ns = || sim::time::Instant::now().as_nanos();
+        if grown == 1 {
+            self.measure_memory();
+        } else if calls.is_multiple_of(CALLS) && now_ns() >= self.next_measure_ns.get() {
+            self.next_measure_ns.set(now_ns() + SOON_NS);
             self.measure_memory();
         }
     }
