@@ -92,10 +92,17 @@ fn without_nodemon(words: &[String]) -> Option<Vec<String>> {
             | "--signal" => {
                 rest.next();
             }
+            "-L" | "--legacy-watch" | "--quiet" | "--verbose" | "--exitcrash" => {}
+            "--" => files.extend(rest.by_ref()),
+            // Other words after the script are its own.
+            _ if !files.is_empty() => files.push(word),
             "-r" | "--require" | "--import" | "--env-file" => {
                 kept.extend([word].into_iter().chain(rest.next()))
             }
-            flag if flag.starts_with("--env-file=") || flag.starts_with("--experimental") => kept.push(word),
+            flag if ["--inspect", "--watch=", "--ext=", "--ignore=", "--delay="]
+                .iter()
+                .any(|own| flag.starts_with(own)) => {}
+            flag if flag.starts_with("--") => kept.push(word),
             flag if flag.starts_with('-') => {}
             _ => files.push(word),
         }

@@ -113,7 +113,7 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
         () if service.replicas == 0 => "it has no replicas".to_owned(),
         () if service.archive.is_some() => return None,
         () if is(TOOLS)
-            || TOOLS.split_whitespace().any(|tool| tool == service.name)
+            || service.recipe.is_none() && TOOLS.split_whitespace().any(|tool| tool == service.name)
             || ["test", "tests", "e2e"].contains(&service.name.as_str())
             || service.command.iter().any(|word| word == "flower") =>
         {

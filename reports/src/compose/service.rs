@@ -262,8 +262,8 @@ impl Service {
     /// Sets the command. What it would install at each start becomes part of the build.
     fn adapt(&mut self, words: &[String]) {
         let manifest = self.find("package.json").and_then(|path| read_text(&path).ok()).unwrap_or_default();
-        let mut adapted =
-            command::adapted(&command::watcher(words, &manifest).unwrap_or_else(|| words.to_vec()));
+        let watcher = command::watcher(words, &manifest).filter(|_| self.find("nodemon.json").is_none());
+        let mut adapted = command::adapted(&watcher.unwrap_or_else(|| words.to_vec()));
         if let Some(first) = adapted.words.first_mut() {
             // An entrypoint may install what its Dockerfile doesn't.
             let script =

@@ -233,11 +233,14 @@ fn commands_behind_scripts_are_adapted_too() {
                    c: { image: python, command: /usr/local/bin/gunicorn c }\n  \
                    maildev: { image: node, command: maildev }";
     let files = [
-        ("package.json", r#"{"scripts": {"dev": "nodemon -L --watch src -r dotenv/config src/a.js"}}"#),
+        (
+            "package.json",
+            r#"{"scripts": {"dev": "nodemon -L --watch src -r dotenv/config src/a.js --port 3000 -L"}}"#,
+        ),
         ("enter", "#!/bin/sh\n# Don't.\nbundle check || bundle install\nexec \"$@\""),
     ];
     let lines = [
-        "run = \"node -r dotenv/config src/a.js\"",
+        "run = \"node -r dotenv/config src/a.js --port 3000\"",
         "# left out without `--build`: bundle install",
         "run = \"gunicorn c\"",
         "absent = \"maildev\"",

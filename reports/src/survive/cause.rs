@@ -106,7 +106,7 @@ pub(super) fn delay(plan: &Plan, question: &Question, seen: &Seen, answer: &Answ
             short(why)
         ));
         if question.drops_packets() && why.contains("in time") {
-            causes.push("TCP resends lost packets ever less often, so a call without a timeout waits long after the fault".to_owned());
+            causes.push("TCP resends lost packets ever less often, so a call without a timeout may wait long after the fault".to_owned());
         }
     }
     let complaints = seen.complaints.iter().filter(|_| seen.back_ns.is_none()).take(2);

@@ -101,9 +101,7 @@ impl Question {
 
     /// Whether packets vanish, so that no program is told of the fault.
     pub(super) fn drops_packets(&self) -> bool {
-        self.harms
-            .iter()
-            .any(|harm| matches!(harm.inject, Inject::Cut(_) | Inject::Loss(_) | Inject::StaleNames(_)))
+        self.harms.iter().any(|harm| matches!(harm.inject, Inject::Cut(_) | Inject::Loss(_)))
     }
 
     /// The nodes that lose their disks.

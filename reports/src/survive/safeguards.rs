@@ -135,11 +135,13 @@ fn journaled(mut safeguard: Safeguard, plan: &Plan) -> Safeguard {
         }
     }
     let changed = safeguard.settings[before..].iter().filter_map(|(name, _)| name.rsplit_once('.'));
-    let names: Vec<&str> =
-        changed.map(|(role, key)| if key == "env" { role } else { "hogwash's clients" }).collect();
-    safeguard
-        .with
-        .extend((!names.is_empty()).then(|| format!("`journal=true` in the URLs of {}", names.join(", "))));
+    let names: Vec<&str> = changed.filter(|(_, key)| *key == "env").map(|(role, _)| role).collect();
+    safeguard.with.extend((safeguard.settings.len() > before).then(|| match names[..] {
+        [] => {
+            "`journal=true` for hogwash's own writes, which the service would have to ask for too".to_owned()
+        }
+        _ => format!("`journal=true` in the URLs of {}", names.join(", ")),
+    }));
     safeguard
 }
 

@@ -33,6 +33,7 @@ impl System<'_> {
     /// Runs the system without faults until it serves. What clients find out becomes part of the plan.
     pub(crate) fn start(&mut self) -> Result<Result<Start, Failure>> {
         let (mut notes, mut waits) = (Vec::new(), Vec::new());
+        let mut without_waits = self.plan.settings.clone();
         loop {
             let mut plan = self.plan.clone();
             (plan.duration_ns, plan.drain_ns) = (START_NS, SECOND_NS);
@@ -73,7 +74,10 @@ impl System<'_> {
                             short(&ending.why)
                         )
                     }));
-                    self.plan.settings.remove(*key);
+                    // Waits didn't help, and may be needless without the guess.
+                    without_waits.remove(*key);
+                    self.plan.settings.clone_from(&without_waits);
+                    waits.clear();
                 }
                 None => {
                     return Ok(Err(Failure {
@@ -108,7 +112,7 @@ impl System<'_> {
                 let after = format!("{} {}", role.key("after"), stores.join(" "));
                 self.plan.settings.insert(format!("{}.after", role.name), after.trim().to_owned());
                 notes.push(format!(
-                    "{} doesn't work if it starts before {}, and has no `depends_on`: here, its first start waits",
+                    "{} doesn't work if it starts before {}, and has no `depends_on` for that: here, its first start waits",
                     role.name,
                     stores.join(", ")
                 ));

@@ -188,7 +188,12 @@ impl Connection {
             return Ok(answer);
         }
         // The token has expired, or the service has lost its sessions.
-        self.log_in(logins).await?;
+        let logged_in = self.log_in(logins).await;
+        // A form that leads to the login may have been processed.
+        if !answer.is_read && matches!(answer.status, 302 | 303) {
+            return Ok(answer);
+        }
+        logged_in?;
         self.follow(question, body).await
     }
 

@@ -257,7 +257,8 @@ impl Settings {
         let (scheme, rest) = url.split_once("://")?;
         let protocol = Protocol::of(scheme)?;
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
-        let (host, database) = rest.split_once('/').unwrap_or((rest, ""));
+        let (host, database) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+        let database = database.trim_start_matches('/');
         let (user, password) = login.split_once(':').unwrap_or((login, ""));
         let user = or(decoded(user), "postgres".to_owned());
         let role = host.split(':').next().unwrap_or_default();

@@ -43,6 +43,8 @@ const USUAL: [&str; 18] = [
 const ACTIONS: [&str; 8] = ["logout", "delete", "remove", "reset", "shutdown", "crash", "exit", "kill"];
 /// The timeout of each step of a search.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// By this time, a service behind a proxy has started.
+const START_NS: u64 = 20_000_000_000;
 /// With more keys, no list is used to read them.
 const LISTED_MAX: u64 = 200;
 const POLL: Duration = Duration::from_millis(20);
@@ -227,7 +229,7 @@ impl Search {
         }
         let hanging =
             paths.iter().filter(|path| answers.iter().all(|(answered, _)| answered != *path)).cloned();
-        let failing: Vec<String> = with(|status| status >= 500 && status != 502).chain(hanging).collect();
+        let failing: Vec<String> = with(|status| status >= 500).chain(hanging).collect();
         Ok(announced(Offer { http: self.http.clone(), pages }, &failing))
     }
 
@@ -255,7 +257,10 @@ impl Search {
         let mut paths = self.settings.paths.clone();
         paths.retain(|path| !is_action(path));
         let answers = self.visit(&paths).await?;
-        if answers.iter().any(|(_, answer)| answer.status != 502) { Ok(()) } else { Err(bad_gateway()) }
+        // The proxy may answer a path by itself while its service still starts.
+        let is_late = sim::time::Instant::now().as_nanos() >= START_NS;
+        let is_ready = |answer: &Answer| is_data(answer) || is_late && answer.status != 502;
+        if answers.iter().any(|(_, answer)| is_ready(answer)) { Ok(()) } else { Err(bad_gateway()) }
     }
 
     async fn description(&self) -> Result<Option<Value>, Trouble> {
