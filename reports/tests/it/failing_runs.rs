@@ -76,7 +76,7 @@ fn shrinking_says_why_what_is_left_fails_and_keeps_it() {
     let workdir = Workdir::new();
     let run = workdir.failing();
     let text = workdir.says(&["shrink", run.to_str().unwrap(), "--jobs", "1"], 0);
-    insta::assert_snapshot!("shrink", without_numbers(&text));
+    insta::assert_snapshot!("shrink", without_numbers(&text.replace(env!("CARGO_MANIFEST_DIR"), "reports")));
     let kept = text.lines().last().unwrap().rsplit(' ').next().unwrap();
     let stored = workdir.store().find(workdir.0.path().join(kept).to_str().unwrap()).unwrap();
     let explanation = stored.explanation().unwrap().unwrap();

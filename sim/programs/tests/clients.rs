@@ -136,10 +136,7 @@ fn http_clients_create_what_is_missing_and_read_where_a_redirection_leads() {
     let (findings, _) = run(&plan(0, 1, &[settings[0], settings[3]], Vec::new()));
     assert_eq!(findings["recovers"].verdict, Verdict::Violated);
     let why = &findings["recovers"].violations[0].message;
-    assert!(
-        why.starts_with("the backlog wasn't done 1min after the faults: ") && why.contains("404"),
-        "{why}"
-    );
+    assert!(why.starts_with("the backlog wasn't done 1min after the load: ") && why.contains("404"), "{why}");
 }
 
 #[test]
