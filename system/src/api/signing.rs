@@ -14,6 +14,7 @@ use serde::Deserialize;
 use serde_json::json;
 use sim::time::wall_now;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Maximum length of a request body.
 const BODY_BYTES_MAX: u64 = 4096;
@@ -52,6 +53,11 @@ pub(super) async fn sign(State(server): State<Arc<Server>>, asked: Asked) -> Res
             let text = "there is no key to sign addresses with yet: try again";
             return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text));
         };
+        // A key is valid for two periods after the last news that it is the newest.
+        if edge.keys_age() + Duration::from_secs(wish.seconds) > server.address_for * 2 {
+            let text = "this server's key may end before the address does: try again";
+            return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text));
+        }
         let expires_s = wall_now().as_secs() + wish.seconds;
         let address = Address { method: &wish.method, path: &path, options: &options, account, expires_s };
         let signature = signing.sign(&address).to_hex();

@@ -178,6 +178,11 @@ impl Edge {
         }
     }
 
+    /// The time since the data plane last told its keys.
+    pub(crate) fn keys_age(&self) -> Duration {
+        self.state().keys_at.map_or(Duration::ZERO, |keys_at| keys_at.elapsed())
+    }
+
     /// Admits request `id` of an account that was authenticated by a credential with this hash, or by a
     /// signed address.
     ///
