@@ -2,6 +2,7 @@
 import itertools
 import json
 import os
+import signal
 import socket
 import sys
 import time
@@ -62,6 +63,10 @@ class Postgres(Sql):
         self.connection.autocommit = True
 
 
+def give_up(*_: object) -> None:
+    raise TimeoutError("no confirmation")
+
+
 class Rabbitmq(Store):
     def __init__(self, host: str) -> None:
         import pika
@@ -72,7 +77,13 @@ class Rabbitmq(Store):
         self.lasting = pika.BasicProperties(delivery_mode=2)
 
     def write(self, key: str) -> None:
-        self.channel.basic_publish("", "kv", key, self.lasting, mandatory=True)
+        # Pika waits for a confirmation without a limit.
+        signal.signal(signal.SIGALRM, give_up)
+        signal.alarm(2 * TIMEOUT)
+        try:
+            self.channel.basic_publish("", "kv", key, self.lasting, mandatory=True)
+        finally:
+            signal.alarm(0)
 
     def keys(self) -> set[str]:
         waiting = self.channel.queue_declare("kv", passive=True).method.message_count
