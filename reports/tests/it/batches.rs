@@ -266,6 +266,14 @@ fn a_second_interrupt_ends_at_once() {
         .unwrap();
     let mut errors = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
     assert_eq!(errors.next().unwrap(), "1 run");
+    // Before the run has begun, the first interrupt has nothing to wait for.
+    let is_world = |thread: std::fs::DirEntry| {
+        std::fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name.starts_with("world-"))
+    };
+    let threads = format!("/proc/{}/task", child.id());
+    while std::fs::read_dir(&threads).is_ok_and(|all| !all.flatten().any(is_world)) {
+        assert!(child.try_wait().unwrap().is_none(), "it ended before its run");
+    }
     signal(&child, "INT");
     assert!(errors.next().unwrap().starts_with("interrupted: "));
     signal(&child, "INT");

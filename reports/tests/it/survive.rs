@@ -130,7 +130,7 @@ fn users_reach_an_api_behind_a_proxy_whose_pages_are_left_out() {
     std::fs::write(folder.path().join("a.conf"), proxy).unwrap();
     let (output, _) = ask(".", folder.path(), "", &["api crashes"], &[]);
     let table = String::from_utf8_lossy(&output.stdout);
-    assert!(table.contains("users send GET /api/\n"), "{table}");
+    assert!(table.contains("users send GET /api/; left out, since they fail without faults: /\n"), "{table}");
 }
 
 #[test]
