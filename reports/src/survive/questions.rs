@@ -99,7 +99,7 @@ impl Question {
         self.settings.is_empty() && !self.harms.is_empty() && self.harms.iter().all(ends)
     }
 
-    /// Whether packets vanish, so that no program is told of the fault.
+    /// Whether the fault drops packets. Programs get no error then, only silence.
     pub(super) fn drops_packets(&self) -> bool {
         self.harms.iter().any(|harm| matches!(harm.inject, Inject::Cut(_) | Inject::Loss(_)))
     }
