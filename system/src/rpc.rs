@@ -101,6 +101,11 @@ impl<Q: Serialize, R: DeserializeOwned> Remote<Q, R> {
     }
 }
 
+/// How many messages with a blob can be told at once. They take two places each in the send queue, and leave half of it to others.
+pub(crate) fn burst_max() -> usize {
+    crate::limits::WAITING_MAX.get() / 4
+}
+
 /// Time left until `deadline`.
 fn budget_ns(deadline: Instant) -> u64 {
     u64::try_from((deadline - Instant::now()).as_nanos()).unwrap_or(u64::MAX)

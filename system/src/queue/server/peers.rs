@@ -42,7 +42,7 @@ pub(super) struct Peers {
     /// Nodes of all replicas, including this one.
     nodes: Vec<NodeIndex>,
     sent_snapshot: BTreeMap<Replica, Instant>,
-    /// Size of a snapshot's parts.
+    /// Size of a snapshot's parts, unless that makes too many.
     part_bytes: usize,
 }
 
@@ -85,10 +85,12 @@ impl Peers {
     }
 
     pub(super) fn send_snapshot(&self, to: Replica, snapshot: &Snapshot) {
-        let parts = snapshot.state.len().div_ceil(self.part_bytes).max(1);
+        // All parts are queued at once, and the snapshot is lost with any of them: a large one has larger parts.
+        let part_bytes = self.part_bytes.max(snapshot.state.len().div_ceil(rpc::burst_max()));
+        let parts = snapshot.state.len().div_ceil(part_bytes).max(1);
         for part in 0..parts {
-            let end = ((part + 1) * self.part_bytes).min(snapshot.state.len());
-            let bytes = snapshot.state.slice(part * self.part_bytes..end);
+            let end = ((part + 1) * part_bytes).min(snapshot.state.len());
+            let bytes = snapshot.state.slice(part * part_bytes..end);
             let number = |count| u32::try_from(count).expect("a snapshot has fewer than 2^32 parts");
             let content = Content::Part { slot: snapshot.slot, part: number(part), parts: number(parts) };
             self.remotes[&to].tell(PeerFrame { from: self.me, content }, bytes);
