@@ -173,9 +173,8 @@ fn draw_one(
     let (inject, shared) = match harm {
         Harm::One(injection) => inject(injection, nodes, stream),
         Harm::Open(kinds) if !prey.is_empty() => {
-            // The first fault of neighbouring seeds goes through all likely ones.
-            let turn = (number == 1).then_some(seed);
-            inject(&prey.injection(kinds, &format!("faults/{}", fault.name), turn, &stream), nodes, stream)
+            let first = (number == 1).then_some(seed);
+            inject(&prey.injection(kinds, &format!("faults/{}", fault.name), first, &stream), nodes, stream)
         }
         Harm::OpenOn { .. } => inject(&hand.injection(), nodes, stream),
         // Half of the seeds begin with what every operator has seen.

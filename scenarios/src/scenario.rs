@@ -11,7 +11,7 @@ mod worlds;
 pub use cause::When;
 pub(crate) use faults::ANY;
 pub use faults::{FaultSpec, Harm, Injection, Targets};
-pub(crate) use nodes::{CORES_MAX, DRIFT_MAX, MEMORY_MAX_BYTES, NODES_MAX, check_kind, expand};
+pub(crate) use nodes::{CORES_MAX, DRIFT_MAX, MEMORY_BYTES, MEMORY_MAX_BYTES, NODES_MAX, check_kind, expand};
 pub use nodes::{Placement, RoleChange, RoleNodes};
 pub(crate) use overlay::overlay;
 pub(crate) use programs::{can_run, is_of_own_role, stack_name};

@@ -4,7 +4,7 @@
 //! first, and nodes that hold data before others. Clients, and programs that run only once, are the test and not the system.
 
 use crate::kinds::{self, Group, Kind};
-use crate::scenario::Injection;
+use crate::scenario::{Injection, MEMORY_BYTES};
 use crate::stratified;
 use sim::plan::NodePlan;
 use sim::rng::Stream;
@@ -15,11 +15,13 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const LIKELY: [&str; 3] = ["crash", "power-loss", "cut"];
 /// How much more often each of them is drawn than another kind.
 const LIKELY_WEIGHT: usize = 4;
-/// How much more often a node that holds data is hit than another.
+/// One of this many seeds begins with a kind that isn't likely.
+const RARE_ONE_IN: u64 = 4;
+/// How much more often a node that holds data is hit than another; by a fault of its disk, as much more again.
 const DATA_WEIGHT: usize = 3;
 
-/// Kinds without an effect on unedited programs, whose computing takes no time and whose memory is the machine's.
-const WITHOUT_EFFECT: [&str; 3] = ["slow-cpu", "stolen-cpu", "memory-pressure"];
+/// Kinds without an effect on unedited programs, whose computing takes no time.
+const WITHOUT_EFFECT: [&str; 2] = ["slow-cpu", "stolen-cpu"];
 
 /// Programs that keep data.
 const STORES: [&str; 19] = [
@@ -51,6 +53,8 @@ pub(super) struct Prey {
     roles: Vec<(String, bool)>,
     /// Whether programs find each other by name.
     has_names: bool,
+    /// Whether a node has so little memory that others can use it up.
+    has_memory_limit: bool,
 }
 
 impl Prey {
@@ -78,69 +82,86 @@ impl Prey {
         let roles = serving.iter().filter(|role| option(role, "once") != "true");
         let roles: Vec<(String, bool)> = roles.map(|role| ((*role).to_owned(), holds_data(role))).collect();
         let has_names = serving.iter().any(|role| serving.iter().any(|other| names(role, other)));
-        Self { roles, has_names }
+        let has_memory_limit = nodes.iter().any(|node| !node.is_client() && node.memory_bytes < MEMORY_BYTES);
+        Self { roles, has_names, has_memory_limit }
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.roles.is_empty()
     }
 
-    /// A fault of one of `kinds`. With a seed, it is one of the likely faults, in turn.
+    /// A fault of one of `kinds`. With a seed, it is the first of a block: neighbouring seeds take the likely faults in turn,
+    /// and between them the other kinds.
     pub(super) fn injection(
         &self,
         kinds: &[&'static Kind],
         name: &str,
-        turn: Option<u64>,
+        seed: Option<u64>,
         stream: &impl Fn(&str) -> Stream,
     ) -> Injection {
-        let likely: Vec<(&'static Kind, &str)> = LIKELY
-            .into_iter()
-            .filter_map(kinds::find)
-            .filter(|kind| kinds.contains(kind))
-            .flat_map(|kind| self.roles.iter().map(move |(role, _)| (kind, role.as_str())))
-            .collect();
-        let (kind, role) = match turn.filter(|_| !likely.is_empty()) {
-            Some(seed) => likely[stratified::turn(seed, name, likely.len())],
-            None => self.drawn(kinds, stream),
+        let open = self.that_matter(kinds);
+        let (likely, rare): (Vec<&'static Kind>, Vec<_>) =
+            open.iter().partition(|kind| LIKELY.contains(&kind.word));
+        let rare_in_turn = |turn| rare[stratified::turn(turn, &format!("{name}/rare"), rare.len())];
+        let on_any = |kind| (kind, self.drawn_role(kind, &mut stream("role")));
+        let (kind, role) = match seed {
+            None => on_any(drawn_kind(&open, &mut stream("kind"))),
+            Some(seed) if rare.is_empty() => self.likely(&likely, name, seed),
+            Some(seed) if likely.is_empty() => on_any(rare_in_turn(seed)),
+            Some(seed) if seed % RARE_ONE_IN == RARE_ONE_IN - 1 => on_any(rare_in_turn(seed / RARE_ONE_IN)),
+            Some(seed) => self.likely(&likely, name, seed - seed / RARE_ONE_IN),
         };
         super::deal::injection(kind, role)
+    }
+
+    /// The pair of one of `kinds` and a role whose `turn` it is. Roles that hold data have at least every second one.
+    fn likely(&self, kinds: &[&'static Kind], name: &str, turn: u64) -> (&'static Kind, &str) {
+        let pairs = |with_data: bool| -> Vec<(&'static Kind, &str)> {
+            let roles = self.roles.iter().filter(|(_, holds_data)| *holds_data == with_data);
+            roles.flat_map(|(role, _)| kinds.iter().map(move |kind| (*kind, role.as_str()))).collect()
+        };
+        let (data, others) = (pairs(true), pairs(false));
+        // A round has each of the others once, and as many turns for data, or each of its pairs once.
+        let of_others = others.len() as u64;
+        let of_data = if data.is_empty() { 0 } else { of_others.max(data.len() as u64) };
+        let (round, place) = (turn / (of_data + of_others), turn % (of_data + of_others));
+        let (pairs, turn) = match place {
+            _ if data.is_empty() => (others, turn),
+            _ if place >= 2 * of_others => (data, round * of_data + place - of_others),
+            _ if place % 2 == 0 => (data, round * of_data + place / 2),
+            _ => (others, round * of_others + place / 2),
+        };
+        pairs[stratified::turn(turn, name, pairs.len())]
     }
 
     pub(super) fn roles(&self) -> impl Iterator<Item = &str> {
         self.roles.iter().map(|(role, _)| role.as_str())
     }
 
-    /// Those of `kinds` that can matter here; all if none can, or the system isn't one of programs.
+    /// `kinds`; if they are all, and the system is one of programs, only those that can matter in it.
     pub(super) fn that_matter(&self, kinds: &[&'static Kind]) -> Vec<&'static Kind> {
-        let holds_data = self.roles.iter().any(|(_, holds_data)| *holds_data);
-        let can_matter = |kind: &&'static Kind| match kind.group {
-            Group::Names => self.has_names,
-            Group::Disk => holds_data,
-            _ => !WITHOUT_EFFECT.contains(&kind.word),
+        let is_chosen = kinds.len() < kinds::KINDS.len() || self.is_empty();
+        let can_matter = |kind: &&'static Kind| match (kind.group, kind.word) {
+            (Group::Names, _) => self.has_names,
+            (_, "memory-pressure") => self.has_memory_limit,
+            (_, word) => !WITHOUT_EFFECT.contains(&word),
         };
-        let open: Vec<&'static Kind> = kinds.iter().copied().filter(can_matter).collect();
-        if open.is_empty() || self.is_empty() { kinds.to_vec() } else { open }
+        kinds.iter().copied().filter(|kind| is_chosen || can_matter(kind)).collect()
     }
 
-    fn drawn(&self, kinds: &[&'static Kind], stream: &impl Fn(&str) -> Stream) -> (&'static Kind, &str) {
-        let (open, holds_data) =
-            (self.that_matter(kinds), self.roles.iter().any(|(_, holds_data)| *holds_data));
-        let weight = |kind: &&'static Kind| if LIKELY.contains(&kind.word) { LIKELY_WEIGHT } else { 1 };
-        let open: Vec<&'static Kind> = open.iter().flat_map(|kind| vec![*kind; weight(kind)]).collect();
-        let kind = *stream("kind").pick(&open).expect("a block has a kind");
-        let needs_data = kind.group == Group::Disk && holds_data;
-        let weight = |holds_data: bool| match (holds_data, needs_data) {
-            (true, _) => DATA_WEIGHT,
-            (false, true) => 0,
-            (false, false) => 1,
-        };
-        let roles: Vec<&str> = self
-            .roles
-            .iter()
-            .flat_map(|(role, holds_data)| vec![role.as_str(); weight(*holds_data)])
-            .collect();
-        (kind, stream("role").pick(&roles).expect("a system has a role"))
+    /// Any role: one that isn't known to hold data may have files of its own.
+    fn drawn_role(&self, kind: &Kind, rng: &mut Stream) -> &str {
+        let of_data = DATA_WEIGHT.pow(if kind.group == Group::Disk { 2 } else { 1 });
+        let weight = |holds_data: bool| if holds_data { of_data } else { 1 };
+        let roles = self.roles.iter().flat_map(|(role, holds_data)| vec![role.as_str(); weight(*holds_data)]);
+        rng.pick(&roles.collect::<Vec<_>>()).expect("a system has a role")
     }
+}
+
+fn drawn_kind(kinds: &[&'static Kind], rng: &mut Stream) -> &'static Kind {
+    let weight = |kind: &Kind| if LIKELY.contains(&kind.word) { LIKELY_WEIGHT } else { 1 };
+    let kinds: Vec<&'static Kind> = kinds.iter().flat_map(|kind| vec![*kind; weight(kind)]).collect();
+    rng.pick(&kinds).expect("a block has a kind")
 }
 
 /// Whether `text` has `word`, possibly followed by a node's number: `redis` in `redis://redis-1:6379` and `/usr/bin/redis`.

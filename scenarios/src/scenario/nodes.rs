@@ -20,7 +20,7 @@ pub(crate) const MEMORY_MAX_BYTES: u64 = 1 << 50;
 /// Maximum clock drift in parts per million; at -1 000 000 a clock would stand still.
 pub(crate) const DRIFT_MAX: f64 = 999_999.0;
 /// Defaults of a node.
-const MEMORY_BYTES: u64 = 16 << 30;
+pub(crate) const MEMORY_BYTES: u64 = 16 << 30;
 const CLIENT_CORES: u32 = 8;
 /// Maximum number of programs' roles among the choices for an unknown role.
 const CHOICES_MAX: usize = 100;

@@ -144,7 +144,7 @@ fn open_faults_go_through_what_every_operator_has_seen() {
     for seed in 0..20 {
         for fault in planner::plan(&scenario, &hosting(), None, seed, &[]).unwrap().faults {
             let kind = fault.inject.word();
-            assert!(!["slow-cpu", "stolen-cpu", "memory-pressure"].contains(&kind), "no effect on programs");
+            assert!(!["slow-cpu", "stolen-cpu", "memory-pressure"].contains(&kind), "no effect here");
             let nodes = match fault.inject.links() {
                 Some((from, _)) => from.to_vec(),
                 None => fault.inject.targets().iter().map(|node| (*node).to_owned()).collect(),
@@ -158,7 +158,53 @@ fn open_faults_go_through_what_every_operator_has_seen() {
     for kind in ["crash", "power-loss", "cut"] {
         for node in ["db-1", "sessions-1", "web-1"] {
             let times = hit.get(&(kind.to_owned(), node.to_owned())).copied().unwrap_or(0);
-            assert!(times >= 2, "{kind} of {node}: {times} in {hit:?}");
+            assert!(times >= 1, "{kind} of {node}: {times} in {hit:?}");
         }
     }
+}
+
+/// The kind and the first node of the only fault of each of `seeds`.
+fn drawn(nodes: &str, inject: &str, seeds: std::ops::Range<u64>) -> Vec<(&'static str, String)> {
+    let fault = format!("[[fault]]\nat = \"any\"\nfor = \"any\"\ninject = {inject}");
+    let scenario = read(&format!("name = \"any\"\nduration = \"20s\"\n[nodes]\n{nodes}\n{fault}")).unwrap();
+    let of = |seed| {
+        let inject = planner::plan(&scenario, &hosting(), None, seed, &[]).unwrap().faults.remove(0).inject;
+        (inject.word(), inject.targets()[0].to_owned())
+    };
+    seeds.map(of).collect()
+}
+
+#[test]
+fn a_program_of_ones_own_meets_all_kinds_that_can_matter_and_all_that_are_listed() {
+    let kinds = |node: &str, inject: &str, seeds: u64| -> std::collections::BTreeSet<&str> {
+        drawn(node, inject, 0..seeds).into_iter().map(|(kind, _)| kind).collect()
+    };
+    let own = r#"app = { run = "./app" }"#;
+    assert_eq!(
+        kinds(own, r#"["crash", "full-disk", "slow-cpu"]"#, 8),
+        ["crash", "full-disk", "slow-cpu"].into()
+    );
+    let all = kinds(own, r#""any""#, 160);
+    assert!(
+        ["crash", "full-disk", "slow-disk", "pause", "loss"].iter().all(|kind| all.contains(kind)),
+        "{all:?}"
+    );
+    assert!(!all.contains("memory-pressure") && !all.contains("slow-cpu"), "{all:?}");
+    assert!(
+        kinds(r#"app = { run = "./app", memory = "256MiB" }"#, r#""any""#, 160).contains("memory-pressure")
+    );
+}
+
+#[test]
+fn nodes_that_hold_data_come_first_among_many() {
+    let idle: String = ('a'..='j').map(|role| format!("{role} = {{ run = \"sleep 99\" }}\n")).collect();
+    let nodes = format!("{idle}store = {{ run = \"redis-server\" }}");
+    for base in [0, 17, 1_000_003] {
+        let drawn = drawn(&nodes, r#""any""#, base..base + 20);
+        for kind in ["crash", "power-loss", "cut"] {
+            assert!(drawn.contains(&(kind, "store-1".to_owned())), "{kind}: {drawn:?}");
+        }
+    }
+    let all = drawn(&nodes, r#""any""#, 0..80);
+    assert!(('a'..='j').all(|role| all.contains(&("power-loss", format!("{role}-1")))), "{all:?}");
 }

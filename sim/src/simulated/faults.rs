@@ -74,7 +74,15 @@ fn begin(beginning: Beginning) {
         let running = nodes.iter().filter(|node| kernel.node(**node).running).count();
         effect::begin(index, &fault.inject, &nodes, running as u64);
         kernel.record(WORLD, Fact::FaultStart { fault: index, nodes: nodes.clone() });
-        let roles = nodes.iter().map(|node| kernel.node(*node).plan.role.clone()).collect();
+        let aimed = match fault.inject.links() {
+            // A node that is cut off from all others doesn't make them its targets.
+            Some((from, to)) if nodes.len() == kernel.nodes.len() => {
+                let side = if to.len() < from.len() { to } else { from };
+                resolve(kernel, &side.iter().map(String::as_str).collect::<Vec<_>>(), trigger_node)
+            }
+            _ => nodes.clone(),
+        };
+        let roles = aimed.iter().map(|node| kernel.node(*node).plan.role.clone()).collect();
         (nodes, roles)
     });
     reached::fault_began(index, fault.inject.word(), roles);
