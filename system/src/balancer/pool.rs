@@ -2,7 +2,7 @@
 
 use super::window::{Count, Window};
 use crate::api;
-use crate::http::HttpClient;
+use crate::http::{HttpClient, HttpError};
 use crate::limits::EJECTION;
 use bytes::Bytes;
 use hyper::Request;
@@ -20,6 +20,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const CHECKS_DOWN: u32 = 3;
 const CHECKS_UP: u32 = 2;
 const EJECTIONS_MAX: u32 = 6;
+/// "Too many open files".
+const EMFILE: i32 = 24;
 
 /// All servers.
 pub(super) struct Pool {
@@ -221,7 +223,10 @@ pub(super) async fn check_for_ever(pool: Arc<Pool>, server: usize, http: HttpCli
         if asked.as_ref().is_ok_and(|answer| answer.status() == 404) {
             http.disconnect(pool.name(server));
         }
-        pool.checked(server, asked.is_ok_and(|answer| answer.status() == 200));
+        // That the balancer has no descriptor left says nothing of the server.
+        if !matches!(&asked, Err(HttpError::Connect(error)) if error.raw_os_error() == Some(EMFILE)) {
+            pool.checked(server, asked.is_ok_and(|answer| answer.status() == 200));
+        }
         sleep((begun + CHECK_INTERVAL) - Instant::now()).await;
     }
 }
