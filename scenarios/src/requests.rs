@@ -103,9 +103,18 @@ pub fn invalid_fact(text: &str) -> Option<&str> {
     Some(why.split_once(": {").map_or(why, |(why, _)| why))
 }
 
-/// The requests of a run that didn't succeed.
+/// The requests of a run that didn't succeed, or only after a failure.
 #[derive(Clone, Default)]
-pub(crate) struct Failed(Arc<Mutex<BTreeMap<Id, Request>>>);
+pub(crate) struct Failed(Arc<Mutex<Requests>>);
+
+#[derive(Default)]
+struct Requests {
+    failed: BTreeMap<Id, Request>,
+    /// Those that are wrong on purpose.
+    invalid: BTreeSet<Id>,
+    /// The slowest of those that succeeded after a failure, and how long it took.
+    slowest: Option<(u64, Id, Request)>,
+}
 
 #[derive(Default)]
 struct Request {
@@ -120,21 +129,30 @@ struct Request {
 impl Failed {
     /// What became of the first of `ids` that failed.
     pub(crate) fn first_of(&self, ids: &[Id]) -> Option<String> {
-        let failed = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let failed = &self.0.lock().unwrap_or_else(PoisonError::into_inner).failed;
         ids.iter().find_map(|id| Some(failed.get(id)?.words(*id)))
     }
 
-    /// What became of the request that failed last.
+    /// What became of the valid request that failed last; if none did, of the slowest that failed at first.
     pub(crate) fn last(&self) -> Option<String> {
-        let failed = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        failed.iter().max_by_key(|(_, request)| request.ended_ns).map(|(id, request)| request.words(*id))
+        let Requests { failed, invalid, slowest } = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_valid =
+            |(id, request): &(&Id, &Request)| !invalid.contains(id) || !matches!(request.status, Some(..500));
+        let last = failed.iter().filter(is_valid).max_by_key(|(_, request)| request.ended_ns);
+        last.map(|(id, request)| request.words(*id)).or_else(|| {
+            let (took_ns, id, request) = slowest.as_ref()?;
+            Some(format!(
+                "{}, succeeds after {}; before that: {}",
+                request.sending(*id),
+                readable(*took_ns),
+                request.why.as_ref()?
+            ))
+        })
     }
 }
 
 impl Request {
     fn words(&self, id: Id) -> String {
-        let attempts =
-            if self.attempts > 1 { format!(" and tried {} times", self.attempts) } else { String::new() };
         let status = self.status.map(|status| format!("status {status}"));
         let why = self.why.clone().or(status).map_or(String::new(), |why| format!(": {why}"));
         let end = match (self.ended_ns.map(readable), self.status) {
@@ -142,12 +160,18 @@ impl Request {
             (Some(at), Some(_)) => format!("is refused at {at}{why}"),
             (Some(at), None) => format!("is given up at {at}{why}"),
         };
+        format!("{}, {end}", self.sending(id))
+    }
+
+    fn sending(&self, id: Id) -> String {
+        let attempts =
+            if self.attempts > 1 { format!(" and tried {} times", self.attempts) } else { String::new() };
         let request = if id.client() == LAST_CLIENT {
             "the write after the faults".to_owned()
         } else {
             format!("request {id}")
         };
-        format!("{request}, sent at {}{attempts}, {end}", readable(self.sent_ns))
+        format!("{request}, sent at {}{attempts}", readable(self.sent_ns))
     }
 }
 
@@ -157,7 +181,8 @@ impl Observer for Failed {
     }
 
     fn observe_all(&mut self, events: &[Event]) {
-        let mut failed = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let Requests { failed, invalid, slowest } =
+            &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for event in events {
             match &event.fact {
                 Fact::Submit { id, .. } => {
@@ -166,7 +191,16 @@ impl Observer for Failed {
                         .or_insert(Request { sent_ns: event.at_ns, ..Request::default() })
                         .attempts += 1;
                 }
-                Fact::Receive { id, .. } => drop(failed.remove(id)),
+                Fact::Expect { id, output: None } => drop(invalid.insert(*id)),
+                Fact::Receive { id, .. } => {
+                    let Some(request) = failed.remove(id).filter(|request| request.why.is_some()) else {
+                        continue;
+                    };
+                    let took_ns = event.at_ns - request.sent_ns;
+                    if slowest.as_ref().is_none_or(|(most_ns, ..)| took_ns > *most_ns) {
+                        *slowest = Some((took_ns, *id, request));
+                    }
+                }
                 Fact::GiveUp { id } => {
                     failed.entry(*id).and_modify(|request| request.ended_ns = Some(event.at_ns));
                 }
@@ -216,5 +250,21 @@ mod tests {
             of(4).unwrap(),
             "request 0.4, sent at 1s, hasn't succeeded when the run ends: 503 overloaded"
         );
+    }
+
+    #[test]
+    fn if_only_invalid_requests_are_refused_the_slowest_is_told() {
+        let history = r#"1s client-1 expect id=0.1 output=refusal
+1s client-1 submit id=0.1 attempt=1
+1s client-1 submit id=0.2 attempt=1
+2s client-1 note text="operation 0.2 fails: 503 unavailable"
+2s client-1 submit id=0.2 attempt=2
+4s client-1 receive id=0.2 output=a1
+5s client-1 refuse id=0.1 status=400"#;
+        let mut failed = Failed::default();
+        failed.observe_all(&sim::history::from_text(history, &["client-1"]).unwrap());
+        let slow =
+            "request 0.2, sent at 1s and tried 2 times, succeeds after 3s; before that: 503 unavailable";
+        assert_eq!(failed.last().unwrap(), slow);
     }
 }
