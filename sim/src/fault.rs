@@ -19,6 +19,14 @@ use crate::duration_text;
 use crate::simulated::faults::{Heal, Injection};
 use serde::{Deserialize, Serialize};
 
+/// The number of faults of this run that are over; 0 in the live world. For a test's clients, which look for damage then.
+pub fn ended() -> u64 {
+    #[cfg(not(live))]
+    return crate::simulated::reached::faults_ended();
+    #[cfg(live)]
+    0
+}
+
 /// Whether all faults of this run are over, so that clients start no new requests.
 #[cfg(not(live))]
 pub fn are_over() -> bool {

@@ -165,6 +165,25 @@ fn a_write_that_was_acknowledged_from_memory_is_found_missing() {
 }
 
 #[test]
+fn after_a_fault_a_key_is_read_before_it_is_written_again() {
+    let settings = [("workload.client", "redis"), ("workload.reads", "1"), ("workload.keys", "10")];
+    let (_, events) = run(&plan(0, 1, &settings, vec![Inject::Crash(on("store-1"))]));
+    let end = events.iter().position(|event| matches!(event.fact, Fact::FaultEnd { .. })).unwrap();
+    let begun_before = |id| events[..end].iter().any(|event| event.fact == Fact::Submit { id, attempt: 1 });
+    let mut first = BTreeMap::new();
+    for event in &events[end..] {
+        match &event.fact {
+            Fact::Read { key, .. } => drop(first.entry(key.clone()).or_insert("read")),
+            Fact::Write { id, key, .. } if !begun_before(*id) && key != "healed" => {
+                first.entry(key.clone()).or_insert("write");
+            }
+            _ => {}
+        }
+    }
+    assert_eq!(first.into_values().collect::<Vec<_>>(), ["read"; 10]);
+}
+
+#[test]
 fn replicas_that_lag_agree_in_the_end_and_their_stale_answers_are_told_as_they_are() {
     let settings = [("workload.client", "redis"), ("workload.read-from", "any"), ("workload.keys", "2")];
     let mut stale = 0;

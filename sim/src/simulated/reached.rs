@@ -12,6 +12,8 @@ struct State {
     situations: BTreeMap<Situation, Occurrences>,
     /// Active faults: index in the plan, and kind.
     faults: Vec<(u32, &'static str)>,
+    /// The number of faults that are over.
+    ended: u64,
 }
 
 /// A situation's occurrences. Few times are kept, since some marks are reached all the time.
@@ -48,8 +50,13 @@ pub(crate) fn fault_ended(index: u32) {
     STATE.with_borrow_mut(|state| {
         if let Some(state) = state {
             state.faults.retain(|(of, _)| *of != index);
+            state.ended += 1;
         }
     });
+}
+
+pub(crate) fn faults_ended() -> u64 {
+    STATE.with_borrow(|state| state.as_ref().map_or(0, |state| state.ended))
 }
 
 /// A program ran a file of the machine.

@@ -13,7 +13,11 @@ use std::time::Duration;
 
 /// The agents' port, which no program uses.
 const PORT: u16 = 1;
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// The time for one key, unless clients wait longer, and for all.
+const KEY_TIMEOUT: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// How often a key is asked for.
+const ATTEMPTS: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// Runs beside the program on its node, until that ends.
@@ -78,17 +82,38 @@ async fn hold(settings: &Settings, endpoint: &Endpoint) -> Result<Vec<(String, V
         if !connection.keeps_data() {
             break;
         }
-        // Some servers close it after each answer.
-        if !connection.is_idle() {
-            connection = Connection::open(settings, endpoint).await?;
-        }
-        let value = connection.get(&key, true).await?;
+        let value = read(settings, endpoint, &mut connection, &key).await?;
         held.push((
             settings.name(&key),
             value.iter().map(|text| value::digest(text, settings.value_bytes)).collect(),
         ));
     }
     Ok(held)
+}
+
+/// Reads `key`, with a few attempts: a server that fails some requests would never get through all keys at once.
+async fn read(
+    settings: &Settings,
+    endpoint: &Endpoint,
+    connection: &mut Connection,
+    key: &str,
+) -> Result<Option<String>, Trouble> {
+    let mut attempts = 0;
+    loop {
+        // Some servers close it after each answer.
+        if attempts > 0 || !connection.is_idle() {
+            *connection = Connection::open(settings, endpoint).await?;
+        }
+        attempts += 1;
+        let unanswered = |_| Trouble::Unknown("it doesn't answer in time".to_owned());
+        let answer = timeout(KEY_TIMEOUT.max(settings.timeout), connection.get(key, true))
+            .await
+            .map_err(unanswered)
+            .flatten();
+        if answer.is_ok() || attempts == ATTEMPTS {
+            return answer;
+        }
+    }
 }
 
 /// Waits until a write succeeds and all replicas have equal data, for `workload.converge` at most. Then their
@@ -159,7 +184,7 @@ async fn agree(replicas: &[Endpoint], is_late: bool) -> Result<bool, String> {
 }
 
 async fn ask(node: &str, question: &str) -> Result<String, String> {
-    let answer = sim::rpc::call(node, PORT, question.as_bytes(), TIMEOUT * 2).await;
+    let answer = sim::rpc::call(node, PORT, question.as_bytes(), TIMEOUT + KEY_TIMEOUT).await;
     let answer = answer.map(|answer| String::from_utf8_lossy(&answer).into_owned());
     let answer = answer.ok_or_else(|| format!("{node} doesn't say what it holds"))?;
     match answer.strip_prefix("no: ") {

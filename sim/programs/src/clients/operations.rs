@@ -31,6 +31,8 @@ struct Turn {
 thread_local! {
     /// By store. Each world has its own thread.
     static TURNS: RefCell<BTreeMap<String, Turn>> = const { RefCell::new(BTreeMap::new()) };
+    /// By name of each key that was written: how many faults were over when it was last written or read.
+    static USED: RefCell<BTreeMap<String, u64>> = const { RefCell::new(BTreeMap::new()) };
 }
 
 /// Runs one client: each operation reads or writes a random key, at its time, on a connection of the pool.
@@ -85,10 +87,21 @@ impl Caller {
             return self.take_turn(operation.id, rng).await;
         }
         let key = settings::key(rng.below(0..self.settings.keys));
-        if rng.below(0..100) < self.settings.reads_percent {
-            self.ask(operation.id, &Ask::Read { key }, self.settings.retries, rng).await;
+        let Settings { reads_percent, retries, .. } = self.settings;
+        let (name, faults) = (self.settings.name(&key), sim::fault::ended());
+        let used = USED.with_borrow(|used| used.get(&name).copied());
+        // A write would hide that a fault has lost the last one.
+        let is_suspect = reads_percent > 0 && used.is_some_and(|used| used < faults);
+        let is_used = if rng.below(0..100) < reads_percent || is_suspect {
+            self.ask(operation.id, &Ask::Read { key }, retries, rng).await && used.is_some()
         } else {
-            self.write(operation.id, key, self.settings.retries, rng).await;
+            self.write(operation.id, key, retries, rng).await
+        };
+        if is_used {
+            USED.with_borrow_mut(|used| {
+                let used = used.entry(name).or_default();
+                *used = faults.max(*used);
+            });
         }
     }
 

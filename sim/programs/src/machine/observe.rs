@@ -96,16 +96,14 @@ impl Thread {
         if !matches!(number, call::read | call::readv | call::recvfrom | call::recvmsg) {
             return;
         }
-        let peer = self.with_tcp(args[0], |socket| socket.with_connection(|one| one.addresses[1].ip()));
-        let Some(IpAddr::V4(peer)) = peer.flatten() else { return };
+        let peer =
+            self.with_tcp(args[0], |socket| socket.with_connection(|one| (one.addresses[1].ip(), one.made)));
+        let Some((IpAddr::V4(peer), made)) = peer.flatten() else { return };
         let index = peer.to_bits().wrapping_sub(Ipv4Addr::new(10, 0, 0, 1).to_bits());
         if let Some(peer) = self.process.host.names.get(index as usize).cloned() {
-            // The connection may be as old as the run.
-            sim::node::record(Fact::Setback {
-                what: "a connection breaks".to_owned(),
-                peer,
-                age_ns: u64::MAX,
-            });
+            // It may have broken unnoticed at any time since it was made.
+            let age_ns = u64::try_from(made.elapsed().as_nanos()).unwrap_or(u64::MAX);
+            sim::node::record(Fact::Setback { what: "a connection breaks".to_owned(), peer, age_ns });
         }
     }
 }
@@ -137,10 +135,10 @@ pub(crate) async fn record_gauges(host: Weak<Host>) {
     }
 }
 
-fn gauges(host: &Host) -> [(&'static str, u64); 8] {
+fn gauges(host: &Host) -> [(&'static str, u64); 10] {
     let (processes, ports) = (processes(host), listening_ports(host));
     let context = Context::from_waker(&host.waker);
-    let (mut accepted, mut opened, mut closed, mut others) = (0, 0, 0, 0);
+    let (mut accepted, mut opened, mut closed, mut open_files, mut others) = (0, 0, 0, 0, 0);
     let mut seen = BTreeSet::new();
     for process in &processes {
         // A store keeps more files open as it grows, but each only once.
@@ -161,18 +159,22 @@ fn gauges(host: &Host) -> [(&'static str, u64); 8] {
                 _ => others += 1,
             }
         }
+        open_files = open_files.max(files.len() as u64);
         others += repeated_files_of_the_machine(process);
     }
     let threads = processes.iter().map(|process| process.threads.borrow().len() as u64).sum();
     let memory_kib: u64 = processes.iter().filter_map(|process| data_kib(process.pid.get())).sum();
+    let (files, bytes) = on_disk();
     [
         ("accepted connections", accepted),
         ("connections", opened),
         ("closed connections", closed),
         ("descriptors", others),
+        ("open files", open_files),
         ("threads", threads),
         ("processes", processes.len() as u64),
-        ("files", files_on_disk()),
+        ("files", files),
+        ("MiB on its disk", bytes >> 20),
         ("MiB of memory", memory_kib >> 10),
     ]
 }
@@ -198,18 +200,19 @@ fn data_kib(pid: i32) -> Option<u64> {
     status.lines().find_map(|line| line.strip_prefix("VmData:"))?.trim().strip_suffix(" kB")?.parse().ok()
 }
 
-fn files_on_disk() -> u64 {
+/// The number of files on the node's disk, and their bytes.
+fn on_disk() -> (u64, u64) {
     let mut folders = vec![String::new()];
-    let mut files = 0;
+    let (mut files, mut bytes) = (0, 0);
     while let Some(folder) = folders.pop() {
         let entries = volume::list(if folder.is_empty() { "/" } else { &folder }).unwrap_or_default();
         for (name, status) in entries {
             if status.is_directory {
                 folders.push(format!("{folder}/{name}"));
             } else {
-                files += 1;
+                (files, bytes) = (files + 1, bytes + status.allocated);
             }
         }
     }
-    files
+    (files, bytes)
 }

@@ -8,6 +8,7 @@ use crate::machine::net::urgent::{self, Urgent, Way};
 use crate::machine::process::thread::Thread;
 use bytes::Bytes;
 use sim::net::socket::{Status, Stream};
+use sim::time::Instant;
 use std::cell::Cell;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -24,6 +25,8 @@ pub(crate) struct Connection {
     pub(super) inbox: Bytes,
     /// Its own address and the peer's.
     pub(crate) addresses: [SocketAddr; 2],
+    /// When the program connected or accepted.
+    pub(crate) made: Instant,
     /// Whether reading and writing were shut down.
     pub(super) shut: [bool; 2],
     /// Whether `connect` has returned 0.
@@ -50,6 +53,7 @@ impl Connection {
             stream,
             inbox: Bytes::new(),
             addresses,
+            made: Instant::now(),
             shut: [false; 2],
             is_reported: false,
             resets: false,
