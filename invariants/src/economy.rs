@@ -3,6 +3,7 @@
 //! | what happens | what explains it |
 //! |---|---|
 //! | a [`Fact::Setback`], such as a broken connection or a request that is sent again | a fault of the node, of its peer or of a link between them, within the setback's age; for a role as peer, also an election |
+//! | a client of unedited programs sends a request again, or it fails | any fault before; a pause only for 3 s |
 //! | an item is delivered again | the same for its last consumer and the queue's nodes, also in the 10 s before a delivery whose lease was over at once; or a new version |
 //! | another leader | a fault of the last leader, or of half of its group or their links to it |
 //! | a process restarts itself | a fault of its node, or a new version |
@@ -13,12 +14,14 @@
 //! Nothing counts before the first answer to a client.
 
 mod causes;
+mod repeats;
 
 use crate::names::{Names, Stamp};
 use crate::table::Table;
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use causes::{Causes, SETTLE_NS};
+use repeats::Repeats;
 use sim::history::{Down, Event, Fact, Id, NodeIndex};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +46,7 @@ struct Economy {
     names: Names,
     roles: Vec<String>,
     causes: Causes,
+    repeats: Option<Repeats>,
     /// By node and peer, the time of the last setback that a cause explains.
     explained_ns: BTreeMap<(NodeIndex, NodeIndex), u64>,
     /// Whether a new version is rolled out, for which processes restart, and which may give items back.
@@ -67,6 +71,7 @@ impl Economy {
             names: Names::of(plan),
             roles: plan.nodes.iter().map(|node| node.role.clone()).collect(),
             causes: Causes::new(plan),
+            repeats: Repeats::of(plan),
             explained_ns: BTreeMap::new(),
             has_rollout: false,
             has_spares: false,
@@ -186,6 +191,10 @@ impl Invariant for Economy {
                 self.add("a restart", None, message, None, event);
             }
             _ => {}
+        }
+        if let Some((id, does)) = self.repeats.as_mut().and_then(|repeats| repeats.observe(event)) {
+            let message = format!("request {id} {does}, without any fault");
+            self.add(&format!("a request {does}"), Some(id), message, None, event);
         }
         self.causes.observe(event);
     }

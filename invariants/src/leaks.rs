@@ -3,7 +3,7 @@
 //! Both read [`Fact::Gauge`]s, which the world records of unedited programs, and judge the last three calm minutes in a row. A
 //! minute is calm without a fault, without a process that ends, and if at most a tenth of the requests fail. It counts with
 //! its lowest value. A gauge grows if it rises from each of these minutes to the next without slowing down much, and higher
-//! than it ever was before.
+//! than it ever was before. `growth` also asks that of the three thirds of a longer calm time, which show a slow leak.
 //!
 //! Minutes in which the load rises, requests pile up, or ever more clients connect to the node say nothing.
 
@@ -35,12 +35,13 @@ pub const GROWTH: Law = Law {
 };
 
 /// The gauges of `leaks`, and the most that a pool is taken to hold of each.
-const HANDLES: [(&str, u64); 5] = [
+const HANDLES: [(&str, u64); 6] = [
     ("connections", 256),
     ("threads", 256),
     ("processes", 256),
     ("closed connections", 128),
     ("descriptors", 128),
+    ("open files", 256),
 ];
 /// The gauge that the node's clients decide on.
 const ACCEPTED: &str = "accepted connections";
@@ -83,10 +84,19 @@ struct Series {
     /// The calm samples in a row.
     calm: Vec<Sample>,
     last: Option<Counts>,
-    /// The highest of all samples before those of the last two minutes.
+    /// The highest of all samples before those.
     highest: u64,
-    /// The lowest sample of each of the last three calm minutes, and whether they grow.
-    judged: Option<([Sample; 3], bool)>,
+    /// The course of the last calm time that says something.
+    judged: Option<Course>,
+}
+
+/// A gauge in three equal parts of a calm time.
+#[derive(Clone, Copy)]
+struct Course {
+    /// The lowest sample of each.
+    floors: [Sample; 3],
+    minutes: usize,
+    grows: bool,
 }
 
 struct Gauges {
@@ -101,25 +111,27 @@ struct Gauges {
     judged: u64,
 }
 
-/// The smallest value of each minute.
+/// The smallest value of each third.
 fn floors(samples: &[Sample], value: impl Fn(&Sample) -> u64) -> [Sample; 3] {
-    std::array::from_fn(|minute| {
-        let samples = samples[minute * MINUTE..][..MINUTE].iter().copied();
+    let part = samples.len() / 3;
+    std::array::from_fn(|third| {
+        let samples = samples[third * part..][..part].iter().copied();
         samples.min_by_key(&value).expect("a minute has samples")
     })
 }
 
-/// How much `value` rises to the second minute, and to the third.
+/// How much `value` rises to the second third, and to the last.
 fn steps(samples: &[Sample], value: impl Fn(&Sample) -> u64) -> [u64; 2] {
     let [first, second, third] = floors(samples, &value).map(|sample| value(&sample));
     [second.saturating_sub(first), third.saturating_sub(second)]
 }
 
-/// Whether the node had as much to do in all three minutes.
+/// Whether the node had as much to do in all three thirds.
 fn is_steady(samples: &[Sample]) -> bool {
-    let load = |from: usize| samples[from + MINUTE].counts.load - samples[from].counts.load;
+    let part = samples.len() / 3;
+    let load = |from: usize| samples[from + part].counts.load - samples[from].counts.load;
     let rises = |value: fn(&Sample) -> u64| steps(samples, value)[1] >= STEP_MIN;
-    4 * load(JUDGED - 1 - MINUTE) <= 5 * load(0) + 40
+    4 * load(2 * part - 1) <= 5 * load(0) + 40
         && !rises(|sample| sample.counts.sent.saturating_sub(sample.counts.ended))
         && !rises(|sample| sample.accepted)
 }
@@ -129,25 +141,34 @@ impl Series {
         let (now, before) = (sample.counts, self.last.replace(sample.counts).unwrap_or(sample.counts));
         let is_failing = 10 * (now.failed - before.failed) > now.sent - before.sent;
         if has_fault || is_failing || now.upsets != before.upsets {
-            let amounts = self.calm.drain(..).chain([sample]).map(|sample| sample.amount);
-            self.highest = amounts.fold(self.highest, u64::max);
-            return;
+            self.end_calm(subject);
+            self.highest = self.highest.max(sample.amount);
+        } else {
+            self.calm.push(sample);
         }
-        self.calm.push(sample);
-        if let Some(old) = self.calm.len().checked_sub(2 * MINUTE + 1) {
-            self.highest = self.highest.max(self.calm[old].amount);
-        }
-        if self.calm.len() > JUDGED {
-            self.calm.remove(0);
-        }
-        if self.calm.len() == JUDGED && is_steady(&self.calm) {
-            let floors = floors(&self.calm, |sample| sample.amount);
-            let [first, second] = steps(&self.calm, |sample| sample.amount);
+    }
+
+    /// Judges the calm time that has ended: its last three steady minutes, and for `growth` all of it.
+    fn end_calm(&mut self, subject: Subject) {
+        let calm = std::mem::take(&mut self.calm);
+        let course = |from: usize, to: usize| {
+            let samples = Some(&calm[from..to]).filter(|samples| is_steady(samples))?;
+            let (part, floors) = (samples.len() / 3, floors(samples, |sample| sample.amount));
+            let highest = calm[..from + part].iter().map(|sample| sample.amount).fold(self.highest, u64::max);
+            let [first, second] = steps(samples, |sample| sample.amount);
             // A cache fills ever more slowly. A pool does too, but its size tells it from a leak.
             let quarters = if subject == Subject::Handles { 2 } else { 3 };
             let keeps_pace = first.min(second) >= STEP_MIN && 4 * second >= quarters * first;
-            self.judged = Some((floors, keeps_pace && floors[2].amount > self.highest));
-        }
+            Some(Course { floors, minutes: part / MINUTE, grows: keeps_pace && floors[2].amount > highest })
+        };
+        let last = (JUDGED..=calm.len()).rev().find_map(|to| course(to - JUDGED, to));
+        // Without the first minute, in which a program warms up.
+        let whole = calm.len().saturating_sub(MINUTE) / JUDGED * JUDGED;
+        let slow =
+            (subject == Subject::Others && whole > JUDGED).then(|| course(calm.len() - whole, calm.len()));
+        let growing = [last, slow.flatten()].into_iter().flatten().find(|course| course.grows);
+        self.judged = growing.or(last).or(self.judged);
+        self.highest = calm.iter().map(|sample| sample.amount).fold(self.highest, u64::max);
     }
 }
 
@@ -179,15 +200,17 @@ impl Gauges {
 
     /// The load has ended.
     fn judge(&mut self, at_ns: u64) {
-        for ((node, what), series) in std::mem::take(&mut self.series) {
-            let Some((floors, grows)) = series.judged else { continue };
+        for ((node, what), mut series) in std::mem::take(&mut self.series) {
+            series.end_calm(self.subject);
+            let Some(Course { floors, minutes, grows }) = series.judged else { continue };
             self.judged += 1;
             if !grows {
                 continue;
             }
             let ([first, second, third], node) = (floors.map(|sample| sample.amount), self.names.name(node));
+            let times = if minutes == 1 { "minutes".to_owned() } else { format!("times of {minutes} min") };
             let message =
-                format!("{node} has ever more {what}: {first}, {second} and {third} in three calm minutes");
+                format!("{node} has ever more {what}: {first}, {second} and {third} in three calm {times}");
             let pool = HANDLES.iter().find(|(name, _)| *name == what).map_or(0, |(_, pool)| *pool);
             if third <= pool {
                 let minutes = (pool - third) / (third - second) + 1;

@@ -1,5 +1,8 @@
 //! `ledger`: each use is counted once, for its customer; totals lie between what was counted and what was
 //! used, and are exact in the end.
+//!
+//! Entries of an archived object are reported when it is read. If one expires before that, uses without an entry may have been in
+//! it, and the verdict is `undecided`. Whether it was gone too soon is for the law `archive` to say.
 
 use crate::names::{Names, Stamp};
 use crate::table::Table;
@@ -34,6 +37,10 @@ struct Ledgers {
     violations: Violations,
     uses: u64,
     drained: bool,
+    /// By archived object, whether it was read.
+    objects: Table<String, bool>,
+    /// An object that was gone when it was first read.
+    expired: Option<String>,
 }
 
 /// One ledger.
@@ -181,6 +188,8 @@ impl Ledgers {
             violations: Violations::default(),
             uses: 0,
             drained: false,
+            objects: Table::default(),
+            expired: None,
         }
     }
 
@@ -288,8 +297,8 @@ impl Ledgers {
         self.books.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         let books = std::mem::take(&mut self.books);
         for book in &books {
-            let mut wrong: Vec<_> =
-                book.uncounted().chain(book.wrong_sums()).chain(book.wrong_parts()).collect();
+            let uncounted = book.uncounted().filter(|_| self.expired.is_none());
+            let mut wrong: Vec<_> = uncounted.chain(book.wrong_sums()).chain(book.wrong_parts()).collect();
             wrong.sort_unstable_by_key(|wrong| (wrong.account, wrong.id.is_none(), wrong.id));
             for Wrong { id, shape, message, event: first, .. } in wrong {
                 self.add(shape, id, message, Some(&first), event);
@@ -320,6 +329,13 @@ impl Invariant for Ledgers {
             Fact::Total { ledger, account, question, amount } => {
                 self.total(event, ledger, *account, *question, *amount);
             }
+            Fact::Archived { object, .. } => drop(self.objects.entry(object.clone()).or_default()),
+            Fact::Restore { object, content, .. } if !content.is_empty() => {
+                self.objects.insert(object.clone(), true);
+            }
+            Fact::Restore { object, .. } if self.objects.get(object) == Some(&false) => {
+                self.expired = Some(object.clone())
+            }
             Fact::Drained {} => {
                 self.drained = true;
                 self.settle(event);
@@ -334,9 +350,13 @@ impl Invariant for Ledgers {
 
     fn finish(self: Box<Self>) -> Outcome {
         let uncounted = self.uncounted();
-        let unknown = (!self.drained && uncounted > 0).then(|| {
-            format!("the run ended before the service had drained: {uncounted} uses aren't counted")
-        });
+        let why = match &self.expired {
+            _ if !self.drained => Some("the run ended before the service had drained".to_owned()),
+            Some(object) => Some(format!("`{object}` expired before anybody read it")),
+            None => None,
+        };
+        let unknown =
+            why.filter(|_| uncounted > 0).map(|why| format!("{why}: {uncounted} uses aren't counted"));
         Outcome { violations: self.violations.into_vec(), exercised: self.uses, unknown }
     }
 }

@@ -125,5 +125,38 @@ fn what_piles_up_is_a_leak_and_a_pool_or_a_cache_is_none() {
     assert_eq!(verdicts("kept.append(os.open('/usr/bin/env', 0))"), [violated, held]);
     assert_eq!(verdicts("kept.append(bytearray(200000))"), [held, violated]);
     assert_eq!(verdicts("open(str(n), 'w').close()"), [held, violated]);
+    assert_eq!(verdicts("kept.append(open(str(n), 'wb', 0))"), [violated, violated]);
+    assert_eq!(verdicts("f = open('log', 'ab'); f.write(bytes(50000)); f.close()"), [held, violated]);
     assert_eq!(verdicts("kept = kept[-150:] + [socket.socket(), bytearray(200000)]"), [held, held]);
+}
+
+/// Keeps values in memory. Each twentieth request from the 40th on gets `MISHAP`.
+const FLAKY: &str = "import http.server as h, os
+class Handler(h.BaseHTTPRequestHandler):
+  protocol_version = 'HTTP/1.1'; values = {}; count = 0
+  def log_message(*_): pass
+  def do_GET(self):
+    sent = self.rfile.read(int(self.headers.get('content-length', 0))); Handler.count += 1
+    if self.command == 'PUT': self.values[self.path] = sent
+    status, body = 200 if self.path in self.values else 404, self.values.get(self.path, b'')
+    if self.count >= 40 and self.count % 20 == 0: MISHAP
+    self.send_response(status); self.send_header('content-length', len(body)); self.end_headers(); self.wfile.write(body)
+  do_PUT = do_GET
+h.ThreadingHTTPServer(('', 80), Handler).serve_forever()";
+
+#[test]
+fn a_request_that_is_sent_again_needs_a_fault() {
+    let broken = |mishap: &str, kind: &str, at: &str| {
+        let workload = "nodes.app.ready = 80\nworkload = { client = 'http', port = 80, rate = '10/s' }";
+        let fault = format!("[[fault]]\nat = '{at}'\nfor = '100ms'\ninject.{kind} = {{ role = 'app' }}");
+        let rest = format!("{workload}\nexpect.economy = 'held'\n{fault}");
+        let (report, _) = run(&read("10s", &[("app", &FLAKY.replace("MISHAP", mishap))], &rest).unwrap());
+        report.broken().into_iter().map(|broken| broken.invariant).collect::<std::collections::BTreeSet<_>>()
+    };
+    let economy = ["economy".to_owned()].into();
+    assert_eq!(broken("pass", "pause", "1s"), [].into());
+    assert!(!broken("pass", "crash", "5s").contains("economy"));
+    // Retries hide both, and all values can be read in the end.
+    assert_eq!(broken("status = 503", "pause", "1s"), economy);
+    assert_eq!(broken("self.close_connection = True; return", "pause", "1s"), economy);
 }
