@@ -3,7 +3,7 @@
 //! | what happens | what explains it |
 //! |---|---|
 //! | a [`Fact::Setback`], such as a broken connection or a request that is sent again | a fault of the node, of its peer or of a link between them, within the setback's age; for a role as peer, also an election |
-//! | a client of unedited programs sends a request again, or it fails | any fault before; a pause only for 3 s |
+//! | a client of unedited programs sends a request again, or it fails | any fault before that had an effect, or an idle connection |
 //! | an item is delivered again | the same for its last consumer and the queue's nodes, also in the 10 s before a delivery whose lease was over at once; or a new version |
 //! | another leader | a fault of the last leader, or of half of its group or their links to it |
 //! | a process restarts itself | a fault of its node, or a new version |

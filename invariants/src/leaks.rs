@@ -15,7 +15,7 @@ use sim::plan::Plan;
 use std::collections::BTreeMap;
 
 /// Descriptors, connections, threads and processes don't grow. Below the size of a large pool, which may still be filling,
-/// the verdict is `undecided`.
+/// the verdict is `undecided`; also for many files that are open once each, as a store has them.
 pub const LEAKS: Law = Law {
     name: "leaks",
     sentence: "descriptors, connections, threads and processes don't pile up under a steady load",
@@ -35,14 +35,17 @@ pub const GROWTH: Law = Law {
 };
 
 /// The gauges of `leaks`, and the most that a pool is taken to hold of each.
-const HANDLES: [(&str, u64); 6] = [
+const HANDLES: [(&str, u64); 5] = [
     ("connections", 256),
     ("threads", 256),
     ("processes", 256),
     ("closed connections", 128),
     ("descriptors", 128),
-    ("open files", 256),
 ];
+/// Another gauge of `leaks`, and from how many on its growth is worth a word.
+const OPEN_FILES: (&str, u64) = ("open files", 256);
+/// A gauge of `growth`, and the most that a log is taken to reach before it is rotated.
+const ON_DISK: (&str, u64) = ("MiB on its disk", 1024);
 /// The gauge that the node's clients decide on.
 const ACCEPTED: &str = "accepted connections";
 /// Samples in a minute, and in the three that are judged.
@@ -159,7 +162,12 @@ impl Series {
             // A cache fills ever more slowly. A pool does too, but its size tells it from a leak.
             let quarters = if subject == Subject::Handles { 2 } else { 3 };
             let keeps_pace = first.min(second) >= STEP_MIN && 4 * second >= quarters * first;
-            Some(Course { floors, minutes: part / MINUTE, grows: keeps_pace && floors[2].amount > highest })
+            // A cache may have become full early in a long last third.
+            let floor = |minute: &[Sample]| minute.iter().map(|sample| sample.amount).min();
+            let ends = |minutes: usize| floor(&samples[samples.len() - minutes * MINUTE..][..MINUTE]);
+            let goes_on = part == MINUTE || ends(1) > ends(part / MINUTE).max(ends(3));
+            let grows = keeps_pace && goes_on && floors[2].amount > highest;
+            Some(Course { floors, minutes: part / MINUTE, grows })
         };
         let last = (JUDGED..=calm.len()).rev().find_map(|to| course(to - JUDGED, to));
         // Without the first minute, in which a program warms up.
@@ -190,7 +198,9 @@ impl Gauges {
     fn gauge(&mut self, event: &Event, what: &str, amount: u64) {
         if what == ACCEPTED {
             self.accepted.insert(event.node, amount);
-        } else if HANDLES.iter().any(|(name, _)| *name == what) == (self.subject == Subject::Handles) {
+        } else if HANDLES.iter().chain([&OPEN_FILES]).any(|(name, _)| *name == what)
+            == (self.subject == Subject::Handles)
+        {
             let accepted = self.accepted.get(&event.node).copied().unwrap_or(0);
             let sample = Sample { stamp: Stamp::of(event), amount, accepted, counts: self.counts };
             let series = self.series.entry((event.node, what.to_owned())).or_default();
@@ -211,10 +221,20 @@ impl Gauges {
             let times = if minutes == 1 { "minutes".to_owned() } else { format!("times of {minutes} min") };
             let message =
                 format!("{node} has ever more {what}: {first}, {second} and {third} in three calm {times}");
+            if what == OPEN_FILES.0 {
+                if third > OPEN_FILES.1 {
+                    self.unknown.get_or_insert(format!(
+                        "{message}; that is a leak, unless it is a store of that many"
+                    ));
+                }
+                continue;
+            }
             let pool = HANDLES.iter().find(|(name, _)| *name == what).map_or(0, |(_, pool)| *pool);
-            if third <= pool {
-                let minutes = (pool - third) / (third - second) + 1;
-                let why = format!("{message}; a pool may hold {pool}, so let it run {minutes} min longer");
+            let (holder, most) = if what == ON_DISK.0 { ("log", ON_DISK.1) } else { ("pool", pool) };
+            if third <= most {
+                let minutes = ((most - third) / (third - second) + 1) * minutes as u64;
+                let why =
+                    format!("{message}; a {holder} may hold {most}, so let it run {minutes} min longer");
                 self.unknown.get_or_insert(why);
                 continue;
             }

@@ -1,16 +1,16 @@
 //! `ledger`: each use is counted once, for its customer; totals lie between what was counted and what was
 //! used, and are exact in the end.
 //!
-//! Entries of an archived object are reported when it is read. If one expires before that, uses without an entry may have been in
-//! it, and the verdict is `undecided`. Whether it was gone too soon is for the law `archive` to say.
+//! A ledger may be kept in archived objects, and report its entries when they are read. If one expires unread, older uses without
+//! an entry may have been in it, and the verdict is `undecided`. Whether it was gone too soon is for the law `archive` to say.
 
 use crate::names::{Names, Stamp};
 use crate::table::Table;
 use crate::verdict::Violations;
 use crate::{Bound, Invariant, Keepers, Law, Outcome};
-use sim::history::{Event, Fact, Id};
+use sim::history::{Event, Fact, Id, NodeIndex};
 use sim::plan::Plan;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Each use is counted once, with its amount, for its customer. A total lies between what was counted when it
 /// was requested and what was used when it was answered. After the faults, totals are exact.
@@ -37,10 +37,12 @@ struct Ledgers {
     violations: Violations,
     uses: u64,
     drained: bool,
-    /// By archived object, whether it was read.
-    objects: Table<String, bool>,
-    /// An object that was gone when it was first read.
-    expired: Option<String>,
+    /// By object: when it was archived, or `None` once it was read.
+    unread: Table<String, Option<u64>>,
+    /// The last object that was gone when it was first read, and when it was archived.
+    expired: Option<(u64, String)>,
+    /// Nodes that read archived objects.
+    readers: BTreeSet<NodeIndex>,
 }
 
 /// One ledger.
@@ -61,6 +63,8 @@ struct Book {
     /// Whether the history reports entries, and whether it reports totals.
     counts: bool,
     totals: bool,
+    /// Whether it is kept outside the archive.
+    is_online: bool,
 }
 
 #[derive(Default)]
@@ -188,8 +192,9 @@ impl Ledgers {
             violations: Violations::default(),
             uses: 0,
             drained: false,
-            objects: Table::default(),
+            unread: Table::default(),
             expired: None,
+            readers: BTreeSet::new(),
         }
     }
 
@@ -224,8 +229,9 @@ impl Ledgers {
     }
 
     fn count(&mut self, event: &Event, (ledger, account, id, amount): (&str, u32, Id, u64), position: u64) {
+        let is_online = !self.readers.contains(&event.node);
         let book = self.book(ledger);
-        book.counts = true;
+        (book.counts, book.is_online) = (true, book.is_online || is_online);
         let entry = book.entry(account, id);
         if let Some((amount, before, stamp)) = entry.counted {
             if before != position {
@@ -297,7 +303,9 @@ impl Ledgers {
         self.books.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         let books = std::mem::take(&mut self.books);
         for book in &books {
-            let uncounted = book.uncounted().filter(|_| self.expired.is_none());
+            let uncounted = book.uncounted().filter(|wrong| {
+                book.is_online || self.expired.as_ref().is_none_or(|(at_ns, _)| wrong.event.at_ns > *at_ns)
+            });
             let mut wrong: Vec<_> = uncounted.chain(book.wrong_sums()).chain(book.wrong_parts()).collect();
             wrong.sort_unstable_by_key(|wrong| (wrong.account, wrong.id.is_none(), wrong.id));
             for Wrong { id, shape, message, event: first, .. } in wrong {
@@ -329,12 +337,16 @@ impl Invariant for Ledgers {
             Fact::Total { ledger, account, question, amount } => {
                 self.total(event, ledger, *account, *question, *amount);
             }
-            Fact::Archived { object, .. } => drop(self.objects.entry(object.clone()).or_default()),
-            Fact::Restore { object, content, .. } if !content.is_empty() => {
-                self.objects.insert(object.clone(), true);
+            Fact::Archived { object, .. } => {
+                _ = self.unread.entry(object.clone()).or_insert(Some(event.at_ns))
             }
-            Fact::Restore { object, .. } if self.objects.get(object) == Some(&false) => {
-                self.expired = Some(object.clone())
+            Fact::Restore { object, content, .. } => {
+                self.readers.insert(event.node);
+                if let Some(Some(at_ns)) = self.unread.insert(object.clone(), None)
+                    && content.is_empty()
+                {
+                    self.expired = self.expired.take().max(Some((at_ns, object.clone())));
+                }
             }
             Fact::Drained {} => {
                 self.drained = true;
@@ -352,7 +364,7 @@ impl Invariant for Ledgers {
         let uncounted = self.uncounted();
         let why = match &self.expired {
             _ if !self.drained => Some("the run ended before the service had drained".to_owned()),
-            Some(object) => Some(format!("`{object}` expired before anybody read it")),
+            Some((_, object)) => Some(format!("`{object}` expired before anybody read it")),
             None => None,
         };
         let unknown =

@@ -121,7 +121,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     Setting {
         name: "queue.snapshot-part-bytes",
-        why: "the size of the parts in which a snapshot goes to another replica, if 256 of them hold it",
+        why: "the size of the parts in which a snapshot goes to another replica; larger if the send queue would not take so many",
         default: "1048576",
         kind: SettingKind::Number { least: 1, most: 32 << 20 },
     },

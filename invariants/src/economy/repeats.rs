@@ -1,96 +1,133 @@
 //! Requests that clients of unedited programs send again, or give up. Programs record no setbacks of their own.
 //!
-//! Which nodes a request passes is unknown, so any fault explains it. One that may break connections does so for ever, since a
-//! pool may keep a broken one for any time.
+//! Which nodes a request passes is unknown, so any fault explains it. It does so for ever, since a pool may keep a broken
+//! connection for any time, unless it had no effect or was a short pause.
 
 use super::causes::SETTLE_NS;
 use crate::table::Table;
-use sim::fault::{Group, Inject};
+use sim::fault::Inject;
 use sim::history::{Event, Fact, Id, NodeIndex};
 use sim::plan::Plan;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A longer pause may cause a failover.
+const SHORT_PAUSE_NS: u64 = 1_000_000_000;
+/// A server may close a connection that is idle for longer, just when a request is on its way.
+const IDLE_NS: u64 = 900_000_000;
+
+/// A node, and its client's number if it has several.
+type Sender = (NodeIndex, u32);
 
 pub(super) struct Repeats {
-    /// By fault: whether it only delays, and so breaks no connection.
-    only_delays: Vec<bool>,
-    faults: u32,
+    /// By fault, whether it is a pause.
+    are_pauses: Vec<bool>,
+    /// Faults that last: when each began, and whether it may have had an effect.
+    faults: BTreeMap<u32, (u64, bool)>,
     /// The end of the effects of faults that are over.
     explained_until_ns: u64,
     /// Clients that had an answer. Before that, one may look for a node that serves it.
-    served: BTreeSet<(NodeIndex, u32)>,
+    served: BTreeMap<Sender, Client>,
     /// Nodes whose clients say `submit`, and number themselves.
     submitting: BTreeSet<NodeIndex>,
-    /// Open requests of served clients, and when each was first sent.
-    sent_ns: Table<Id, u64>,
+    /// Open requests of served clients.
+    open: Table<Id, Request>,
+}
+
+#[derive(Default)]
+struct Client {
+    answered_ns: u64,
+    open: u32,
+}
+
+struct Request {
+    sent_ns: u64,
+    /// Whether its next attempt is free, since the last may have taken a connection that was idle.
+    may_meet_idle: bool,
 }
 
 impl Repeats {
     /// `None` unless the system is one of unedited programs.
     pub(super) fn of(plan: &Plan) -> Option<Self> {
         let programs: BTreeSet<&str> = sim::stack::program_roles(&plan.settings).collect();
-        let only_delays =
-            |inject: &Inject| matches!(inject, Inject::Pause(_)) || inject.kind().group == Group::Host;
         plan.nodes.iter().all(|node| node.is_client() || programs.contains(node.role.as_str())).then(|| {
             Self {
-                only_delays: plan.faults.iter().map(|fault| only_delays(&fault.inject)).collect(),
-                faults: 0,
+                are_pauses: plan
+                    .faults
+                    .iter()
+                    .map(|fault| matches!(fault.inject, Inject::Pause(_)))
+                    .collect(),
+                faults: BTreeMap::new(),
                 explained_until_ns: 0,
-                served: BTreeSet::new(),
+                served: BTreeMap::new(),
                 submitting: BTreeSet::new(),
-                sent_ns: Table::default(),
+                open: Table::default(),
             }
         })
     }
 
-    /// The request that `event` repeats or ends in vain, and which of these, if no fault explains it.
+    /// The request that `event` repeats or ends in vain, and which of these, if nothing explains it.
     pub(super) fn observe(&mut self, event: &Event) -> Option<(Id, &'static str)> {
         let submits = self.submitting.contains(&event.node);
-        let client = |id: Id| (event.node, if submits { id.client() } else { 0 });
+        let sender = |id: Id| (event.node, if submits { id.client() } else { 0 });
         match event.fact {
             Fact::Submit { id, .. } => {
                 self.submitting.insert(event.node);
                 return self.send(id, (event.node, id.client()), event.at_ns);
             }
             Fact::Write { id, .. } | Fact::Delete { id, .. } | Fact::Read { id, .. } if !submits => {
-                return self.send(id, client(id), event.at_ns);
+                return self.send(id, sender(id), event.at_ns);
             }
             Fact::GiveUp { id } | Fact::Refuse { id, status: 500.. } => {
-                let sent_ns = self.sent_ns.remove(&id)?;
-                return self.is_unexplained(sent_ns).then_some((id, "fails"));
+                let request = self.end(id, sender(id))?;
+                let is_answered = matches!(event.fact, Fact::Refuse { .. });
+                let counts = (is_answered || !request.may_meet_idle) && self.is_calm_since(request.sent_ns);
+                return counts.then_some((id, "fails"));
             }
             Fact::Written { id }
             | Fact::Found { id, .. }
             | Fact::Receive { id, .. }
             | Fact::Refuse { id, .. } => {
-                self.served.insert(client(id));
-                self.sent_ns.remove(&id);
+                self.end(id, sender(id));
+                self.served.entry(sender(id)).or_default().answered_ns = event.at_ns;
             }
-            Fact::FaultStart { .. } => self.faults += 1,
+            Fact::FaultStart { fault, .. } => _ = self.faults.insert(fault, (event.at_ns, true)),
+            Fact::FaultEffect { fault, times: 0, .. } => self.faults.get_mut(&fault)?.1 = false,
             Fact::FaultEnd { fault } => {
-                let only_delays = self.only_delays.get(fault as usize).is_some_and(|only| *only);
-                let until_ns = if only_delays { event.at_ns.saturating_add(SETTLE_NS) } else { u64::MAX };
-                (self.faults, self.explained_until_ns) =
-                    (self.faults.saturating_sub(1), until_ns.max(self.explained_until_ns));
+                let (begun_ns, had_effect) = self.faults.remove(&fault)?;
+                let is_pause = self.are_pauses.get(fault as usize) == Some(&true);
+                let is_over = !had_effect || is_pause && event.at_ns - begun_ns < SHORT_PAUSE_NS;
+                let until_ns = if is_over { event.at_ns.saturating_add(SETTLE_NS) } else { u64::MAX };
+                self.explained_until_ns = until_ns.max(self.explained_until_ns);
             }
-            // Even a fault that only delays can make a process end.
-            Fact::Exit { .. } if !self.is_unexplained(event.at_ns) => self.explained_until_ns = u64::MAX,
+            // Even a short pause can make a process end.
+            Fact::Exit { .. } if !self.is_calm_since(event.at_ns) => self.explained_until_ns = u64::MAX,
             Fact::Stage { .. } => self.explained_until_ns = u64::MAX,
             _ => {}
         }
         None
     }
 
-    fn send(&mut self, id: Id, client: (NodeIndex, u32), at_ns: u64) -> Option<(Id, &'static str)> {
-        if let Some(sent_ns) = self.sent_ns.get(&id) {
-            return self.is_unexplained(*sent_ns).then_some((id, "is sent again"));
+    fn send(&mut self, id: Id, sender: Sender, at_ns: u64) -> Option<(Id, &'static str)> {
+        if let Some(request) = self.open.get_mut(&id) {
+            let (sent_ns, is_free) = (request.sent_ns, std::mem::take(&mut request.may_meet_idle));
+            return (!is_free && self.is_calm_since(sent_ns)).then_some((id, "is sent again"));
         }
-        if self.served.contains(&client) {
-            self.sent_ns.insert(id, at_ns);
-        }
+        let client = self.served.get_mut(&sender)?;
+        // While one connection is busy, a client takes another, which may have been idle for long.
+        let may_meet_idle = client.open > 0 || at_ns - client.answered_ns > IDLE_NS;
+        client.open += 1;
+        self.open.insert(id, Request { sent_ns: at_ns, may_meet_idle });
         None
     }
 
-    fn is_unexplained(&self, since_ns: u64) -> bool {
-        self.faults == 0 && since_ns >= self.explained_until_ns
+    fn end(&mut self, id: Id, sender: Sender) -> Option<Request> {
+        let request = self.open.remove(&id)?;
+        let client = self.served.get_mut(&sender)?;
+        client.open = client.open.saturating_sub(1);
+        Some(request)
+    }
+
+    fn is_calm_since(&self, since_ns: u64) -> bool {
+        self.faults.is_empty() && since_ns >= self.explained_until_ns
     }
 }

@@ -108,8 +108,14 @@ impl Prey {
             None => on_any(drawn_kind(&open, &mut stream("kind"))),
             Some(seed) if rare.is_empty() => self.likely(&likely, name, seed),
             Some(seed) if likely.is_empty() => on_any(rare_in_turn(seed)),
-            Some(seed) if seed % RARE_ONE_IN == RARE_ONE_IN - 1 => on_any(rare_in_turn(seed / RARE_ONE_IN)),
-            Some(seed) => self.likely(&likely, name, seed - seed / RARE_ONE_IN),
+            Some(seed) => {
+                match stratified::turn(seed, &format!("{name}/share"), RARE_ONE_IN as usize).checked_sub(1) {
+                    None => on_any(rare_in_turn(seed / RARE_ONE_IN)),
+                    Some(place) => {
+                        self.likely(&likely, name, seed / RARE_ONE_IN * (RARE_ONE_IN - 1) + place as u64)
+                    }
+                }
+            }
         };
         super::deal::injection(kind, role)
     }
@@ -128,7 +134,10 @@ impl Prey {
         let (pairs, turn) = match place {
             _ if data.is_empty() => (others, turn),
             _ if place >= 2 * of_others => (data, round * of_data + place - of_others),
-            _ if place % 2 == 0 => (data, round * of_data + place / 2),
+            // Which of the two is first differs between blocks, so that they don't hit alike.
+            _ if stratified::turn(place, &format!("{name}/{round}"), 2) == 0 => {
+                (data, round * of_data + place / 2)
+            }
             _ => (others, round * of_others + place / 2),
         };
         pairs[stratified::turn(turn, name, pairs.len())]

@@ -196,6 +196,22 @@ fn a_program_of_ones_own_meets_all_kinds_that_can_matter_and_all_that_are_listed
 }
 
 #[test]
+fn two_blocks_of_open_faults_meet_in_all_ways() {
+    let block = "[[fault]]\nat = 'any'\nfor = 'any'\ninject = 'any'\n";
+    let nodes = "nodes = { db = { run = 'redis-server' }, web = { run = './web' } }";
+    let text = format!("name = 'two'\nduration = '9s'\n{nodes}\n{block}name = 'a'\n{block}name = 'b'");
+    let scenario = read(&text).unwrap();
+    let of = |seed| {
+        let faults = planner::plan(&scenario, &hosting(), None, seed, &[]).unwrap().faults;
+        let is_likely =
+            |fault: &sim::fault::Fault| ["crash", "power-loss", "cut"].contains(&fault.inject.word());
+        faults.iter().map(|fault| is_likely(fault).then(|| fault.inject.targets()[0].to_owned())).collect()
+    };
+    let pairs: std::collections::BTreeSet<Vec<Option<String>>> = (0..100).map(of).collect();
+    assert_eq!(pairs.len(), 9, "each is on db, on web, or of a rare kind: {pairs:?}");
+}
+
+#[test]
 fn nodes_that_hold_data_come_first_among_many() {
     let idle: String = ('a'..='j').map(|role| format!("{role} = {{ run = \"sleep 99\" }}\n")).collect();
     let nodes = format!("{idle}store = {{ run = \"redis-server\" }}");

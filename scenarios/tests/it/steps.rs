@@ -125,8 +125,11 @@ fn what_piles_up_is_a_leak_and_a_pool_or_a_cache_is_none() {
     assert_eq!(verdicts("kept.append(os.open('/usr/bin/env', 0))"), [violated, held]);
     assert_eq!(verdicts("kept.append(bytearray(200000))"), [held, violated]);
     assert_eq!(verdicts("open(str(n), 'w').close()"), [held, violated]);
-    assert_eq!(verdicts("kept.append(open(str(n), 'wb', 0))"), [violated, violated]);
-    assert_eq!(verdicts("f = open('log', 'ab'); f.write(bytes(50000)); f.close()"), [held, violated]);
+    assert_eq!(verdicts("kept.append(open(str(n), 'wb', 0))"), [Verdict::Undecided, violated]);
+    assert_eq!(
+        verdicts("f = open('log', 'ab'); f.write(bytes(50000)); f.close()"),
+        [held, Verdict::Undecided]
+    );
     assert_eq!(verdicts("kept = kept[-150:] + [socket.socket(), bytearray(200000)]"), [held, held]);
 }
 

@@ -18,6 +18,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// One of this many writes is a deletion, where the service has them.
 const DELETES_ONE_IN: u32 = 5;
+/// The read before a write has the write's number, and so much more.
+const CHECKS_FROM: u32 = 1_000_000_000;
 
 /// How far the clients of a store are with its keys, if they take them in turn.
 #[derive(Default)]
@@ -90,12 +92,16 @@ impl Caller {
         let Settings { reads_percent, retries, .. } = self.settings;
         let (name, faults) = (self.settings.name(&key), sim::fault::ended());
         let used = USED.with_borrow(|used| used.get(&name).copied());
-        // A write would hide that a fault has lost the last one.
-        let is_suspect = reads_percent > 0 && used.is_some_and(|used| used < faults);
-        let is_used = if rng.below(0..100) < reads_percent || is_suspect {
-            self.ask(operation.id, &Ask::Read { key }, retries, rng).await && used.is_some()
+        let (id, read) = (operation.id, Ask::Read { key: key.clone() });
+        let is_used = if rng.below(0..100) < reads_percent {
+            self.ask(id, &read, retries, rng).await && used.is_some()
+        } else if reads_percent > 0 && used.is_some_and(|used| used < faults) {
+            // A write would hide that a fault has lost the last one.
+            let check = Id::new(id.client(), id.operation().wrapping_add(CHECKS_FROM));
+            self.ask(check, &read, retries, operation.chance()).await
+                && self.write(id, key, retries, rng).await
         } else {
-            self.write(operation.id, key, retries, rng).await
+            self.write(id, key, retries, rng).await
         };
         if is_used {
             USED.with_borrow_mut(|used| {
