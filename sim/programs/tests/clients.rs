@@ -165,6 +165,28 @@ fn a_write_that_was_acknowledged_from_memory_is_found_missing() {
 }
 
 #[test]
+fn a_lost_write_is_found_whichever_client_writes_its_key_next() {
+    let settings = [
+        ("workload.client", "redis"),
+        ("workload.reads", "1"),
+        ("workload.keys", "1"),
+        ("workload.retries", "0"),
+        ("workload.timeout", "10ms"),
+        ("toy.acknowledges", "from-memory"),
+    ];
+    let lost = |seed: &u64| {
+        let mut plan = plan(*seed, 1, &settings, vec![Inject::PowerLoss(on("store-1"))]);
+        (plan.workload.clients, plan.workload.rate_per_s) = (50, 30.0);
+        run(&plan).0["store"].verdict == Verdict::Violated
+    };
+    let found = (0..10).filter(lost).count();
+    assert!(
+        found >= 5,
+        "{found} of 10; in the others the last write was on disk, or one under way replaced it"
+    );
+}
+
+#[test]
 fn after_a_fault_a_key_is_read_before_it_is_written_again() {
     let settings = [("workload.client", "redis"), ("workload.reads", "1"), ("workload.keys", "10")];
     let (_, events) = run(&plan(0, 1, &settings, vec![Inject::Crash(on("store-1"))]));

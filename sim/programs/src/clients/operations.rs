@@ -18,7 +18,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// One of this many writes is a deletion, where the service has them.
 const DELETES_ONE_IN: u32 = 5;
-/// The read before a write has the write's number, and so much more.
+/// Reads before writes are numbered from here on, apart from the workload's operations.
 const CHECKS_FROM: u32 = 1_000_000_000;
 
 /// How far the clients of a store are with its keys, if they take them in turn.
@@ -30,11 +30,18 @@ struct Turn {
     checked: Option<String>,
 }
 
+/// Keys that were written, and are read after a fault before they are written again. A write would hide that the last one was lost.
+#[derive(Default)]
+struct Written {
+    /// By a key's name: its last writer, and how many faults were over when that began to write.
+    keys: BTreeMap<String, (u32, u64)>,
+    checks: u32,
+}
+
 thread_local! {
     /// By store. Each world has its own thread.
     static TURNS: RefCell<BTreeMap<String, Turn>> = const { RefCell::new(BTreeMap::new()) };
-    /// By name of each key that was written: how many faults were over when it was last written or read.
-    static USED: RefCell<BTreeMap<String, u64>> = const { RefCell::new(BTreeMap::new()) };
+    static WRITTEN: RefCell<Written> = RefCell::default();
 }
 
 /// Runs one client: each operation reads or writes a random key, at its time, on a connection of the pool.
@@ -90,25 +97,34 @@ impl Caller {
         }
         let key = settings::key(rng.below(0..self.settings.keys));
         let Settings { reads_percent, retries, .. } = self.settings;
-        let (name, faults) = (self.settings.name(&key), sim::fault::ended());
-        let used = USED.with_borrow(|used| used.get(&name).copied());
-        let (id, read) = (operation.id, Ask::Read { key: key.clone() });
-        let is_used = if rng.below(0..100) < reads_percent {
-            self.ask(id, &read, retries, rng).await && used.is_some()
-        } else if reads_percent > 0 && used.is_some_and(|used| used < faults) {
-            // A write would hide that a fault has lost the last one.
-            let check = Id::new(id.client(), id.operation().wrapping_add(CHECKS_FROM));
-            self.ask(check, &read, retries, operation.chance()).await
-                && self.write(id, key, retries, rng).await
-        } else {
-            self.write(id, key, retries, rng).await
-        };
-        if is_used {
-            USED.with_borrow_mut(|used| {
-                let used = used.entry(name).or_default();
-                *used = faults.max(*used);
-            });
+        let id = operation.id;
+        if rng.below(0..100) < reads_percent {
+            self.ask(id, &Ask::Read { key }, retries, rng).await;
+            return;
         }
+        let (name, faults) = (self.settings.name(&key), sim::fault::ended());
+        if let Some(check) = self.check_of(&name, id.client(), faults)
+            && !self.ask(check, &Ask::Read { key: key.clone() }, retries, operation.chance()).await
+        {
+            return;
+        }
+        if self.write(id, key, retries, rng).await {
+            WRITTEN.with_borrow_mut(|written| written.keys.insert(name, (id.client(), faults)));
+        }
+    }
+
+    /// The read that `client` owes before it writes the key `name`, now that so many `faults` are over.
+    fn check_of(&self, name: &str, client: u32, faults: u64) -> Option<Id> {
+        WRITTEN.with_borrow_mut(|written| {
+            let (writer, _) = written
+                .keys
+                .get(name)
+                .filter(|(_, then)| *then < faults && self.settings.reads_percent > 0)?;
+            // Only the writer's session must find the write. With several targets, it may be at another than this client.
+            let session = if self.settings.targets.len() == 1 { *writer } else { client };
+            written.checks += 1;
+            Some(Id::new(session, CHECKS_FROM + written.checks))
+        })
     }
 
     /// Writes the key that was just read, or else reads the next one.
