@@ -5,13 +5,13 @@
 //! | a [`Fact::Setback`], such as a broken connection or a request that is sent again | a fault of the node, of its peer or of a link between them, within the setback's age; for a role as peer, also an election |
 //! | a client of unedited programs sends a request again, or it fails | any fault before that had an effect, or an idle connection |
 //! | an item is delivered again | the same for its last consumer and the queue's nodes, also in the 10 s before a delivery whose lease was over at once; or a new version |
-//! | another leader | a fault of the last leader, or of half of its group or their links to it |
+//! | another leader | a fault of the last leader, or of half of its group or their links to it; a replica that is back, and missed its election |
 //! | a process restarts itself | a fault of its node, or a new version |
 //!
 //! A fault explains what happens up to 3 s after its end; one of links for as long again as it lasted; one of disks, clocks
 //! or names for ever. So does a process that was down, or that runs a version which was rolled out. A setback that they
 //! explain explains others between its two ends for a second: a connection that broke unnoticed fails its next request.
-//! Nothing counts before the first answer to a client.
+//! In a rollout, a restart also explains the 3 s before it, in which its process stops. Nothing counts before the first answer to a client.
 
 mod causes;
 mod repeats;
@@ -24,7 +24,7 @@ use causes::{Causes, SETTLE_NS};
 use repeats::Repeats;
 use sim::history::{Down, Event, Fact, Id, NodeIndex};
 use sim::plan::Plan;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Checked only if a scenario names it, since overload and poison cause setbacks too.
 pub const LAW: Law = Law {
@@ -42,6 +42,9 @@ const AFTERMATH_NS: u64 = 1_000_000_000;
 /// A consumer may have asked for an item so long before it is delivered.
 const LONG_POLL_NS: u64 = 10_000_000_000;
 
+/// A process may finish its requests for so long before it restarts.
+const STOP_NS: u64 = 3_000_000_000;
+
 struct Economy {
     names: Names,
     roles: Vec<String>,
@@ -51,6 +54,8 @@ struct Economy {
     explained_ns: BTreeMap<(NodeIndex, NodeIndex), u64>,
     /// Whether a new version is rolled out, for which processes restart, and which may give items back.
     has_rollout: bool,
+    /// Setbacks during a rollout, with their peers. One that is about to restart closes its connections first.
+    doubts: VecDeque<(Vec<NodeIndex>, String, String, Event)>,
     /// Whether not all replicas vote, so that fewer are a majority.
     has_spares: bool,
     /// By group, when its leader began to lead.
@@ -74,6 +79,7 @@ impl Economy {
             repeats: Repeats::of(plan),
             explained_ns: BTreeMap::new(),
             has_rollout: false,
+            doubts: VecDeque::new(),
             has_spares: false,
             leaders: BTreeMap::new(),
             queue: None,
@@ -122,8 +128,12 @@ impl Economy {
             }
             return;
         }
-        let mut earlier_ns = peers.iter().filter_map(|peer| self.explained_ns.get(&(event.node, *peer)));
-        if earlier_ns.any(|at_ns| at_ns + AFTERMATH_NS >= since_ns) {
+        // Without a peer, the work may have failed at any node.
+        let is_between = |(node, other): &(NodeIndex, NodeIndex)| {
+            peer.is_empty() || *node == event.node && peers.contains(other)
+        };
+        if self.explained_ns.iter().any(|(ends, at_ns)| is_between(ends) && at_ns + AFTERMATH_NS >= since_ns)
+        {
             return;
         }
         let node = self.names.name(event.node);
@@ -131,7 +141,19 @@ impl Economy {
             "" => format!("{what} at {node}, without any fault"),
             peer => format!("{what} between {node} and {peer}, and neither has a fault"),
         };
-        self.add(what, None, message, None, event);
+        if self.has_rollout {
+            self.doubts.push_back((peers, what.to_owned(), message, event.clone()));
+        } else {
+            self.add(what, None, message, None, event);
+        }
+    }
+
+    /// Reports the setbacks whose peers haven't restarted in time.
+    fn settle_doubts(&mut self, now: &Event) {
+        while self.doubts.front().is_some_and(|(.., setback)| setback.at_ns + STOP_NS < now.at_ns) {
+            let Some((_, what, message, setback)) = self.doubts.pop_front() else { return };
+            self.add(&what, None, message, Some(&setback), now);
+        }
     }
 
     fn deliver(&mut self, event: &Event, id: Id, delivery: u32, token: u64) {
@@ -159,7 +181,11 @@ impl Economy {
         let is_impaired = |node: &&NodeIndex| **node != old && self.causes.touch(&[old, **node], since_ns);
         let impaired = replicas.iter().filter(is_impaired).count();
         let lasted_ns = event.at_ns - since_ns;
+        // A rival that went down during the election comes back with a higher promise.
+        let is_back =
+            |node: &NodeIndex| self.causes.lasted(*node, since_ns, event.at_ns.saturating_sub(SETTLE_NS));
         let is_explained = lasted_ns <= ELECTION_NS
+            || replicas.iter().any(is_back)
             || self.causes.hit(old, since_ns)
             || 2 * impaired >= replicas.len()
             || impaired > 0 && (self.has_spares || lasted_ns <= SETTLE_NS);
@@ -173,6 +199,7 @@ impl Economy {
 
 impl Invariant for Economy {
     fn observe(&mut self, event: &Event) {
+        self.settle_doubts(event);
         match &event.fact {
             Fact::Acknowledge { .. } | Fact::Receive { .. } | Fact::Written { .. } => self.answers += 1,
             Fact::Setback { what, peer, age_ns } => self.setback(event, what, peer, *age_ns),
@@ -184,6 +211,9 @@ impl Invariant for Economy {
                 self.has_spares |= replicas.len() < self.of_same_role(event.node).len();
             }
             Fact::Stage { .. } => self.has_rollout = true,
+            Fact::Exit { cause: Down::Restart } if self.has_rollout => {
+                self.doubts.retain(|(peers, ..)| !peers.contains(&event.node));
+            }
             Fact::Exit { cause: Down::Restart | Down::Abort }
                 if !self.has_rollout && !self.causes.hit(event.node, event.at_ns) =>
             {

@@ -37,8 +37,9 @@ struct Ledgers {
     violations: Violations,
     uses: u64,
     drained: bool,
-    /// By object: when it was archived, or `None` once it was read.
-    unread: Table<String, Option<u64>>,
+    /// By object: who archived it, and when; no time once that role has read it, which reports its entries.
+    unread: Table<String, (NodeIndex, Option<u64>)>,
+    roles: Vec<String>,
     /// The last object that was gone when it was first read, and when it was archived.
     expired: Option<(u64, String)>,
     /// Nodes that read archived objects.
@@ -193,6 +194,7 @@ impl Ledgers {
             uses: 0,
             drained: false,
             unread: Table::default(),
+            roles: plan.nodes.iter().map(|node| node.role.clone()).collect(),
             expired: None,
             readers: BTreeSet::new(),
         }
@@ -298,6 +300,16 @@ impl Ledgers {
         }
     }
 
+    fn restore(&mut self, reader: NodeIndex, object: &str, is_gone: bool) {
+        self.readers.insert(reader);
+        let Some((archiver, unread)) = self.unread.get_mut(object) else { return };
+        if is_gone {
+            self.expired = self.expired.take().max(unread.map(|at_ns| (at_ns, object.to_owned())));
+        } else if self.roles.get(reader.0 as usize) == self.roles.get(archiver.0 as usize) {
+            *unread = None;
+        }
+    }
+
     /// After the faults nothing may be missing, and totals must be exact.
     fn settle(&mut self, event: &Event) {
         self.books.sort_unstable_by(|one, other| one.name.cmp(&other.name));
@@ -338,16 +350,9 @@ impl Invariant for Ledgers {
                 self.total(event, ledger, *account, *question, *amount);
             }
             Fact::Archived { object, .. } => {
-                _ = self.unread.entry(object.clone()).or_insert(Some(event.at_ns))
+                self.unread.entry(object.clone()).or_insert((event.node, Some(event.at_ns)));
             }
-            Fact::Restore { object, content, .. } => {
-                self.readers.insert(event.node);
-                if let Some(Some(at_ns)) = self.unread.insert(object.clone(), None)
-                    && content.is_empty()
-                {
-                    self.expired = self.expired.take().max(Some((at_ns, object.clone())));
-                }
-            }
+            Fact::Restore { object, content, .. } => self.restore(event.node, object, content.is_empty()),
             Fact::Drained {} => {
                 self.drained = true;
                 self.settle(event);

@@ -133,6 +133,15 @@ impl Causes {
         })
     }
 
+    /// Whether one cause had effects on `node` itself from `from_ns` until `until_ns`.
+    pub(super) fn lasted(&self, node: NodeIndex, from_ns: u64, until_ns: u64) -> bool {
+        let mut causes = self
+            .all
+            .iter()
+            .filter(|cause| cause.from_ns <= from_ns && cause.until_ns >= until_ns.max(from_ns));
+        causes.any(|cause| matches!(&cause.place, Place::Nodes(nodes) if nodes.contains(&node)))
+    }
+
     /// Whether one of `nodes` became leader since `since_ns`, or shortly before.
     pub(super) fn elected(&self, nodes: &[NodeIndex], since_ns: u64) -> bool {
         self.since(since_ns).any(|place| matches!(place, Place::Election(node) if nodes.contains(node)))

@@ -41,7 +41,7 @@ pub(crate) async fn read_bills(deployment: &Arc<Deployment>, last_ended_ns: u64)
         return false;
     }
     for period in periods {
-        match read(&archive, period, Part::record).await {
+        match read(&archive, period).await {
             // Its content was recorded when it was made.
             Ok(()) | Err(ReadError::Archive(ArchiveError::Discarded { .. })) => {}
             Err(_) => return false,
@@ -62,13 +62,13 @@ enum ReadError {
     Malformed(String, serde_json::Error),
 }
 
-/// Reads a period's bill and passes each part that still exists to `see`.
-async fn read(archive: &Archive, period: u64, see: impl Fn(&Part)) -> Result<(), ReadError> {
+/// Reads a period's bill and records each part that still exists.
+async fn read(archive: &Archive, period: u64) -> Result<(), ReadError> {
     let bill: Bill = read_object(archive, object_of(period)).await?;
     for object in bill.parts.into_iter().flatten() {
         match read_object(archive, object).await {
             Err(ReadError::Archive(ArchiveError::Discarded { .. })) => {}
-            part => see(&part?),
+            part => Part::record(&part?),
         }
     }
     Ok(())
@@ -99,20 +99,13 @@ pub(super) async fn run(node: Arc<Node>) {
     let mut last_read: Option<Instant> = None;
     loop {
         sleep(rng.duration(LOOK_EVERY / 2..LOOK_EVERY * 3 / 2)).await;
-        // Read the last bill back once per period: an archive that is never read may be broken. The first time it is
-        // recorded again, since the last process may have died between the bill and its record.
+        // Read the last bill back once per period: an archive that is never read may be broken. It is recorded again, since
+        // its maker may have died or lost the archive between the bill and its record.
         if let Some(last) = next.and_then(|next| next.period.checked_sub(1))
             && last_read.is_none_or(|at| at.elapsed() >= Duration::from_nanos(node.period_ns))
+            && (node.read_back(last).await || last_read.is_some())
         {
-            let is_first = last_read.is_none();
-            let see = |part: &Part| {
-                if is_first {
-                    part.record();
-                }
-            };
-            if node.read_back(last, see).await || !is_first {
-                last_read = Some(Instant::now());
-            }
+            last_read = Some(Instant::now());
         }
         // Earlier bills are known or discarded. Receipts accumulate, so don't list them all.
         let known = next.map_or(0, |next| next.period);
@@ -249,8 +242,8 @@ impl Node {
 
     /// Reads a bill back, as an auditor would; a missing or damaged one is left to people. False if too few
     /// nodes answer.
-    async fn read_back(&self, period: u64, see: impl Fn(&Part)) -> bool {
-        match read(&self.archive, period, see).await {
+    async fn read_back(&self, period: u64) -> bool {
+        match read(&self.archive, period).await {
             Err(wrong @ (ReadError::Missing(_) | ReadError::Malformed(..))) => {
                 let text = format!("the bill of period {period} cannot be read back: {wrong}");
                 sim::node::record(Fact::Note { text });
@@ -266,7 +259,7 @@ impl Node {
     async fn archive(&self, bill: Bill) -> Option<Bill> {
         let content = serde_json::to_vec(&bill).expect("a bill is JSON");
         match self.archive.put(&object_of(bill.period), bill.until_ns, &Bytes::from(content)).await {
-            Ok(()) if self.read_back(bill.period, Part::record).await => None,
+            Ok(()) if self.read_back(bill.period).await => None,
             Ok(()) => Some(bill),
             Err(error) => {
                 let text = format!("period {} is not billed: {error}", bill.period);
