@@ -23,9 +23,6 @@ pub const LAW: Law = Law {
 /// Time to roll a version back: nodes finish their requests and restart one after another.
 const ROLLBACK_NS: u64 = 20_000_000_000;
 
-/// A stage is recorded before a node can reach it, and saved within this time.
-const SAVE_NS: u64 = 100_000_000;
-
 struct Rollout {
     names: Names,
     roles: Vec<String>,
@@ -50,8 +47,6 @@ struct Version {
     /// First start on each node.
     adopters: BTreeMap<NodeIndex, Event>,
     condemned: Option<Event>,
-    /// Roles whose widest stage may not have been saved, since the process that began it ended at once.
-    unsaved: BTreeSet<String>,
 }
 
 impl Version {
@@ -94,9 +89,6 @@ impl Rollout {
         }
         let adopters = version.adopters_of(role, &self.roles).count();
         let stage = version.stages.entry(role.to_owned()).or_insert_with(|| (percent, event.clone()));
-        if version.unsaved.remove(role) && percent < stage.0 {
-            *stage = (percent, event.clone());
-        }
         if percent < stage.0 && version.condemned.is_none() && forgot_ns.is_none() {
             let message = format!(
                 "version {number} went back from {} % of {role} to {percent} %, though it had not failed",
@@ -193,13 +185,6 @@ impl Invariant for Rollout {
                 self.versions.entry(*version).or_default().condemned = Some(event.clone());
             }
             Fact::Exit { .. } => {
-                for Version { stages, unsaved, .. } in self.versions.values_mut() {
-                    let is_new =
-                        |begun: &Event| begun.node == event.node && event.at_ns - begun.at_ns < SAVE_NS;
-                    unsaved.extend(
-                        stages.iter().filter(|(_, (_, begun))| is_new(begun)).map(|(role, _)| role.clone()),
-                    );
-                }
                 self.settle(event, ROLLBACK_NS);
                 self.runs.remove(&event.node);
             }

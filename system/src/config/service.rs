@@ -135,6 +135,8 @@ async fn load() -> io::Result<Progress> {
     sim::fs::create_dir_all(DIRECTORY).await?;
     // Otherwise a power loss could remove the directory with its synced files.
     sim::fs::sync_dir("/").await?;
+    // The last process may have crashed before its rename was durable.
+    sim::fs::sync_dir(DIRECTORY).await?;
     if !sim::fs::exists(FILE).await {
         return Ok(Progress::Waiting);
     }
