@@ -10,8 +10,8 @@
 //!
 //! A fault explains what happens up to 3 s after its end; one of links for as long again as it lasted; one of disks, clocks
 //! or names for ever. So does a process that was down, or that runs a version which was rolled out. A setback that they
-//! explain explains others between its two ends for a second: a connection that broke unnoticed fails its next request.
-//! In a rollout, a restart also explains the 3 s before it, in which its process stops. Nothing counts before the first answer to a client.
+//! explain explains others between its two ends, or without a peer, for a second: a connection that broke unnoticed fails its next request.
+//! In a rollout, a peer's restart also explains the 10 s before it, in which its process stops. Nothing counts before the first answer to a client.
 
 mod causes;
 mod repeats;
@@ -42,8 +42,9 @@ const AFTERMATH_NS: u64 = 1_000_000_000;
 /// A consumer may have asked for an item so long before it is delivered.
 const LONG_POLL_NS: u64 = 10_000_000_000;
 
-/// A process may finish its requests for so long before it restarts.
-const STOP_NS: u64 = 3_000_000_000;
+/// A process may finish its requests for so long before it restarts; at the end of a run, it has none left.
+const STOP_NS: u64 = 10_000_000_000;
+const IDLE_STOP_NS: u64 = 100_000_000;
 
 struct Economy {
     names: Names,
@@ -141,7 +142,7 @@ impl Economy {
             "" => format!("{what} at {node}, without any fault"),
             peer => format!("{what} between {node} and {peer}, and neither has a fault"),
         };
-        if self.has_rollout {
+        if self.has_rollout && self.answers > 0 {
             self.doubts.push_back((peers, what.to_owned(), message, event.clone()));
         } else {
             self.add(what, None, message, None, event);
@@ -150,9 +151,10 @@ impl Economy {
 
     /// Reports the setbacks whose peers haven't restarted in time.
     fn settle_doubts(&mut self, now: &Event) {
-        while self.doubts.front().is_some_and(|(.., setback)| setback.at_ns + STOP_NS < now.at_ns) {
+        let stop_ns = if matches!(now.fact, Fact::End { .. }) { IDLE_STOP_NS } else { STOP_NS };
+        while self.doubts.front().is_some_and(|(.., setback)| setback.at_ns + stop_ns < now.at_ns) {
             let Some((_, what, message, setback)) = self.doubts.pop_front() else { return };
-            self.add(&what, None, message, Some(&setback), now);
+            self.violations.add_all(now.at_ns, &what, None, message, vec![self.names.line(&setback)]);
         }
     }
 
@@ -182,8 +184,7 @@ impl Economy {
         let impaired = replicas.iter().filter(is_impaired).count();
         let lasted_ns = event.at_ns - since_ns;
         // A rival that went down during the election comes back with a higher promise.
-        let is_back =
-            |node: &NodeIndex| self.causes.lasted(*node, since_ns, event.at_ns.saturating_sub(SETTLE_NS));
+        let is_back = |node: &NodeIndex| self.causes.lasted(*node, since_ns, event.at_ns);
         let is_explained = lasted_ns <= ELECTION_NS
             || replicas.iter().any(is_back)
             || self.causes.hit(old, since_ns)

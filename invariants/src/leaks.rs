@@ -15,7 +15,7 @@ use sim::plan::Plan;
 use std::collections::BTreeMap;
 
 /// Descriptors, connections, threads and processes don't grow. Below the size of a large pool, which may still be filling,
-/// the verdict is `undecided`; also for many files that are open once each, as a store has them.
+/// the verdict is `undecided`; also for ever more files that are open once each, as a store has them.
 pub const LEAKS: Law = Law {
     name: "leaks",
     sentence: "descriptors, connections, threads and processes don't pile up under a steady load",
@@ -42,8 +42,8 @@ const HANDLES: [(&str, u64); 5] = [
     ("closed connections", 128),
     ("descriptors", 128),
 ];
-/// Another gauge of `leaks`, and from how many on its growth is worth a word.
-const OPEN_FILES: (&str, u64) = ("open files", 256);
+/// Another gauge of `leaks`.
+const OPEN_FILES: &str = "open files";
 /// A gauge of `growth`, and the most that a log is taken to reach before it is rotated.
 const ON_DISK: (&str, u64) = ("MiB on its disk", 1024);
 /// The gauge that the node's clients decide on.
@@ -165,7 +165,7 @@ impl Series {
             // A cache may have become full early in a long last third.
             let floor = |minute: &[Sample]| minute.iter().map(|sample| sample.amount).min();
             let ends = |minutes: usize| floor(&samples[samples.len() - minutes * MINUTE..][..MINUTE]);
-            let goes_on = part == MINUTE || ends(1) > ends(part / MINUTE).max(ends(3));
+            let goes_on = part == MINUTE || ends(1) > ends((part / MINUTE / 2).max(3));
             let grows = keeps_pace && goes_on && floors[2].amount > highest;
             Some(Course { floors, minutes: part / MINUTE, grows })
         };
@@ -198,7 +198,7 @@ impl Gauges {
     fn gauge(&mut self, event: &Event, what: &str, amount: u64) {
         if what == ACCEPTED {
             self.accepted.insert(event.node, amount);
-        } else if HANDLES.iter().chain([&OPEN_FILES]).any(|(name, _)| *name == what)
+        } else if (what == OPEN_FILES || HANDLES.iter().any(|(name, _)| *name == what))
             == (self.subject == Subject::Handles)
         {
             let accepted = self.accepted.get(&event.node).copied().unwrap_or(0);
@@ -221,12 +221,10 @@ impl Gauges {
             let times = if minutes == 1 { "minutes".to_owned() } else { format!("times of {minutes} min") };
             let message =
                 format!("{node} has ever more {what}: {first}, {second} and {third} in three calm {times}");
-            if what == OPEN_FILES.0 {
-                if third > OPEN_FILES.1 {
-                    self.unknown.get_or_insert(format!(
-                        "{message}; that is a leak, unless it is a store of that many"
-                    ));
-                }
+            if what == OPEN_FILES {
+                self.unknown.get_or_insert(format!(
+                    "{message}; that is a leak, unless it is a store that keeps its files open"
+                ));
                 continue;
             }
             let pool = HANDLES.iter().find(|(name, _)| *name == what).map_or(0, |(_, pool)| *pool);

@@ -133,12 +133,13 @@ impl Causes {
         })
     }
 
-    /// Whether one cause had effects on `node` itself from `from_ns` until `until_ns`.
-    pub(super) fn lasted(&self, node: NodeIndex, from_ns: u64, until_ns: u64) -> bool {
-        let mut causes = self
-            .all
-            .iter()
-            .filter(|cause| cause.from_ns <= from_ns && cause.until_ns >= until_ns.max(from_ns));
+    /// Whether one cause had effects on `node` itself from `from_ns` on, which end within 3 s of `now_ns`.
+    pub(super) fn lasted(&self, node: NodeIndex, from_ns: u64, now_ns: u64) -> bool {
+        let mut causes = self.all.iter().filter(|cause| {
+            cause.from_ns <= from_ns
+                && cause.until_ns >= from_ns
+                && cause.until_ns.abs_diff(now_ns) <= SETTLE_NS
+        });
         causes.any(|cause| matches!(&cause.place, Place::Nodes(nodes) if nodes.contains(&node)))
     }
 

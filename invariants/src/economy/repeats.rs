@@ -14,13 +14,15 @@ use std::collections::{BTreeMap, BTreeSet};
 const SHORT_PAUSE_NS: u64 = 1_000_000_000;
 /// A server may close a connection that is idle for longer, just when a request is on its way.
 const IDLE_NS: u64 = 900_000_000;
+/// Such a request fails at once, and is sent again within this time.
+const AT_ONCE_NS: u64 = 500_000_000;
 
 /// A node, and its client's number if it has several.
 type Sender = (NodeIndex, u32);
 
 pub(super) struct Repeats {
-    /// By fault, whether it is a pause.
-    are_pauses: Vec<bool>,
+    /// The plan's faults.
+    injects: Vec<Inject>,
     /// Faults that last: when each began, and whether it may have had an effect.
     faults: BTreeMap<u32, (u64, bool)>,
     /// The end of the effects of faults that are over.
@@ -51,11 +53,7 @@ impl Repeats {
         let programs: BTreeSet<&str> = sim::stack::program_roles(&plan.settings).collect();
         plan.nodes.iter().all(|node| node.is_client() || programs.contains(node.role.as_str())).then(|| {
             Self {
-                are_pauses: plan
-                    .faults
-                    .iter()
-                    .map(|fault| matches!(fault.inject, Inject::Pause(_)))
-                    .collect(),
+                injects: plan.faults.iter().map(|fault| fault.inject.clone()).collect(),
                 faults: BTreeMap::new(),
                 explained_until_ns: 0,
                 served: BTreeMap::new(),
@@ -80,7 +78,9 @@ impl Repeats {
             Fact::GiveUp { id } | Fact::Refuse { id, status: 500.. } => {
                 let request = self.end(id, sender(id))?;
                 let is_answered = matches!(event.fact, Fact::Refuse { .. });
-                let counts = (is_answered || !request.may_meet_idle) && self.is_calm_since(request.sent_ns);
+                let counts =
+                    (is_answered || !request.may_meet_idle || event.at_ns - request.sent_ns >= AT_ONCE_NS)
+                        && self.is_calm_since(request.sent_ns);
                 return counts.then_some((id, "fails"));
             }
             Fact::Written { id }
@@ -94,8 +94,12 @@ impl Repeats {
             Fact::FaultEffect { fault, times: 0, .. } => self.faults.get_mut(&fault)?.1 = false,
             Fact::FaultEnd { fault } => {
                 let (begun_ns, had_effect) = self.faults.remove(&fault)?;
-                let is_pause = self.are_pauses.get(fault as usize) == Some(&true);
-                let is_over = !had_effect || is_pause && event.at_ns - begun_ns < SHORT_PAUSE_NS;
+                let is_over = match self.injects.get(fault as usize)? {
+                    Inject::Pause(_) => event.at_ns - begun_ns < SHORT_PAUSE_NS,
+                    // A program may have seen that there is no space, without trying to write.
+                    Inject::FullDisk(_) => false,
+                    _ => !had_effect,
+                };
                 let until_ns = if is_over { event.at_ns.saturating_add(SETTLE_NS) } else { u64::MAX };
                 self.explained_until_ns = until_ns.max(self.explained_until_ns);
             }
@@ -110,6 +114,7 @@ impl Repeats {
     fn send(&mut self, id: Id, sender: Sender, at_ns: u64) -> Option<(Id, &'static str)> {
         if let Some(request) = self.open.get_mut(&id) {
             let (sent_ns, is_free) = (request.sent_ns, std::mem::take(&mut request.may_meet_idle));
+            let is_free = is_free && at_ns - sent_ns < AT_ONCE_NS;
             return (!is_free && self.is_calm_since(sent_ns)).then_some((id, "is sent again"));
         }
         let client = self.served.get_mut(&sender)?;

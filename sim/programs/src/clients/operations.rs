@@ -120,7 +120,8 @@ impl Caller {
                 .keys
                 .get(name)
                 .filter(|(_, then)| *then < faults && self.settings.reads_percent > 0)?;
-            // Only the writer's session must find the write. With several targets, it may be at another than this client.
+            // Only the writer's session must find the write. But with several targets, this client may talk to a node that the
+            // writer never used. Then it reads in its own session, and sees fewer losses.
             let session = if self.settings.targets.len() == 1 { *writer } else { client };
             written.checks += 1;
             Some(Id::new(session, CHECKS_FROM + written.checks))
