@@ -10,8 +10,9 @@
 //!
 //! A fault explains what happens up to 3 s after its end; one of links for as long again as it lasted; one of disks, clocks
 //! or names for ever. So does a process that was down, or that runs a version which was rolled out. A setback that they
-//! explain explains others between its two ends, or without a peer, for a second: a connection that broke unnoticed fails its next request.
-//! In a rollout, a peer's restart also explains the 10 s before it, in which its process stops. Nothing counts before the first answer to a client.
+//! explain also explains, for a second, others between its two ends and those without a peer: a connection that broke
+//! unnoticed fails its next request. In a rollout, a peer's restart explains the 10 s before it, in which its process stops.
+//! Nothing counts before the first answer to a client.
 
 mod causes;
 mod repeats;
@@ -42,8 +43,9 @@ const AFTERMATH_NS: u64 = 1_000_000_000;
 /// A consumer may have asked for an item so long before it is delivered.
 const LONG_POLL_NS: u64 = 10_000_000_000;
 
-/// A process may finish its requests for so long before it restarts; at the end of a run, it has none left.
+/// How long a process may drain its requests before it restarts.
 const STOP_NS: u64 = 10_000_000_000;
+/// The same at the end of a run, when it has no requests left.
 const IDLE_STOP_NS: u64 = 100_000_000;
 
 struct Economy {

@@ -87,7 +87,7 @@ struct Series {
     /// The calm samples in a row.
     calm: Vec<Sample>,
     last: Option<Counts>,
-    /// The highest of all samples before those.
+    /// The highest sample before `calm`.
     highest: u64,
     /// The course of the last calm time that says something.
     judged: Option<Course>,

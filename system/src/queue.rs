@@ -121,7 +121,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     Setting {
         name: "queue.snapshot-part-bytes",
-        why: "the size of the parts in which a snapshot goes to another replica; larger if the send queue would not take so many",
+        why: "the part size of a snapshot sent to another replica; raised if the parts would overflow the send queue",
         default: "1048576",
         kind: SettingKind::Number { least: 1, most: 32 << 20 },
     },

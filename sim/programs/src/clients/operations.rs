@@ -33,7 +33,7 @@ struct Turn {
 /// Keys that were written, and are read after a fault before they are written again. A write would hide that the last one was lost.
 #[derive(Default)]
 struct Written {
-    /// By a key's name: its last writer, and how many faults were over when that began to write.
+    /// By a key's name: its last writer, and how many faults had ended when that write began.
     keys: BTreeMap<String, (u32, u64)>,
     checks: u32,
 }
@@ -113,7 +113,7 @@ impl Caller {
         }
     }
 
-    /// The read that `client` owes before it writes the key `name`, now that so many `faults` are over.
+    /// The id for a read of the key `name` before `client` writes it, if a fault has ended since its last write.
     fn check_of(&self, name: &str, client: u32, faults: u64) -> Option<Id> {
         WRITTEN.with_borrow_mut(|written| {
             let (writer, _) = written
