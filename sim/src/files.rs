@@ -121,12 +121,13 @@ impl OpenOptions {
 }
 
 /// The components of an absolute path.
-pub(crate) fn components(path: &str) -> io::Result<Vec<&str>> {
+pub(crate) fn components(path: &str) -> io::Result<impl DoubleEndedIterator<Item = &str> + Clone> {
     let invalid = |text| io::Error::new(io::ErrorKind::InvalidInput, text);
     let rest =
         path.strip_prefix('/').ok_or_else(|| invalid(format!("the path `{path}` must begin with `/`")))?;
-    let names: Vec<_> = rest.split('/').filter(|name| !name.is_empty()).collect();
-    if names.iter().any(|name| matches!(*name, "." | "..") || name.contains('\0')) {
+    let names = rest.split('/').filter(|name| !name.is_empty());
+    let has_dots = path.contains("/.") && names.clone().any(|name| matches!(name, "." | ".."));
+    if has_dots || path.contains('\0') {
         return Err(invalid(format!(
             "the path `{path}` must name each directory on its way, without `.` and `..`"
         )));

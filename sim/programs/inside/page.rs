@@ -46,6 +46,8 @@ pub(crate) mod notice {
     pub(crate) const GREW: i64 = 10_005;
     /// The thread no longer blocks a pending signal.
     pub(crate) const UNBLOCKED: i64 = 10_007;
+    /// The kernel hasn't opened a file as the world has promised: `(its result)`.
+    pub(crate) const NOT_OPENED: i64 = 10_008;
 }
 
 /// What a thread must do when its turn begins.
@@ -60,6 +62,8 @@ pub(crate) mod order {
     pub(crate) const EXECUTE: u32 = 3;
     /// Repeat the call after the signals.
     pub(crate) const REPEAT: u32 = 4;
+    /// Execute `openat` with `args`, which is certain to return `result`.
+    pub(crate) const OPEN: u32 = 5;
 }
 
 /// A signal to raise, with the first fields of its `siginfo_t`.
@@ -113,6 +117,8 @@ pub(crate) struct Slot {
     pub(crate) idle_yields: u32,
     /// Descriptors reserved for what the call creates.
     pub(crate) reserved: [i32; 2],
+    /// In a call that opens a file: the lowest free descriptor, or an error.
+    pub(crate) free: i32,
     /// The program's memory that `data` has a copy of.
     pub(crate) lent_at: u64,
     pub(crate) lent: u64,
@@ -186,11 +192,12 @@ pub(crate) struct Posted {
 /// The world's promises for this turn, and the calls that have relied on them.
 #[repr(C)]
 pub(crate) struct Post {
-    /// The descriptor of the last call, bits of [`may`] for it, and its `struct stat`.
+    /// The descriptor of the last call, bits of [`may`] for it, and its `struct stat` and `struct statx`.
     pub(crate) described: u64,
     pub(crate) may: u8,
     pub(crate) has_status: u8,
     pub(crate) status: [u8; 144],
+    pub(crate) extended_status: [u8; 256],
     /// Whether reads and writes of files succeed at once, and nobody watches them.
     pub(crate) disk_is_sound: u8,
     /// Whether `described` is an epoll without events.

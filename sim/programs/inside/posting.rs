@@ -55,8 +55,9 @@ pub unsafe fn answer(number: i64, a: &[u64; 6]) -> Option<isize> {
             call::write if may(may::PRINT) => write(a[0], a[1], a[2], 0)?,
             call::write => write_stream(a)?,
             call::sendto if a[3] & !MSG_NOSIGNAL == 0 && a[4] == 0 && post.sockets_have(a[0]) => write_stream(a)?,
-            call::fstat => status(a[0], a[1])?,
-            call::newfstatat if is_of_descriptor(number, a) => status(a[0], a[2])?,
+            call::fstat => status(a[0], &post.status, a[1])?,
+            call::newfstatat if is_of_descriptor(number, a) => status(a[0], &post.status, a[2])?,
+            call::statx if is_of_descriptor(number, a) => status(a[0], &post.extended_status, a[4])?,
             call::futex if a[1] == FUTEX_WAKE | FUTEX_PRIVATE => wake(a[0], a[2] as i32)?,
             _ => return None,
         };
@@ -161,11 +162,11 @@ unsafe fn finds_nothing(a: &[u64; 6]) -> bool {
     }
 }
 
-unsafe fn status(descriptor: u64, to: u64) -> Option<isize> {
+unsafe fn status(descriptor: u64, from: &[u8], to: u64) -> Option<isize> {
     unsafe {
         let post = post();
         (post.has_status != 0 && post.described == descriptor && to != 0).then(|| {
-            core::ptr::copy_nonoverlapping(post.status.as_ptr(), to as *mut u8, post.status.len());
+            core::ptr::copy_nonoverlapping(from.as_ptr(), to as *mut u8, from.len());
             0
         })
     }

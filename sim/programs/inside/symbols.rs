@@ -1,7 +1,7 @@
 //! Functions that replace libc's wrappers of system calls.
 
 use crate::call;
-use crate::linux::Time;
+use crate::linux::{TCGETS, Time};
 use core::ffi::c_int;
 
 core::arch::global_asm!(
@@ -23,6 +23,7 @@ caught: // (number, six arguments): asks the kernel from where it hands calls ba
 
 unsafe extern "C" {
     fn __errno_location() -> *mut c_int;
+    fn pthread_setcanceltype(new: c_int, old: *mut c_int) -> c_int;
     fn caught(number: i64, a: u64, b: u64, c: u64, d: u64, e: u64, f: u64) -> isize;
 }
 
@@ -35,15 +36,39 @@ fn returned(result: isize) -> isize {
     result
 }
 
+/// A call by one of libc's functions. In those that may wait, `pthread_cancel` ends the thread.
+unsafe fn pass(number: i64, a: [u64; 6]) -> isize {
+    const AT_ONCE: c_int = 1;
+    const F_SETLKW: u32 = 7;
+    const F_OFD_SETLKW: u32 = 38;
+    let may_wait = matches!(
+        number,
+        call::accept | call::accept4 | call::clock_nanosleep | call::connect | call::epoll_pwait | call::epoll_wait
+            | call::fdatasync | call::fsync | call::nanosleep | call::open | call::poll | call::pread64 | call::pwrite64
+            | call::read | call::readv | call::recvfrom | call::recvmsg | call::sendmsg | call::sendto | call::write
+            | call::writev
+    ) || number == call::fcntl && matches!(a[1] as u32, F_SETLKW | F_OFD_SETLKW);
+    unsafe {
+        if !may_wait {
+            return crate::call(number, a);
+        }
+        let mut before = 0;
+        pthread_setcanceltype(AT_ONCE, &raw mut before);
+        let result = crate::call(number, a);
+        pthread_setcanceltype(before, &raw mut before);
+        result
+    }
+}
+
 macro_rules! calls {
     ($($name:ident($($argument:ident),*) = $number:expr;)*) => {
         $(
             #[unsafe(no_mangle)]
             unsafe extern "C" fn $name($($argument: u64),*) -> isize {
-                let given = [$($argument),*];
+                let given: &[u64] = &[$($argument),*];
                 let mut all = [0; 6];
-                all[..given.len()].copy_from_slice(&given);
-                returned(unsafe { crate::call($number, all) })
+                all[..given.len()].copy_from_slice(given);
+                returned(unsafe { pass($number, all) })
             }
         )*
     };
@@ -64,12 +89,16 @@ calls! {
     fdatasync(a) = call::fdatasync;
     fstat(a, b) = call::fstat;
     fstat64(a, b) = call::fstat;
+    fstatat(a, b, c, d) = call::newfstatat;
+    fstatat64(a, b, c, d) = call::newfstatat;
     fsync(a) = call::fsync;
     getrandom(a, b, c) = call::getrandom;
     getpeername(a, b, c) = call::getpeername;
+    getpid() = call::getpid;
     getrusage(a, b) = call::getrusage;
     getsockname(a, b, c) = call::getsockname;
     getsockopt(a, b, c, d, e) = call::getsockopt;
+    gettid() = call::gettid;
     ioctl(a, b, c) = call::ioctl;
     listen(a, b) = call::listen;
     lseek(a, b, c) = call::lseek;
@@ -93,6 +122,7 @@ calls! {
     socket(a, b, c) = call::socket;
     stat(a, b) = call::stat;
     stat64(a, b) = call::stat;
+    statx(a, b, c, d, e) = call::statx;
     unlink(a) = call::unlink;
     unlinkat(a, b, c) = call::unlinkat;
     write(a, b, c) = call::write;
@@ -105,18 +135,31 @@ unsafe extern "C" fn sched_yield() -> isize {
 }
 
 #[unsafe(no_mangle)]
+unsafe extern "C" fn isatty(descriptor: u32) -> c_int {
+    // More than a `struct termios` needs.
+    let mut settings = [0_u64; 8];
+    let result = unsafe { crate::call(call::ioctl, [descriptor.into(), TCGETS, &raw mut settings as u64, 0, 0, 0]) };
+    (returned(result) == 0).into()
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn epoll_pwait(a: u64, b: u64, c: u64, d: u64, mask: u64) -> isize {
+    returned(unsafe { pass(call::epoll_pwait, [a, b, c, d, mask, 8]) })
+}
+
+#[unsafe(no_mangle)]
 unsafe extern "C" fn recv(a: u64, b: u64, c: u64, d: u64) -> isize {
-    returned(unsafe { crate::call(call::recvfrom, [a, b, c, d, 0, 0]) })
+    returned(unsafe { pass(call::recvfrom, [a, b, c, d, 0, 0]) })
 }
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn send(a: u64, b: u64, c: u64, d: u64) -> isize {
-    returned(unsafe { crate::call(call::sendto, [a, b, c, d, 0, 0]) })
+    returned(unsafe { pass(call::sendto, [a, b, c, d, 0, 0]) })
 }
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn clock_nanosleep(a: u64, b: u64, c: u64, d: u64) -> c_int {
-    -unsafe { crate::call(call::clock_nanosleep, [a, b, c, d, 0, 0]) } as c_int
+    -unsafe { pass(call::clock_nanosleep, [a, b, c, d, 0, 0]) } as c_int
 }
 
 #[unsafe(no_mangle)]
@@ -133,7 +176,7 @@ unsafe extern "C" fn gettimeofday(time: *mut Time, zone: u64) -> c_int {
 unsafe fn open_path(path: u64, flags: u32, mode: u32) -> isize {
     const CREATES: u32 = 0o100 | 0o20_000_000;
     let mode = if flags & CREATES == 0 { 0 } else { mode };
-    returned(unsafe { crate::call(call::open, [path, flags.into(), mode.into(), 0, 0, 0]) })
+    returned(unsafe { pass(call::open, [path, flags.into(), mode.into(), 0, 0, 0]) })
 }
 
 #[unsafe(no_mangle)]

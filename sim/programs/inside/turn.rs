@@ -59,6 +59,9 @@ pub unsafe fn ask(number: i64, a: [u64; 6]) -> isize {
         let slot = slot();
         loop {
             lend(slot, number, &a);
+            if matches!(number, call::open | call::openat | call::creat | call::openat2) {
+                (*slot).free = free_descriptor();
+            }
             ((*slot).number, (*slot).args) = (number, a);
             hand_over(slot);
             let result = obey(slot);
@@ -87,6 +90,7 @@ unsafe fn obey(slot: *mut Slot) -> isize {
                 order::PERFORM => raw(number, a),
                 order::EXECUTE => exec::replace(slot),
                 order::FINISH => return crate::stat::level(number, &a, raw(number, a)),
+                order::OPEN => return open(a, (*slot).result as isize),
                 order::ANSWER | order::REPEAT => return (*slot).result as isize,
                 _ => ENOSYS,
             } as i64;
@@ -94,6 +98,21 @@ unsafe fn obey(slot: *mut Slot) -> isize {
             hand_over(slot);
         }
     }
+}
+
+/// The descriptor that the next file gets.
+fn free_descriptor() -> i32 {
+    let free = raw(call::fcntl, [STAND_IN_FD as u64, F_DUPFD, 0, 0, 0, 0]);
+    if free >= 0 {
+        raw(call::close, [free as u64, 0, 0, 0, 0, 0]);
+    }
+    free as i32
+}
+
+/// Opens a file that the world has as `descriptor` already.
+unsafe fn open(a: [u64; 6], descriptor: isize) -> isize {
+    let result = raw(call::openat, a);
+    if result == descriptor { result } else { unsafe { ask(notice::NOT_OPENED, [result as u64, 0, 0, 0, 0, 0]) } }
 }
 
 /// Whether a call's result is a descriptor.

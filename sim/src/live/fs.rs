@@ -287,7 +287,7 @@ pub async fn exists(path: &str) -> bool {
 /// The path on the machine of the node's `path`.
 fn real_path(path: &str) -> io::Result<PathBuf> {
     let names = components(path)?;
-    Ok(names.into_iter().fold(host::current().files.clone(), |real, name| real.join(name)))
+    Ok(names.fold(host::current().files.clone(), |real, name| real.join(name)))
 }
 
 /// Runs `work` on the machine's path of `path`; errors name the path.

@@ -21,6 +21,10 @@ mod workloads;
 #[expect(dead_code, reason = "tests use the rest")]
 mod worlds;
 
+/// As in the program `hogwash`.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 fn main() {
     println!("skipped: programs run in the simulated world on Linux on x86_64 only");

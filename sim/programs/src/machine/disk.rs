@@ -8,6 +8,7 @@ mod access;
 pub(crate) mod attributes;
 mod beneath;
 mod bytecode;
+mod certain;
 mod data;
 pub(crate) mod files;
 mod folders;

@@ -63,6 +63,9 @@ pub(crate) struct Host {
     /// How the first process ended, or why the programs can't continue.
     pub(crate) outcome: Cell<Option<Result<End, Refusal>>>,
     pub(crate) ids: Option<[u32; 2]>,
+    /// Whether modes and a process's ids may not tell what it can open: threads may have ids of their own, or a file that is being
+    /// executed may lack the bits for that.
+    pub(crate) has_hidden_rights: Cell<bool>,
     pub(crate) figures: super::process::usage::Figures,
     pub(crate) terminals: super::io::terminals::Terminals,
     over: Cell<bool>,
@@ -108,6 +111,7 @@ impl Host {
             unix: RefCell::default(),
             tcp_ports: Ports::default(),
             has_dns: Cell::new(false),
+            has_hidden_rights: Cell::new(false),
             udp_ports: Ports::default(),
             ipc: Ipc::default(),
             fifos: RefCell::default(),

@@ -2,6 +2,8 @@
 
 use crate::worlds::World;
 use hogwash_programs::Program;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::process::CommandExt;
 
 #[test]
 fn python_compiles_only_sources_that_have_changed_in_the_run() {
@@ -68,6 +70,88 @@ os.sync()";
         "01yy456789__x!?c",
     ];
     assert_eq!(run.output("a"), expected);
+}
+
+/// The world answers `open` before the kernel has, where the result is certain.
+#[test]
+fn open_gives_what_the_kernel_gives_with_any_rights_flags_and_limits() {
+    let script = r"
+import itertools, os, resource, shutil, stat, subprocess
+def attempt(path, flags, mode=0o444):
+    try: descriptor = os.open(path, flags, mode)
+    except OSError as error: return error.errno
+    file = os.fstat(descriptor); os.close(descriptor)
+    return oct(file.st_mode), file.st_size, (file.st_uid, file.st_gid) == (os.geteuid(), os.getegid())
+os.umask(0o022); os.mkdir('d')
+extras = 0, os.O_TRUNC, os.O_CREAT, os.O_CREAT | os.O_EXCL, os.O_DIRECTORY, os.O_NOFOLLOW | os.O_APPEND, os.O_DSYNC
+for above, mode in itertools.product((0o700, 0o600, 0o500, 0o300, 0o2700), (None, 0, 0o200, 0o400, 0o600, 0o755)):
+    results = []
+    for access, extra in itertools.product(range(4), extras):
+        if mode is not None: open('d/f', 'w').write('old'); os.chmod('d/f', mode)
+        os.chmod('d', above); results.append(attempt('d/f', access | extra)); os.chmod('d', 0o700)
+        if os.listdir('d'): os.unlink('d/f')
+    print(oct(above), mode, results)
+shutil.copy('/bin/sleep', 'sleep'); running = subprocess.Popen(['./sleep', '9'])
+os.symlink('x' * 300, 'link'); print(attempt('link', os.O_CREAT), attempt('sleep', os.O_WRONLY))
+resource.setrlimit(resource.RLIMIT_NOFILE, (8, 8))
+try:
+    for number in range(9): print(os.open(f'd/{number}', os.O_WRONLY | os.O_CREAT))
+except OSError as error:
+    os.closerange(3, 8); print(error.errno, sorted(os.listdir('d')))
+os.chmod('sleep', 0o644); print(attempt('sleep', os.O_WRONLY)); running.kill(); running.wait()";
+    let is_root = std::fs::metadata("/proc/self").unwrap().uid() == 0;
+    for user in [None, is_root.then_some(65_534)] {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::set_permissions(folder.path(), std::fs::Permissions::from_mode(0o777)).unwrap();
+        let mut native = std::process::Command::new("/usr/bin/python3");
+        if let Some(user) = user {
+            native.uid(user).gid(user);
+        }
+        let native = native.args(["-c", script]).current_dir(folder.path()).output().unwrap();
+        assert!(native.status.success(), "{native:?}");
+        let expected = String::from_utf8(native.stdout).unwrap() + "= exited 0";
+        let program = Program { user, ..World::program_of(&["/usr/bin/python3", "-c", script]) };
+        let run = World::new(9).program("a", program).run(1);
+        assert_eq!(
+            run.output("a").len(),
+            expected.lines().count(),
+            "{:?}",
+            run.output("a").last_chunk::<9>()
+        );
+        for (line, expected) in run.output("a").into_iter().zip(expected.lines()) {
+            assert_eq!(line, expected, "as user {user:?}");
+        }
+    }
+}
+
+#[test]
+fn threads_that_open_files_at_once_get_their_own_also_while_the_disk_is_stuck() {
+    let script = "
+import os, threading
+def work(name):
+    for number in range(300):
+        with open(f'{name}-{number}', 'w') as file: file.write(f'{name}-{number}')
+        with open(f'{name}-{number}') as file: assert file.read() == f'{name}-{number}'
+        os.close(os.open('/usr/bin/env', os.O_RDONLY))
+        if number % 50 == 0: os.sync()
+    done.append(name)
+done = []
+threads = [threading.Thread(target=work, args=(name,)) for name in 'abcd']
+for thread in threads: thread.start()
+for thread in threads: thread.join()
+print(sorted(done))";
+    let world = World::new(9).cores(4).python("a", script);
+    let world = world.fault("20ms..1s", r#"{"stuck-disk": {"nodes": ["a"]}}"#);
+    let run = world.fault("10ms..2s", r#"{"clock-freeze": {"nodes": ["a"]}}"#).run(1);
+    assert_eq!(run.output("a"), ["['a', 'b', 'c', 'd']", "= exited 0"]);
+}
+
+#[test]
+fn a_program_that_only_opens_files_lets_time_pass() {
+    let script = "import os\nwhile True: os.close(os.open('f', os.O_WRONLY | os.O_CREAT))";
+    let run =
+        World::new(1).script("a", &format!("timeout 0.1 /usr/bin/python3 -c \"{script}\"; echo $?")).run(1);
+    assert_eq!(run.output("a"), ["124", "= exited 0"]);
 }
 
 #[test]

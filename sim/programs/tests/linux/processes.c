@@ -1,5 +1,6 @@
 #include "check.h"
 #include <sched.h>
+#include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -161,7 +162,48 @@ static void files_of_a_killed_child(void) {
     }
 }
 
+static int cleaned, silent[2];
+static void clean(void *unused) { cleaned++; }
+
+static void *wait_forever(void *how) {
+    char bytes[1 << 17] = {0};
+    struct epoll_event event;
+    struct timespec long_time = {1000};
+    pthread_cleanup_push(clean, 0);
+    switch ((long)how) {
+    case 0: read(silent[0], bytes, 1); break;
+    case 1: poll(0, 0, -1); break;
+    case 2: nanosleep(&long_time, 0); break;
+    case 3: epoll_wait(epoll_create1(0), &event, 1, -1); break;
+    case 4: epoll_pwait(epoll_create1(0), &event, 1, -1, 0); break;
+    case 5: clock_nanosleep(CLOCK_MONOTONIC, 0, &long_time, 0); break;
+    case 6: pause(); break;
+    case 7:
+        // The request waits until it is allowed.
+        pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, 0);
+        IS(poll(0, 0, 50), 0);
+        pthread_setcancelstate(PTHREAD_CANCEL_ENABLE, 0);
+        read(silent[0], bytes, 1);
+        break;
+    default: while (1) write(silent[1], bytes, sizeof bytes);
+    }
+    pthread_cleanup_pop(0);
+    return 0;
+}
+
+static void cancelled_threads(void) {
+    pipe(silent);
+    for (long how = 0; how < 9; how++) {
+        pthread_t thread;
+        void *result;
+        pthread_create(&thread, 0, wait_forever, (void *)how);
+        usleep(10000), pthread_cancel(thread), pthread_join(thread, &result);
+        HOLDS(result == PTHREAD_CANCELED);
+        IS(cleaned, how + 1);
+    }
+}
+
 int main(void) {
-    abandoned_mutexes(), files_of_a_killed_child();
+    abandoned_mutexes(), files_of_a_killed_child(), status_of(CHILD(cancelled_threads()));
     signals(), timers(), families(), waiting_threads(), limits();
 }

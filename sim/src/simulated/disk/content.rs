@@ -470,7 +470,8 @@ impl Content {
     /// The sector at `start`, truncated at `end`.
     fn padded(&self, start: u64, end: u64) -> Sector {
         let held = self.bytes.read(start, end);
-        if held.iter().all(|byte| *byte == 0) {
+        // In blocks, which the compiler vectorizes.
+        if held.chunks(64).all(|block| block.iter().fold(0, |all, byte| all | byte) == 0) {
             return None;
         }
         if held.len() as u64 == self.sector_bytes {

@@ -17,7 +17,8 @@ pub(crate) type Inode = u64;
 
 /// A disk's directory tree.
 pub(crate) struct Tree {
-    inodes: BTreeMap<Inode, Entry>,
+    /// Boxed, since the map moves its values.
+    inodes: BTreeMap<Inode, Box<Entry>>,
     next: Inode,
     /// Unsynced changes, oldest first.
     journal: VecDeque<Change>,
@@ -81,7 +82,7 @@ impl Tree {
     pub(crate) fn new(sector_bytes: u32, file_system: FileSystem) -> Self {
         let root =
             Entry { references: 1, ..Entry::new(Body::Directory(BTreeMap::new()), Attributes::default()) };
-        let inodes = BTreeMap::from([(ROOT, root)]);
+        let inodes = BTreeMap::from([(ROOT, Box::new(root))]);
         let (journal, freed, touched) = (VecDeque::new(), Vec::new(), Vec::new());
         Self { inodes, next: ROOT + 1, journal, last: 0, sector_bytes, freed, file_system, touched }
     }
@@ -233,7 +234,7 @@ impl Tree {
         let inode = self.next;
         self.next += 1;
         let body = self.new_file();
-        self.inodes.insert(inode, Entry::new(body, attributes));
+        self.inodes.insert(inode, Box::new(Entry::new(body, attributes)));
         inode
     }
 
@@ -266,7 +267,8 @@ impl Tree {
             return Ok(());
         }
         let moves_directory = self.entries(moved).is_ok();
-        if moves_directory && components(to)?.starts_with(&components(from)?) {
+        let mut inner = components(to)?;
+        if moves_directory && components(from)?.all(|name| inner.next() == Some(name)) {
             return Err(invalid(format!("`{from}` cannot be moved into itself, to `{to}`")));
         }
         match replaced.map(|inode| self.entries(inode)) {
@@ -360,7 +362,7 @@ impl Tree {
     fn create(&mut self, edit: Edit, body: Body, attributes: Attributes, now_ns: u64) -> Inode {
         let inode = self.next;
         self.next += 1;
-        self.inodes.insert(inode, Entry { created: self.last + 1, ..Entry::new(body, attributes) });
+        self.inodes.insert(inode, Box::new(Entry { created: self.last + 1, ..Entry::new(body, attributes) }));
         self.apply(vec![edit], now_ns);
         inode
     }
@@ -384,8 +386,8 @@ impl Tree {
     }
 
     fn set(&mut self, directory: Inode, name: &str, inode: Option<Inode>) {
-        let entry = self.inodes.get_mut(&directory);
-        let Some(Entry { body: Body::Directory(entries), .. }) = entry else {
+        let body = self.inodes.get_mut(&directory).map(|entry| &mut entry.body);
+        let Some(Body::Directory(entries)) = body else {
             unreachable!("journalled directories stay as long as their changes")
         };
         let before = match inode {
@@ -405,15 +407,12 @@ impl Tree {
 
     /// The parent directory and the name within it.
     fn parent<'a>(&self, path: &'a str) -> io::Result<(Inode, &'a str)> {
-        let names = components(path)?;
-        let (name, above) = names.split_last().ok_or_else(|| is_directory(path))?;
+        let mut above = components(path)?;
+        let name = above.next_back().ok_or_else(|| is_directory(path))?;
         let mut at = ROOT;
         for name in above {
-            at = *self
-                .entries(at)
-                .map_err(|_| not_directory(path))?
-                .get(*name)
-                .ok_or_else(|| missing(path))?;
+            at =
+                *self.entries(at).map_err(|_| not_directory(path))?.get(name).ok_or_else(|| missing(path))?;
         }
         self.entries(at).map_err(|_| not_directory(path))?;
         Ok((at, name))

@@ -137,7 +137,10 @@ impl Stream {
             let has_ended = connection.pipes[1 - side].ended;
             let incoming = &mut connection.pipes[1 - side];
             let received = incoming.chunks.received_bytes();
-            if !has_ended && !has_failed {
+            if !has_ended
+                && !has_failed
+                && !incoming.reader.as_ref().is_some_and(|known| known.will_wake(waker))
+            {
                 incoming.reader = Some(waker.clone());
             }
             let outgoing = &mut connection.pipes[side];

@@ -11,7 +11,7 @@ use crate::machine::process::thread::Thread;
 use crate::machine::time::now;
 use bytes::Bytes;
 use sim::fs::volume;
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::fs;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
@@ -28,8 +28,10 @@ pub(crate) struct File {
     pub(crate) handle: sim::fs::File,
     pub(crate) inode: u64,
     pub(crate) path: RefCell<String>,
-    /// A duplicate of the program's file description.
-    pub(super) kernel: fs::File,
+    /// A duplicate of the program's file description, from the end of the turn in which it was opened.
+    pub(super) kernel: OnceCell<fs::File>,
+    /// Its `O_ACCMODE`.
+    pub(super) access: i32,
     /// Those of [`OURS`], and `O_PATH`.
     pub(super) flags: i32,
     pub(super) host: Weak<Host>,
@@ -57,10 +59,14 @@ pub(crate) struct Folder {
 }
 
 impl File {
+    pub(super) fn kernel(&self) -> &fs::File {
+        self.kernel.get().expect("a file that outlasts the turn of its opening has a duplicate")
+    }
+
     /// Its flags, as `F_GETFL` returns them.
     pub(crate) fn flags(&self) -> i32 {
         // SAFETY: a system call on numbers.
-        let kernels = unsafe { libc::fcntl(self.kernel.as_raw_fd(), libc::F_GETFL) };
+        let kernels = unsafe { libc::fcntl(self.kernel().as_raw_fd(), libc::F_GETFL) };
         // As on every 64-bit system, `O_LARGEFILE`.
         kernels | self.flags | 0o10_0000
     }
@@ -69,17 +75,15 @@ impl File {
         let others = self.flags() & !libc::O_APPEND & !OURS;
         let flags = if appends { others | libc::O_APPEND } else { others };
         // SAFETY: a system call on numbers.
-        unsafe { libc::fcntl(self.kernel.as_raw_fd(), libc::F_SETFL, flags) };
+        unsafe { libc::fcntl(self.kernel().as_raw_fd(), libc::F_SETFL, flags) };
     }
 
     pub(super) fn may_read(&self) -> bool {
-        let flags = self.flags();
-        flags & libc::O_PATH == 0 && flags & libc::O_ACCMODE != libc::O_WRONLY
+        self.flags & libc::O_PATH == 0 && self.access != libc::O_WRONLY
     }
 
     pub(super) fn may_write(&self) -> bool {
-        let flags = self.flags();
-        flags & libc::O_PATH == 0 && flags & libc::O_ACCMODE != libc::O_RDONLY
+        self.flags & libc::O_PATH == 0 && self.access != libc::O_RDONLY
     }
 
     /// Whether its data is on no disk.
@@ -90,12 +94,12 @@ impl File {
     /// The offset at which the next read or write begins.
     pub(super) fn position(&self) -> u64 {
         // SAFETY: a system call on numbers.
-        let at = unsafe { libc::lseek(self.kernel.as_raw_fd(), 0, libc::SEEK_CUR) };
+        let at = unsafe { libc::lseek(self.kernel().as_raw_fd(), 0, libc::SEEK_CUR) };
         at.unsigned_abs()
     }
 
     pub(super) fn length(&self) -> u64 {
-        self.kernel.metadata().map_or(0, |file| file.len())
+        self.kernel().metadata().map_or(0, |file| file.len())
     }
 
     /// Its content changed now.
@@ -140,7 +144,7 @@ impl File {
         } else {
             volume::write(&self.handle, start, bytes.clone())?;
         }
-        let (file, from, length) = (self.kernel.as_raw_fd(), bytes.as_ptr().cast(), bytes.len());
+        let (file, from, length) = (self.kernel().as_raw_fd(), bytes.as_ptr().cast(), bytes.len());
         // SAFETY: the bytes live through the call.
         let written = unsafe {
             match at {
@@ -159,7 +163,7 @@ impl File {
     pub(super) fn report(&self, from: u64, to: u64) -> Answer<()> {
         volume::set_length(&self.handle, self.length())?;
         if !self.is_in_memory() {
-            compare(&self.handle, &self.kernel, from, to)?;
+            compare(&self.handle, self.kernel(), from, to)?;
         }
         self.is_written();
         Ok(())

@@ -26,7 +26,7 @@ impl Thread {
         let before = file.length();
         if number == call::ftruncate {
             // SAFETY: a system call on numbers.
-            check(unsafe { libc::ftruncate(file.kernel.as_raw_fd(), args[1] as i64) }.into())?;
+            check(unsafe { libc::ftruncate(file.kernel().as_raw_fd(), args[1] as i64) }.into())?;
             volume::set_length(&file.handle, args[1])?;
             if args[1] <= before {
                 volume::release(&file.handle, args[1]..u64::MAX);
@@ -53,7 +53,8 @@ impl Thread {
         let kernels = |mode: i32| {
             // SAFETY: a system call on numbers.
             check(
-                unsafe { libc::fallocate(file.kernel.as_raw_fd(), mode, from as i64, length as i64) }.into(),
+                unsafe { libc::fallocate(file.kernel().as_raw_fd(), mode, from as i64, length as i64) }
+                    .into(),
             )
         };
         let reserve = || {
@@ -66,7 +67,7 @@ impl Thread {
             0 => {
                 reserve()?;
                 if !keeps && end > before {
-                    file.kernel.set_len(end)?;
+                    file.kernel().set_len(end)?;
                     volume::set_length(&file.handle, end)?;
                 }
                 file.is_written();
@@ -81,7 +82,7 @@ impl Thread {
                 reserve()?;
                 kernels(libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE)?;
                 if !keeps && end > before {
-                    file.kernel.set_len(end)?;
+                    file.kernel().set_len(end)?;
                 }
                 file.report(from, end)
             }
@@ -93,12 +94,12 @@ impl Thread {
                 }
                 let source = if collapses { end } else { from };
                 let mut rest = vec![0; (before - source) as usize];
-                file.kernel.read_exact_at(&mut rest, source)?;
+                file.kernel().read_exact_at(&mut rest, source)?;
                 if collapses {
-                    file.kernel.write_all_at(&rest, from)?;
-                    file.kernel.set_len(before - length)?;
+                    file.kernel().write_all_at(&rest, from)?;
+                    file.kernel().set_len(before - length)?;
                 } else {
-                    file.kernel.write_all_at(&rest, end)?;
+                    file.kernel().write_all_at(&rest, end)?;
                     kernels(libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE)?;
                 }
                 file.report(from, u64::MAX)

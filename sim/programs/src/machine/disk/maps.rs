@@ -95,7 +95,7 @@ impl Thread {
             return Ok(());
         }
         // Another description, since this one would keep the program's locks.
-        let path = format!("/proc/self/fd/{}", file.kernel.as_raw_fd());
+        let path = format!("/proc/self/fd/{}", file.kernel().as_raw_fd());
         let content = fs::OpenOptions::new().read(true).open(path)?;
         if mapped.is_empty() {
             let host = Rc::downgrade(&self.process.host);

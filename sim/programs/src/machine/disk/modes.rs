@@ -52,6 +52,9 @@ impl Thread {
             return Ok(0);
         }
         self.act(call::chmod, &[&real], |at| [at[0], mode & 0o7777, 0, 0, 0, 0])?;
+        if mode & 0o111 == 0 && volume::attributes(inode).is_some_and(|before| before.mode & 0o111 != 0) {
+            self.process.host.has_hidden_rights.set(true);
+        }
         self.note(inode, &fs::metadata(real)?);
         self.tell_watches_of(inode, libc::IN_ATTRIB);
         Ok(0)

@@ -9,7 +9,7 @@ use crate::machine::process::thread::{Reply, Thread};
 use crate::machine::pseudo::contents::is_device;
 use bytes::Bytes;
 use sim::fs::volume::{self, Attributes};
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -24,24 +24,33 @@ impl Thread {
             call::creat => (here, args[0], libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC, args[1]),
             _ => (args[0], args[1], args[2] as i32, args[3]),
         };
-        let creates = flags & libc::O_CREAT != 0;
-        let writes = flags & (libc::O_ACCMODE | libc::O_TRUNC) != 0;
-        if creates || flags & libc::O_TRUNC != 0 {
+        if flags & (libc::O_CREAT | libc::O_TRUNC) != 0 {
             volume::ready().await?;
         }
         let path = self.named(folder, at)?;
-        if let Some(made) = self.open_made(&path, flags) {
+        let opened = self.open_path(&path, flags, mode).await;
+        if let Err(Errno(libc::ENOENT | libc::EEXIST | libc::EISDIR | libc::ENOTDIR)) = opened {
+            // Nobody learns what is in a directory that they may not search.
+            self.check_search(path.trim_end_matches('/'))?;
+        }
+        opened
+    }
+
+    async fn open_path(&self, path: &str, flags: i32, mode: u64) -> Answer<Reply> {
+        let creates = flags & libc::O_CREAT != 0;
+        let writes = flags & (libc::O_ACCMODE | libc::O_TRUNC) != 0;
+        if let Some(made) = self.open_made(path, flags) {
             return made.map(Reply::Answer);
         }
-        if let Some(real) = self.compiled_file(&path, flags) {
+        if let Some(real) = self.compiled_file(path, flags) {
             return self.open_machines(&real, flags);
         }
         let is_exclusive = creates && flags & libc::O_EXCL != 0;
         let follow = flags & libc::O_NOFOLLOW == 0 && !is_exclusive;
-        if creates && names_directory(&path) {
+        if creates && names_directory(path) {
             return Err(Errno(libc::EISDIR));
         }
-        let path = match self.find(&path, follow)? {
+        let path = match self.find(path, follow)? {
             Resolved::Disk(_) | Resolved::Machine(_) if is_exclusive => return Err(Errno(libc::EEXIST)),
             Resolved::Disk(path) => path,
             Resolved::Machine(real) if is_device(&real) => return self.open_linked(&real, flags),
@@ -70,21 +79,21 @@ impl Thread {
                     return Err(Errno(libc::ENOENT));
                 }
                 let path = self.new_path(&found)?;
-                return self.open_on_disk(path, flags, mode, true).map(Reply::Answer);
+                return self.open_on_disk(path, flags, mode, true);
             }
         };
-        if volume::status(&path)?.is_directory && flags & libc::O_TMPFILE != libc::O_TMPFILE {
+        let status = volume::status(&path)?;
+        if status.is_directory && flags & libc::O_TMPFILE != libc::O_TMPFILE {
             let real = self.process.host.disk.real(&path);
             if creates || writes {
                 return Err(Errno(libc::EISDIR));
             }
             return self.open_folder(path, &real, flags);
         }
-        if volume::status(&path)?.attributes.mode & libc::S_IFMT == libc::S_IFIFO && flags & libc::O_PATH == 0
-        {
+        if status.attributes.mode & libc::S_IFMT == libc::S_IFIFO && flags & libc::O_PATH == 0 {
             return self.open_pipe(&path, flags).await.map(Reply::Answer);
         }
-        self.open_on_disk(path, flags, mode, false).map(Reply::Answer)
+        self.open_on_disk(path, flags, mode, false)
     }
 
     /// Lets the program open a file of the machine, which it then reads by itself.
@@ -104,56 +113,80 @@ impl Thread {
         Ok(Reply::Answer(descriptor))
     }
 
-    /// Opens a file, in the program and here. It is created if it `is_new`, or with `O_TMPFILE`.
-    fn open_on_disk(&self, path: String, flags: i32, mode: u64, is_new: bool) -> Answer {
+    /// Opens a file, in the program and here. It is created if it `is_new`, or with `O_TMPFILE`. If that is certain to succeed,
+    /// the program opens it at the start of its next turn, which saves a hand-over.
+    fn open_on_disk(&self, path: String, flags: i32, mode: u64, is_new: bool) -> Answer<Reply> {
         let disk = &self.process.host.disk;
-        let real = self.lend_path(&disk.real(&path))?;
+        let real = disk.real(&path);
         let mode = mode & 0o7777 & !u64::from(self.process.umask.get());
-        let is_nameless = flags & libc::O_TMPFILE == libc::O_TMPFILE;
+        let args = [libc::AT_FDCWD as u64, self.lend_path(&real)?, (flags & !OURS) as u64, mode, 0, 0];
         if is_new {
             disk.uncover(&path);
         }
-        let kernels = (flags & !OURS) as u64;
-        let descriptor = self.perform(call::openat, [libc::AT_FDCWD as u64, real, kernels, mode, 0, 0]);
-        if descriptor < 0 {
-            return Ok(descriptor);
+        if let Some(descriptor) = self.free_descriptor()
+            && self.opens_for_certain(&path, &real, flags, is_new)
+        {
+            let attributes =
+                || Attributes { owner: self.ids(), ..disk.attributes(libc::S_IFREG | mode as u32) };
+            let file = self.hold(path, flags, is_new.then(attributes), OnceCell::new())?;
+            self.insert_file(descriptor, file, flags, is_new)?;
+            return Ok(Reply::Open(descriptor, args));
         }
-        let opened = self.kernels(descriptor as u64).and_then(|kernel| {
+        let descriptor = self.tries(call::openat, args)?;
+        let is_created = is_new || flags & libc::O_TMPFILE == libc::O_TMPFILE;
+        let opened = self.kernels(descriptor).and_then(|kernel| {
             let attributes = |file: fs::Metadata| Attributes {
                 owner: [file.uid(), file.gid()],
                 ..disk.attributes(file.mode())
             };
-            let handle = if is_nameless {
-                volume::open_nameless(attributes(kernel.metadata()?))
-            } else {
-                if is_new {
-                    volume::create(&path, attributes(kernel.metadata()?), Some(Bytes::new()), false)?;
-                    self.changed_names(&path);
-                }
-                volume::open(&path)?
-            };
-            let inode = volume::status_of(&handle).map_or(0, |status| status.inode);
-            let flags = flags & (OURS | libc::O_PATH);
-            let host = Rc::downgrade(&self.process.host);
-            Ok(File { handle, inode, path: RefCell::new(path.clone()), kernel, flags, host })
+            let created = is_created.then(|| kernel.metadata().map(attributes)).transpose()?;
+            self.insert_file(
+                descriptor as i32,
+                self.hold(path, flags, created, kernel.into())?,
+                flags,
+                is_new,
+            )
         });
-        let file = match opened {
-            Ok(file) => file,
-            Err(error) => {
-                self.perform(call::close, [descriptor as u64, 0, 0, 0, 0, 0]);
-                return Err(error);
+        opened.inspect_err(|_| _ = self.perform(call::close, [descriptor, 0, 0, 0, 0, 0]))?;
+        Ok(Reply::Answer(descriptor as isize))
+    }
+
+    /// Opens `path` on the simulated disk, after creating it if it has attributes in `created`.
+    fn hold(
+        &self,
+        path: String,
+        flags: i32,
+        created: Option<Attributes>,
+        kernel: OnceCell<fs::File>,
+    ) -> Answer<File> {
+        let handle = match created {
+            Some(attributes) if flags & libc::O_TMPFILE == libc::O_TMPFILE => {
+                volume::open_nameless(attributes)
             }
+            Some(attributes) => {
+                volume::create(&path, attributes, Some(Bytes::new()), false)?;
+                self.changed_names(&path);
+                volume::open(&path)?
+            }
+            None => volume::open(&path)?,
         };
+        let inode = volume::status_of(&handle).map_or(0, |status| status.inode);
+        let (access, flags) = (flags & libc::O_ACCMODE, flags & (OURS | libc::O_PATH));
+        let host = Rc::downgrade(&self.process.host);
+        Ok(File { handle, inode, path: RefCell::new(path), kernel, access, flags, host })
+    }
+
+    fn insert_file(&self, descriptor: i32, file: File, flags: i32, is_new: bool) -> Answer<()> {
         if flags & libc::O_TRUNC != 0 && !is_new {
             volume::set_length(&file.handle, 0)?;
             file.is_written();
         }
-        let open = Open::new(FileKind::File(file), flags & libc::O_NONBLOCK != 0);
-        self.insert(descriptor as i32, open, flags & libc::O_CLOEXEC != 0);
         if is_new {
-            self.tell_watches(&path, libc::IN_CREATE);
+            self.tell_watches(&file.path.borrow(), libc::IN_CREATE);
         }
-        self.tell_watches(&path, libc::IN_OPEN);
-        Ok(descriptor)
+        self.tell_watches(&file.path.borrow(), libc::IN_OPEN);
+        let open = Open::new(FileKind::File(file), flags & libc::O_NONBLOCK != 0);
+        self.insert(descriptor, open, flags & libc::O_CLOEXEC != 0);
+        Ok(())
     }
 }

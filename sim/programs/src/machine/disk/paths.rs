@@ -10,7 +10,7 @@ use crate::machine::errno::{Answer, Errno};
 use crate::machine::io::open::FileKind;
 use crate::machine::page::call;
 use crate::machine::process::thread::Thread;
-use crate::machine::pseudo::contents::Made;
+use crate::machine::pseudo::contents::{Made, is_system};
 use crate::starts::inputs::{self, Use};
 use sim::fs::volume;
 use std::ffi::OsString;
@@ -32,7 +32,7 @@ pub(crate) enum Resolved {
 /// Maximum number of links in a path.
 const LINKS_MAX: usize = 40;
 /// Maximum length of a name.
-const NAME_MAX: usize = 255;
+pub(super) const NAME_MAX: usize = 255;
 /// The character for a byte that isn't UTF-8.
 const BYTES: u32 = 0x10_FF00;
 
@@ -88,6 +88,13 @@ pub(crate) fn parent(path: &str) -> &str {
     }
 }
 
+/// The length of the start of `path` that needn't be resolved: its directory, if the disk has that by this very name.
+fn known_length(path: &str) -> usize {
+    let above = &path[..path.rfind('/').unwrap_or(0)];
+    let is_plain = !above.is_empty() && !above.ends_with('/') && !above.contains("//") && !is_system(above);
+    if is_plain && volume::status(above).is_ok_and(|status| status.is_directory) { above.len() } else { 0 }
+}
+
 /// Whether a path only names a directory: it ends with a slash.
 pub(crate) fn names_directory(path: &str) -> bool {
     path.len() > 1 && path.ends_with('/')
@@ -100,7 +107,7 @@ impl Thread {
 
     /// The absolute path of `path`, relative to the directory `folder`. A slash at its end stays.
     pub(crate) fn absolute(&self, folder: u64, path: &str) -> Answer<String> {
-        let root = self.process.root.borrow().clone();
+        let root = self.process.root.borrow();
         let base = if path.starts_with('/') {
             root.clone()
         } else if folder as i32 == libc::AT_FDCWD {
@@ -129,7 +136,7 @@ impl Thread {
                 return Err(Errno(libc::ENAMETOOLONG));
             }
             if name != ".." {
-                at = if at == "/" { format!("/{name}") } else { format!("{at}/{name}") };
+                at.extend([if at == "/" { "" } else { "/" }, name]);
                 continue;
             }
             // `..` is the parent of what the path so far stands for, not of its text.
@@ -139,7 +146,7 @@ impl Thread {
                 Resolved::Nothing(path) if path.starts_with("/proc") || path.starts_with("/sys") => path,
                 Resolved::Nothing(_) => return Err(Errno(libc::ENOENT)),
             };
-            at = if at == root { at } else { parent(&at).to_owned() };
+            at = if at == *root { at } else { parent(&at).to_owned() };
         }
         let ends = path.ends_with(['/']) || path.ends_with("/.");
         if ends && at != "/" {
@@ -165,9 +172,10 @@ impl Thread {
         let follow = follow || names_directory(path);
         let mut links = 0;
         let names = |path: &str| path.split('/').rev().map(str::to_owned).collect::<Vec<_>>();
+        let (known, unknown) = path.split_at(known_length(path));
         // What is still to be resolved, last first.
-        let mut rest = names(path);
-        let mut at = String::new();
+        let mut rest = names(unknown);
+        let mut at = known.to_owned();
         let mut place = Place::Disk;
         let mut is_directory = true;
         while let Some(name) = rest.pop() {
@@ -187,7 +195,7 @@ impl Thread {
                 }
                 _ => {}
             }
-            let child = format!("{at}/{name}");
+            let child = [&*at, "/", &*name].concat();
             let Some((found, entry)) = self.look(&child, place)? else {
                 rest.retain(|name| !name.is_empty());
                 let beyond = rest.iter().rev().map(|name| format!("/{name}")).collect::<String>();

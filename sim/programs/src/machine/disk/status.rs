@@ -122,9 +122,7 @@ impl Status {
             bytes.extend(time.as_secs().to_le_bytes());
             bytes.extend(u64::from(time.subsec_nanos()).to_le_bytes());
         }
-        bytes.extend(
-            [parts(self.stands_for), parts(self.device)].concat().into_iter().flat_map(u32::to_le_bytes),
-        );
+        bytes.extend([self.stands_for, self.device].into_iter().flat_map(parts).flat_map(u32::to_le_bytes));
         bytes.resize(256, 0);
         bytes
     }
@@ -264,9 +262,9 @@ impl Thread {
         }
     }
 
-    /// The `struct stat` of a descriptor, unless the machine must answer.
-    pub(crate) fn status_bytes(&self, descriptor: u64) -> Option<Vec<u8>> {
-        self.status_of(descriptor).ok().flatten().map(|status| status.bytes())
+    /// The `struct stat` and the `struct statx` of a descriptor, unless the machine must answer.
+    pub(crate) fn status_bytes(&self, descriptor: u64) -> Option<[Vec<u8>; 2]> {
+        self.status_of(descriptor).ok().flatten().map(|status| [status.bytes(), status.extended()])
     }
 
     fn status_of(&self, descriptor: u64) -> Answer<Option<Status>> {

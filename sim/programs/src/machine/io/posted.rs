@@ -20,6 +20,7 @@ impl Thread {
             (call::open | call::openat | call::creat, Reply::Answer(descriptor @ 0..)) => {
                 self.describe_file(descriptor as u64, true);
             }
+            (_, Reply::Open(descriptor, _)) => self.describe_file(descriptor as u64, true),
             (call::read | call::pread64 | call::write | call::pwrite64 | call::lseek | call::ioctl, _) => {
                 self.describe_file(args[0], false);
             }
@@ -80,8 +81,9 @@ impl Thread {
         self.process.host.shared.with(|page| {
             let post = &mut page.post;
             (post.described, post.may, post.has_status) = (descriptor, may, status.is_some().into());
-            if let Some(status) = status {
-                post.status.copy_from_slice(&status);
+            if let Some([plain, extended]) = status {
+                post.status.copy_from_slice(&plain);
+                post.extended_status.copy_from_slice(&extended);
             }
         });
     }

@@ -67,7 +67,9 @@ impl Thread {
                 if let (Some(users), Some(groups)) = (ids("Uid:"), ids("Gid:")) {
                     process.ids.set([users, groups]);
                 }
-
+                if process.threads.borrow().len() > 1 {
+                    process.host.has_hidden_rights.set(true);
+                }
                 Ok(result)
             }
             _ => return None,

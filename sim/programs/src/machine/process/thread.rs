@@ -15,6 +15,8 @@ use std::time::Duration;
 pub(crate) const CALL_NS: u64 = 1_000;
 /// Minimum CPU time that is charged at once.
 const CHARGE_NS: u64 = 50_000;
+/// CPU time from which the charge isn't put off for a [`Reply::Open`].
+const DEBT_NS_MAX: u64 = 2 * CHARGE_NS;
 /// A thread that only makes calls without an effect waits for something. So that time passes quickly, each of these calls
 /// takes this part of the time since the first one, up to a limit.
 const SPIN_PART: u64 = 32;
@@ -69,6 +71,8 @@ pub(crate) enum Reply {
     Answer(isize),
     /// The machine's answer to another call.
     Finish(i64, [u64; 6]),
+    /// This descriptor, which the thread gets by an `openat` with these arguments. No other thread may run before.
+    Open(i32, [u64; 6]),
     /// Deliver signals, and repeat the call.
     Repeat,
 }
@@ -77,6 +81,7 @@ impl Reply {
     fn words(self) -> [u64; 2] {
         match self {
             Self::Answer(result) => [0, result as u64],
+            Self::Open(descriptor, _) => [0, descriptor as u64],
             Self::Finish(number, _) => [1, number as u64],
             Self::Repeat => [2, 0],
         }
@@ -143,6 +148,12 @@ impl Thread {
         self.process.host.use_cpu(self.process.number, span_ns);
     }
 
+    /// Whether its next turn may follow at once, before its CPU time is charged.
+    pub(crate) fn may_go_on(&self) -> bool {
+        let runs = !self.is_over() && !self.process.is_stopped();
+        runs && self.debt_ns.get() < DEBT_NS_MAX && !sim::fault::waits_for_calls()
+    }
+
     /// Lets a thread that yields again and again do that without hand-overs, more often each time.
     fn allow_yields(&self, call: Call) {
         let host = &self.process.host;
@@ -183,7 +194,7 @@ impl Thread {
             // It probably waits for one of these, and each look costs real time.
             self.works(CHARGE_NS.saturating_sub(self.debt_ns.get()));
         }
-        if self.debt_ns.get() >= CHARGE_NS {
+        if self.debt_ns.get() >= CHARGE_NS && !matches!(answer, Ok(Reply::Open(..))) {
             computing.set(computing.get() + 1);
             sim::cpu::run(Duration::from_nanos(self.debt_ns.take()), || ()).await;
             computing.set(computing.get() - 1);

@@ -31,6 +31,10 @@ impl Thread {
         host.shared.slot(self.slot, |slot| {
             (slot.order, slot.result) = match reply {
                 Reply::Answer(result) => (order::ANSWER, result as i64),
+                Reply::Open(descriptor, args) => {
+                    slot.args = args;
+                    (order::OPEN, descriptor.into())
+                }
                 Reply::Repeat => (order::REPEAT, 0),
                 Reply::Finish(number, args) => {
                     (slot.number, slot.args) = (number, args);
@@ -45,11 +49,18 @@ impl Thread {
         if !came_back {
             return None;
         }
-        Some(host.shared.slot(self.slot, |slot| {
+        let call = host.shared.slot(self.slot, |slot| {
             let (handled, ignored, restarted) = (slot.handled, slot.ignored, slot.restarted);
             self.process.dispositions.set(Dispositions { handled, ignored, restarted });
             Call { number: slot.number, args: slot.args }
-        }))
+        });
+        if let Reply::Open(descriptor, _) = reply
+            && let Err(refusal) = self.confirm_open(descriptor, call)
+        {
+            host.finish(Err(refusal));
+            return None;
+        }
+        Some(call)
     }
 
     /// Makes the thread execute a system call on the machine.

@@ -447,7 +447,7 @@ fn number_text(number: u128) -> String {
 }
 
 /// Whether `path` is below `/proc` or `/sys`.
-fn is_system(path: &str) -> bool {
+pub(crate) fn is_system(path: &str) -> bool {
     let below = path.strip_prefix("/proc").or_else(|| path.strip_prefix("/sys"));
     below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
