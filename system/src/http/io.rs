@@ -14,6 +14,8 @@ use std::time::Duration;
 /// Limits for what a closing connection still reads and discards: bytes, then time.
 const LINGER_BYTES: usize = 32 << 20;
 const LINGER: Duration = Duration::from_secs(5);
+/// The time for a peer that still sends. If packets get lost, TCP may rest for longer than [`LINGER`] between its attempts.
+const LINGER_FOR_UPLOAD: Duration = Duration::from_secs(30);
 /// Bytes discarded per read.
 const DISCARD_BYTES: usize = 8 * 1024;
 
@@ -109,6 +111,9 @@ impl Write for Io {
             match polled {
                 Poll::Pending => return Pin::new(&mut linger.end).poll(context).map(Ok),
                 Poll::Ready(Ok(())) if !buffer.filled().is_empty() && linger.bytes_left > 0 => {
+                    if linger.bytes_left == LINGER_BYTES {
+                        linger.end = sim::time::sleep(LINGER_FOR_UPLOAD);
+                    }
                     linger.bytes_left = linger.bytes_left.saturating_sub(buffer.filled().len());
                 }
                 // End of stream, a dead connection, or a peer that doesn't stop.

@@ -227,6 +227,28 @@ mod tests {
     }
 
     #[test]
+    fn a_refused_upload_that_goes_on_is_read_for_half_a_minute() {
+        for (pause_s, reset_s) in [(4, 36), (7, 7)] {
+            let reset = sim::world::block_on(1, async move {
+                let listener = TcpListener::bind(PORT).await?;
+                sim::task::spawn(serve(listener, Router::new(), std::future::pending()));
+                let mut stream = TcpStream::connect(NODE, PORT).await?;
+                stream.send("POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 100000\r\n\r\n".into()).await?;
+                loop {
+                    sleep(Duration::from_secs(pause_s)).await;
+                    stream.send("body".into()).await?;
+                    // A closed socket answers with a reset.
+                    sleep(Duration::from_millis(10)).await;
+                    if stream.send("body".into()).await.is_err() {
+                        return Ok::<_, io::Error>(Instant::now());
+                    }
+                }
+            });
+            assert_eq!(reset.expect("no fault").as_nanos() / 1_000_000_000, reset_s);
+        }
+    }
+
+    #[test]
     fn a_stop_is_heard_though_all_places_for_connections_are_taken() {
         let took = sim::world::block_on(1, async {
             let listener = TcpListener::bind(PORT).await.expect("a free port");
