@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex, PoisonError};
 
 /// The default store.
 pub const DEFAULT_STORE: &str = "target/hogwash";
@@ -196,8 +196,15 @@ pub fn fingerprint(law: &str, shape: &str) -> String {
 
 /// Digest of this program's file, to distinguish builds.
 pub fn program_digest() -> String {
-    let program = std::env::current_exe().and_then(std::fs::read).unwrap_or_default();
-    blake3::hash(&program).to_hex()[..16].to_owned()
+    static DIGEST: LazyLock<String> = LazyLock::new(|| {
+        let mut hasher = blake3::Hasher::new();
+        // A file that can't be read counts as empty.
+        let _ = std::env::current_exe()
+            .and_then(std::fs::File::open)
+            .and_then(|file| hasher.update_reader(file).map(drop));
+        hasher.finalize().to_hex()[..16].to_owned()
+    });
+    DIGEST.clone()
 }
 
 /// Digests of files, which are only read once.

@@ -42,3 +42,7 @@ mod survive;
 mod templates;
 mod verdicts;
 mod watching;
+
+/// As in the program, whose runs many of these tests make themselves.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
