@@ -112,8 +112,11 @@ pub const MAP_PRIVATE_ANONYMOUS: u64 = 0x22;
 pub const FUTEX_PRIVATE: u64 = 128;
 pub const AT_EMPTY_PATH: u64 = 0x1000;
 pub const O_APPEND: u64 = 0o2000;
+pub const O_NONBLOCK: u64 = 0o4000;
+pub const O_ASYNC: u64 = 0o20_000;
 pub const SEEK_CUR: u64 = 1;
 pub const F_GETFL: u64 = 3;
+pub const F_SETFL: u64 = 4;
 pub const F_DUPFD: u64 = 0;
 pub const F_DUPFD_CLOEXEC: u64 = 1030;
 /// The flag for "close on `execve`", the same for all calls.

@@ -137,6 +137,8 @@ pub(crate) struct Stream {
     /// Whether the fields below are valid; otherwise ask the world.
     pub(crate) known: u32,
     pub(crate) nonblocking: u32,
+    /// Its other flags as `F_GETFL` has them; negative if it has several users, and only the world may change `nonblocking`.
+    pub(crate) flags: i32,
     pub(crate) arrived: u32,
     pub(crate) taken: u32,
     /// Bytes written in this turn, which the world sends afterwards.

@@ -243,7 +243,7 @@ pub unsafe fn create(number: i64, a: [u64; 6]) -> isize {
     result
 }
 
-/// The result of a read or write that the page can answer without a hand-over.
+/// The result of a call on a stream that the page can answer without a hand-over.
 pub unsafe fn at_hand(number: i64, a: &[u64; 6]) -> Option<isize> {
     unsafe {
         let streams = &raw mut (*page()).streams;
@@ -253,6 +253,9 @@ pub unsafe fn at_hand(number: i64, a: &[u64; 6]) -> Option<isize> {
         let stream = &mut (*streams)[a[0] as usize];
         if stream.known == 0 {
             return None;
+        }
+        if number == call::fcntl {
+            return control(stream, a[1], a[2]);
         }
         let single = [Piece { at: a[1], length: a[2] }];
         let pieces = match number {
@@ -275,6 +278,19 @@ pub unsafe fn at_hand(number: i64, a: &[u64; 6]) -> Option<isize> {
         } else {
             put(stream, pieces, total)
         }
+    }
+}
+
+/// Reads or sets `O_NONBLOCK`, which some servers do for each request.
+fn control(stream: &mut Stream, operation: u64, value: u64) -> Option<isize> {
+    let flags = u64::try_from(stream.flags).ok()?;
+    match operation {
+        F_GETFL => Some((flags | if stream.nonblocking != 0 { O_NONBLOCK } else { 0 }) as isize),
+        F_SETFL if (value ^ flags) & (O_APPEND | O_ASYNC) == 0 => {
+            stream.nonblocking = (value & O_NONBLOCK != 0).into();
+            Some(0)
+        }
+        _ => None,
     }
 }
 

@@ -178,6 +178,36 @@ print(os.eventfd_read(counter))";
 }
 
 #[test]
+fn a_connection_blocks_as_its_last_flags_say_by_any_of_its_descriptors() {
+    let script = "
+import fcntl, os, socket, time
+def switch(descriptor, flags):
+    fcntl.fcntl(descriptor, fcntl.F_SETFL, flags); return fcntl.fcntl(descriptor, fcntl.F_GETFL)
+def read(descriptor):
+    try: return os.read(descriptor, 9)
+    except BlockingIOError: return 'would block'
+for _ in range(100):
+    try: own = socket.create_connection(('b', 80)).detach(); break
+    except OSError: time.sleep(0.01)
+print([oct(switch(own, flags)) for flags in (0, os.O_NONBLOCK, os.O_APPEND, os.O_APPEND | os.O_NONBLOCK, 0, os.O_NONBLOCK)])
+print(read(own)); time.sleep(0.01); print(read(own), oct(switch(own, 0)), read(own))
+twin = os.dup(own)
+print([(oct(switch(one, flags)), os.get_blocking(other)) for flags in (os.O_NONBLOCK, 0) for one, other in ((own, twin), (twin, own))])";
+    let server = "
+import socket, time
+connection, _ = socket.create_server(('', 80)).accept(); time.sleep(1); connection.send(b'late'); time.sleep(9)";
+    let run = World::new(3).python("a", script).python("b", server).run(1);
+    let expected = [
+        "['0o2', '0o4002', '0o2002', '0o6002', '0o2', '0o4002']",
+        "would block",
+        "would block 0o2 b'late'",
+        "[('0o4002', False), ('0o4002', False), ('0o2', True), ('0o2', True)]",
+        "= exited 0",
+    ];
+    assert_eq!(run.output("a"), expected);
+}
+
+#[test]
 fn what_a_program_wrote_just_before_it_crashed_is_there() {
     let crash = "import ctypes, os; f = os.open('f', os.O_WRONLY | os.O_CREAT); print(1); print(2); os.write(f, b'three'); ctypes.string_at(8)";
     let run = World::new(1)

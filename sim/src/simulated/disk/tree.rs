@@ -6,6 +6,7 @@ use super::attributes::{Attributes, Status};
 use super::content::Content;
 use super::file_system::FileSystem;
 use crate::files::components;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 
@@ -30,6 +31,22 @@ pub(crate) struct Tree {
     file_system: FileSystem,
     /// Entries whose attributes aren't durable.
     touched: Vec<Inode>,
+    last_way: RefCell<Way>,
+}
+
+/// The directories on the way to the last name that was looked up. A call of a program looks at the same ones several times.
+#[derive(Default)]
+struct Way {
+    path: String,
+    /// Each with the length of its own path.
+    directories: Vec<(usize, Inode)>,
+}
+
+impl Way {
+    fn find(&self, path: &str) -> Option<Inode> {
+        let (_, directory) = self.directories.iter().find(|(length, _)| *length == path.len())?;
+        self.path.starts_with(path).then_some(*directory)
+    }
 }
 
 struct Entry {
@@ -84,7 +101,8 @@ impl Tree {
             Entry { references: 1, ..Entry::new(Body::Directory(BTreeMap::new()), Attributes::default()) };
         let inodes = BTreeMap::from([(ROOT, Box::new(root))]);
         let (journal, freed, touched) = (VecDeque::new(), Vec::new(), Vec::new());
-        Self { inodes, next: ROOT + 1, journal, last: 0, sector_bytes, freed, file_system, touched }
+        let last_way = RefCell::default();
+        Self { inodes, next: ROOT + 1, journal, last: 0, sector_bytes, freed, file_system, touched, last_way }
     }
 
     /// Formats an empty disk.
@@ -398,6 +416,9 @@ impl Tree {
             let Some(inode) = inode else { continue };
             // A file has names; directories are counted where they are.
             let is_directory = self.entries(inode).is_ok();
+            if is_directory {
+                self.last_way.take();
+            }
             let counted = if is_directory { directory } else { inode };
             if let Some(entry) = self.inodes.get_mut(&counted) {
                 entry.links = if is_there { entry.links + 1 } else { entry.links.saturating_sub(1) };
@@ -409,12 +430,23 @@ impl Tree {
     fn parent<'a>(&self, path: &'a str) -> io::Result<(Inode, &'a str)> {
         let mut above = components(path)?;
         let name = above.next_back().ok_or_else(|| is_directory(path))?;
+        let mut way = self.last_way.borrow_mut();
+        let written = path.strip_suffix(name).and_then(|rest| rest.strip_suffix('/'));
+        if let Some(directory) =
+            written.and_then(|above| if above.is_empty() { Some(ROOT) } else { way.find(above) })
+        {
+            return Ok((directory, name));
+        }
+        way.path.clear();
+        way.directories.clear();
         let mut at = ROOT;
         for name in above {
-            at =
-                *self.entries(at).map_err(|_| not_directory(path))?.get(name).ok_or_else(|| missing(path))?;
+            at = *self.entries(at)?.get(name).ok_or_else(|| missing(path))?;
+            self.entries(at).map_err(|_| not_directory(path))?;
+            way.path.extend(["/", name]);
+            let length = way.path.len();
+            way.directories.push((length, at));
         }
-        self.entries(at).map_err(|_| not_directory(path))?;
         Ok((at, name))
     }
 

@@ -45,6 +45,9 @@ impl Thread {
         if let Ok(open) = self.open(args[0])
             && let Some(answer) = self.control_open(&open, operation, args[2])
         {
+            if let FileKind::Tcp(_) = open.kind {
+                self.process.use_stream(args[0] as i32);
+            }
             return answer;
         }
         if let libc::F_SETOWN | libc::F_GETOWN | F_SETOWN_EX | F_SETSIG = operation {

@@ -6,6 +6,7 @@ use crate::machine::page::{ROOM, STREAMS, call};
 use crate::machine::process::Process;
 use crate::machine::process::thread::Thread;
 use bytes::Bytes;
+use std::rc::Rc;
 use std::task::Context;
 
 /// Number of streams in the page, the most recently used ones: at most, and of those before a thread last waited for events.
@@ -45,6 +46,8 @@ impl Process {
                 stream.inbox[..arrived.len()].copy_from_slice(&arrived);
                 (stream.arrived, stream.taken, stream.sent, stream.drained) = (arrived.len() as u32, 0, 0, 0);
                 (stream.known, stream.nonblocking) = (1, open.nonblocking.get().into());
+                stream.flags =
+                    if Rc::strong_count(open) == 1 { open.all_flags() & !libc::O_NONBLOCK } else { -1 };
             });
         }
     }
@@ -69,14 +72,16 @@ impl Process {
                     let unread = &stream.inbox[stream.taken as usize..stream.arrived as usize];
                     let written = &stream.outbox[..stream.sent as usize];
                     let was_read = stream.drained != 0 || stream.taken > 0;
-                    (Bytes::copy_from_slice(unread), Bytes::copy_from_slice(written), was_read)
+                    let nonblocking = (stream.flags >= 0).then_some(stream.nonblocking != 0);
+                    (Bytes::copy_from_slice(unread), Bytes::copy_from_slice(written), was_read, nonblocking)
                 })
             });
-            let Some((unread, written, was_read)) = used else { continue };
+            let Some((unread, written, was_read, nonblocking)) = used else { continue };
             // It may have been closed meanwhile.
             let open = self.descriptors.borrow().get(&index).map(|descriptor| descriptor.open.clone());
             let Some(open) = open else { continue };
             let FileKind::Tcp(socket) = &open.kind else { continue };
+            open.nonblocking.update(|before| nonblocking.unwrap_or(before));
             socket.with_connection(|connection| {
                 connection.give_back(unread);
                 if !written.is_empty() {
