@@ -36,6 +36,8 @@ fn compile(library: &Path, options: &[&str]) {
         TARGET,
     ]);
     rustc.args(["-Copt-level=3", "-Ccodegen-units=1", "-Cpanic=abort", "-Cstrip=symbols"]).args(options);
+    // A cancelled thread unwinds through the library to the program's destructors.
+    rustc.arg("-Cforce-unwind-tables=yes");
     rustc.arg("-o").arg(library).arg("inside/lib.rs");
     let output = match rustc.output() {
         Ok(output) => output,

@@ -12,6 +12,7 @@ gate_begin:
 .hidden gate_raw
 .globl gate_raw
 gate_raw: // (number, six arguments)
+    .cfi_startproc
     mov rax, rdi
     mov rdi, rsi
     mov rsi, rdx
@@ -21,10 +22,12 @@ gate_raw: // (number, six arguments)
     mov r9, [rsp + 8]
     syscall
     ret
+    .cfi_endproc
+    nop
 .hidden gate_restore
 .globl gate_restore
-gate_restore: // where handlers return to
-    mov eax, 15
+gate_restore: // where handlers return to; unwinders know a signal's frame by these very bytes, after one without a table
+    mov rax, 15
     syscall
 .hidden gate_resume
 .globl gate_resume
@@ -51,6 +54,7 @@ gate_thread: // (flags, stack, parent's word, child's word, thread-local memory)
 .hidden gate_guard
 .globl gate_guard
 gate_guard: // (number, six arguments, word): `answer`, which returns EFAULT if it meets a bad address; the word holds where
+    .cfi_startproc
     push rbx
     push rbp
     push r12
@@ -60,8 +64,10 @@ gate_guard: // (number, six arguments, word): `answer`, which returns EFAULT if 
     push rdx
     push [rdx]
     sub rsp, 8
+    .cfi_def_cfa_offset 80 // a cancelled thread unwinds through this call, and `answer` keeps the registers
     mov [rdx], rsp
     call answer
+    .cfi_endproc
 3:
     add rsp, 8
     pop rcx

@@ -163,7 +163,7 @@ unsafe extern "C" fn answer(number: i64, a: *const [u64; 6]) -> isize {
                     }
                     _ => {}
                 }
-                let result = turn::create(number, a);
+                let result = ask(number, a);
                 own.watched.learn(number, &a, result);
                 result
             }

@@ -59,6 +59,11 @@ pub unsafe fn ask(number: i64, a: [u64; 6]) -> isize {
         let slot = slot();
         loop {
             lend(slot, number, &a);
+            let reserved = match reserve(number, &a) {
+                Ok(reserved) => reserved,
+                Err(error) => return error,
+            };
+            (*slot).reserved = reserved;
             if matches!(number, call::open | call::openat | call::creat | call::openat2) {
                 (*slot).free = free_descriptor();
             }
@@ -73,6 +78,10 @@ pub unsafe fn ask(number: i64, a: [u64; 6]) -> isize {
                 (*own()).set_machines(result as u64, opened);
             }
             let again = (*slot).order == order::REPEAT;
+            if result < 0 || again {
+                // Before the signals, whose handlers may never return.
+                release(reserved);
+            }
             raise(slot);
             if !again {
                 return result;
@@ -203,8 +212,8 @@ pub fn is_own_descriptor(descriptor: u64) -> bool {
     (PAGE_FD as u64..=STAND_IN_FD as u64).contains(&descriptor)
 }
 
-/// Asks the world, with reserved descriptors for what the call creates: the kernel assigns all numbers.
-pub unsafe fn create(number: i64, a: [u64; 6]) -> isize {
+/// Reserves descriptors for what a call creates, since the kernel assigns all numbers; -1 is none.
+unsafe fn reserve(number: i64, a: &[u64; 6]) -> Result<[i32; 2], isize> {
     let (count, flags) = match number {
         call::socket | call::pipe2 | call::eventfd2 | call::timerfd_create => (1, a[1]),
         call::accept | call::epoll_create | call::eventfd => (1, 0),
@@ -215,32 +224,27 @@ pub unsafe fn create(number: i64, a: [u64; 6]) -> isize {
         call::signalfd if a[0] as i32 == -1 => (1, 0),
         call::socketpair => (2, a[1]),
         call::pipe => (2, 0),
-        _ => return unsafe { ask(number, a) },
+        _ => (0, 0),
     };
     let count = if number == call::pipe2 { 2 } else { count };
     let duplicate = if flags & CLOEXEC != 0 { F_DUPFD_CLOEXEC } else { F_DUPFD };
     let mut reserved = [-1_i32; 2];
-    let mut result = 0;
-    for held in &mut reserved[..count] {
-        if result >= 0 {
-            result = raw(call::fcntl, [STAND_IN_FD as u64, duplicate, 0, 0, 0, 0]);
-            *held = result as i32;
-            unsafe { (*own()).set_machines(result as u64, false) };
+    for index in 0..count {
+        let descriptor = raw(call::fcntl, [STAND_IN_FD as u64, duplicate, 0, 0, 0, 0]);
+        if descriptor < 0 {
+            release(reserved);
+            return Err(descriptor);
         }
+        reserved[index] = descriptor as i32;
+        unsafe { (*own()).set_machines(descriptor as u64, false) };
     }
-    if result >= 0 {
-        // SAFETY: as for the call itself.
-        result = unsafe {
-            (*slot()).reserved = reserved;
-            ask(number, a)
-        };
+    Ok(reserved)
+}
+
+fn release(reserved: [i32; 2]) {
+    for held in reserved.into_iter().filter(|held| *held >= 0) {
+        raw(call::close, [held as u64, 0, 0, 0, 0, 0]);
     }
-    if result < 0 {
-        for held in reserved.into_iter().filter(|held| *held >= 0) {
-            raw(call::close, [held as u64, 0, 0, 0, 0, 0]);
-        }
-    }
-    result
 }
 
 /// The result of a call on a stream that the page can answer without a hand-over.

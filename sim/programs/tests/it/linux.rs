@@ -8,7 +8,11 @@ use std::process::Command;
 fn output(name: &str, arguments: &[&str]) -> Vec<String> {
     let folder = tempfile::tempdir().unwrap();
     let (source, program) = (format!("tests/linux/{name}.c"), folder.path().join(name));
-    let compiled = Command::new("cc").args(["-w", "-pthread", &source, "-lrt", "-o"]).arg(&program).status();
+    // With `-fexceptions`, a cancelled thread is unwound as in C++.
+    let compiled = Command::new("cc")
+        .args(["-w", "-pthread", "-fexceptions", &source, "-lrt", "-o"])
+        .arg(&program)
+        .status();
     assert!(compiled.unwrap().success(), "Rust needs a C compiler, too");
     let path = format!("/{name}");
     let program =

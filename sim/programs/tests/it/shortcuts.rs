@@ -91,6 +91,8 @@ for above, mode in itertools.product((0o700, 0o600, 0o500, 0o300, 0o2700), (None
         os.chmod('d', above); results.append(attempt('d/f', access | extra)); os.chmod('d', 0o700)
         if os.listdir('d'): os.unlink('d/f')
     print(oct(above), mode, results)
+os.makedirs('a/b'); home = os.open('.', 0); os.chdir('a/b'); os.chmod('..', 0o600)
+print(attempt('missing', 0)); os.fchdir(home); print(attempt('a/b/missing', 0)); os.chmod('a', 0o700); os.close(home)
 shutil.copy('/bin/sleep', 'sleep'); running = subprocess.Popen(['./sleep', '9'])
 os.symlink('x' * 300, 'link'); print(attempt('link', os.O_CREAT), attempt('sleep', os.O_WRONLY))
 resource.setrlimit(resource.RLIMIT_NOFILE, (8, 8))
@@ -148,7 +150,7 @@ print(sorted(done))";
 
 #[test]
 fn a_program_that_only_opens_files_lets_time_pass() {
-    let script = "import os\nwhile True: os.close(os.open('f', os.O_WRONLY | os.O_CREAT))";
+    let script = "import os\nwhile True: os.close(os.open('f', os.O_WRONLY | os.O_CREAT, 0o644))";
     let run =
         World::new(1).script("a", &format!("timeout 0.1 /usr/bin/python3 -c \"{script}\"; echo $?")).run(1);
     assert_eq!(run.output("a"), ["124", "= exited 0"]);

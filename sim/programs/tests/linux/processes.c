@@ -162,7 +162,7 @@ static void files_of_a_killed_child(void) {
     }
 }
 
-static int cleaned, silent[2];
+static int cleaned, silent[2], listener, epoll;
 static void clean(void *unused) { cleaned++; }
 
 static void *wait_forever(void *how) {
@@ -174,8 +174,8 @@ static void *wait_forever(void *how) {
     case 0: read(silent[0], bytes, 1); break;
     case 1: poll(0, 0, -1); break;
     case 2: nanosleep(&long_time, 0); break;
-    case 3: epoll_wait(epoll_create1(0), &event, 1, -1); break;
-    case 4: epoll_pwait(epoll_create1(0), &event, 1, -1, 0); break;
+    case 3: epoll_wait(epoll, &event, 1, -1); break;
+    case 4: epoll_pwait(epoll, &event, 1, -1, 0); break;
     case 5: clock_nanosleep(CLOCK_MONOTONIC, 0, &long_time, 0); break;
     case 6: pause(); break;
     case 7:
@@ -185,6 +185,8 @@ static void *wait_forever(void *how) {
         pthread_setcancelstate(PTHREAD_CANCEL_ENABLE, 0);
         read(silent[0], bytes, 1);
         break;
+    case 8: accept(listener, 0, 0); break;
+    case 9: select(0, 0, 0, 0, 0); break;
     default: while (1) write(silent[1], bytes, sizeof bytes);
     }
     pthread_cleanup_pop(0);
@@ -193,7 +195,9 @@ static void *wait_forever(void *how) {
 
 static void cancelled_threads(void) {
     pipe(silent);
-    for (long how = 0; how < 9; how++) {
+    epoll = epoll_create1(0), listener = socket(AF_UNIX, SOCK_STREAM, 0);
+    bind(listener, &(struct sockaddr){AF_UNIX, "\0cancelled"}, sizeof(struct sockaddr)), listen(listener, 1);
+    for (long how = 0; how < 11; how++) {
         pthread_t thread;
         void *result;
         pthread_create(&thread, 0, wait_forever, (void *)how);
@@ -201,9 +205,11 @@ static void cancelled_threads(void) {
         HOLDS(result == PTHREAD_CANCELED);
         IS(cleaned, how + 1);
     }
+    IS(dup(0), listener + 1);
 }
 
 int main(void) {
-    abandoned_mutexes(), files_of_a_killed_child(), status_of(CHILD(cancelled_threads()));
+    abandoned_mutexes(), files_of_a_killed_child();
+    IS(status_of(CHILD(cancelled_threads())), 0);
     signals(), timers(), families(), waiting_threads(), limits();
 }

@@ -54,10 +54,17 @@ impl Thread {
             .map(drop)
     }
 
-    /// Whether the program may search the directories of the disk that lead to `path`.
-    pub(super) fn check_search(&self, path: &str) -> Answer<()> {
+    /// Whether the program may search the directories of the disk that lead to `path`, which is [named](Thread::named) by `name`.
+    pub(super) fn check_search(&self, [folder, at]: [u64; 2], path: &str) -> Answer<()> {
         let user = self.ids()[0];
-        for (end, _) in path.match_indices('/').skip(1).take_while(|_| user != 0) {
+        if user == 0 {
+            return Ok(());
+        }
+        // What is above the start of the search doesn't count.
+        let start = self.absolute(folder, if self.text(at)?.starts_with('/') { "/" } else { "." })?;
+        let ends = path.trim_end_matches('/').match_indices('/').skip(1).map(|(end, _)| end);
+        for end in ends.filter(|end| !start.strip_prefix(&path[..=*end]).is_some_and(|rest| !rest.is_empty()))
+        {
             let Ok(Status { attributes, .. }) = volume::status(&path[..end]) else { break };
             // The kernel decides the cases that aren't obvious.
             let needed = if attributes.owner[0] == user { 0o100 } else { 0o011 };

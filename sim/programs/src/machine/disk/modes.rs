@@ -52,7 +52,8 @@ impl Thread {
             return Ok(0);
         }
         self.act(call::chmod, &[&real], |at| [at[0], mode & 0o7777, 0, 0, 0, 0])?;
-        if mode & 0o111 == 0 && volume::attributes(inode).is_some_and(|before| before.mode & 0o111 != 0) {
+        let is_program = |mode: u32| mode & libc::S_IFMT == libc::S_IFREG && mode & 0o111 != 0;
+        if mode & 0o111 == 0 && volume::attributes(inode).is_some_and(|before| is_program(before.mode)) {
             self.process.host.has_hidden_rights.set(true);
         }
         self.note(inode, &fs::metadata(real)?);

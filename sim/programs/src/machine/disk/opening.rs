@@ -31,7 +31,7 @@ impl Thread {
         let opened = self.open_path(&path, flags, mode).await;
         if let Err(Errno(libc::ENOENT | libc::EEXIST | libc::EISDIR | libc::ENOTDIR)) = opened {
             // Nobody learns what is in a directory that they may not search.
-            self.check_search(path.trim_end_matches('/'))?;
+            self.check_search([folder, at], &path)?;
         }
         opened
     }

@@ -204,11 +204,12 @@ impl Thread {
             }
             return self.status_at(&self.absolute(HERE, ".")?, follow);
         }
-        self.status_at(&self.named(folder, at)?, follow)
+        let path = self.named(folder, at)?;
+        self.check_search([folder, at], &path)?;
+        self.status_at(&path, follow)
     }
 
     fn status_at(&self, path: &str, follow: bool) -> Answer<Option<Status>> {
-        self.check_search(path.trim_end_matches('/'))?;
         match self.find(path, follow)? {
             Resolved::Disk(path) => Ok(Some(Status::known(&volume::status(&path)?, mount(&path).0))),
             Resolved::Machine(real) => {

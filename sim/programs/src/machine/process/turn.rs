@@ -80,7 +80,11 @@ impl Thread {
     /// Makes the thread start an order.
     pub(crate) fn begin_order(&self, order: u32, number: i64, args: [u64; 6]) {
         let shared = &self.process.host.shared;
-        shared.slot(self.slot, |slot| (slot.order, slot.number, slot.args) = (order, number, args));
+        shared.slot(self.slot, |slot| {
+            (slot.order, slot.number, slot.args) = (order, number, args);
+            // This turn hides whether other threads have run since its call.
+            slot.free = -1;
+        });
         self.give_turn();
     }
 
