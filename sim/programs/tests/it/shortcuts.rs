@@ -127,25 +127,16 @@ os.chmod('sleep', 0o644); print(attempt('sleep', os.O_WRONLY)); running.kill(); 
 }
 
 #[test]
-fn threads_that_open_files_at_once_get_their_own_also_while_the_disk_is_stuck() {
+fn an_open_that_waits_for_the_disk_gets_a_descriptor_that_is_still_free() {
     let script = "
-import os, threading
-def work(name):
-    for number in range(300):
-        with open(f'{name}-{number}', 'w') as file: file.write(f'{name}-{number}')
-        with open(f'{name}-{number}') as file: assert file.read() == f'{name}-{number}'
-        os.close(os.open('/usr/bin/env', os.O_RDONLY))
-        if number % 50 == 0: os.sync()
-    done.append(name)
-done = []
-threads = [threading.Thread(target=work, args=(name,)) for name in 'abcd']
-for thread in threads: thread.start()
-for thread in threads: thread.join()
-print(sorted(done))";
-    let world = World::new(9).cores(4).python("a", script);
-    let world = world.fault("20ms..1s", r#"{"stuck-disk": {"nodes": ["a"]}}"#);
-    let run = world.fault("10ms..2s", r#"{"clock-freeze": {"nodes": ["a"]}}"#).run(1);
-    assert_eq!(run.output("a"), ["['a', 'b', 'c', 'd']", "= exited 0"]);
+import os, threading, time
+log = os.open('log', os.O_WRONLY | os.O_CREAT); os.write(log, b'x'); time.sleep(0.2)
+threading.Thread(target=os.fsync, args=(log,)).start()
+threading.Timer(0.2, lambda: print('taken', os.open('/usr/bin/env', os.O_RDONLY))).start()
+time.sleep(0.1); print('created', os.open('new', os.O_WRONLY | os.O_CREAT))";
+    let run =
+        World::new(3).python("a", script).fault("100ms..1s", r#"{"stuck-disk": {"nodes": ["a"]}}"#).run(1);
+    assert_eq!(run.output("a"), ["taken 4", "created 5", "= exited 0"]);
 }
 
 #[test]
