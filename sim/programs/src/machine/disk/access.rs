@@ -63,8 +63,7 @@ impl Thread {
         // What is above the start of the search doesn't count.
         let start = self.absolute(folder, if self.text(at)?.starts_with('/') { "/" } else { "." })?;
         let ends = path.trim_end_matches('/').match_indices('/').skip(1).map(|(end, _)| end);
-        for end in ends.filter(|end| !start.strip_prefix(&path[..=*end]).is_some_and(|rest| !rest.is_empty()))
-        {
+        for end in ends.filter(|end| start.strip_prefix(&path[..=*end]).is_none_or(str::is_empty)) {
             let Ok(Status { attributes, .. }) = volume::status(&path[..end]) else { break };
             // The kernel decides the cases that aren't obvious.
             let needed = if attributes.owner[0] == user { 0o100 } else { 0o011 };
