@@ -54,7 +54,7 @@ impl Thread {
             .map(drop)
     }
 
-    /// Whether the program may search the directories of the disk that lead to `path`, which is [named](Thread::named) by `name`.
+    /// Whether the program may search the directories of the disk that lead to `path`, as its call [names](Thread::named) it.
     pub(super) fn check_search(&self, [folder, at]: [u64; 2], path: &str) -> Answer<()> {
         let user = self.ids()[0];
         if user == 0 {
