@@ -2,7 +2,7 @@
 //!
 //! [`Reply::Open`]: crate::machine::process::thread::Reply::Open
 
-use super::files::OURS;
+use super::files::{LARGE_FILE, OURS};
 use super::paths::{NAME_MAX, parent};
 use crate::Refusal;
 use crate::machine::io::open::FileKind;
@@ -12,8 +12,6 @@ use sim::fs::volume::{self, Attributes};
 use std::io;
 use std::path::Path;
 
-/// The kernel's `O_LARGEFILE`, which is 0 in libc.
-const LARGE_FILE: i32 = 0o10_0000;
 /// Flags for which the kernel refuses no plain file.
 const HARMLESS: i32 = libc::O_ACCMODE
     | libc::O_APPEND

@@ -22,6 +22,8 @@ use std::rc::Weak;
 pub(super) const BLOCK: usize = 4096;
 /// Flags that the world takes care of, not the kernel.
 pub(super) const OURS: i32 = libc::O_DIRECT | libc::O_SYNC | libc::O_DSYNC;
+/// The kernel's `O_LARGEFILE`, which every file has on a 64-bit system. libc's is 0.
+pub(super) const LARGE_FILE: i32 = 0o10_0000;
 
 /// An open file.
 pub(crate) struct File {
@@ -67,8 +69,7 @@ impl File {
     pub(crate) fn flags(&self) -> i32 {
         // SAFETY: a system call on numbers.
         let kernels = unsafe { libc::fcntl(self.kernel().as_raw_fd(), libc::F_GETFL) };
-        // As on every 64-bit system, `O_LARGEFILE`.
-        kernels | self.flags | 0o10_0000
+        kernels | self.flags | LARGE_FILE
     }
 
     pub(crate) fn set_appends(&self, appends: bool) {
