@@ -35,6 +35,8 @@ pub(crate) struct App {
     pub(crate) stores: RefCell<Option<Stores>>,
     pub(crate) shell: crate::Shell,
     pub(crate) session: RefCell<Session>,
+    /// What the team's file or command has given in this run, with its secrets.
+    pub(crate) recording: RefCell<Option<Api>>,
     /// How long no step must happen until the system counts as quiet.
     pub(crate) quiet: Cell<Duration>,
     turn: Cell<usize>,
@@ -83,6 +85,7 @@ impl App {
             traffic,
             shell,
             session: RefCell::default(),
+            recording: RefCell::default(),
             quiet: Cell::new(Duration::from_secs(2)),
             turn: Cell::new(0),
             marks: Cell::new(0),
@@ -214,6 +217,7 @@ impl App {
     }
 
     pub(crate) async fn log_in(&self, api: &Api) -> Result<(), String> {
+        let api = self.recalled(api).await?;
         let session = api.log_in(self, &self.settings.account).await.map_err(|error| error.to_string())?;
         self.session.replace(session);
         Ok(())

@@ -1,10 +1,10 @@
 //! Runs a team's own command as a user: it reaches the service at `localhost`, as on the team's machine.
 
-use crate::app::App;
+use crate::app::{App, brief};
 use decode::{Decoder, Message, Side};
 use futures_util::future::{Either, select};
 use sim::net::{TcpListener, TcpStream};
-use sim::time::timeout;
+use sim::time::{sleep, timeout};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
@@ -15,8 +15,11 @@ use users::{Request, Response};
 
 /// A load script may go on for ever. What it has sent by then is enough.
 const COMMAND_MAX: Duration = Duration::from_secs(120);
-/// How many exchanges are kept.
-const EXCHANGES_MAX: usize = 5_000;
+/// After this many exchanges, `traffic` is ended.
+pub(crate) const EXCHANGES_MAX: usize = 5_000;
+
+/// How often the exchanges are counted.
+const POLL: Duration = Duration::from_millis(50);
 
 type Exchanges = Rc<RefCell<Vec<(Request, Response)>>>;
 
@@ -28,8 +31,8 @@ pub(crate) struct Ran {
 }
 
 impl App {
-    /// Runs the command in `setting`; `None` if there is none.
-    pub(crate) async fn run(&self, setting: &str) -> Option<Ran> {
+    /// Runs the command in `setting`; `None` if there is none. It is ended once it has had `enough` answers.
+    pub(crate) async fn run(&self, setting: &str, enough: usize) -> Option<Ran> {
         let command = Some(self.deployment.setting(setting)).filter(|command| !command.trim().is_empty())?;
         let (exchanges, node) = (Exchanges::default(), sim::control::current()?);
         let mut relays = Vec::new();
@@ -45,18 +48,31 @@ impl App {
                 }
             }));
         }
-        let ended = timeout(COMMAND_MAX, (self.shell)(command.to_owned())).await;
+        let is_enough = async {
+            while exchanges.borrow().len() < enough {
+                sleep(POLL).await;
+            }
+            Ok(())
+        };
+        let shell = (self.shell)(command.to_owned());
+        let ended =
+            timeout(COMMAND_MAX, async { select(shell, pin!(is_enough)).await.factor_first().0 }).await;
         relays.iter().for_each(|relay| relay.abort());
-        let failure = ended
-            .unwrap_or_else(|_| Err("it doesn't end".to_owned()))
-            .err()
-            .map(|why| format!("`{command}` fails: {why}"));
-        Some(Ran { exchanges: exchanges.take(), failure })
+        let exchanges = exchanges.take();
+        let why = ended.unwrap_or_else(|_| Err("it doesn't end within two minutes".to_owned())).err();
+        let failure = why.map(|why| match exchanges.iter().rfind(|(_, response)| response.status >= 400) {
+            Some((Request { method, target, .. }, response)) => {
+                let path = target.split('?').next().unwrap_or_default();
+                format!("`{command}` fails: {why}, after {method} {path} got {}", brief(response))
+            }
+            None => format!("`{command}` fails: {why}"),
+        });
+        Some(Ran { exchanges, failure })
     }
 
     /// Runs the command that makes accounts or data, if there is one.
     pub(crate) async fn prepare(&self) -> Result<(), String> {
-        self.run(crate::settings::PREPARE).await.and_then(|ran| ran.failure).map_or(Ok(()), Err)
+        self.run(crate::settings::PREPARE, usize::MAX).await.and_then(|ran| ran.failure).map_or(Ok(()), Err)
     }
 }
 
@@ -97,9 +113,19 @@ async fn relay(mut user: TcpStream, (node, port): (String, u16), exchanges: Exch
             }
         }
         match (side, received) {
-            (Side::Client, Some(bytes)) => service.send(bytes).await?,
+            (Side::Client, Some(bytes)) => service.send(without_compression(&bytes).into()).await?,
             (Side::Server, Some(bytes)) => user.send(bytes).await?,
             (_, None) => return Ok(()),
         }
     }
+}
+
+/// Renames a request's `accept-encoding`, so that the IDs in its answer can be read.
+fn without_compression(bytes: &[u8]) -> Vec<u8> {
+    const HEADER: &[u8] = b"\r\naccept-encoding:";
+    let mut bytes = bytes.to_vec();
+    if let Some(start) = bytes.windows(HEADER.len()).position(|window| window.eq_ignore_ascii_case(HEADER)) {
+        bytes[start..start + HEADER.len()].copy_from_slice(b"\r\nx-left-encoding:");
+    }
+    bytes
 }

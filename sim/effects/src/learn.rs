@@ -44,9 +44,9 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
     app.quiet.set(watch_idle(app, IDLE[0], &mut noise).await.map_err(Unlearned::Down)?);
     let explored = api.explore(app, &app.settings.account, app.settings.unix_seconds).await;
     let explored = explored.map_err(|error| Unlearned::Unusable(error.to_string()))?;
+    notes.extend(explored.notes());
     app.session.replace(explored.session);
     app.until_quiet(AFTERMATH).await;
-    notes.extend(explored.left_out.iter().map(|(name, why)| format!("users don't send {name}: {why}")));
     let mut nodes = BTreeMap::new();
     app.deployment.nodes.iter().for_each(|node| *nodes.entry(node.role.clone()).or_default() += 1);
     let mut learned = Learned {

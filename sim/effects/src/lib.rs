@@ -103,15 +103,17 @@ pub fn learning(plan: &Plan) -> Plan {
     plan
 }
 
-/// Checks the team's files, unless the plan has what they taught.
+/// Checks the team's files. A plan that has what they taught needs only a recording's secrets.
 ///
 /// # Errors
 /// The file that can't be used, and why.
 pub fn check(deployment: &Deployment) -> Result<(), CannotRun> {
-    if !matches!(deployment.setting(LEARNED), "" | NOW) {
-        return Ok(());
-    }
     let cannot = |reason| CannotRun { program: "the users".to_owned(), reason };
+    if !matches!(deployment.setting(LEARNED), "" | NOW) {
+        let learned = Learned::read(deployment.setting(LEARNED));
+        return learned
+            .map_or(Ok(()), |learned| description::check_secrets(deployment, &learned.api).map_err(cannot));
+    }
     description::of_file(deployment).map_err(cannot)?;
     let wrong = |why| cannot(format!("`{}`, {why}", deployment.setting(RULES)));
     settings::file(deployment, RULES)

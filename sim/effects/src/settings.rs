@@ -21,6 +21,8 @@ pub const RULES: &str = "workload.rules";
 pub(crate) const TRAFFIC: &str = "workload.traffic";
 /// The setting with the command that makes accounts or data.
 pub(crate) const PREPARE: &str = "workload.prepare";
+/// The setting with the most requests that users send to find out what works.
+pub(crate) const EXPLORE_REQUESTS: &str = "workload.explore-requests";
 /// The setting with the folder in which both run.
 pub const FOLDER: &str = "workload.folder";
 /// The setting with the time that effects may take.
@@ -50,6 +52,12 @@ pub const SETTINGS: &[Setting] = &[
         "for `app`: what a run without faults has taught, as `survive` stores it; empty: it is learned before the run",
     ),
     WITHIN,
+    Setting {
+        name: EXPLORE_REQUESTS,
+        why: "for `app`: how many requests users may send to find out which operations work",
+        default: "2000",
+        kind: SettingKind::Number { least: 1, most: 1_000_000 },
+    },
     text(
         TRAFFIC,
         "for `app`: a line for a shell, such as a test suite or a load script, whose HTTP requests to `localhost` become the operations",
@@ -88,15 +96,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    pub(crate) fn of(deployment: &Deployment) -> Self {
-        let fronts = clients::query::targets(deployment);
-        let mut front_roles: Vec<String> = deployment
-            .nodes
-            .iter()
-            .filter(|node| fronts.iter().any(|(name, _)| *name == node.name))
-            .map(|node| node.role.clone())
-            .collect();
-        front_roles.dedup();
+    pub(crate) fn account(deployment: &Deployment) -> Account {
         let password =
             Some(deployment.setting("workload.password").to_owned()).filter(|password| !password.is_empty());
         let header = |line: &str| {
@@ -109,6 +109,18 @@ impl Settings {
         if password.is_some() {
             (account.user, account.password) = (deployment.setting("workload.user").to_owned(), password);
         }
+        account
+    }
+
+    pub(crate) fn of(deployment: &Deployment) -> Self {
+        let fronts = clients::query::targets(deployment);
+        let mut front_roles: Vec<String> = deployment
+            .nodes
+            .iter()
+            .filter(|node| fronts.iter().any(|(name, _)| *name == node.name))
+            .map(|node| node.role.clone())
+            .collect();
+        front_roles.dedup();
         let published =
             deployment.setting("workload.published").split_whitespace().filter_map(|port| port.parse().ok());
         Self {
@@ -116,7 +128,7 @@ impl Settings {
             fronts,
             front_roles,
             openapi: deployment.setting("workload.openapi").to_owned(),
-            account,
+            account: Self::account(deployment),
             timeout: deployment.duration("workload.timeout"),
             within: deployment.duration(WITHIN.name),
             unix_seconds: (sim::time::wall_now().as_secs() + DAY_SECONDS / 2) / DAY_SECONDS * DAY_SECONDS,
@@ -125,11 +137,13 @@ impl Settings {
 }
 
 /// The text of the file that `setting` names, if it names one.
-#[expect(clippy::disallowed_methods, reason = "the team's file is on the host")]
 pub(crate) fn file(deployment: &Deployment, setting: &str) -> Result<Option<String>, String> {
     let path = deployment.setting(setting);
-    let text =
-        |bytes: Vec<u8>| sim::encoding::decode(&bytes).0.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-    let read = || std::fs::read(path).map(text).map_err(|error| format!("`{path}` can't be read: {error}"));
-    (!path.is_empty()).then(read).transpose()
+    (!path.is_empty()).then(|| text_of(path)).transpose()
+}
+
+#[expect(clippy::disallowed_methods, reason = "the team's file is on the host")]
+pub(crate) fn text_of(path: &str) -> Result<String, String> {
+    let bytes = std::fs::read(path).map_err(|error| format!("`{path}` can't be read: {error}"))?;
+    Ok(sim::encoding::decode(&bytes).0.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
 }

@@ -42,6 +42,8 @@ const USUAL_PATHS: &[&str] = &[
     "/apispec.json",
     "/api/docs/swagger-ui-init.js",
 ];
+/// Pages for people, which name the description that they show.
+const USUAL_PAGES: [&str; 5] = ["/docs", "/api/docs", "/swagger", "/redoc", "/api/swagger"];
 const USUAL_BASES: [&str; 4] = ["", "/api", "/api/v1", "/v1"];
 const MAX_REDIRECTS: usize = 3;
 
@@ -58,7 +60,7 @@ impl Api {
                 ))),
             });
         }
-        for path in USUAL_PATHS {
+        for path in USUAL_PATHS.iter().chain(&USUAL_PAGES) {
             if let Ok(document) = fetch(transport, path).await {
                 return Some(Self::from_document(&document));
             }
@@ -95,7 +97,7 @@ impl Api {
         operations
             .filter(|operation| operation.base == from)
             .for_each(|operation| operation.base = to.into());
-        for target in login.probe.iter_mut().chain(&mut login.pages) {
+        for target in login.probe.iter_mut().chain(&mut login.me).chain(&mut login.pages) {
             *target = format!("{to}{}", target.strip_prefix(from).unwrap_or(target));
         }
         api
@@ -123,9 +125,27 @@ async fn fetch(transport: &impl Transport, path: &str) -> Result<Value, String> 
         let document = embedded.or_else(|| openapi::parse(text.trim_start_matches('\u{feff}')).ok());
         let is_description =
             |document: &Value| !document["openapi"].is_null() || !document["swagger"].is_null();
-        return document
-            .filter(is_description)
-            .ok_or_else(|| "answered with something other than a description".into());
+        match (document.filter(is_description), shown(&text, request.path())) {
+            (Some(document), _) => return Ok(document),
+            (None, Some(target)) => request.target = target,
+            (None, None) => return Err("answered with something other than a description".into()),
+        }
     }
     Err("is redirected again and again".into())
+}
+
+/// The target of the description that a page of Swagger UI, Redoc or the like shows. `path` is the page's.
+fn shown(page: &str, path: &str) -> Option<String> {
+    let starts = ["spec-url=", "apiDescriptionUrl=", "data-url=", "data-source=", "url:", "\"url\":"];
+    let rests = starts.iter().flat_map(|start| page.split(start).skip(1));
+    let urls =
+        rests.filter_map(|rest| rest.trim_start().strip_prefix(['"', '\''])?.split(['"', '\'']).next());
+    let is_description = |url: &&str| words::has(url, &["json", "yaml", "yml", "schema", "openapi"]);
+    let target = target_of(urls.filter(|_| page.trim_start().starts_with('<')).find(is_description)?);
+    let folder = &path[..=path.rfind('/')?];
+    Some(if target.starts_with('/') {
+        target.into()
+    } else {
+        format!("{folder}{}", target.trim_start_matches("./"))
+    })
 }

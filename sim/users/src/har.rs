@@ -42,9 +42,21 @@ impl Api {
             .map(|(host, paths)| (paths.iter().filter(|path| path.0).count(), Some(*host) == first, *host));
         let chosen = ranked.max().map(|(.., host)| host);
         let own = entries.iter().filter(|entry| Some(host(&entry["request"])) == chosen);
-        Self::from_exchanges(
-            &own.map(|entry| (request(&entry["request"]), response(&entry["response"]))).collect::<Vec<_>>(),
-        )
+        let contents = || own.clone().map(|entry| &entry["response"]["content"]);
+        if contents().any(|content| content["size"].as_i64() > Some(0))
+            && contents().all(|content| content["text"].is_null())
+        {
+            return Err(Error(
+                "the HAR file lacks the answers, which have the IDs: save it with content".into(),
+            ));
+        }
+        // Some tools list requests in the order in which they ended.
+        let mut own: Vec<&Value> = own.collect();
+        if own.iter().all(|entry| entry["startedDateTime"].is_string()) {
+            own.sort_by_key(|entry| string(&entry["startedDateTime"]).parse::<jiff::Timestamp>().ok());
+        }
+        let exchange = |entry: &Value| (request(&entry["request"]), response(&entry["response"]));
+        Self::from_exchanges(&own.into_iter().map(exchange).collect::<Vec<_>>())
     }
 }
 
@@ -98,6 +110,9 @@ fn response(entry: &Value) -> Response {
     } else {
         text.into()
     };
+    let mut headers = headers(entry);
+    let location = entry["redirectURL"].as_str().filter(|url| !url.is_empty());
+    headers.extend(location.map(|url| ("location".into(), url.into())));
     let status = entry["status"].as_u64().and_then(|status| status.try_into().ok()).unwrap_or_default();
-    Response { status, headers: headers(entry), body }
+    Response { status, headers, body }
 }

@@ -146,7 +146,7 @@ fn id_in(path: &str) -> Option<Value> {
 }
 
 /// The values with these names in the object that describes the thing, which may be inside an envelope or a list.
-fn named(document: &Value, kind: &str, names: &[String]) -> Vec<Value> {
+pub(crate) fn named(document: &Value, kind: &str, names: &[String]) -> Vec<Value> {
     let values = |object: &Map<String, Value>| -> Vec<Value> {
         let fields: Vec<(String, &Value)> =
             object.iter().map(|(key, value)| (words::joined(key), value)).collect();

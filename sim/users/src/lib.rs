@@ -4,8 +4,12 @@
 //! application and keeps what works. After that, [`Api::request`] and [`Api::views`] are pure functions. The crate has
 //! no I/O, clock or randomness of its own.
 
+mod bundle;
+mod complaint;
 mod discover;
+mod enter;
 mod explore;
+mod explorer;
 mod har;
 mod http;
 mod ids;
@@ -13,11 +17,15 @@ mod link;
 mod login;
 mod openapi;
 mod operation;
+mod own;
 mod pattern;
+mod prerequisite;
+mod recorded_login;
 mod recording;
 mod safety;
 mod sample;
 mod schema;
+mod secrets;
 mod session;
 mod shape;
 mod text;
@@ -25,7 +33,7 @@ mod vary;
 mod views;
 mod words;
 
-pub use explore::Explored;
+pub use explore::{EXPLORE_REQUESTS, Explored};
 pub use http::{Request, Response, Transport};
 pub use login::Account;
 pub use operation::Operation;
@@ -34,7 +42,7 @@ pub use views::View;
 
 use serde::{Deserialize, Serialize};
 
-/// The operations of an application, and how to log in. Holds no token, and nothing of an [`Account`].
+/// The operations of an application, and how to log in. Its serialized form has no token, password or key.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Api {
     /// Parents come before the operations that need them.
@@ -44,6 +52,12 @@ pub struct Api {
     /// Operations that are never sent, each with the reason.
     #[serde(default, skip_serializing_if = "is_default")]
     left_out: Vec<(String, String)>,
+    /// How many requests of its recording it took to show all operations, if these use things that the recording made.
+    #[serde(default, skip_serializing_if = "is_default")]
+    prelude: usize,
+    /// Replaces [`EXPLORE_REQUESTS`].
+    #[serde(skip)]
+    limit: Option<usize>,
 }
 
 /// What a successful request made or acted on.

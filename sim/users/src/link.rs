@@ -151,6 +151,20 @@ fn refer_in_fields(
     }
 }
 
+/// Lets ID fields that an error has revealed refer to the things that `ready` makes.
+pub(crate) fn refer_to_ready(operation: &mut Operation, ready: &[Operation]) {
+    let kinds: BTreeSet<String> =
+        ready.iter().map(|maker| maker.makes.clone()).filter(|kind| !kind.is_empty()).collect();
+    let makes = operation.makes.clone();
+    operation.visit(|field| {
+        let is_open = field.reference.is_none() && matches!(field.shape, Shape::Text(_) | Shape::Number(_));
+        if is_open && words::is_id(&field.name) && words::split(&field.name).len() > 1 {
+            let found = kind_in(&field.name, &kinds).filter(|(kind, _)| *kind != makes);
+            field.reference = found.map(|(kind, role)| Reference { kind, role, ..Reference::default() });
+        }
+    });
+}
+
 /// The kind that a name ends in, and the words before it: `account` and `from` for `from_account_id`.
 fn kind_in(name: &str, kinds: &BTreeSet<String>) -> Option<(String, String)> {
     let mut words = words::split(name);

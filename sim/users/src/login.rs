@@ -1,16 +1,16 @@
-//! Finds out how to register and log in, and does so.
+//! Finds out how to register and log in.
 
-use crate::http::{Request, Response, Transport, plain};
+use crate::http::{Response, plain};
 use crate::operation::{Operation, Place};
+use crate::secrets::Key;
 use crate::shape::{Field, Shape};
-use crate::text::{self, Format, PASSWORD, Wording};
-use crate::{Api, Error, Inputs, Numbers, Session, Text, is_default, schema, vary, words};
-use base64::Engine;
+use crate::text::{Format, Wording};
+use crate::{is_default, schema, vary, words};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-const DEFAULT_USER: &str = "hogwash";
-const MAX_REPAIRS: usize = 2;
+/// The header of a login that trades basic authentication for a token.
+pub(crate) const BASIC: &str = "authorization";
 /// Names of tokens, the likeliest first.
 const TOKENS: &[&str] = &[
     "accesstoken",
@@ -61,9 +61,17 @@ pub(crate) struct Login {
     /// Targets that hand out CSRF tokens.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) pages: Vec<String>,
-    /// The user and password of a recording, for when the account names none.
+    /// The target of a read that shows the user's own name and ID.
     #[serde(skip_serializing_if = "is_default")]
+    pub(crate) me: Option<String>,
+    /// The names of the recording's secrets that it needs.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) needs: Vec<String>,
+    /// The user and password of a recording, for when the account names none. Only old plans have them.
+    #[serde(skip_serializing)]
     pub(crate) recorded: Option<(String, String)>,
+    #[serde(skip)]
+    pub(crate) keys: Vec<Key>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -79,6 +87,13 @@ impl Scheme {
     pub(crate) fn bearer() -> Self {
         Self::Header("authorization".into(), "Bearer ".into())
     }
+
+    /// All that may precede a token in `authorization`.
+    pub(crate) fn prefixed() -> Vec<Self> {
+        ["Bearer ", "Token ", "", "JWT "]
+            .map(|prefix| Self::Header("authorization".into(), prefix.into()))
+            .into()
+    }
 }
 
 pub(crate) fn has_password(operation: &Operation) -> bool {
@@ -88,20 +103,34 @@ pub(crate) fn has_password(operation: &Operation) -> bool {
 }
 
 pub(crate) fn is_login(operation: &Operation) -> bool {
-    let is_named = words::is_login(&operation.path)
+    has_password(operation) && is_named_login(operation) && !is_signup(operation)
+}
+
+pub(crate) fn is_named_login(operation: &Operation) -> bool {
+    words::is_login(&operation.path)
         || words::ends_with(
             &operation.path,
             &["token", "session", "auth", "authenticate", "authentication", "jwt"],
         )
         || words::has(&operation.path, &["token", "jwt"])
             && words::ends_with(&operation.path, &["create", "obtain", "pair"])
-        || words::mentions(&operation.path, &["withpassword"]);
-    has_password(operation) && is_named && !is_signup(operation)
+        || words::mentions(&operation.path, &["withpassword"])
 }
 
 pub(crate) fn is_signup(operation: &Operation) -> bool {
-    has_password(operation)
-        && words::mentions(&operation.path, &["register", "signup", "registration", "join"])
+    has_password(operation) && is_named_signup(operation)
+}
+
+fn is_named_signup(operation: &Operation) -> bool {
+    words::mentions(&operation.path, &["register", "signup", "registration", "join"])
+}
+
+/// Whether a read shows the user who is logged in.
+pub(crate) fn is_me(read: &Operation) -> bool {
+    let last = crate::http::segments(&read.path).next_back().unwrap_or_default();
+    read.method == "GET"
+        && !read.path.contains('{')
+        && ["me", "self", "whoami", "user", "profile", "current"].contains(&last)
 }
 
 impl Login {
@@ -112,36 +141,14 @@ impl Login {
         declared: Vec<Scheme>,
         token_url: Option<String>,
     ) -> Self {
-        let mut logins: Vec<Operation> =
-            operations.iter().filter(|operation| is_login(operation)).cloned().collect();
-        if let Some(url) = token_url.filter(|url| logins.iter().all(|login| !url.ends_with(&login.path))) {
-            logins.push(password_flow(&url));
-        }
-        logins.sort_by_key(|login| login.path.len());
-        let makes_user = |operation: &Operation| {
-            let nouns = ["user", "account", "customer", "member", "auth", "setup"];
-            has_password(operation)
-                && !is_login(operation)
-                && nouns.contains(&words::noun(&operation.path).as_str())
-        };
-        let mut registers: Vec<Operation> =
-            operations.iter().filter(|operation| is_signup(operation)).cloned().collect();
-        registers.extend(
-            operations.iter().filter(|operation| makes_user(operation) && !is_signup(operation)).cloned(),
-        );
-        for step in logins.iter_mut().chain(&mut registers) {
-            keep_credentials(step);
-        }
-        logins.truncate(3);
-        registers.truncate(3);
+        let logins = logins(operations, declared.contains(&Scheme::Basic), token_url);
+        let registers = registers(operations);
         // Accounts without a login are for basic authentication.
         let is_implied = declared.is_empty() && logins.is_empty() && !registers.is_empty();
         let mut schemes = Vec::from_iter(is_implied.then_some(Scheme::Basic));
         for scheme in declared.into_iter().chain([Scheme::bearer()]) {
             let variants = match &scheme {
-                Scheme::Header(name, _) if name == "authorization" => ["Bearer ", "Token ", "", "JWT "]
-                    .map(|prefix| Scheme::Header(name.clone(), prefix.into()))
-                    .to_vec(),
+                Scheme::Header(name, _) if name == "authorization" => Scheme::prefixed(),
                 _ => vec![scheme],
             };
             let new: Vec<Scheme> = variants.into_iter().filter(|scheme| !schemes.contains(scheme)).collect();
@@ -161,19 +168,83 @@ impl Login {
             (!words::ends_with(&read.path, &["me", "self", "user", "profile"]), read.path.len())
         });
         let pages = operations.iter().filter(is_plain_read).filter(|read| words::is_csrf(&read.path));
+        let me = operations
+            .iter()
+            .filter(is_plain_read)
+            .filter(|read| is_me(read))
+            .min_by_key(|read| read.path.len());
         Self {
             registers,
             logins,
             schemes,
             probe: probe.map(target),
+            me: me.map(target),
             pages: pages.take(1).map(target).collect(),
-            recorded: None,
+            ..Self::default()
         }
     }
 
     pub(crate) fn is_step(&self, operation: &Operation) -> bool {
         self.logins.iter().any(|login| login.name == operation.name)
     }
+}
+
+/// The ways to log in, the likeliest first.
+fn logins(operations: &[Operation], has_basic: bool, token_url: Option<String>) -> Vec<Operation> {
+    let mut logins: Vec<Operation> =
+        operations.iter().filter(|operation| is_login(operation)).cloned().collect();
+    if let Some(url) = token_url.filter(|url| logins.iter().all(|login| !url.ends_with(&login.path))) {
+        logins.push(password_flow(&url));
+    }
+    logins.sort_by_key(|login| login.path.len());
+    logins.truncate(3);
+    logins.iter_mut().for_each(keep_credentials);
+    let is_bare = |step: &&Operation| {
+        let last = words::joined(crate::http::segments(&step.path).next_back().unwrap_or_default());
+        ["token", "login", "signin", "auth", "authenticate"].contains(&last.as_str())
+            && !step.path.contains('{')
+            && (vary::lacks_body(step) || has_basic && step.method == "GET")
+    };
+    let bare = operations.iter().filter(is_bare).min_by_key(|step| (step.method != "POST", step.path.len()));
+    match bare.filter(|_| logins.is_empty()) {
+        Some(step) if has_basic => vec![with_basic(step)],
+        Some(step) if words::is_login(&step.path) => with_usual_credentials(step),
+        _ => logins,
+    }
+}
+
+/// The ways to register, the likeliest first.
+fn registers(operations: &[Operation]) -> Vec<Operation> {
+    let nouns = ["user", "account", "customer", "member", "auth", "setup"];
+    let is_named = |step: &&Operation| {
+        step.method == "POST"
+            && !step.path.contains('{')
+            && (is_named_signup(step) || nouns.contains(&words::noun(&step.path).as_str()) && !is_login(step))
+    };
+    let mut named: Vec<&Operation> = operations.iter().filter(is_named).collect();
+    named.sort_by_key(|step| !is_named_signup(step));
+    let mut registers: Vec<Operation> =
+        named.iter().copied().filter(|step| has_password(step)).take(3).cloned().collect();
+    registers.iter_mut().for_each(keep_credentials);
+    let has_login = operations.iter().any(|step| step.method == "POST" && words::is_login(&step.path));
+    let bare = named.into_iter().find(|step| vary::lacks_body(step) && !words::is_login(&step.path));
+    bare.filter(|_| has_login && registers.is_empty()).map_or(registers, with_usual_credentials)
+}
+
+/// A login that sends the user and password by basic authentication.
+pub(crate) fn with_basic(step: &Operation) -> Operation {
+    let mut step = step.clone();
+    step.parts.push((Place::Header, Field::new(BASIC, Shape::Choice(Vec::new()))));
+    step
+}
+
+/// A step whose body isn't described, with the bodies that are usual.
+fn with_usual_credentials(step: &Operation) -> Vec<Operation> {
+    let field = |name: &str| Field {
+        is_optional: name != "password",
+        ..Field::new(name, Shape::Text(Wording::of(Format::named(name))))
+    };
+    vary::with_bodies(step, "user", &["username", "email", "password"].map(field))
 }
 
 fn password_flow(path: &str) -> Operation {
@@ -204,226 +275,6 @@ fn keep_credentials(step: &mut Operation) {
         }
     });
     vary::select(step, vary::Selection::Required);
-}
-
-/// One attempt to log in.
-struct Visitor<'a, T> {
-    transport: &'a T,
-    login: &'a Login,
-    session: Session,
-    user: &'a str,
-    password: &'a str,
-}
-
-impl Api {
-    /// Logs in, and registers first if the account doesn't exist. The session is empty if there is no login.
-    ///
-    /// # Errors
-    /// If the application has a login and refuses it.
-    pub async fn log_in(&self, transport: &impl Transport, account: &Account) -> Result<Session, Error> {
-        let recorded = self.login.recorded.as_ref();
-        let user = Some(account.user.as_str())
-            .filter(|user| !user.is_empty())
-            .or(recorded.map(|(user, _)| user.as_str()));
-        let password = account.password.as_deref().or(recorded.map(|(_, password)| password.as_str()));
-        let mut visitor = Visitor {
-            transport,
-            login: &self.login,
-            session: Session::default(),
-            user: user.unwrap_or(DEFAULT_USER),
-            password: password.unwrap_or(PASSWORD),
-        };
-        visitor.session.headers.clone_from(&account.headers);
-        visitor.read_pages().await;
-        let is_credential =
-            |name: &str| words::has(name, &["authorization", "key", "apikey", "token", "cookie", "auth"]);
-        if account.password.is_some() || !account.headers.iter().any(|(name, _)| is_credential(name)) {
-            visitor.enter(password.is_some()).await.map_err(|failure| {
-                Error(format!("can't log in, since {failure}: give the user and password of an account that exists, or a header with an API key"))
-            })?;
-            visitor.read_pages().await;
-        }
-        Ok(visitor.session)
-    }
-}
-
-impl<T: Transport> Visitor<'_, T> {
-    async fn send(&mut self, mut request: Request) -> Result<Response, String> {
-        self.session.sign(&mut request);
-        let response = self.transport.send(&request).await;
-        let response = response
-            .map_err(|error| format!("{} {} got no answer ({error})", request.method, request.path()))?;
-        self.session.hear(&response);
-        Ok(response)
-    }
-
-    async fn read_pages(&mut self) {
-        for page in &self.login.pages {
-            // A missing token shows in the request that needs it.
-            let _ = self.send(Request::get(page)).await;
-        }
-    }
-
-    /// The account may exist if the team named it. Otherwise registering comes first, to avoid a failed login.
-    async fn enter(&mut self, may_exist: bool) -> Result<(), String> {
-        let has_basic =
-            self.login.schemes.contains(&Scheme::Basic) || may_exist && self.login.logins.is_empty();
-        if self.login.logins.is_empty()
-            && !has_basic
-            && self.login.registers.iter().all(|step| !is_signup(step))
-        {
-            return Ok(());
-        }
-        if may_exist && !self.login.logins.is_empty() && self.log_in().await.is_ok() {
-            return Ok(());
-        }
-        let mut registered = Err(None);
-        for step in &self.login.registers {
-            match self.register(step).await {
-                Ok(response) => registered = Ok(response),
-                Err(failure) => registered = registered.map_err(|first| first.or(Some(failure))),
-            }
-            if registered.is_ok() {
-                break;
-            }
-        }
-        let mut result = self.log_in().await;
-        if result.is_err() && registered.is_ok() {
-            self.transport.settle().await;
-            result = self.log_in().await;
-        }
-        let Err(failure) = result else { return Ok(()) };
-        match registered {
-            Ok(response) if self.adopt(&response).await => Ok(()),
-            _ if has_basic && (may_exist || !self.login.registers.is_empty()) => self.use_basic().await,
-            Err(Some(first)) if !may_exist => Err(first),
-            _ => Err(failure),
-        }
-    }
-
-    async fn log_in(&mut self) -> Result<(), String> {
-        let mut failure = None;
-        for step in &self.login.logins {
-            // A field called `username` often wants the e-mail address.
-            let has_user_field =
-                step.fields().iter().any(|field| field.is_leaf() && words::is_user(&field.name));
-            let address = Some(self.email()).filter(|email| has_user_field && email != self.user);
-            for user in std::iter::once(self.user.to_owned()).chain(address) {
-                match self.submit(step, &user).await {
-                    Ok(response) if self.adopt(&response).await => return Ok(()),
-                    Ok(response) => {
-                        failure = failure.or(Some(format!(
-                            "{} answered {} without a token or cookie that works",
-                            step.name, response.status
-                        )))
-                    }
-                    Err((error, _)) => failure = failure.or(Some(error)),
-                }
-            }
-        }
-        Err(failure.unwrap_or_else(|| "no operation logs in".into()))
-    }
-
-    fn email(&self) -> String {
-        if self.user.contains('@') { self.user.into() } else { format!("{}@example.com", self.user) }
-    }
-
-    /// Follows the hints of a refusal, as far as they name fields.
-    async fn register(&mut self, step: &Operation) -> Result<Response, String> {
-        let mut step = step.clone();
-        let mut result = self.submit(&step, self.user).await;
-        for _ in 0..MAX_REPAIRS {
-            let Err((_, Some(refusal))) = &result else { break };
-            let Some(repaired) = vary::repaired(&step, refusal) else { break };
-            step = repaired;
-            result = self.submit(&step, self.user).await;
-        }
-        result.map_err(|(failure, _)| failure)
-    }
-
-    /// The error says what happened, and has the answer if there was one.
-    async fn submit(&mut self, step: &Operation, user: &str) -> Result<Response, (String, Option<Response>)> {
-        let mut step = step.clone();
-        let has_user_field = step.fields().iter().any(|field| field.is_leaf() && words::is_user(&field.name));
-        step.visit(|field| {
-            let Shape::Text(wording) = &field.shape else { return };
-            let value = match () {
-                () if words::is_password(&field.name) => self.password.to_owned(),
-                () if wording.format == Format::Email && !words::is_user(&field.name) => self.email(),
-                () if words::is_user(&field.name)
-                    || !has_user_field && ["name", "id"].contains(&field.name.as_str()) =>
-                {
-                    user.to_owned()
-                }
-                () => return,
-            };
-            field.shape = Shape::fixed(&value.into());
-        });
-        let key = text::uuid(user, &step.name);
-        let inputs = Inputs {
-            mark: DEFAULT_USER,
-            text: Text::Plain,
-            numbers: Numbers::Usual,
-            parents: &[],
-            key: &key,
-            unix_seconds: 0,
-        };
-        let response = self.send(step.request(&[], &inputs)).await.map_err(|error| (error, None))?;
-        // A form that is shown again was refused. A registration may well lead to the login page.
-        let is_refused = response.status == 200 && response.text().contains("type=\"password\"");
-        let is_accepted =
-            response.is_success() || matches!(response.status, 302 | 303) && !self.login.is_step(&step);
-        if is_accepted && !is_refused {
-            Ok(response)
-        } else {
-            Err((format!("{} answered {}", step.name, response.summary()), Some(response)))
-        }
-    }
-
-    /// Takes the token or cookie of an answer, if the application accepts it.
-    async fn adopt(&mut self, response: &Response) -> bool {
-        let Some(token) = token(response) else { return response.header("set-cookie").is_some() };
-        let before = self.session.clone();
-        let mut first = None;
-        for scheme in &self.login.schemes {
-            self.session = before.clone();
-            match scheme {
-                Scheme::Header(name, prefix) => {
-                    self.session.headers.push((name.clone(), format!("{prefix}{token}")))
-                }
-                Scheme::Query(name) => self.session.query = Some((name.clone(), token.clone())),
-                Scheme::Basic => continue,
-            }
-            first = first.or(Some(self.session.clone()));
-            if self.probe().await.is_ok() {
-                return true;
-            }
-        }
-        // The probe may be closed to this user whatever the scheme.
-        self.session = first.unwrap_or(before);
-        true
-    }
-
-    async fn use_basic(&mut self) -> Result<(), String> {
-        let pair =
-            base64::engine::general_purpose::STANDARD.encode(format!("{}:{}", self.user, self.password));
-        self.session.headers.push(("authorization".into(), format!("Basic {pair}")));
-        match self.probe().await {
-            Err((failure, true)) => Err(failure),
-            _ => Ok(()),
-        }
-    }
-
-    /// The error says what happened, and whether the application asked for a login.
-    async fn probe(&mut self) -> Result<(), (String, bool)> {
-        let Some(target) = &self.login.probe else { return Ok(()) };
-        let response = self.send(Request::get(target)).await.map_err(|error| (error, false))?;
-        if response.is_success() {
-            Ok(())
-        } else {
-            Err((format!("GET {target} answered {}", response.summary()), response.is_logged_out()))
-        }
-    }
 }
 
 /// The token in a login's answer.

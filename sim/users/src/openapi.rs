@@ -23,6 +23,20 @@ impl Api {
         Self::from_document(&parse(text)?)
     }
 
+    /// Reads a team's file: an OpenAPI description, which may refer to other files, or a HAR file.
+    ///
+    /// `read` gives the text of another file, by a path that starts like `path`.
+    ///
+    /// # Errors
+    /// As for [`Api::from_openapi`] and [`Api::from_har`].
+    pub fn from_file(path: &str, text: &str, read: &dyn Fn(&str) -> Option<String>) -> Result<Self, Error> {
+        let start: String = text.chars().filter(|letter| !letter.is_whitespace()).take(7).collect();
+        if path.to_lowercase().ends_with(".har") || start == "{\"log\":" {
+            return Self::from_har(text);
+        }
+        Self::from_document(&crate::bundle::bundle(parse(text)?, path, read)?)
+    }
+
     pub(crate) fn from_document(document: &Value) -> Result<Self, Error> {
         let described = described(document)?;
         let mut api = Self::default();
@@ -72,7 +86,24 @@ pub(crate) fn parse(text: &str) -> Result<Value, Error> {
 }
 
 fn yaml(text: &str) -> Result<Value, String> {
-    yaml_serde::from_str(text).map_err(|error| error.to_string())
+    let mut document = yaml_serde::from_str(text).map_err(|error| error.to_string())?;
+    merge_keys(&mut document);
+    Ok(document)
+}
+
+/// Applies YAML's `<<`.
+fn merge_keys(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(merge_keys),
+        Value::Object(fields) => {
+            fields.values_mut().for_each(merge_keys);
+            let merged = fields.remove("<<").unwrap_or_default();
+            for (key, value) in entries(&merged).chain(items(&merged).iter().flat_map(entries)) {
+                fields.entry(key).or_insert_with(|| value.clone());
+            }
+        }
+        _ => {}
+    }
 }
 
 /// One operation of the document.
@@ -87,17 +118,28 @@ struct Described<'a> {
 fn described(document: &Value) -> Result<Vec<Described<'_>>, Error> {
     if document["openapi"].is_null() && document["swagger"].is_null() {
         return Err(Error(
-            "this isn't an OpenAPI description: it has neither an `openapi` nor a `swagger` key".into(),
+            match document["item"].is_array() {
+                true => "this is a Postman collection: name a command that runs it in `traffic`, such as `newman run FILE`",
+                false => "this isn't an OpenAPI description: it has neither an `openapi` nor a `swagger` key",
+            }
+            .into(),
         ));
     }
     let mut found = Vec::new();
-    for (path, item) in entries(&document["paths"]).filter(|(path, _)| !path.starts_with("x-")) {
+    for (path, item) in
+        entries(follow(document, &document["paths"])).filter(|(path, _)| !path.starts_with("x-"))
+    {
         let item = follow(document, item);
         let methods = METHODS.into_iter().filter(|method| item[method].is_object());
-        found.extend(methods.map(|method| Described { document, path, method, item, entry: &item[method] }));
+        let entry =
+            |method| Described { document, path, method, item, entry: follow(document, &item[method]) };
+        found.extend(methods.map(entry));
     }
     match found.len() {
-        0 => Err(Error("the OpenAPI description has no operation under `paths`: if it refers to other files, bundle them into one".into())),
+        0 => Err(Error(
+            "the OpenAPI description has no operation under `paths`: add one, or the files that it refers to"
+                .into(),
+        )),
         count if count > MAX_OPERATIONS => Err(Error(format!(
             "the OpenAPI description has {count} operations, and at most {MAX_OPERATIONS} are read: remove paths that needn't be tested"
         ))),
@@ -156,9 +198,9 @@ impl<'a> Described<'a> {
             return Err("its answer is a stream that doesn't end".into());
         }
         match reader.broken {
-            Some(reference) => {
-                Err(format!("its `$ref` to {reference} isn't in the description: bundle all files into one"))
-            }
+            Some(reference) => Err(format!(
+                "its `$ref` to {reference} leads nowhere: add what it names, or bundle all files into one"
+            )),
             None => Ok(operation),
         }
     }
@@ -319,8 +361,8 @@ fn apply_links(described: &[Described<'_>], operations: &mut [Operation]) {
 }
 
 fn definitions(document: &Value) -> impl Iterator<Item = &Value> {
-    let all =
-        entries(&document["components"]["securitySchemes"]).chain(entries(&document["securityDefinitions"]));
+    let all = entries(follow(document, &follow(document, &document["components"])["securitySchemes"]))
+        .chain(entries(&document["securityDefinitions"]));
     all.map(|(_, scheme)| follow(document, scheme))
 }
 

@@ -50,6 +50,9 @@ pub struct Operation {
     /// The name of a read that showed its text in the recording.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) listed_by: String,
+    /// Whether it names a thing by a constant, which the recording may have made.
+    #[serde(skip)]
+    pub(crate) uses_recorded_thing: bool,
     /// Whether the recorded answer was a redirect.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) redirects: bool,

@@ -1,13 +1,12 @@
 //! Groups recorded requests into operations, and traces IDs and tokens from answers into later requests.
 
 use crate::http::{Request, Response, decoded, path_of, plain, segments};
-use crate::login::{self, Scheme};
 use crate::openapi::MAX_OPERATIONS;
 use crate::operation::{Operation, Place};
+use crate::recorded_login::Watcher;
 use crate::shape::{Field, Reference, Shape, Source};
 use crate::text::{Format, Wording};
-use crate::{Api, Error, Session, safety, sample, schema, vary, words};
-use base64::Engine;
+use crate::{Api, Error, login, own, safety, sample, vary, words};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -28,6 +27,11 @@ const ASSETS: &[&str] = &[
     "ttf",
     "webmanifest",
 ];
+/// Words by which a link that redirects is known to change something.
+const CHANGES: &[&str] = &[
+    "delete", "remove", "cancel", "confirm", "approve", "reject", "toggle", "complete", "done", "archive",
+    "publish", "send", "export", "start", "run", "retry", "follow", "unfollow", "like", "vote", "add",
+];
 /// How many origins of one value are remembered.
 const MAX_ORIGINS: usize = 40;
 
@@ -41,18 +45,21 @@ struct Origin {
 
 #[derive(Default)]
 struct Tracer {
-    api: Api,
+    watcher: Watcher,
     operations: Vec<Operation>,
     origins: BTreeMap<String, Vec<Origin>>,
-    token: Option<String>,
+    /// By name, the operations that can't be repeated, each with the reason.
+    left_out: BTreeMap<String, String>,
+    /// The number of exchanges up to the last one that showed something new.
+    prelude: usize,
     /// Free text of each creating operation, by which the reads that list its things are known.
     texts: BTreeMap<usize, String>,
 }
 
 impl Api {
-    /// Learns the operations and the login from recorded traffic. Keeps no token.
+    /// Learns the operations and the login from recorded traffic.
     ///
-    /// If the recording logs in without registering, its user and password are kept, for when the account names none.
+    /// The recorded password and API keys aren't serialized: see [`Api::missing_secrets`].
     ///
     /// # Errors
     /// If no write succeeded.
@@ -70,11 +77,11 @@ impl Api {
                 tracer.add(index, request, response);
             }
         }
-        let Tracer { mut api, mut operations, .. } = tracer;
-        if !api.login.registers.is_empty() {
-            api.login.recorded = None;
-        }
-        api.login.schemes.extend(api.login.schemes.is_empty().then(Scheme::bearer));
+        let Tracer { watcher, mut operations, mut left_out, prelude, .. } = tracer;
+        let mut api = Self { login: watcher.finish(exchanges), prelude, ..Self::default() };
+        let steps = || api.login.logins.iter().chain(&api.login.registers);
+        left_out.retain(|name, _| operations.iter().chain(steps()).all(|operation| operation.name != *name));
+        api.left_out.extend(left_out);
         operations.retain_mut(|operation| {
             let reason = safety::check(operation, &api.login).err();
             api.left_out.extend(reason.map(|reason| (operation.name.clone(), reason.into())));
@@ -106,15 +113,30 @@ impl Api {
 
 impl Tracer {
     fn add(&mut self, exchange: usize, request: &Request, response: &Response) {
-        let operation =
-            Operation { redirects: matches!(response.status, 302 | 303), ..self.operation(request) };
-        let is_signup = login::is_signup(&operation) && response.status < 400;
-        if !is_signup && !response.is_success() {
+        // Such a link works once, and its secret mustn't be stored.
+        if self.watcher.is_secret(request.path()) || request.path().contains("/eyJ") {
             return;
         }
-        self.trace_credentials(&operation, request, response);
-        if login::has_password(&operation) && self.add_login_step(&operation, request, response) {
+        let mut operation =
+            Operation { redirects: matches!(response.status, 302 | 303), ..self.operation(request) };
+        let is_signup = login::is_signup(&operation) && (200..400).contains(&response.status);
+        if !is_signup && !response.is_success() {
+            let reason = format!("it answered {} in the recording", response.status);
+            self.left_out.extend(operation.is_write.then_some((operation.name, reason)));
             return;
+        }
+        let steps = self.watcher.steps();
+        if self.watcher.add(&operation, request, response) {
+            self.prelude = if self.watcher.steps() > steps { exchange + 1 } else { self.prelude };
+            return;
+        }
+        if operation.method == "GET" && operation.redirects && words::has(&operation.path, CHANGES) {
+            if operation.references().next().is_none() {
+                let reason = "it is a link that changes something, and its requests can't be told apart";
+                self.left_out.insert(operation.name, reason.into());
+                return;
+            }
+            operation.is_write = true;
         }
         let known = self.operations.iter().position(|other| other.name == operation.name);
         let index = known.unwrap_or(self.operations.len());
@@ -124,6 +146,7 @@ impl Tracer {
         self.remember(&operation, index, exchange, request, response);
         if known.is_none() {
             self.operations.push(operation);
+            self.prelude = exchange + 1;
         }
         let read = &self.operations[index];
         if !read.is_write && response.status == 200 {
@@ -137,93 +160,20 @@ impl Tracer {
         }
     }
 
-    /// Whether the operation registers or logs in.
-    fn add_login_step(&mut self, operation: &Operation, request: &Request, response: &Response) -> bool {
-        let login = &mut self.api.login;
-        let token = login::token(response);
-        let is_first = login.logins.is_empty() && login.registers.is_empty();
-        let makes_user = is_first && ["user", "account"].contains(&words::noun(&operation.path).as_str());
-        let opens_session = is_first && (token.is_some() || response.header("set-cookie").is_some());
-        let is_signup = login::is_signup(operation) || makes_user && !login::is_login(operation);
-        if !is_signup && !login::is_login(operation) && !opens_session {
-            return false;
-        }
-        self.token = token.or(self.token.take());
-        let mut step = operation.clone();
-        let mut user = None;
-        let names_user =
-            |field: &Field| field.is_leaf() && (words::is_user(&field.name) || words::is_email(&field.name));
-        let has_user = operation.fields().into_iter().any(names_user);
-        step.visit(|field| {
-            let is_name = names_user(field) || !has_user && field.name == "name";
-            if let Some(value) = sample::recorded(field).filter(|_| is_name) {
-                let format = if value.contains('@') { Format::Email } else { Format::Word };
-                *field = Field::new(&field.name, Shape::Text(Wording::of(format)));
-                user.get_or_insert(value);
-            } else if !is_signup {
-                vary::use_example(field);
-            }
-        });
-        let steps = if is_signup { &mut login.registers } else { &mut login.logins };
-        if steps.is_empty() {
-            steps.push(step);
-            let fields = request.fields();
-            let nested = schema::entries(&fields).flat_map(|(_, inner)| schema::entries(inner));
-            let password = schema::entries(&fields).chain(nested).find(|(name, _)| words::is_password(name));
-            login.recorded = password.map(|(_, password)| (user.unwrap_or_default(), plain(password)));
-        }
-        true
-    }
-
-    fn trace_credentials(&mut self, operation: &Operation, request: &Request, response: &Response) {
-        let login = &mut self.api.login;
-        let mut scheme = None;
-        if let Some(token) = self.token.as_ref().filter(|token| token.len() >= 4) {
-            let header = |(name, value): &(String, String)| {
-                let prefix = value.strip_suffix(token).filter(|_| !name.eq_ignore_ascii_case("cookie"))?;
-                Some(Scheme::Header(name.to_ascii_lowercase(), prefix.into()))
-            };
-            let mut query = form_urlencoded::parse(
-                request.target.split_once('?').map_or("", |(_, query)| query).as_bytes(),
-            );
-            scheme = request
-                .headers
-                .iter()
-                .find_map(header)
-                .or(query.find(|(_, value)| value == token).map(|(name, _)| Scheme::Query(name.into())));
-        }
-        if let Some(pair) = request.header("authorization").and_then(|value| value.strip_prefix("Basic ")) {
-            let pair =
-                String::from_utf8(base64::engine::general_purpose::STANDARD.decode(pair).unwrap_or_default())
-                    .unwrap_or_default();
-            login.recorded = pair.split_once(':').map(|(user, password)| (user.into(), password.into()));
-            scheme = Some(Scheme::Basic);
-        }
-        login.schemes.extend(scheme.filter(|_| login.schemes.is_empty()));
-        if request.method != "GET" || operation.path.contains('{') {
-            return;
-        }
-        let mut session = Session::default();
-        session.hear(response);
-        // One page before the login and one after it.
-        if session.has_csrf()
-            && login.pages.len() <= login.logins.len()
-            && !login.pages.contains(&operation.path)
-        {
-            login.pages.push(operation.path.clone());
-        }
-    }
-
-    fn operation(&mut self, request: &Request) -> Operation {
-        let mut used: Vec<(usize, usize)> = Vec::new();
+    /// The path with a parameter for each ID, and these parameters. `used` is as for `trace`.
+    fn path(&mut self, request: &Request, used: &mut Vec<(usize, usize)>) -> (String, Vec<(Place, Field)>) {
         let (mut path, mut parts) = (String::new(), Vec::new());
         let last = segments(request.path()).count();
         for (position, segment) in segments(request.path()).enumerate() {
             let value = decoded(segment);
             let name = if parts.is_empty() { "id".into() } else { format!("id{}", parts.len() + 1) };
-            let reference = self
-                .trace(&value, &words::noun(&path), "", &mut used)
-                .filter(|_| position > 0 || value.len() > 5);
+            if let Some(placeholder) = self.watcher.identity.placeholder(&value, &words::noun(&path)) {
+                path += "/{user}";
+                parts.push((Place::Path, own::field("user", placeholder)));
+                continue;
+            }
+            let reference =
+                self.trace(&value, &words::noun(&path), "", used).filter(|_| position > 0 || value.len() > 5);
             let is_number = value.parse::<u64>().is_ok();
             let is_chosen = request.method == "PUT"
                 && position + 1 == last
@@ -256,6 +206,12 @@ impl Tracer {
         if request.path().ends_with('/') || path.is_empty() {
             path.push('/');
         }
+        (path, parts)
+    }
+
+    fn operation(&mut self, request: &Request) -> Operation {
+        let mut used = Vec::new();
+        let (path, mut parts) = self.path(request, &mut used);
         let mut operation = Operation::new(&request.method, "", &path);
         name_graphql(&mut operation, &request.fields());
         for (place, mut part) in sample::parts(request, operation.is_write) {
@@ -265,8 +221,15 @@ impl Tracer {
                 let noun = stem.pop().unwrap_or_else(|| {
                     if holder.is_empty() { words::noun(&path) } else { words::joined(holder) }
                 });
-                field.reference = sample::recorded(field)
-                    .and_then(|value| self.trace(&value, &noun, &field.name, &mut used));
+                let Some(value) = sample::recorded(field) else { return };
+                let is_user = own::USERS.contains(&noun.as_str()) && !login::is_named_login(&operation);
+                match self.watcher.identity.placeholder(&value, &noun).filter(|_| is_user) {
+                    Some(placeholder) => *field = own::field(&field.name, placeholder),
+                    None if self.watcher.is_secret(&value) => {
+                        *field = Field::new(&field.name, Shape::Text(Wording::of(Format::Password)));
+                    }
+                    None => field.reference = self.trace(&value, &noun, &field.name, &mut used),
+                }
             });
             parts.push((place, part));
         }
@@ -276,7 +239,28 @@ impl Tracer {
         if operation.is_write && (request.method == "POST" || chooses_id) {
             operation.makes = operation.name.clone();
         }
-        Operation { parts, ..operation }
+        operation.parts = parts;
+        Operation { uses_recorded_thing: self.uses_recorded_thing(&operation), ..operation }
+    }
+
+    /// Whether an operation has an ID that couldn't be traced, or a name that an earlier request gave.
+    fn uses_recorded_thing(&self, operation: &Operation) -> bool {
+        let is_fixed_id = |field: &&Field| {
+            let is_id =
+                words::is_identifier(&field.name) || operation.path.contains(&format!("{{{}}}", field.name));
+            is_id
+                && field.reference.is_none()
+                && matches!(field.shape, Shape::Choice(_))
+                && !own::is_own(field)
+        };
+        let is_above = |other: &Operation| {
+            other.method == "PUT"
+                && other.makes.is_empty()
+                && operation.path.starts_with(&format!("{}/", other.path))
+        };
+        operation.fields().iter().any(is_fixed_id)
+            || segments(&operation.path).any(|segment| self.origins.contains_key(&decoded(segment)))
+            || self.operations.iter().any(is_above)
     }
 
     /// The earlier answer that a value came from. Small numbers are everywhere, so their names must fit too.

@@ -26,6 +26,9 @@ pub(crate) fn check(operation: &mut Operation, login: &Login) -> Result<(), &'st
     if mentions(&["password", "passwd", "2fa", "mfa", "totp", "otp"]) {
         return Err("it could lock the account");
     }
+    if crate::own::is_endangered(operation) {
+        return Err("it would change the account itself");
+    }
     let is_global = !path.contains('{');
     let wipes = [
         "reset",

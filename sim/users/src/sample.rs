@@ -4,7 +4,7 @@ use crate::http::{Request, plain};
 use crate::operation::Place;
 use crate::shape::{Field, Range, Shape};
 use crate::text::{self, Format, Wording};
-use crate::{schema, words};
+use crate::{schema, secrets, words};
 use serde_json::Value;
 
 const MAX_ITEMS: usize = 50;
@@ -14,8 +14,8 @@ const MAX_TEXT_BYTES: usize = 20_000;
 pub(crate) fn parts(request: &Request, is_write: bool) -> Vec<(Place, Field)> {
     let query = request.target.split_once('?').map_or("", |(_, query)| query);
     let constant = |name: &str, value: &str| field(name, &value.into(), false);
-    let pairs =
-        form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| !is_secret(name) && name != "key");
+    let pairs = form_urlencoded::parse(query.as_bytes())
+        .filter(|(name, _)| !is_secret(name) && !secrets::is_credential(name));
     let has_body = !request.body.is_empty();
     let mut parts: Vec<_> = pairs
         .map(|(name, value)| (Place::Query, field(&name, &value.as_ref().into(), is_write && !has_body)))
@@ -100,6 +100,9 @@ fn field(name: &str, value: &Value, is_marked: bool) -> Field {
         _ if words::is_idempotency_key(name) => return Field::new(name, Shape::Key),
         Value::String(_) if words::is_password(name) => {
             return Field::new(name, Shape::Text(Wording::of(Format::Password)));
+        }
+        Value::String(_) if secrets::is_confidential(name) => {
+            return Field::new(name, Shape::Text(Wording::of(Format::Word)));
         }
         Value::String(text) if text.len() > MAX_TEXT_BYTES => {
             return Field::new(name, Shape::Text(Wording::default()));

@@ -11,6 +11,8 @@ const OPTIONAL_DEPTH: usize = 4;
 /// How many schemas one operation may visit, and how many values one list may multiply into.
 const BUDGET: usize = 3000;
 const MAX_CHOICES: usize = 6;
+/// The field that holds the mark in an object of any shape.
+pub(crate) const ANY_FIELD: &str = "note";
 
 /// Reads the schemas of one operation.
 pub(crate) struct Reader<'a> {
@@ -209,7 +211,8 @@ impl<'a> Reader<'a> {
             && schema.get("properties").as_object().is_none_or(Map::is_empty)
             && (rest.is_null() || rest == true || rest.as_object().is_some_and(Map::is_empty))
         {
-            fields.push(Field { is_optional: true, ..Field::new("note", Shape::Text(Wording::default())) });
+            fields
+                .push(Field { is_optional: true, ..Field::new(ANY_FIELD, Shape::Text(Wording::default())) });
         }
         Shape::Object(fields)
     }

@@ -11,6 +11,7 @@ pub struct Session {
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) query: Option<(String, String)>,
     pub(crate) cookies: BTreeMap<String, String>,
+    pub(crate) identity: crate::own::Identity,
     /// The name and value of the last form's CSRF field.
     hidden: Option<(String, String)>,
     /// A CSRF token from a page's head, a header or a JSON answer.
@@ -24,8 +25,9 @@ impl std::fmt::Debug for Session {
 }
 
 impl Session {
-    /// Adds the credentials to an unsigned request.
+    /// Adds the credentials to an unsigned request, and the user's name or ID where it names its sender.
     pub fn sign(&self, request: &mut Request) {
+        self.identity.fill(request);
         if !self.cookies.is_empty() {
             let cookies: Vec<String> =
                 self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();

@@ -1,10 +1,9 @@
 //! Variants of an operation's values, for when the application refuses the usual ones.
 
-use crate::http::Response;
 use crate::operation::{Operation, Place};
-use crate::shape::{Field, Range, Shape};
+use crate::shape::{Field, Shape};
 use crate::text::{Format, Wording};
-use crate::{link, safety, schema, words};
+use crate::{link, own, safety, schema, words};
 use serde_json::Value;
 
 /// The usual number by the operation's depth: plenty in things that others draw on, and little in those that draw.
@@ -128,6 +127,10 @@ pub(crate) fn relink(operation: &mut Operation, ready: &[Operation]) -> Result<(
             .iter()
             .any(|(place, field)| *place == Place::Path && refers(field) && field.example.is_none())
         {
+            if let Some(own) = own::variants(operation).into_iter().next().filter(|_| kind == "user") {
+                *operation = own;
+                continue;
+            }
             return Err(format!(
                 "it needs an existing {kind}, and no operation that works creates or lists one"
             ));
@@ -172,6 +175,12 @@ fn spread_examples(field: &mut Field) {
     }
 }
 
+pub(crate) fn set_amount(field: &mut Field, amount: f64) {
+    if let Shape::Number(range) = &mut field.shape {
+        range.usual = amount;
+    }
+}
+
 /// Variants that need no hint from the application, the most useful first.
 pub(crate) fn variants(usual: &Operation) -> Vec<Operation> {
     let changed = |selection: Selection, change: &dyn Fn(&mut Field)| {
@@ -180,11 +189,7 @@ pub(crate) fn variants(usual: &Operation) -> Vec<Operation> {
         operation.visit(change);
         operation
     };
-    let small = |field: &mut Field| {
-        if let Shape::Number(range) = &mut field.shape {
-            range.usual = 1.0;
-        }
-    };
+    let small = |field: &mut Field| set_amount(field, 1.0);
     let examples = |keeps_names: bool| {
         move |field: &mut Field| {
             spread_examples(field);
@@ -202,7 +207,15 @@ pub(crate) fn variants(usual: &Operation) -> Vec<Operation> {
         let is_in_path = usual.path.contains(&format!("{{{}}}", field.name));
         field.reference.take_if(|_| !is_in_path && !words::is_id(&field.name));
     };
-    vec![
+    // A number that names the thing, as of a room, may have to be unique.
+    let serial = |field: &mut Field| {
+        if field.reference.is_none() && words::is_identifier(&field.name) {
+            choose_id(field);
+        }
+    };
+    let text = |name: &str| Field { is_optional: true, ..Field::new(name, Shape::Text(Wording::default())) };
+    let texts = ["name", "title", "description", "body", "text", "content"].map(text);
+    let mut variants = vec![
         changed(Selection::Marked, &|_| {}),
         changed(Selection::Usual, &small),
         changed(Selection::Marked, &small),
@@ -211,18 +224,65 @@ pub(crate) fn variants(usual: &Operation) -> Vec<Operation> {
         changed(Selection::Marked, &unlinked),
         changed(Selection::All, &examples(true)),
         changed(Selection::Required, &examples(false)),
-    ]
+        changed(Selection::Usual, &serial),
+    ];
+    if lacks_body(usual) {
+        variants.extend(with_bodies(usual, &words::noun(&usual.path), &texts));
+    }
+    variants
+}
+
+/// Whether the description says nothing of a body that the operation may well need.
+pub(crate) fn lacks_body(operation: &Operation) -> bool {
+    let is_open = |field: &Field| matches!(&field.shape, Shape::Object(fields) if fields.iter().all(|field| field.name == schema::ANY_FIELD));
+    ["POST", "PUT", "PATCH"].contains(&operation.method.as_str())
+        && operation.parts.iter().all(|(place, field)| !matches!(place, Place::Body(_)) || is_open(field))
+}
+
+/// Gives an update whose body isn't described the texts with which its thing is created.
+pub(crate) fn adopt_body(update: &mut Operation, ready: &[Operation]) {
+    let is_item = |maker: &&Operation| {
+        update.path.strip_prefix(maker.path.trim_end_matches('/')).is_some_and(|rest| {
+            rest.trim_matches('/').starts_with('{') && !rest.trim_matches('/').contains('/')
+        })
+    };
+    let maker = update.parents.iter().map(|parent| &ready[*parent]).find(is_item);
+    let body = maker.and_then(|maker| maker.parts.iter().find(|(place, _)| matches!(place, Place::Body(_))));
+    let Some((place, mut body)) = body.filter(|_| update.method != "POST" && lacks_body(update)).cloned()
+    else {
+        return;
+    };
+    body.visit("", &mut |field, _| {
+        field.is_omitted |= field.item().reference.is_some() || words::is_identifier(&field.name)
+    });
+    update.parts.retain(|(place, _)| !matches!(place, Place::Body(_)));
+    update.parts.push((place, body));
+}
+
+/// The operation with a JSON body of `fields`: at the top, and inside an object called `wrapper`.
+pub(crate) fn with_bodies(operation: &Operation, wrapper: &str, fields: &[Field]) -> Vec<Operation> {
+    let with = |fields: Vec<Field>| {
+        let mut operation = operation.clone();
+        operation.parts.retain(|(place, _)| !matches!(place, Place::Body(_)));
+        operation.parts.push((Place::Body("application/json".into()), Field::new("", Shape::Object(fields))));
+        operation
+    };
+    vec![with(fields.to_vec()), with(vec![Field::new(wrapper, Shape::Object(fields.to_vec()))])]
 }
 
 /// Variants that identify the parents in another way, or guess what an ID refers to.
 pub(crate) fn other_ids(usual: &Operation, ready: &[Operation]) -> Vec<Operation> {
-    let mut found = Vec::new();
-    // What looked like the creation of a thing may be the update of one that is listed.
+    let mut found = own::variants(usual);
+    // What looked like the creation of a thing may be the update of one that is listed, or a link to a user.
     let mut update = usual.clone();
     let kind = std::mem::take(&mut update.makes);
     if let Some(field) = update.last_parameter().filter(|field| field.reference.is_none() && !kind.is_empty())
     {
-        field.reference = Some(crate::shape::Reference { kind, ..Default::default() });
+        let is_person =
+            ["follow", "following", "follower", "friend", "member", "collaborator"].contains(&kind.as_str());
+        let subject = if is_person { "user".into() } else { kind.clone() };
+        field.reference = Some(crate::shape::Reference { kind: subject, ..Default::default() });
+        update.makes = if is_person { kind } else { String::new() };
         found.push(update);
     }
     let is_open = |field: &Field| {
@@ -234,7 +294,8 @@ pub(crate) fn other_ids(usual: &Operation, ready: &[Operation]) -> Vec<Operation
             && (words::is_id(&field.name) || is_party)
             && matches!(field.shape, Shape::Text(_) | Shape::Number(_))
     };
-    if usual.fields().into_iter().any(is_open) {
+    // A wrong guess may be the ID of something else, which must not be deleted.
+    if usual.method != "DELETE" && usual.fields().into_iter().any(is_open) {
         let mut makers: Vec<&Operation> = ready
             .iter()
             .filter(|maker| maker.is_write && !maker.is_action && !maker.makes.is_empty())
@@ -287,176 +348,10 @@ pub(crate) fn adopt_ranks(operation: &mut Operation, ready: &[Operation]) {
     });
 }
 
-/// The text of an error, without the parts that only repeat the request.
-fn complaint(value: &Value, text: &mut String) {
-    match value {
-        Value::Object(fields) => {
-            for (name, value) in fields.iter().filter(|(name, _)| {
-                !["input", "body", "instance", "path", "url"].contains(&name.as_str())
-                    || value[name.as_str()].is_array()
-            }) {
-                // Keys such as `message` belong to the error, while a key with a list is a field's name.
-                let is_frame = [
-                    "message",
-                    "detail",
-                    "error",
-                    "title",
-                    "type",
-                    "code",
-                    "status",
-                    "name",
-                    "description",
-                    "msg",
-                ]
-                .contains(&name.as_str());
-                if !is_frame || value[0].is_string() && name != "message" {
-                    *text += &format!(" {name}");
-                }
-                complaint(value, text);
-            }
-        }
-        Value::Array(items) => items.iter().for_each(|item| complaint(item, text)),
-        Value::String(more) => *text += &format!(" {more}"),
-        _ => {}
-    }
-}
-
-/// The operation with the fields changed that an error names, if it names any.
-pub(crate) fn repaired(operation: &Operation, response: &Response) -> Option<Operation> {
-    let mut text = String::new();
-    match response.json() {
-        Value::Null if response.text().trim_start().starts_with('<') => text = response.summary(),
-        Value::Null => text = response.text().into_owned(),
-        json => complaint(&json, &mut text),
-    }
-    let text: String = text.chars().take(4000).collect();
-    let said = format!(" {} ", words::split(&text).join(" "));
-    let names = |name: &str| {
-        said.contains(&format!(" {} ", words::split(name).join(" ")))
-            || said.contains(&format!(" {} ", words::joined(name)))
-    };
-    let is_missing = words::has(
-        &text,
-        &["required", "missing", "blank", "empty", "provide", "provided", "mandatory", "null"],
-    );
-    let mut repaired = operation.clone();
-    let mut known = Vec::new();
-    repaired.visit(|field| {
-        known.push(field.name.clone());
-        if field.name.is_empty() || !names(&field.name) {
-            return;
-        }
-        if field.is_omitted {
-            if is_missing {
-                (field.is_omitted, field.is_optional) = (false, false);
-            }
-        } else if field.is_optional {
-            field.is_omitted = true;
-        } else if field.reference.is_none() {
-            change_value(field, &text);
-        }
-    });
-    for name in missing_names(&response.json(), &text).into_iter().filter(|name| !known.contains(name)) {
-        if repaired.is_write && repaired.parts.iter().all(|(place, _)| !matches!(place, Place::Body(_))) {
-            repaired
-                .parts
-                .push((Place::Body("application/json".into()), Field::new("", Shape::Object(Vec::new()))));
-        }
-        let (outer, name) = name.rsplit_once('.').unwrap_or(("", &name));
-        repaired.visit(|field| {
-            if let Shape::Object(fields) = &mut field.shape
-                && field.name == outer
-                && fields.iter().all(|field| field.name != name)
-            {
-                fields.push(Field::new(name, Shape::Text(Wording::of(Format::named(name)))));
-            }
-        });
-    }
-    (repaired != *operation).then_some(repaired)
-}
-
-/// Fields that an error calls required: `{"x": ["… required"]}`, `{"loc": ["body", "x"], …}` or `x is required`.
-fn missing_names(json: &Value, text: &str) -> Vec<String> {
-    let errors = schema::entries(json).chain(schema::entries(&json["errors"]));
-    let keyed =
-        errors.filter(|(_, value)| value[0].as_str().is_some_and(|text| text.contains("field is required")));
-    let located = schema::items(&json["detail"])
-        .iter()
-        .filter(|error| error["type"] == "missing" && error["loc"][0] == "body");
-    let listed = schema::entries(json)
-        .flat_map(|(_, value)| schema::items(value))
-        .filter(|error| words::has(&error.to_string(), &["required"]));
-    let listed =
-        listed.filter_map(|error| ["field", "name", "path"].iter().find_map(|key| error[key].as_str()));
-    let tokens: Vec<&str> = text
-        .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
-        .filter(|word| !word.is_empty())
-        .collect();
-    let spoken = tokens.windows(3).filter_map(|words| match words {
-        [name, "is", "required" | "missing"] | ["required", "property" | "field", name] => Some(*name),
-        _ => None,
-    });
-    let names = keyed
-        .map(|(name, _)| name.as_str())
-        .chain(located.filter_map(|error| error["loc"][1].as_str()))
-        .chain(listed)
-        .chain(spoken);
-    let mut names: Vec<String> =
-        names.filter(|name| !["field", "body", "value"].contains(name)).take(20).map(String::from).collect();
-    names.sort();
-    names.dedup();
-    names
-}
-
-/// The next value to try for a required field that an error names.
-fn change_value(field: &mut Field, complaint: &str) {
-    let says = |wanted: &[&str]| words::mentions(complaint, wanted);
-    match &mut field.shape {
-        Shape::Choice(values) if values.len() > 1 => drop(values.remove(0)),
-        Shape::Number(range) if range.usual > 1.0 => range.usual = if range.usual > 7.0 { 7.0 } else { 1.0 },
-        Shape::File(extension) if extension == "txt" => *extension = "png".into(),
-        Shape::Text(wording) => {
-            let hints = [
-                (Format::Email, &["email"][..]),
-                (Format::Url, &["url", "uri"]),
-                (Format::Uuid, &["uuid", "guid"]),
-                (Format::DateTime, &["datetime", "timestamp", "iso8601", "rfc3339"]),
-                (Format::Date, &["date"]),
-            ];
-            let is_open = matches!(wording.format, Format::Free | Format::Word);
-            if let Some(choice) = offered(complaint).filter(|_| is_open) {
-                field.shape = Shape::fixed(&choice.into());
-            } else if field.example.is_some() {
-                use_example(field);
-            } else if is_open && says(&["number", "integer", "numeric", "decimal"]) {
-                field.shape = Shape::Number(Range { usual: 1.0, ..Range::default() });
-            } else if let Some((format, _)) = hints.into_iter().find(|(_, wanted)| is_open && says(wanted)) {
-                wording.format = format;
-            } else {
-                wording.format = match &wording.format {
-                    Format::Date => Format::DateTime,
-                    Format::DateTime => Format::LocalDateTime,
-                    other => other.clone(),
-                };
-            }
-        }
-        Shape::Number(_) => use_example(field),
-        _ => {}
-    }
-}
-
-/// The first of the values that an error offers, as in `must be one of: a, b`.
-fn offered(complaint: &str) -> Option<&str> {
-    let (_, rest) = ["one of the following values", "one of", "should be '", "allowed values"]
-        .iter()
-        .find_map(|start| complaint.split_once(start))?;
-    rest.split(|letter: char| !letter.is_alphanumeric() && !"_-".contains(letter))
-        .find(|word| !word.is_empty() && *word != "are")
-}
-
 /// Drops what only served to find a variant.
 pub(crate) fn prune(operation: &mut Operation) {
     operation.parts.retain(|(_, field)| !field.is_omitted);
+    operation.uses_recorded_thing = false;
     operation.visit(|field| {
         (field.example, field.is_optional) = (None, false);
         match &mut field.shape {

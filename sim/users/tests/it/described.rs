@@ -238,3 +238,34 @@ fn a_busy_application_is_asked_again() {
         []
     );
 }
+
+#[test]
+fn a_description_may_be_split_into_files_and_merge_keys() {
+    let read = |path: &str| {
+        match path {
+        "api/paths/notes.yaml" => Some("post: {requestBody: {content: {application/json: {schema: {$ref: '../types.json#/Note'}}}}}".into()),
+        "api/types.json" => Some(r##"{"Note": {"allOf": [{"$ref": "#/Text"}, {"$ref": "main.yaml#/x-tagged"}]}, "Text": {"required": ["text"]}}"##.into()),
+        _ => None,
+    }
+    };
+    let text = "{openapi: 3.0.0, x-base: &base {required: [tag]}, x-tagged: {<<: *base}, paths: {/notes: {$ref: ./paths/notes.yaml}}}";
+    let api = Api::from_file("api/main.yaml", text, &read).unwrap();
+    assert_eq!(
+        body(&api.request(0, &inputs("mk000001", &[]))),
+        json!({"tag": "mk000001", "text": "mk000001"})
+    );
+}
+
+#[test]
+fn a_description_is_found_through_the_page_that_shows_it() {
+    let app = Plain(|request: &Request| match request.target.as_str() {
+        "/docs" => hogwash_users::Response {
+            status: 200,
+            headers: Vec::new(),
+            body: b"<redoc spec-url='/shop/v7.json'>".into(),
+        },
+        "/shop/v7.json" => answer(200, &json!({"openapi": "3.0.0", "paths": {"/notes": {"post": {}}}})),
+        _ => answer(404, &json!({})),
+    });
+    assert_eq!(block_on(Api::discover(&app, None)).unwrap().unwrap().operations[0].name, "POST /notes");
+}

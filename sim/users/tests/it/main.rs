@@ -2,5 +2,7 @@
 
 mod described;
 mod fake;
+mod logins;
 mod recorded;
+mod refusals;
 mod values;
