@@ -97,3 +97,31 @@ fn a_command_of_the_team_replaces_the_description() {
         &["`curl -sS localhost:81` fails: curl: (7)"],
     );
 }
+
+#[test]
+fn the_key_of_a_recording_stays_in_its_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let recording = folder.path().join("visit.har");
+    let text = r#"{"log": {"entries": [{"response": {"status": 201}, "request": {"method": "POST", "url": "http://a.example/tasks",
+        "headers": [{"name": "X-Api-Key", "value": "k3y-of-the-team"}],
+        "postData": {"mimeType": "application/json", "text": "{\"title\": \"buy milk\"}"}}}]}}"#;
+    std::fs::write(&recording, text).unwrap();
+    let description = format!("workload.description={}", recording.display());
+    let only = "can't reach redis for its RPUSH";
+    let arguments = ["--set", &description, "--set", "api.env=BUG=dual-write", "--only", only];
+    let (status, text) = hogwash(folder.path(), "survive", &arguments);
+    assert_eq!(status, 1, "{text}");
+    let runs = std::fs::read_dir(folder.path().join("target/hogwash")).unwrap();
+    let plans = runs.filter_map(|run| {
+        let path = run.unwrap().path().join("plan.toml");
+        std::fs::read_to_string(&path).ok().map(|text| (path, text))
+    });
+    let plans: Vec<_> = plans.collect();
+    assert!(plans.iter().all(|(_, text)| !text.contains("k3y-of-the-team")));
+    let (plan, _) = plans.iter().find(|(_, text)| text.contains("x-api-key")).unwrap();
+    std::fs::remove_file(&recording).unwrap();
+    let mut replay = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    let output = replay.current_dir(folder.path()).arg("replay").arg(plan).output().unwrap();
+    let error = String::from_utf8(output.stderr).unwrap();
+    assert!(error.contains("plans don't store the recorded x-api-key, and"), "{error}");
+}

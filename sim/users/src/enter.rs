@@ -1,7 +1,7 @@
 //! Registers and logs in.
 
 use crate::http::{Request, Response, Transport};
-use crate::login::{BASIC, Login, Scheme, is_signup, token};
+use crate::login::{BASIC, Login, Scheme, is_setup, is_signup, token};
 use crate::operation::{Operation, Place};
 use crate::own::{self, Identity};
 use crate::shape::Shape;
@@ -112,7 +112,7 @@ impl<T: Transport> Visitor<'_, T> {
             self.login.schemes.contains(&Scheme::Basic) || may_exist && self.login.logins.is_empty();
         if self.login.logins.is_empty()
             && !has_basic
-            && self.login.registers.iter().all(|step| !is_signup(step))
+            && self.login.registers.iter().all(|step| !is_signup(step) && !is_setup(step))
         {
             return Ok(());
         }

@@ -69,10 +69,12 @@ impl Request {
 
     /// The body of a JSON or form request.
     pub(crate) fn fields(&self) -> Value {
-        if self.is_form() {
+        let json: Value = serde_json::from_slice(&self.body).unwrap_or_default();
+        // curl calls every body a form unless it is told otherwise.
+        if self.is_form() && !json.is_object() {
             return form_urlencoded::parse(&self.body).into_owned().collect();
         }
-        serde_json::from_slice(&self.body).unwrap_or_default()
+        json
     }
 }
 

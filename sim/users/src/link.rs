@@ -77,7 +77,8 @@ fn refer_in_path(
             continue;
         }
         let by_path = Some(words::noun(before)).filter(|noun| kinds.contains(noun));
-        let by_name = kind_in(&field.name, kinds).map(|(kind, _)| kind);
+        let name = if words::joined(&field.name) == "username" { "user" } else { &field.name };
+        let by_name = kind_in(name, kinds).map(|(kind, _)| kind);
         let follows_parameter = before.trim_end_matches('/').ends_with('}');
         let kind = match () {
             // In `/{owner}/{name}`, both belong to one thing.

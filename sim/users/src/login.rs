@@ -121,6 +121,11 @@ pub(crate) fn is_signup(operation: &Operation) -> bool {
     has_password(operation) && is_named_signup(operation)
 }
 
+/// Whether a step with a password makes what it lets the client into, such as a project.
+pub(crate) fn is_setup(step: &Operation) -> bool {
+    words::mentions(&step.path, &["create", "new", "setup"])
+}
+
 fn is_named_signup(operation: &Operation) -> bool {
     words::mentions(&operation.path, &["register", "signup", "registration", "join"])
 }

@@ -82,10 +82,12 @@ pub(crate) fn is_own(field: &Field) -> bool {
 /// Whether the operation writes to the account itself, and not to something that the account has.
 pub(crate) fn is_endangered(operation: &Operation) -> bool {
     let names_account = operation.parts.iter().any(|(place, field)| *place == Place::Path && is_own(field));
-    let is_account = |noun: &str| USERS.contains(&noun) || ["account", "profile"].contains(&noun);
+    let (noun, is_item) = (words::noun(&operation.path), operation.path.trim_end_matches('/').ends_with('}'));
+    let is_account =
+        is_item && USERS.contains(&noun.as_str()) || ["account", "profile"].contains(&noun.as_str());
     let creates = operation.method == "POST"
         && operation.parts.iter().any(|(place, _)| matches!(place, Place::Body(_)))
-        && !is_account(&words::noun(&operation.path))
+        && !is_account
         && !words::mentions(
             &operation.path,
             &["ban", "block", "suspend", "disable", "deactivate", "delete", "rename"],

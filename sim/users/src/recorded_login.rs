@@ -89,8 +89,7 @@ impl Watcher {
             });
         }
         // One request may make the account and log in.
-        let registers =
-            is_signup || !is_login && words::mentions(&operation.path, &["create", "new", "setup"]);
+        let registers = is_signup || !is_login && login::is_setup(operation);
         if registers { &mut self.login.registers } else { &mut self.login.logins }.push(step);
         true
     }

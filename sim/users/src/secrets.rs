@@ -72,6 +72,12 @@ impl Api {
         login.needs.iter().map(String::as_str).filter(|name| !is_known(name)).collect()
     }
 
+    /// The recorded password and keys.
+    pub fn secrets(&self) -> impl Iterator<Item = &str> {
+        let password = self.login.recorded.iter().map(|(_, password)| password.as_str());
+        password.chain(self.login.keys.iter().map(|key| key.value.as_str()))
+    }
+
     /// This API with the secrets of `recording`, which was made from the same traffic.
     #[must_use]
     pub fn with_secrets_of(&self, recording: &Self) -> Self {

@@ -12,14 +12,17 @@ fn names(explored: &Explored) -> Vec<&str> {
     explored.api.operations.iter().map(|operation| operation.name.as_str()).collect()
 }
 
-/// A JSON request with one header, and its answer.
+/// A JSON request with one header as `curl -d` sends it, and its answer.
 fn exchange(
     target: &str,
     (name, value): (&str, &str),
     sent: &Value,
     answered: &Value,
 ) -> (Request, Response) {
-    let headers = vec![(name.into(), value.into()), ("content-type".into(), "application/json".into())];
+    let headers = vec![
+        (name.into(), value.into()),
+        ("content-type".into(), "application/x-www-form-urlencoded".into()),
+    ];
     let request =
         Request { method: "POST".into(), target: target.into(), headers, body: sent.to_string().into() };
     (request, answer(200, answered))
@@ -99,13 +102,17 @@ fn a_recorded_user_is_replaced_by_the_one_who_registers() {
     let visit = [
         exchange("/signup", plain, &account, &json!({})),
         exchange("/login", plain, &account, &json!({"token": "stale-token"})),
+        exchange("/susan/members", plain, &json!({"name": "a friend"}), &json!({})),
         exchange("/walls/susan", plain, &json!({"text": "good morning"}), &json!({})),
     ];
     let app = |request: &Request| {
         answer(if request.target.contains("susan") { 404 } else { 200 }, &json!({"token": "new"}))
     };
     let explored = explore(&Api::from_exchanges(&visit).unwrap(), app).unwrap();
-    assert_eq!((names(&explored), explored.api.prelude()), (vec!["POST /walls/{user}"], 0));
+    assert_eq!(
+        (names(&explored), explored.api.prelude()),
+        (vec!["POST /{user}/members", "POST /walls/{user}"], 0)
+    );
 }
 
 #[test]
@@ -144,6 +151,7 @@ fn the_secrets_of_a_recording_are_needed_again_and_never_stored() {
     );
     assert!(block_on(api.log_in(&Plain(app), &account)).is_err());
     let api = api.with_secrets_of(&recording);
+    assert_eq!(Vec::from_iter(api.secrets()), ["anns-secret", "12-34", "the-key"]);
     let session = block_on(api.log_in(&Plain(app), &account)).unwrap();
     make(&Plain(app), &Explored { api, session, left_out: Vec::new() }, 0);
 }
@@ -156,4 +164,18 @@ fn an_error_does_not_repeat_the_password() {
     let error =
         explore(&Api::from_exchanges(&visit).unwrap(), |request| answer(401, &body(request))).unwrap_err();
     assert!(error.contains("POST /login answered 401") && !error.contains("anns-secret"), "{error}");
+}
+
+#[test]
+fn one_request_may_make_the_account_and_log_in() {
+    let (plain, token) = (("accept", "*/*"), json!({"token": "the-token"}));
+    let visit = [
+        exchange("/create", plain, &json!({"id": "ski-trip", "password": "sesame"}), &token),
+        exchange("/ski-trip/bills", plain, &json!({"what": "some cheese"}), &json!({})),
+    ];
+    let app = |request: &Request| match (request.target.as_str(), header(request, "authorization")) {
+        ("/create", _) | ("/hogwash/bills", "Bearer the-token") => answer(200, &token),
+        _ => answer(404, &json!({})),
+    };
+    assert_eq!(names(&explore(&Api::from_exchanges(&visit).unwrap(), app).unwrap()), ["POST /{user}/bills"]);
 }
