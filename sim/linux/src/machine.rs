@@ -29,7 +29,7 @@ pub use process::obstacles::check_start;
 use crate::{End, Line, Program, Refusal};
 use here::Here;
 use host::Host;
-use process::{cores, elf, launch, usage};
+use process::{cores, elf, footprint, launch};
 use std::rc::Rc;
 use std::task::Poll;
 
@@ -80,7 +80,7 @@ async fn live(
     let running = Running(host.clone());
     let first = launch::launch(&host, &program, &executable)?;
     host.begin_thread(first);
-    let _watching = sim::task::spawn(Here::new(usage::watch_memory(Rc::downgrade(&host))));
+    let _watching = sim::task::spawn(Here::new(footprint::watch_limit(Rc::downgrade(&host))));
     host.run_beside(observe::record_gauges(Rc::downgrade(&host)));
     let mut stopping = Box::pin(stopping);
     let mut asked = false;

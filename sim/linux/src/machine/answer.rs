@@ -194,7 +194,7 @@ impl Thread {
                 Ok(0)
             }
             notice::GREW => {
-                self.process.count_memory();
+                self.process.has_mapped_memory();
                 Ok(0)
             }
 

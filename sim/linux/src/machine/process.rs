@@ -6,6 +6,7 @@ pub(crate) mod cores;
 mod counter;
 pub(crate) mod elf;
 pub(crate) mod exec;
+pub(crate) mod footprint;
 pub(crate) mod futex;
 pub(crate) mod identity;
 pub(crate) mod launch;
@@ -78,12 +79,9 @@ pub(crate) struct Process {
     /// The most recently used streams, which the page holds.
     pub(crate) streams: RefCell<Vec<i32>>,
     pub(crate) segments: RefCell<Vec<Attached>>,
-    /// Number of calls, its memory when it was last measured, and the number of calls until it is measured again.
+    /// Number of calls.
     pub(crate) calls: Cell<u64>,
-    pub(crate) memory_bytes: Cell<u64>,
-    pub(crate) has_grown: Cell<u32>,
-    /// When its memory may be measured again without having grown.
-    next_measure_ns: Cell<u64>,
+    pub(crate) footprint: footprint::Footprint,
     /// CPU time of the children that it has waited for.
     pub(crate) children_ns: Cell<u64>,
     /// When it started, on the node's monotonic clock.
@@ -134,9 +132,7 @@ impl Process {
             streams: RefCell::default(),
             segments: RefCell::default(),
             calls: Cell::new(0),
-            memory_bytes: Cell::new(0),
-            has_grown: Cell::new(0),
-            next_measure_ns: Cell::new(0),
+            footprint: footprint::Footprint::default(),
             children_ns: Cell::new(0),
             begun: super::time::now(false),
             limits: Cell::new(limits::LIMITS),
@@ -178,9 +174,7 @@ impl Process {
             streams: RefCell::default(),
             segments: self.segments.clone(),
             calls: Cell::new(0),
-            memory_bytes: Cell::new(0),
-            has_grown: Cell::new(0),
-            next_measure_ns: Cell::new(0),
+            footprint: footprint::Footprint::default(),
             children_ns: Cell::new(0),
             begun: super::time::now(false),
             limits: self.limits.clone(),
@@ -266,6 +260,5 @@ impl Process {
         self.host.sleepers.borrow().has_ended();
         self.segments.take();
         drop(self.timers.take());
-        self.memory_bytes.set(0);
     }
 }

@@ -93,3 +93,14 @@ fn a_node_states_its_memory_and_ends_what_exceeds_it() {
     );
     assert_eq!(output[2..], ["9", "lives", "= exited 0"]);
 }
+
+#[test]
+fn a_process_sees_its_memory_grow_and_shrink() {
+    let script = "import mmap\n\
+        def mib(): return int(open('/proc/self/statm').read().split()[1]) // 256\n\
+        def kib(name): return next(int(l.split()[1]) for l in open('/proc/meminfo') if name in l)\n\
+        print(kib('MemFree') < kib('MemTotal'))\n\
+        before = mib(); x = mmap.mmap(-1, 8 << 20, mmap.MAP_PRIVATE); x[::4096] = bytes(2048)\n\
+        print(mib() - before >= 7); x.close(); print(mib() - before <= 1)";
+    assert_eq!(World::new(1).python("a", script).run(1).output("a"), ["True", "True", "True", "= exited 0"]);
+}

@@ -40,7 +40,7 @@ impl Thread {
         host.shared.with(|page| {
             let post = &mut page.post;
             post.disk_is_sound = is_sound.into();
-            if process.has_grown.get() > 0 {
+            if process.footprint.has_grown.get() {
                 // Its memory is measured at its next call, which may be its last.
                 post.calls = POST_CALLS;
             }
@@ -111,7 +111,7 @@ impl Thread {
             (std::mem::take(&mut post.calls), Bytes::copy_from_slice(posted.unwrap_or_default()))
         });
         // A process that has grown began its turn without any calls left.
-        let calls = calls.saturating_sub(if self.process.has_grown.get() > 0 { POST_CALLS } else { 0 });
+        let calls = calls.saturating_sub(if self.process.footprint.has_grown.get() { POST_CALLS } else { 0 });
         if calls > 0 {
             self.rests();
             self.works(u64::from(calls) * CALL_NS);

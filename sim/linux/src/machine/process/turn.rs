@@ -110,7 +110,7 @@ impl Thread {
         let process_ns = host.used_cpu(self.process.number);
         host.shared.slot(self.slot, |slot| {
             (slot.thread_ns, slot.process_ns) = (self.used_ns.get(), process_ns);
-            slot.memory_bytes = self.process.memory_bytes.get();
+            slot.memory_bytes = self.process.footprint.last_bytes();
         });
         let ahead_ns = host.shared.with(|page| {
             page.running = self.slot as u32;

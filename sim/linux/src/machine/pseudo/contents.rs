@@ -203,7 +203,7 @@ impl Thread {
         if RANDOM.contains(&path) {
             return Some(Made::Text(self.unique_number()));
         }
-        let files = self.system_files();
+        let files = self.system_files(path);
         if let Some(text) = files.get(path) {
             return Some(Made::Text(text.clone()));
         }
@@ -314,9 +314,9 @@ impl Thread {
         }
     }
 
-    /// Files below `/proc` and `/sys` that don't belong to a process.
+    /// Files below `/proc` and `/sys` that don't belong to a process. Only the text of `wanted` is certain to be right.
     #[expect(clippy::too_many_lines, reason = "a list of files")]
-    fn system_files(&self) -> BTreeMap<String, String> {
+    fn system_files(&self, wanted: &str) -> BTreeMap<String, String> {
         let host = &self.process.host;
         let cores = u64::from(host.plan.cores.max(1));
         let mut files: BTreeMap<String, String> =
@@ -346,7 +346,9 @@ impl Thread {
             )
         };
         add("/proc/cpuinfo".to_owned(), (0..cores).map(core).collect());
-        let (memory, used) = (sim::memory::limit(), host.memory_used());
+        let needs_count =
+            ["/meminfo", "/memory.current", "/memory.stat"].iter().any(|name| wanted.ends_with(name));
+        let (memory, used) = (sim::memory::limit(), if needs_count { host.memory_used() } else { 0 });
         let free = memory.saturating_sub(used) / 1024;
         let zero = 0;
         let figures = [

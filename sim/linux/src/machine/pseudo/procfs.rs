@@ -157,7 +157,7 @@ impl Thread {
             ["stat"] => text(process.stat(thread)),
             ["status"] => text(process.status(thread)),
             ["statm"] => {
-                let (all, resident) = (process.address_space() / 4096, process.resident_bytes() / 4096);
+                let (all, resident) = (process.address_space() / 4096, process.memory_bytes() / 4096);
                 text(format!("{all} {resident} 0 1 0 {resident} 0\n"))
             }
             ["comm"] => text(process.name(thread) + "\n"),
@@ -166,7 +166,7 @@ impl Thread {
             ["maps"] => text(process.map_lines()),
             ["smaps"] => text(process.map_lines()),
             ["smaps_rollup"] => {
-                let resident = process.resident_bytes() / 1024;
+                let resident = process.memory_bytes() / 1024;
                 let names = ["Rss", "Pss", "Private_Dirty", "Anonymous"];
                 let lines = names.map(|name| format!("{:<16}{resident:>8} kB\n", format!("{name}:")));
                 text(
@@ -194,7 +194,7 @@ impl Thread {
             }
             ["oom_score_adj"] => text(format!("{}\n", process.sacrifice.get())),
             ["oom_score"] => {
-                let share = 1000 * process.resident_bytes() / host.plan.memory_bytes.max(1);
+                let share = 1000 * process.memory_bytes() / host.plan.memory_bytes.max(1);
                 text(format!("{}\n", (share as i64 + i64::from(process.sacrifice.get())).max(0)))
             }
             _ => None,
@@ -250,17 +250,12 @@ impl Process {
         found.map_or_else(|| "comm".to_owned(), |thread| format!("task/{}/comm", thread.machine_id()))
     }
 
-    /// Written memory, without files.
-    pub(crate) fn resident_bytes(&self) -> u64 {
-        crate::machine::process::usage::anonymous_bytes(self.pid.get()).unwrap_or(0)
-    }
-
     fn address_space(&self) -> u64 {
         let of = |line: &str| {
             let (from, to) = line.split_once(' ')?.0.split_once('-')?;
             Some(u64::from_str_radix(to, 16).ok()? - u64::from_str_radix(from, 16).ok()?)
         };
-        self.map_lines().lines().filter_map(of).sum()
+        self.mapped_bytes(|| self.map_lines().lines().filter_map(of).sum())
     }
 
     /// `maps`, without hogwash's own, and with numbers that don't depend on the machine.
@@ -315,7 +310,7 @@ impl Process {
         let (parent, group, session) = (self.parent.get(), self.group.get(), self.session.get());
         let [user, system] = self.cpu_ns().map(|span| span / TICK_NS);
         let (threads, begun) = (self.threads.borrow().len(), self.begun.as_nanos() as u64 / TICK_NS);
-        let (all, resident) = (self.address_space(), self.resident_bytes() / 4096);
+        let (all, resident) = (self.address_space(), self.memory_bytes() / 4096);
         let (priority, children) = (20 + self.niceness.get(), self.children_ns.get() / TICK_NS);
         format!(
             "{number} ({name}) {state} {parent} {group} {session} 0 -1 4194304 0 0 0 0 {user} {system} {children} 0 {priority} {} {threads} 0 \
@@ -328,7 +323,7 @@ impl Process {
         let (name, (letter, state)) = (self.name(thread), self.state(thread));
         let [users, groups] = self.ids.get().map(|ids| ids.map(|id| id.to_string()).join("\t"));
         let others: String = self.groups().iter().map(|group| format!("{group} ")).collect();
-        let (all, resident) = (self.address_space() / 1024, self.resident_bytes() / 1024);
+        let (all, resident) = (self.address_space() / 1024, self.memory_bytes() / 1024);
         let cores = self.host.plan.cores.clamp(1, 64);
         let signals = self.dispositions.get();
         let threads = self.threads.borrow();

@@ -1,0 +1,185 @@
+//! The memory that processes use, and the node's limit.
+//!
+//! Counting a process's pages takes a millisecond of real time for each 100 MB. So that is done only when a program asks for the
+//! number, or when the kernel's rough totals come near the limit.
+
+use super::{FIRST, Process};
+use crate::Line;
+use crate::machine::disk::read;
+use crate::machine::host::Host;
+use std::cell::Cell;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+/// Number of calls between two checks of a process's memory.
+const CALLS: u64 = 1024;
+/// Such a check is left out this soon after the last one.
+const SOON_NS: u64 = 20_000_000;
+/// How long a count stands if the process maps nothing. Servers ask for it many times a second.
+const COUNT_NS: u64 = 1_000_000_000;
+/// Interval in which the node's limit is read again, since other programs may take memory.
+const WATCH: Duration = Duration::from_millis(500);
+/// How far the kernel's total of a process may lag behind.
+const LAG_BYTES: u64 = 2 << 20;
+
+/// What is known of a process's memory.
+#[derive(Default)]
+pub(crate) struct Footprint {
+    /// The last count, and while it stands the number of mapped pages then and its end. It is renewed at the same calls in
+    /// every run.
+    counted: Cell<u64>,
+    stands: Cell<Option<(u64, u64)>>,
+    /// A number of mapped pages, and the bytes of them that are the program's.
+    mapped: Cell<(u64, u64)>,
+    /// An upper bound, and the process's number of calls then. It differs between runs.
+    bound: Cell<Option<(u64, u64)>>,
+    /// Whether the process has just mapped memory, which it uses before its next call.
+    pub(crate) has_grown: Cell<bool>,
+    /// When it may be checked again without having grown.
+    next_check_ns: Cell<u64>,
+}
+
+impl Footprint {
+    /// The last count, however old.
+    pub(crate) fn last_bytes(&self) -> u64 {
+        self.counted.get()
+    }
+}
+
+impl Process {
+    /// Notes a system call, and checks the node's memory from time to time.
+    pub(crate) fn account_for_memory(&self) {
+        let (calls, footprint) = (self.calls.get() + 1, &self.footprint);
+        self.calls.set(calls);
+        let now_ns = || sim::time::Instant::now().as_nanos();
+        if footprint.has_grown.take() {
+            self.check_memory();
+        } else if calls.is_multiple_of(CALLS) && now_ns() >= footprint.next_check_ns.get() {
+            footprint.next_check_ns.set(now_ns() + SOON_NS);
+            self.check_memory();
+        }
+    }
+
+    /// The process has mapped memory.
+    pub(crate) fn has_mapped_memory(&self) {
+        self.check_memory();
+        self.footprint.has_grown.set(true);
+    }
+
+    fn check_memory(&self) {
+        self.footprint.stands.set(None);
+        self.host.enforce_memory();
+    }
+
+    /// Its memory, as programs see it.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        let footprint = &self.footprint;
+        if self.pid.get() == 0 {
+            return 0;
+        }
+        let ([mapped, ..], now_ns) = (self.pages(), sim::time::Instant::now().as_nanos());
+        if footprint.stands.get().is_none_or(|(pages, end_ns)| pages != mapped || now_ns >= end_ns) {
+            footprint.stands.set(Some((mapped, now_ns + COUNT_NS)));
+            footprint.counted.set(self.resident_bytes());
+        }
+        footprint.counted.get()
+    }
+
+    /// The bytes that it has mapped. They are counted by `count` only after a change.
+    pub(crate) fn mapped_bytes(&self, count: impl FnOnce() -> u64) -> u64 {
+        let [mapped, ..] = self.pages();
+        if self.footprint.mapped.get().0 != mapped {
+            self.footprint.mapped.set((mapped, count()));
+        }
+        self.footprint.mapped.get().1
+    }
+
+    /// Memory that it has written, without files; what several share is divided between them.
+    fn resident_bytes(&self) -> u64 {
+        let text = self.kernels_text("smaps_rollup");
+        let line = text.lines().find_map(|line| line.strip_prefix("Pss_Anon:"));
+        line.and_then(|line| line.trim().strip_suffix(" kB")?.trim().parse().ok()).unwrap_or(0) * 1024
+    }
+
+    /// At least [`Process::resident_bytes`], and cheap.
+    fn most_bytes(&self) -> u64 {
+        if self.pid.get() == 0 {
+            return 0;
+        }
+        // Only a process that runs can grow.
+        if let Some((bytes, _)) = self.footprint.bound.get().filter(|(_, calls)| *calls == self.calls.get()) {
+            return bytes;
+        }
+        let [_, resident, of_files] = self.pages();
+        let bytes = resident.saturating_sub(of_files) * 4096 + LAG_BYTES;
+        self.footprint.bound.set(Some((bytes, self.calls.get())));
+        bytes
+    }
+
+    /// The kernel's totals of pages: mapped, resident, and resident for files. Only the first is exact.
+    fn pages(&self) -> [u64; 3] {
+        let text = self.kernels_text("statm");
+        let mut counts = text.split(' ');
+        std::array::from_fn(|_| counts.next().and_then(|count| count.parse().ok()).unwrap_or(0))
+    }
+
+    fn kernels_text(&self, name: &str) -> String {
+        let bytes = read(format!("/proc/{}/{name}", self.pid.get()).as_ref()).unwrap_or_default();
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+}
+
+impl Host {
+    pub(crate) fn memory_used(&self) -> u64 {
+        self.processes.borrow().values().map(|process| process.memory_bytes()).sum()
+    }
+
+    /// Kills processes until the others fit into the node's memory.
+    fn enforce_memory(&self) {
+        let limit = sim::memory::limit();
+        let most: u64 = self.processes.borrow().values().map(|process| process.most_bytes()).sum();
+        // The margin is for what a process has done in a turn that ended without a call.
+        if most <= limit - limit / 16 {
+            return;
+        }
+        while !self.is_over() && !self.figures.is_ending.get() {
+            let processes = self.processes.borrow().values().cloned().collect::<Vec<_>>();
+            let alive = processes.into_iter().filter(|process| process.end.get().is_none());
+            let counted: Vec<_> = alive.map(|process| (process.resident_bytes(), process)).collect();
+            let used = counted.iter().map(|(bytes, _)| bytes).sum();
+            let badness = |(bytes, process): &(u64, Rc<Process>)| {
+                i128::from(*bytes) + i128::from(limit) * i128::from(process.sacrifice.get()) / 1000
+            };
+            let mortal = counted.into_iter().filter(|(_, process)| process.sacrifice.get() > -1000);
+            let Some((bytes, victim)) = mortal.max_by_key(badness).filter(|_| used > limit) else { return };
+            self.figures.kills.set(self.figures.kills.get() + 1);
+            self.say(Line::Error(&format!(
+                "out of memory: {} kills process {} ({}), which uses {} MiB; the node has {} MiB",
+                self.name(),
+                victim.number,
+                victim.name(None),
+                bytes >> 20,
+                limit >> 20
+            )));
+            if victim.number == FIRST {
+                self.figures.is_ending.set(true);
+                // The node's service ends with its first process, and the history has the reason.
+                drop(sim::memory::reserve(used));
+            } else {
+                victim.signal(libc::SIGKILL);
+            }
+        }
+    }
+}
+
+/// Enforces the node's limit when it shrinks, as long as the node runs.
+pub(crate) async fn watch_limit(host: Weak<Host>) {
+    let mut limit = sim::memory::limit();
+    loop {
+        sim::time::sleep(WATCH).await;
+        let Some(host) = host.upgrade().filter(|host| !host.is_over()) else { return };
+        if std::mem::replace(&mut limit, sim::memory::limit()) > limit {
+            host.enforce_memory();
+        }
+    }
+}
