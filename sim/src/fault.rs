@@ -1,22 +1,23 @@
 //! Faults with every choice made, as in plans.
 
-pub(crate) mod call;
 mod common;
 mod kind;
 mod kinds;
-mod trigger;
 
-pub use call::{CALLS, CALLS_OF_FILES, Call};
+pub use crate::fault_effect::{Counted, Effect};
 #[cfg(not(live))]
-pub use call::{at_call, waits_for_calls};
+pub use crate::simulated::faults::{at_call, waits_for_calls};
+pub use crate::trigger::call::{CALLS, CALLS_OF_FILES, Call};
+pub use crate::trigger::{
+    After, Cause, Cause as TriggerEvent, LEADER_OF, Load, Sequence, Trigger, WHERE_IT_HAPPENED,
+};
 pub use common::{Chance, Links, On, OnChance, Share};
-pub use kind::{Counted, Effect, Field, Group, Hits, Kind, Outage, Range};
+pub use kind::{Field, Group, Hits, Kind, Outage, Range};
 pub use kinds::*;
-pub use trigger::{Cause, Cause as TriggerEvent, Load, Sequence, Trigger};
 
 use crate::duration_text;
 #[cfg(not(live))]
-use crate::simulated::faults::{Heal, Injection};
+use crate::simulated::faults::{Heal, Injectable, Injection, Schedule};
 use serde::{Deserialize, Serialize};
 
 /// The number of faults of this run that are over; 0 in the live world. For a test's clients, which look for damage then.
@@ -32,11 +33,6 @@ pub fn ended() -> u64 {
 pub fn are_over() -> bool {
     crate::simulated::kernel::with(|kernel| kernel.armed.is_healed())
 }
-
-/// Prefix of a target that means the current leader of a role.
-pub const LEADER_OF: &str = "leader of ";
-/// A target that means the node of the triggering event.
-pub const WHERE_IT_HAPPENED: &str = "where it happened";
 
 /// A fault: kind, targets, start and end.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -60,16 +56,36 @@ pub struct Fault {
     pub inject: Inject,
 }
 
-/// A trigger: an event between the fault's start and end. It fires once.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(from = "trigger::AfterInPlan", into = "trigger::AfterInPlan")]
-pub struct After {
-    /// The event.
-    pub event: Cause,
-    /// Delay after the event, in nanoseconds.
-    pub delay_ns: u64,
-    /// Duration in nanoseconds.
-    pub length_ns: u64,
+#[cfg(not(live))]
+impl Injectable for Fault {
+    fn schedule(&self) -> Schedule<'_> {
+        Schedule {
+            name: &self.name,
+            start_ns: self.start_ns,
+            end_ns: self.end_ns,
+            after: self.after.as_ref(),
+        }
+    }
+
+    fn word(&self) -> &'static str {
+        self.inject.word()
+    }
+
+    fn effect(&self) -> Effect {
+        self.inject.kind().effect
+    }
+
+    fn targets(&self) -> Vec<&str> {
+        self.inject.targets()
+    }
+
+    fn links(&self) -> Option<(&[String], &[String])> {
+        self.inject.links()
+    }
+
+    fn begin(&self, injection: &Injection<'_>) -> Heal {
+        self.inject.begin(injection)
+    }
 }
 
 /// Targets: a set of nodes, or links between two sets.
@@ -106,7 +122,7 @@ macro_rules! inject {
 
             /// Starts the fault, and returns what ends it.
             #[cfg(not(live))]
-            pub(crate) fn begin(&self, fault: &Injection<'_>) -> Heal {
+            fn begin(&self, fault: &Injection<'_>) -> Heal {
                 match self { $(Self::$name(fields) => kinds::$file::begin(fields, fault),)+ }
             }
 

@@ -21,7 +21,7 @@ pub use text::{TextError, from_text, to_text};
 pub use wire::{Malformed, Wire};
 
 #[cfg(not(live))]
-use crate::simulated::profile::{self, Part};
+use crate::profile::{self, Part};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -21,10 +21,13 @@
 //! To run a whole service, implement [`stack::Stack`]. The crate `hogwash` gives it a command line that runs scenarios,
 //! replays failures and shrinks them.
 
+#[cfg(not(live))]
+pub mod control;
 pub mod coverage;
 pub mod duration_text;
 pub mod encoding;
 pub mod fault;
+mod fault_effect;
 mod files;
 #[cfg(feature = "hyper")]
 pub mod hyper;
@@ -37,6 +40,8 @@ mod join_set;
 pub mod memo;
 mod peer;
 pub mod plan;
+#[cfg(not(live))]
+pub mod profile;
 pub mod rest;
 mod restart;
 pub mod rng;
@@ -45,6 +50,7 @@ pub mod stack;
 pub mod text;
 #[cfg(not(live))]
 pub mod trace;
+mod trigger;
 pub mod workload;
 
 #[cfg(live)]
@@ -55,7 +61,7 @@ mod simulated;
 #[cfg(live)]
 pub use live::{cpu, fs, memory, net, node, server, task, time};
 #[cfg(not(live))]
-pub use simulated::{control, cpu, fs, memory, net, node, profile, task, time, world};
+pub use simulated::{cpu, fs, memory, net, node, task, time, world};
 
 /// Whether this build is simulated, and not live.
 pub const IS_SIMULATED: bool = cfg!(not(live));

@@ -4,35 +4,32 @@ mod armed;
 mod effect;
 mod injection;
 
-pub(crate) use armed::{Armed, hear_call, waits_for_calls};
+pub(crate) use armed::Armed;
+pub use armed::{at_call, waits_for_calls};
 pub(crate) use effect::{counts_messages, sent, strikes};
-pub(crate) use injection::{Heal, Injection};
+pub(crate) use injection::{Heal, Injectable, Injection, Schedule};
 
 use super::event_queue::QueuedEvent;
 use super::kernel::{self, Kernel};
 use super::reached;
-use crate::fault::{Counted, Fault, LEADER_OF, WHERE_IT_HAPPENED};
+use crate::fault_effect::Counted;
 use crate::history::{Fact, NodeIndex, WORLD};
+use crate::trigger::{LEADER_OF, WHERE_IT_HAPPENED};
 use armed::SetOff;
 use std::collections::BTreeSet;
 
 /// Schedules start and end of every fault.
-pub(crate) fn schedule(kernel: &mut Kernel, faults: &[Fault]) {
+pub(crate) fn schedule(kernel: &mut Kernel, faults: &[impl Injectable + Clone]) {
+    kernel.armed.know(faults);
     for (index, fault) in (0_u32..).zip(faults) {
-        let start_ns = fault.start_ns;
-        match &fault.after {
-            None => {
-                let end_ns = fault.end_ns.max(start_ns);
-                plan_beginning(
-                    kernel,
-                    Beginning { index, fault: fault.clone(), start_ns, end_ns, trigger_node: None },
-                );
-            }
-            Some(_) => {
-                let fault = fault.clone();
-                let arm = move || kernel::with(|kernel| armed::arm(kernel, index, fault));
-                kernel.event_queue.push(start_ns, QueuedEvent::Control(Box::new(arm)));
-            }
+        let Schedule { start_ns, end_ns, after, .. } = fault.schedule();
+        let fault = Box::new(fault.clone());
+        if after.is_some() {
+            let arm = move || kernel::with(|kernel| armed::arm(kernel, index, fault));
+            kernel.event_queue.push(start_ns, QueuedEvent::Control(Box::new(arm)));
+        } else {
+            let end_ns = end_ns.max(start_ns);
+            plan_beginning(kernel, Beginning { index, fault, start_ns, end_ns, trigger_node: None });
         }
     }
 }
@@ -41,9 +38,9 @@ pub(crate) fn schedule(kernel: &mut Kernel, faults: &[Fault]) {
 pub(crate) fn set_off(kernel: &mut Kernel, set_off: Vec<SetOff>) {
     let event = kernel.recorder.events().saturating_sub(1);
     for SetOff { index, fault, cause, trigger_node } in set_off {
-        let Some(after) = &fault.after else { continue };
+        let Schedule { end_ns, after: Some(after), .. } = fault.schedule() else { continue };
         let start_ns = kernel.event_queue.now_ns().saturating_add(after.delay_ns);
-        let end_ns = start_ns.saturating_add(after.length_ns).min(fault.end_ns);
+        let end_ns = start_ns.saturating_add(after.length_ns).min(end_ns);
         // All faults end with the plan's duration, so this one never starts.
         if start_ns >= end_ns {
             continue;
@@ -56,7 +53,7 @@ pub(crate) fn set_off(kernel: &mut Kernel, set_off: Vec<SetOff>) {
 /// A fault that is about to start.
 struct Beginning {
     index: u32,
-    fault: Fault,
+    fault: Box<dyn Injectable>,
     start_ns: u64,
     end_ns: u64,
     /// The node of the triggering event.
@@ -70,11 +67,11 @@ fn plan_beginning(kernel: &mut Kernel, beginning: Beginning) {
 fn begin(beginning: Beginning) {
     let Beginning { index, fault, end_ns, trigger_node, .. } = beginning;
     let (nodes, roles) = kernel::with(|kernel| {
-        let nodes = resolve(kernel, &fault.inject.targets(), trigger_node);
+        let nodes = resolve(kernel, &fault.targets(), trigger_node);
         let running = nodes.iter().filter(|node| kernel.node(**node).running).count();
-        effect::begin(index, &fault.inject, &nodes, running as u64);
+        effect::begin(index, fault.effect().counted, &nodes, running as u64);
         kernel.record(WORLD, Fact::FaultStart { fault: index, nodes: nodes.clone() });
-        let aimed = match fault.inject.links() {
+        let aimed = match fault.links() {
             // A node that is cut off from all others doesn't make them its targets.
             Some((from, to)) if nodes.len() == kernel.nodes.len() => {
                 let side = if to.len() < from.len() { to } else { from };
@@ -85,9 +82,9 @@ fn begin(beginning: Beginning) {
         let roles = aimed.iter().map(|node| kernel.node(*node).plan.role.clone()).collect();
         (nodes, roles)
     });
-    reached::fault_began(index, fault.inject.word(), roles);
-    let heal = fault.inject.begin(&Injection { index, end_ns, nodes, trigger_node, fault: &fault });
-    let effect = fault.inject.kind().effect;
+    reached::fault_began(index, fault.word(), roles);
+    let heal = fault.begin(&Injection { index, end_ns, nodes, trigger_node, fault: &*fault });
+    let effect = fault.effect();
     kernel::with(|kernel| {
         let end = QueuedEvent::Control(Box::new(move || {
             heal();

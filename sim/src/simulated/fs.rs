@@ -18,8 +18,8 @@
 use super::activity::{self, Activity};
 use super::disk::{Disk, Handle, Opening, Timed};
 use super::event_queue::QueuedEvent;
+use super::faults::{at_call, waits_for_calls};
 use super::kernel;
-use crate::fault::{at_call, waits_for_calls};
 use crate::files::allow;
 use crate::history::{Fact, NodeIndex, WORLD};
 use bytes::Bytes;

@@ -1,10 +1,10 @@
 //! A world that runs on its caller's thread, and whose nodes are made during the run.
 
-use super::control::Started;
 use super::event_queue::process_due;
 use super::executor::{self, Tasks};
 use super::kernel::{self, Kernel};
 use super::libc_calls::{self, Answers};
+use super::watch::Started;
 use super::{block_on, task, tokio_rng, watch};
 use crate::history::{NodeIndex, Observer, Recorder, WORLD};
 use crate::plan::{DiskPlan, NetworkPlan, Plan};

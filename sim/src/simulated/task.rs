@@ -92,7 +92,7 @@ struct Handle<T> {
 pub struct JoinError;
 
 impl<T> JoinHandle<T> {
-    pub(super) fn task(&self) -> Arc<executor::Task> {
+    pub(crate) fn task(&self) -> Arc<executor::Task> {
         self.0.task.clone()
     }
 

@@ -1,7 +1,6 @@
 //! Reports tasks that hang. If a world computes or blocks for ten seconds without progress, a task never awaits. Its seed, node
 //! and origin are written to stderr. A busy machine isn't mistaken for that: waiting for a core doesn't count.
 
-use super::control::Started;
 use super::task::Origin;
 use crate::duration_text;
 use crate::history::{NodeIndex, WORLD};
@@ -24,6 +23,15 @@ const HANGS: Duration = Duration::from_secs(9);
 
 thread_local! {
     static ORIGINS: RefCell<Origins> = const { RefCell::new(Origins::new()) };
+}
+
+/// Where a task was started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Started {
+    /// Its node.
+    pub node: NodeIndex,
+    /// The call that spawned it; `None` for the simulator's own tasks.
+    pub at: Option<&'static Location<'static>>,
 }
 
 /// Where the tasks of this thread's world were started, by number.

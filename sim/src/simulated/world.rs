@@ -181,10 +181,7 @@ async fn live(plan: Arc<Plan>, stack: Arc<dyn Stack>, deployment: Arc<Deployment
     for index in 0..plan.nodes.len() {
         kernel::start(NodeIndex(u32::try_from(index).expect("fewer than 2^32 nodes")));
     }
-    kernel::with(|kernel| {
-        kernel.armed.know(&plan.faults);
-        faults::schedule(kernel, &plan.faults);
-    });
+    kernel::with(|kernel| faults::schedule(kernel, &plan.faults));
     load(Duration::from_nanos(plan.duration_ns)).await;
     // Faults end with the plan's duration; this lets their ends run first.
     task::yield_now().await;
@@ -205,8 +202,8 @@ thread_local! {
     static LOAD: RefCell<(bool, Option<Waker>)> = const { RefCell::new((false, None)) };
 }
 
-/// See [`control::end_load`](super::control::end_load).
-pub(super) fn end_load() {
+/// See [`control::end_load`](crate::control::end_load).
+pub(crate) fn end_load() {
     LOAD.replace((true, None)).1.into_iter().for_each(Waker::wake);
 }
 

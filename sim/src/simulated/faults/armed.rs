@@ -1,10 +1,10 @@
 //! Faults that wait for a trigger.
 
-use super::{effect, set_off};
-use crate::fault::{Cause, Fault, Load, Trigger, call};
+use super::{Injectable, effect, set_off};
 use crate::history::{Event, Fact, NodeIndex, WORLD};
 use crate::simulated::event_queue::QueuedEvent;
 use crate::simulated::kernel::{self, Kernel, Node};
+use crate::trigger::{Cause, Load, Trigger, call};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub(crate) struct Armed {
 /// A fault that waits for an event.
 struct Waiting {
     index: u32,
-    fault: Fault,
+    fault: Box<dyn Injectable>,
     event: Cause,
     /// Number of such events until it fires.
     left: u64,
@@ -55,14 +55,22 @@ fn is_call(cause: &Cause) -> bool {
     matches!(cause, Cause::Call(_))
 }
 
-/// Whether a fault waits for a system call.
+/// Whether a fault waits for a system call. Otherwise [`at_call`] does nothing.
 #[inline]
-pub(crate) fn waits_for_calls() -> bool {
+pub fn waits_for_calls() -> bool {
     WAITS_FOR_CALLS.get()
 }
 
+/// The current node is about to make the call `name` of [`CALLS`](call::CALLS), or that has `returned`. Ends when the faults that
+/// this triggers without delay have begun.
+pub async fn at_call(name: &str, returned: bool) {
+    if waits_for_calls() && hear_call(name, returned) {
+        crate::time::sleep(std::time::Duration::from_nanos(1)).await;
+    }
+}
+
 /// The current node makes a system call. Returns whether that triggered a fault.
-pub(crate) fn hear_call(called: &str, returned: bool) -> bool {
+fn hear_call(called: &str, returned: bool) -> bool {
     let node = kernel::current();
     kernel::with(|kernel| {
         let now_ns = kernel.event_queue.now_ns();
@@ -74,7 +82,9 @@ pub(crate) fn hear_call(called: &str, returned: bool) -> bool {
         };
         let cause = || format!("{} {}", plan.name, call::describe(called, returned));
         let due = set_off_by(&mut kernel.armed.waiting, now_ns, node, is_cause, cause);
-        let waits = |waiting: &Waiting| waiting.fault.end_ns > now_ns && waiting.event.parts().any(is_call);
+        let waits = |waiting: &Waiting| {
+            waiting.fault.schedule().end_ns > now_ns && waiting.event.parts().any(is_call)
+        };
         WAITS_FOR_CALLS.set(kernel.armed.waiting.iter().any(waits));
         let is_due = !due.is_empty();
         set_off(kernel, due);
@@ -85,7 +95,7 @@ pub(crate) fn hear_call(called: &str, returned: bool) -> bool {
 /// A triggered fault.
 pub(crate) struct SetOff {
     pub(super) index: u32,
-    pub(super) fault: Fault,
+    pub(super) fault: Box<dyn Injectable>,
     /// The trigger in words.
     pub(super) cause: String,
     pub(super) trigger_node: Option<NodeIndex>,
@@ -93,8 +103,8 @@ pub(crate) struct SetOff {
 
 impl Armed {
     /// Stores the names of the plan's faults.
-    pub(crate) fn know(&mut self, faults: &[Fault]) {
-        self.names = faults.iter().map(|fault| fault.name.clone()).collect();
+    pub(super) fn know(&mut self, faults: &[impl Injectable]) {
+        self.names = faults.iter().map(|fault| fault.schedule().name.to_owned()).collect();
     }
 
     /// Whether all faults are over.
@@ -142,7 +152,7 @@ fn set_off_by(
     cause: impl Fn() -> String,
 ) -> Vec<SetOff> {
     let is_due = |waiting: &mut Waiting| {
-        if waiting.fault.end_ns <= at_ns || !waiting.counts(at_ns, node, &is_cause) {
+        if waiting.fault.schedule().end_ns <= at_ns || !waiting.counts(at_ns, node, &is_cause) {
             return false;
         }
         waiting.left -= 1;
@@ -156,8 +166,8 @@ fn set_off_by(
 }
 
 /// Waits for the fault's trigger.
-pub(super) fn arm(kernel: &mut Kernel, index: u32, fault: Fault) {
-    let Some(after) = &fault.after else { return };
+pub(super) fn arm(kernel: &mut Kernel, index: u32, fault: Box<dyn Injectable>) {
+    let Some(after) = fault.schedule().after else { return };
     let Trigger { event, nth, .. } = Trigger::from(&after.event);
     let left = nth.max(1);
     if let Cause::Load(load) = event {
@@ -213,7 +223,7 @@ fn words(event: &Event, nodes: &[Node], names: &[String]) -> String {
 /// A fault triggered by load.
 struct Watch {
     index: u32,
-    fault: Fault,
+    fault: Box<dyn Injectable>,
     load: Load,
     /// Number of busy nodes until it fires.
     left: u64,
@@ -231,7 +241,7 @@ struct Busy {
 
 fn plan_look(kernel: &mut Kernel, watch: Watch) {
     let next_ns = kernel.event_queue.now_ns() + LOAD_PERIOD_NS;
-    if next_ns < watch.fault.end_ns {
+    if next_ns < watch.fault.schedule().end_ns {
         kernel.event_queue.push(
             next_ns,
             QueuedEvent::Control(Box::new(move || kernel::with(|kernel| look(kernel, watch)))),

@@ -1,6 +1,6 @@
 //! Counts what each fault affects, so that a fault without an effect can be named.
 
-use crate::fault::{Counted, Inject};
+use crate::fault_effect::Counted;
 use crate::history::{Down, NodeIndex};
 use crate::simulated::activity::Activity;
 use std::cell::{Cell, RefCell};
@@ -21,8 +21,7 @@ struct Effects {
 }
 
 /// A fault begins. `running` is the number of its nodes whose process runs.
-pub(super) fn begin(fault: u32, inject: &Inject, nodes: &[NodeIndex], running: u64) {
-    let counted = inject.kind().effect.counted;
+pub(super) fn begin(fault: u32, counted: Counted, nodes: &[NodeIndex], running: u64) {
     let times = match counted {
         Counted::Nodes => nodes.len() as u64,
         Counted::Running => running,

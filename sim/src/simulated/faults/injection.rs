@@ -1,15 +1,38 @@
 //! The interface with which the file of a kind starts and ends a fault.
 
 use super::{effect, resolve};
-use crate::fault::Fault;
+use crate::fault_effect::Effect;
 use crate::history::NodeIndex;
 use crate::rng::Stream;
 use crate::simulated::event_queue::QueuedEvent;
 use crate::simulated::kernel::{self, Kernel};
 use crate::simulated::{cpu, disk, names, net};
+use crate::trigger::After;
 
 /// Ends a fault.
 pub(crate) type Heal = Box<dyn FnOnce() + Send>;
+
+/// What the kernel needs of a fault. The kinds are built on the kernel, which knows none of them.
+pub(crate) trait Injectable: Send + 'static {
+    fn schedule(&self) -> Schedule<'_>;
+    /// The name of its kind.
+    fn word(&self) -> &'static str;
+    fn effect(&self) -> Effect;
+    /// Names of the targets on both sides.
+    fn targets(&self) -> Vec<&str>;
+    /// Both sides of a fault of links.
+    fn links(&self) -> Option<(&[String], &[String])>;
+    /// Starts the fault, and returns what ends it.
+    fn begin(&self, injection: &Injection<'_>) -> Heal;
+}
+
+/// A fault's name, and when it starts and ends.
+pub(crate) struct Schedule<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) start_ns: u64,
+    pub(crate) end_ns: u64,
+    pub(crate) after: Option<&'a After>,
+}
 
 /// A fault that begins.
 pub(crate) struct Injection<'a> {
@@ -20,7 +43,7 @@ pub(crate) struct Injection<'a> {
     pub(crate) nodes: Vec<NodeIndex>,
     /// The node of the triggering event.
     pub(super) trigger_node: Option<NodeIndex>,
-    pub(super) fault: &'a Fault,
+    pub(super) fault: &'a dyn Injectable,
 }
 
 impl Injection<'_> {
@@ -56,7 +79,7 @@ impl Injection<'_> {
 
     /// The prefix of this fault's random streams.
     pub(crate) fn name(&self) -> String {
-        format!("fault/{}", self.fault.name)
+        format!("fault/{}", self.fault.schedule().name)
     }
 
     /// A random stream of this fault, for one purpose.
@@ -67,7 +90,7 @@ impl Injection<'_> {
 
     /// Every link from one side to the other, without those between nodes on both sides.
     pub(crate) fn links(&self, both_ways: bool) -> Vec<(NodeIndex, NodeIndex)> {
-        let Some((from, to)) = self.fault.inject.links() else { return Vec::new() };
+        let Some((from, to)) = self.fault.links() else { return Vec::new() };
         let names = |side: &[String]| -> Vec<NodeIndex> {
             let names: Vec<&str> = side.iter().map(String::as_str).collect();
             kernel::with(|kernel| resolve(kernel, &names, self.trigger_node))

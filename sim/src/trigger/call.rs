@@ -39,18 +39,3 @@ pub(crate) fn describe(name: &str, returned: bool) -> String {
     let does = CALLS.iter().find(|(known, _)| *known == name).map_or(name, |(_, does)| does);
     format!("{does}, {}", if returned { "at the end of that call" } else { "at the start of that call" })
 }
-
-/// Whether a fault waits for a system call. Otherwise [`at_call`] does nothing.
-#[cfg(not(live))]
-pub fn waits_for_calls() -> bool {
-    crate::simulated::faults::waits_for_calls()
-}
-
-/// The current node is about to make the call `name` of [`CALLS`], or that has `returned`. Ends when the faults that this
-/// triggers without delay have begun.
-#[cfg(not(live))]
-pub async fn at_call(name: &str, returned: bool) {
-    if waits_for_calls() && crate::simulated::faults::hear_call(name, returned) {
-        crate::time::sleep(std::time::Duration::from_nanos(1)).await;
-    }
-}

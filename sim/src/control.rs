@@ -18,15 +18,15 @@
 //! assert_eq!(world.run(add("main"), test).unwrap().unwrap(), "late");
 //! ```
 
-use super::event_queue::QueuedEvent;
-use super::kernel::{self, Node};
-use super::net::socket::nanos;
-use super::net::{LinkEffect, address};
-use super::task::{self, JoinHandle, Origin};
-use super::{executor, faults, watch};
 use crate::fault::Fault;
 use crate::history::{Down, Fact, NodeIndex, WORLD};
 use crate::plan::NodePlan;
+use crate::simulated::event_queue::QueuedEvent;
+use crate::simulated::kernel::{self, Node};
+use crate::simulated::net::socket::nanos;
+use crate::simulated::net::{self, LinkEffect, address};
+use crate::simulated::task::{self, JoinHandle, Origin};
+use crate::simulated::{executor, faults, watch, world};
 use std::io;
 use std::net::IpAddr;
 use std::ops::Range;
@@ -34,17 +34,10 @@ use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use watch::Started;
+
 /// Effects of this module are numbered from here, those of a plan's faults from 0.
 const FIRST_EFFECT: u32 = 1 << 31;
-
-/// Where a task was started.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Started {
-    /// Its node.
-    pub node: NodeIndex,
-    /// The call that spawned it; `None` for the simulator's own tasks.
-    pub at: Option<&'static Location<'static>>,
-}
 
 /// Cancels a task, without a claim to its output.
 #[derive(Clone)]
@@ -217,7 +210,7 @@ pub fn bring_up(node: NodeIndex) {
 
 /// Ends the load now, before the plan's duration. For clients that follow a script of unknown length.
 pub fn end_load() {
-    super::world::end_load();
+    world::end_load();
 }
 
 /// Does to the disk of `node` what a power loss does. Its open files are closed.
@@ -243,7 +236,7 @@ pub fn file_length(node: NodeIndex, path: &str) -> io::Result<u64> {
 
 /// Closes the sockets of `node`, as the end of its process does.
 pub fn close_sockets(node: NodeIndex) {
-    kernel::with(|kernel| super::net::process_ended(kernel, node));
+    kernel::with(|kernel| net::process_ended(kernel, node));
 }
 
 /// Stops polling the tasks of `node`.
@@ -294,8 +287,5 @@ pub fn heal(number: u32) {
 
 /// Schedules the faults of an open world, once. Each hits the nodes that have its targets' names when it starts.
 pub fn inject(faults: &[Fault]) {
-    kernel::with(|kernel| {
-        kernel.armed.know(faults);
-        faults::schedule(kernel, faults);
-    });
+    kernel::with(|kernel| faults::schedule(kernel, faults));
 }

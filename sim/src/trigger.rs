@@ -1,8 +1,27 @@
-//! What triggers a fault: an event, and which of its kind.
+//! What triggers a fault: an event, and which of its kind. Also the targets that are known only then.
 
-use super::{After, Call, call};
+pub(crate) mod call;
+
 use crate::duration_text;
+use call::Call;
 use serde::{Deserialize, Serialize};
+
+/// Prefix of a target that means the current leader of a role.
+pub const LEADER_OF: &str = "leader of ";
+/// A target that means the node of the triggering event.
+pub const WHERE_IT_HAPPENED: &str = "where it happened";
+
+/// A trigger: an event between the fault's start and end. It fires once.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(from = "AfterInPlan", into = "AfterInPlan")]
+pub struct After {
+    /// The event.
+    pub event: Cause,
+    /// Delay after the event, in nanoseconds.
+    pub delay_ns: u64,
+    /// Duration in nanoseconds.
+    pub length_ns: u64,
+}
 
 /// An event that can trigger a fault: the first of its kind, unless it is [`Cause::Counted`]. Any version may add variants,
 /// so end a `match` with `_`.
@@ -184,7 +203,7 @@ fn ordinal(number: u64) -> String {
 /// [`After`] in plans.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub(super) struct AfterInPlan {
+struct AfterInPlan {
     event: Cause,
     #[serde(default = "first", skip_serializing_if = "is_first")]
     nth: u64,
