@@ -22,11 +22,11 @@ pub(crate) mod version;
 
 use crate::archive::Archive;
 use crate::auth::{Edge, Management};
-use crate::balancer;
 use crate::config::Agent;
 use crate::http;
 use crate::queue::QueueClient;
 use crate::resize::Limits;
+use crate::roles;
 use crate::usage::UsageReader;
 pub(crate) use admission::Admission;
 use axum::Router;
@@ -75,7 +75,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
 ];
 
 /// The HTTP port.
-pub const PORT: u16 = 80;
+pub const PORT: u16 = crate::http::PORT;
 
 /// State shared by all requests.
 struct Server {
@@ -141,7 +141,7 @@ pub(crate) async fn serve(process: Process, agent: Arc<Agent>) -> std::io::Resul
         accounts.chain([reporter.admission.kept(), reporter.quota.kept()]).collect()
     });
     let mut router = router(server);
-    if deployment.of_role(balancer::ROLE).next().is_none() {
+    if deployment.of_role(roles::BALANCER).next().is_none() {
         router = origins::let_in(router, deployment);
     }
     http::serve(listener, router, agent.stopping()).await;

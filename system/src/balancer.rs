@@ -25,7 +25,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 /// The role's name.
-pub const ROLE: &str = "balancer";
+pub const ROLE: &str = crate::roles::BALANCER;
 
 /// Settings of load balancers.
 pub(crate) const SETTINGS: &[Setting] = &[

@@ -33,7 +33,7 @@ use std::time::Duration;
 use tasks::Outputs;
 
 /// The tier's role.
-pub const ROLE: &str = "batch";
+pub const ROLE: &str = crate::roles::BILLING;
 /// The tier's port.
 pub const PORT: u16 = 75;
 

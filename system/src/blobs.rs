@@ -7,12 +7,14 @@
 //! The queue's state says which blobs are needed. Replicas fetch missing ones from each other and delete
 //! unneeded ones (see [`store`]).
 
+mod reference;
 mod segment;
 pub mod store;
 
+pub use reference::{AsOf, BLOB_WINDOW_NS, BlobRef};
+
 use crate::config::Agent;
 use crate::contents;
-use crate::queue::state::{AsOf, BlobRef};
 use crate::rpc::{self, Incoming, Remote, RpcError};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

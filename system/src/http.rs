@@ -14,5 +14,8 @@ pub(crate) use client::request_slowly;
 pub use client::{HttpClient, HttpError};
 pub use server::{LAST_REQUESTS, serve};
 
+/// The port of every tier that serves HTTP.
+pub(crate) const PORT: u16 = 80;
+
 /// Remaining time in milliseconds; each hop passes on what is left.
 pub const DEADLINE_HEADER: HeaderName = HeaderName::from_static("x-deadline-ms");

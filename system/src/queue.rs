@@ -1,6 +1,7 @@
 //! A durable FIFO queue on 2f+1 replicas that survives f failures; with spares, f at a time.
 
 pub mod client;
+pub(crate) mod ledgers;
 pub mod log;
 pub mod paxos;
 pub mod protocol;

@@ -17,17 +17,19 @@ mod repair;
 mod ring;
 mod store;
 
+pub use crate::queue::ledgers::{BYTES_LEDGER, CPU_LEDGER};
 pub use protocol::Key;
 pub use reader::{Settled, Total, UsageError, UsageReader};
 
 use crate::config::Agent;
+use crate::queue::ledgers::{BILLED, in_ledgers};
 use crate::queue::{Amounts, Line};
 use crate::records;
 use crate::rpc::{self, Incoming};
 use bytes::Bytes;
 use protocol::{Request, Response};
 use ring::Ring;
-use sim::history::{Fact, Id};
+use sim::history::Fact;
 use sim::net::TcpListener;
 use sim::stack::{Deployment, Process};
 use sim::task;
@@ -38,16 +40,9 @@ use store::{Put, Store};
 use tokio::sync::mpsc;
 
 /// The tier's role.
-pub const ROLE: &str = "usage";
+pub const ROLE: &str = crate::roles::USAGE;
 /// The tier's port.
 pub const PORT: u16 = 74;
-/// Name of the CPU time ledger, in nanoseconds.
-pub const CPU_LEDGER: &str = "cpu-ns";
-/// Name of the ledger of bytes received and sent.
-pub const BYTES_LEDGER: &str = "bytes";
-
-/// Prefix of the bills' ledgers.
-const BILLED: &str = "billed-";
 
 /// Timeout for a node's answer.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -103,18 +98,6 @@ impl Settings {
     }
 }
 
-/// Records a job's usage in both ledgers and, if billed, in those of the bills.
-pub(crate) fn record_use(id: Id, amounts: Amounts, billed: bool) {
-    for (ledger, amount) in in_ledgers(amounts) {
-        let account = id.client();
-        if billed {
-            let ledger = format!("{BILLED}{ledger}");
-            sim::node::record(Fact::Use { ledger, account, id, amount });
-        }
-        sim::node::record(Fact::Use { ledger, account, id, amount });
-    }
-}
-
 /// Records that a bill contains a job's usage.
 pub(crate) fn record_billed(line: &Line, period: u64) {
     for (ledger, amount) in in_ledgers(line.amounts) {
@@ -144,10 +127,6 @@ pub(crate) fn record_invoice(account: u32, period: u64, total: Amounts) {
         let ledger = format!("{BILLED}{ledger}@{period}");
         sim::node::record(Fact::Total { ledger, account, question: period, amount });
     }
-}
-
-fn in_ledgers(amounts: Amounts) -> [(String, u64); 2] {
-    [(CPU_LEDGER.to_owned(), amounts.cpu_ns), (BYTES_LEDGER.to_owned(), amounts.bytes)]
 }
 
 /// Serves until the process ends, or its disk or port fails.

@@ -140,36 +140,11 @@ fn chain<'a>(imports: &'a BTreeSet<(String, String)>, start: &'a str, end: &str)
     None
 }
 
-/// Imports that close a cycle: the crate, the folder, and the one that it imports.
-const KNOWN_CYCLES: &[(&str, &str, &str)] = &[
-    // Each kind of fault has its effect on the kernel in its own file, and the kernel starts faults.
-    ("sim", "fault", "simulated"),
-    // The profiler also times the history's digest.
-    ("sim", "history", "simulated"),
-    // A tier names the role of another, to see whether the deployment has it.
-    ("system", "api", "balancer"),
-    ("system", "queue", "billing"),
-    // The queue records the usage of a job with the command that finishes it, and the usage tier collects it there.
-    ("system", "queue", "usage"),
-    // Configuration is pushed to the port on which every tier serves HTTP, which the API defines.
-    ("system", "config", "api"),
-    // The store of images is a part of the queue's replicas, and shares their log and state.
-    ("system", "blobs", "queue"),
-];
-
 #[test]
 fn the_folders_of_a_crate_import_each_other_in_no_cycle() {
     let mut wrong = Vec::new();
     for (of_crate, _) in IMPORTS.iter().filter(|(folder, _)| root().join(folder).join("src").is_dir()) {
-        let all = folder_imports(of_crate);
-        let mut imports = all.clone();
-        for (_, from, to) in KNOWN_CYCLES.iter().filter(|(name, ..)| name == of_crate) {
-            if !imports.remove(&((*from).to_owned(), (*to).to_owned())) || chain(&all, to, from).is_none() {
-                wrong.push(format!(
-                    "{of_crate}: {from} -> {to} is in no cycle any more: remove it from the list"
-                ));
-            }
-        }
+        let imports = folder_imports(of_crate);
         let cycles = imports.iter().filter_map(|(from, to)| Some((from, chain(&imports, to, from)?)));
         wrong.extend(cycles.map(|(from, back)| format!("{of_crate}: {from} -> {}", back.join(" -> "))));
     }

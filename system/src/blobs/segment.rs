@@ -1,7 +1,7 @@
 //! The format of a segment: blobs, each with a header.
 
+use super::AsOf;
 use crate::limits::READ_BYTES;
-use crate::queue::state::AsOf;
 use bytes::{BufMut, Bytes, BytesMut};
 use sim::fs::File;
 use sim::history::Digest;

@@ -1,10 +1,10 @@
 //! One replica's blob store: append-only segments with an index in memory.
 
 use super::segment::{self, HEAD_BYTES, Head};
+use super::{AsOf, BLOB_WINDOW_NS};
 use crate::contents;
+use crate::durability::{Durability, make_directory};
 use crate::limits::{GROUP_BLOBS, RECENT_BLOBS};
-use crate::queue::log::{Durability, make_directory};
-use crate::queue::state::{AsOf, BLOB_WINDOW_NS};
 use bytes::Bytes;
 use sim::fs::{self, File};
 use sim::history::Digest;

@@ -2,7 +2,7 @@
 
 use super::document::{Document, FIRST};
 use super::rollout::{Progress, Report, Rollout, Rules, Transition};
-use crate::api::PORT;
+use crate::http::PORT;
 use crate::http::{self, HttpClient};
 use axum::extract::State;
 use axum::http::StatusCode;

@@ -13,9 +13,11 @@
 mod segment;
 mod snapshot;
 
+pub use crate::durability::Durability;
 pub use snapshot::{Snapshot, load_snapshot, save_snapshot};
 
 use super::paxos::{Ballot, Durable, Record, Slot};
+use crate::durability::make_directory;
 use crate::records::OtherVersion;
 use bytes::Bytes;
 use segment::HEAD_BYTES;
@@ -24,15 +26,6 @@ use std::collections::VecDeque;
 use std::io;
 
 const DIRECTORY: &str = "/queue/log";
-
-/// Whether acknowledged data is on disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
-    /// Every batch is synced.
-    Disk,
-    /// Nothing is synced. Unsafe; it shows what syncing is for.
-    Memory,
-}
 
 /// Why a log can't be opened.
 #[derive(Debug, thiserror::Error)]
@@ -307,18 +300,6 @@ pub async fn wipe() -> io::Result<()> {
             for name in fs::read_dir(directory).await? {
                 fs::remove_file(&format!("{directory}/{name}")).await?;
             }
-        }
-    }
-    Ok(())
-}
-
-/// Creates a directory below `/queue` and syncs its entries: a killed process may have left them only in the
-/// cache, where they are visible until a power loss.
-pub(crate) async fn make_directory(durability: Durability, path: &str) -> io::Result<()> {
-    fs::create_dir_all(path).await?;
-    if durability == Durability::Disk {
-        for directory in ["/", "/queue", path] {
-            fs::sync_dir(directory).await?;
         }
     }
     Ok(())

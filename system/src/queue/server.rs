@@ -24,7 +24,7 @@ use super::state::{Batching, First, Limits, State};
 use crate::blobs::{self, BLOBS_PORT, Blobs, store};
 use crate::config::Agent;
 use crate::records::OtherVersion;
-use crate::{billing, rpc, usage};
+use crate::{roles, rpc};
 use peers::Peers;
 use replica::Replica;
 use shared::Shared;
@@ -324,7 +324,7 @@ impl Settings {
             kept_slots: deployment.number("queue.kept-slots"),
             learn_values_max: size("queue.catch-up-values"),
             reads_confirmed: deployment.setting("queue.reads") == "confirmed",
-            billed: deployment.of_role(billing::ROLE).next().is_some(),
+            billed: deployment.of_role(roles::BILLING).next().is_some(),
         })
     }
 }
@@ -344,7 +344,7 @@ fn limits(deployment: &Deployment) -> Limits {
         group_lock: deployment.flag("queue.group-lock"),
         deliveries_max: u32::try_from(deployment.number("queue.max-deliveries")).unwrap_or(u32::MAX),
         retention_ns: nanoseconds(deployment, "queue.retention"),
-        batching: deployment.of_role(usage::ROLE).next().map(|_| Batching {
+        batching: deployment.of_role(roles::USAGE).next().map(|_| Batching {
             lines_max: usize::try_from(deployment.number("usage.batch-lines")).unwrap_or(usize::MAX),
             wait_ns: nanoseconds(deployment, "usage.batch-wait"),
         }),

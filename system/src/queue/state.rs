@@ -24,7 +24,7 @@ mod outbox;
 #[cfg(test)]
 mod tests;
 
-pub use blobs::{AsOf, BLOB_WINDOW_NS, BlobRef};
+pub use crate::blobs::{AsOf, BLOB_WINDOW_NS, BlobRef};
 pub use command::{Command, Effect, Entry, JobResult, NewJob, Reply};
 pub use job::{Grant, Job, Stage};
 pub use outbox::{Amounts, Batch, Batching, Line};

@@ -7,14 +7,15 @@ use super::peers::{Assembly, Peers};
 use super::pending::Pending;
 use super::{ServeError, Settings, value};
 use crate::blobs::store::Store;
+use crate::contents;
 use crate::queue::lease_name;
+use crate::queue::ledgers;
 use crate::queue::log::{LogError, Snapshot};
 use crate::queue::paxos::{Action, Members, Message, Paxos, ReadKind, Record, Replica as ReplicaId, Slot};
 use crate::queue::protocol::{Closed, Request, Response};
 use crate::queue::state::{AsOf, BLOB_WINDOW_NS, Command, Effect, Entry, State};
 use crate::records::OtherVersion;
 use crate::rpc::Incoming;
-use crate::{contents, usage};
 use bytes::Bytes;
 use sim::history::{Digest, Fact};
 use sim::node::record;
@@ -347,7 +348,7 @@ impl Replica {
             Effect::Guarded { id, token, position } => {
                 record(Fact::Guard { lease: lease_name(id), token, position });
             }
-            Effect::Used { id, amounts } => usage::record_use(id, amounts, self.settings.billed),
+            Effect::Used { id, amounts } => ledgers::record_use(id, amounts, self.settings.billed),
             Effect::Quarantined { id, position, reason, key } => {
                 record(Fact::Quarantine { id, position, reason });
                 self.ended(&key);
