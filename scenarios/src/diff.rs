@@ -29,10 +29,9 @@ pub fn lines(divergence: &Divergence, plan: &Plan, names: [&str; 2]) -> Vec<Stri
             lines.push(format!("  by {}", task(side.task.as_ref(), plan)));
         }
     } else {
-        lines.push(format!(
-            "the histories are equal, all {} events; the random draws aren't",
-            divergence.equal
-        ));
+        let is_call = divergence.chance.as_ref().is_some_and(|chance| calls(chance).is_some());
+        let what = if is_call { "system calls" } else { "random draws" };
+        lines.push(format!("the histories are equal, all {} events; the {what} aren't", divergence.equal));
     }
     match &divergence.chance {
         Some(chance) => chance_lines(chance, divergence, plan, names, &mut lines),
@@ -53,6 +52,10 @@ fn chance_lines(
     names: [&str; 2],
     lines: &mut Vec<String>,
 ) {
+    if let Some([one, other]) = calls(chance) {
+        let differences = call_differences(one, other, names);
+        return lines.push(format!("{one} differs, after {} events: {differences}", chance.after_events));
+    }
     lines.push(format!("random draws differ before that, after {} events:", chance.after_events));
     for (name, draw) in names.iter().zip(&chance.draws) {
         lines.push(match draw {
@@ -64,6 +67,25 @@ fn chance_lines(
     for (name, side) in names.iter().zip([one, other]) {
         lines.push(format!("the last draws before it, {name}: {}", draws(side)));
     }
+}
+
+/// Both sides, if they are the same system call of a program.
+fn calls(chance: &DrawDivergence) -> Option<[&Draw; 2]> {
+    let [Some(one), Some(other)] = &chance.draws else { return None };
+    let is_same = (&one.stream, one.count, &one.task) == (&other.stream, other.count, &other.task);
+    (is_same && one.arguments.is_some() && other.arguments.is_some()).then_some([one, other])
+}
+
+fn call_differences(one: &Draw, other: &Draw, [first, second]: [&str; 2]) -> String {
+    let pairs = one.arguments.iter().flatten().zip(other.arguments.iter().flatten());
+    let different = (1..).zip(pairs).filter(|(_, (one, other))| one != other);
+    let mut parts: Vec<String> = different
+        .map(|(number, (one, other))| {
+            format!("argument {number} is {one:#x} ({first}) and {other:#x} ({second})")
+        })
+        .collect();
+    parts.extend((one.bits != other.bits).then(|| "it passes other bytes".to_owned()));
+    parts.join("; ")
 }
 
 fn task(task: Option<&Arc<Task>>, plan: &Plan) -> String {
@@ -81,4 +103,23 @@ fn name(node: NodeIndex, plan: &Plan) -> &str {
 fn draws(side: &Side) -> String {
     let draws: Vec<String> = side.draws.iter().map(Draw::to_string).collect();
     if draws.is_empty() { "none".to_owned() } else { draws.join(", ") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_different_call_is_told_by_what_differs() {
+        let call = |bits, length| Draw {
+            stream: "write".into(),
+            count: 1,
+            bits,
+            arguments: Some(vec![1, 8, length]),
+            task: None,
+        };
+        let told = |other| call_differences(&call(7, 16), &other, ["recorded", "now"]);
+        assert_eq!(told(call(7, 32)), "argument 3 is 0x10 (recorded) and 0x20 (now)");
+        assert_eq!(told(call(9, 16)), "it passes other bytes");
+    }
 }

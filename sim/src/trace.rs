@@ -4,8 +4,8 @@
 
 mod recording;
 
-pub use recording::saw;
 pub(crate) use recording::{begin, drawn, end, enter, event, stream, task};
+pub use recording::{saw, saw_call};
 
 use crate::history::{Event, Fact, Malformed, NodeIndex, Wire};
 use std::collections::VecDeque;
@@ -22,6 +22,7 @@ mod tag {
     pub(super) const NOW: u8 = 2;
     pub(super) const DRAW: u8 = 3;
     pub(super) const EVENT: u8 = 4;
+    pub(super) const CALL: u8 = 5;
 }
 
 /// A task.
@@ -44,6 +45,8 @@ pub struct Draw {
     pub count: u64,
     /// The lowest bits of the value; 0 for a fill.
     pub bits: u16,
+    /// If it is a program's system call, its arguments. `bits` are then a hash of the memory that it reads.
+    pub arguments: Option<Vec<u32>>,
     /// The task that drew; `None` for the simulator.
     pub task: Option<Arc<Task>>,
 }
@@ -199,12 +202,14 @@ impl<'a> Walk<'a> {
                     let number = u64::take(rest)?;
                     self.now = number.checked_sub(1).map(|index| at(&self.tasks, index)).transpose()?;
                 }
-                tag::DRAW => {
+                kind @ (tag::DRAW | tag::CALL) => {
                     let stream = u64::take(rest)?.checked_sub(1).ok_or(Malformed::Number)?;
                     let (count, bits) = (u64::take(rest)?, u64::take(rest)?);
                     let bits = u16::try_from(bits).map_err(|_| Malformed::Number)?;
-                    let draw =
-                        Draw { stream: at(&self.streams, stream)?, count, bits, task: self.now.clone() };
+                    let listed = || (0..u64::take(rest)?).map(|_| u32::take(rest)).collect();
+                    let arguments = (kind == tag::CALL).then(listed).transpose()?;
+                    let (stream, task) = (at(&self.streams, stream)?, self.now.clone());
+                    let draw = Draw { stream, count, bits, arguments, task };
                     if self.draws.len() == DRAWS_SHOWN {
                         self.draws.pop_front();
                     }

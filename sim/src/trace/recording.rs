@@ -88,18 +88,22 @@ pub(crate) fn enter(task: u64) -> u64 {
 #[inline]
 pub(crate) fn drawn(stream: u64, count: u64, value: u64) {
     if stream != 0 {
-        put_drawn(stream, count, value);
+        put_drawn(stream, count, value, None);
     }
 }
 
-fn put_drawn(stream: u64, count: u64, value: u64) {
+fn put_drawn(stream: u64, count: u64, value: u64, arguments: Option<Vec<u32>>) {
     TRACER.with_borrow_mut(|tracer| {
         let Some(tracer) = tracer.as_mut().filter(|tracer| !tracer.is_full()) else { return };
         tracer.put_now();
-        tracer.bytes.push(tag::DRAW);
+        tracer.bytes.push(if arguments.is_some() { tag::CALL } else { tag::DRAW });
         stream.put(&mut tracer.bytes);
         count.put(&mut tracer.bytes);
         (value & 0xffff).put(&mut tracer.bytes);
+        if let Some(arguments) = arguments {
+            (arguments.len() as u64).put(&mut tracer.bytes);
+            arguments.iter().for_each(|argument| argument.put(&mut tracer.bytes));
+        }
     });
 }
 
@@ -108,21 +112,32 @@ fn is_on() -> bool {
     TRACER.with_borrow(Option::is_some)
 }
 
-/// Records input from outside the world, such as the calls of a program, as a hash. Two traces that differ
+/// Records input from outside the world as a hash. Two traces that differ
 /// there show it like a different random draw. `what` is only called if a trace is recorded.
 pub fn saw(what: impl FnOnce() -> (String, u64)) {
-    if !is_on() {
-        return;
+    if is_on() {
+        let (name, value) = what();
+        put_seen(&name, value, None);
     }
-    let (name, value) = what();
-    let stream = stream(&name);
+}
+
+/// Like [`saw`], for a program's system call: its name, a hash of the memory that it reads, and its arguments.
+pub fn saw_call(what: impl FnOnce() -> (String, u64, Vec<u32>)) {
+    if is_on() {
+        let (name, memory, arguments) = what();
+        put_seen(&name, memory, Some(arguments));
+    }
+}
+
+fn put_seen(name: &str, value: u64, arguments: Option<Vec<u32>>) {
+    let stream = stream(name);
     let count = TRACER.with_borrow_mut(|tracer| {
         let counts = &mut tracer.as_mut().expect("it is on").seen;
         let count = counts.entry(stream).or_insert(0);
         *count += 1;
         *count
     });
-    drawn(stream, count, value);
+    put_drawn(stream, count, value, arguments);
 }
 
 /// Records an event.

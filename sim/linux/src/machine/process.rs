@@ -1,5 +1,6 @@
 //! A process: its open files, relations and end.
 
+mod arguments;
 pub(crate) mod bare;
 pub(crate) mod children;
 pub(crate) mod cores;

@@ -241,7 +241,7 @@ pub(crate) async fn live(thread: Rc<Thread>) {
             call::futex => {}
             _ => thread.wakes.set(0),
         }
-        trace::saw(|| (thread.describe(call), thread.digest(call)));
+        trace::saw_call(|| thread.traced(call));
         process.account_for_memory();
         if process.is_over() {
             return;
@@ -271,28 +271,17 @@ impl Thread {
         format!("{} process {} `{name}`", self.process.host.name(), self.process.number)
     }
 
-    /// A hash of the call and the memory that it reads, which must be equal in all runs. Except for the
-    /// library's own calls, which may contain process ids of the machine.
-    fn digest(&self, call: Call) -> u64 {
+    /// What must be equal in all runs: a hash of the memory that the call reads, and its arguments. Except for the library's
+    /// own calls, which may contain process ids of the machine.
+    fn traced(&self, call: Call) -> (String, u64, Vec<u32>) {
         if call::name(call.number).is_none() {
-            return digest([call.number as u64]);
+            return (self.describe(call), digest([call.number as u64]), Vec::new());
         }
         let read = self.process.host.shared.slot(self.slot, |slot| {
             let read = meaning(call.number, &slot.data[..slot.lent as usize]);
             digest(read.iter().map(|byte| u64::from(*byte)))
         });
-        // Other registers may contain anything.
-        let used = match call::name(call.number).unwrap_or_default() {
-            "read" | "write" | "readv" | "writev" | "pread64" | "pwrite64" | "sendto" | "recvfrom"
-            | "lseek" | "connect" | "bind" | "socket" | "openat" | "mmap" | "mprotect" => 3,
-            "dup2" | "kill" | "listen" | "setpgid" | "shutdown" | "ftruncate" | "munmap" | "futex"
-            | "fcntl" => 2,
-            "getpid" | "getppid" | "gettid" | "getuid" | "geteuid" | "getgid" | "getegid" | "getpgrp"
-            | "setsid" | "sync" | "fork" | "vfork" | "pause" | "sched_yield" | "rt_sigreturn"
-            | "munlockall" | "inotify_init" | "restart_syscall" => 0,
-            _ => 1,
-        };
-        digest(call.args.into_iter().take(used).chain([call.number as u64, read]))
+        (self.describe(call), read, super::arguments::used(call))
     }
 
     /// Ends it. The process continues unless it was the last thread.
