@@ -1,17 +1,21 @@
 //! `updates`: no confirmed update is lost to another one.
 
+mod counting;
+
 use crate::names::Names;
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
+use counting::{Client, Counting};
 use sim::history::{Digest, Event, Fact, Id};
 use sim::plan::Plan;
 use std::collections::BTreeMap;
 
 /// A counter, which starts at 0, ends as the sum of its additions. A value is replaced only once for each time it was written.
+/// A plain write replaces what its client has read, if each write of the key adds the same amount to that.
 pub const LAW: Law = Law {
     name: "updates",
     sentence: "no update is lost: counters add up, and only one update replaces each value",
-    needs: "a `sum` after an `add`, or two confirmed updates that name the value that they replace",
+    needs: "a `sum` after an `add`, or two confirmed updates that name or count up the value that they replace",
     survives: &[],
     make: |plan| Box::new(Updates::new(plan)),
 };
@@ -28,6 +32,11 @@ struct Updates {
     versions: BTreeMap<Version, Uses>,
     /// When the last answered read of each key began.
     read_ns: BTreeMap<String, u64>,
+    /// The texts of values that programs have printed.
+    texts: BTreeMap<Digest, String>,
+    /// What each client found last in each key, until it writes that.
+    found: BTreeMap<(Client, String), Digest>,
+    countings: BTreeMap<String, Counting>,
     /// Whether a read has found concurrent values, so that two writes over one value both stay.
     has_siblings: bool,
     violations: Violations,
@@ -77,6 +86,9 @@ impl Updates {
             counters: BTreeMap::new(),
             versions: BTreeMap::new(),
             read_ns: BTreeMap::new(),
+            texts: BTreeMap::new(),
+            found: BTreeMap::new(),
+            countings: BTreeMap::new(),
             has_siblings: false,
             violations: Violations::default(),
             judged: 0,
@@ -93,6 +105,14 @@ impl Updates {
         let at_start = usize::from(to.1.is_none());
         self.versions.entry(to.clone()).or_insert_with(|| Uses { set: at_start, ..Uses::default() }).set += 1;
         self.open.insert(id, Operation::Change { to, from, event: event.clone() });
+    }
+
+    /// The value that the client of a plain write has just read.
+    fn read_before(&mut self, client: Client, key: &str, value: Digest) -> Option<Digest> {
+        let found = self.found.remove(&(client, key.to_owned()))?;
+        let (before, after) = (self.texts.get(&found)?, self.texts.get(&value)?);
+        self.countings.entry(key.to_owned()).or_default().note(client, before, after);
+        Some(found)
     }
 
     fn end(&mut self, at_ns: u64, id: Id, is_written: bool) {
@@ -119,6 +139,13 @@ impl Updates {
             let (least, most) = (confirmed.0 + counter.possible.1, counter.possible.0 + confirmed.1);
             counter.last = Some((event.clone(), *amount, least, most));
         }
+        if let (Fact::Found { values, .. }, false) = (&event.fact, self.texts.is_empty()) {
+            let place = ((event.node, id.client()), key.clone());
+            match values[..] {
+                [value] => self.found.insert(place, value),
+                _ => self.found.remove(&place),
+            };
+        }
         self.read_ns.insert(key, begun_ns);
     }
 
@@ -135,24 +162,34 @@ impl Updates {
             self.violations.add(at_ns, shape, None, message, self.names.line(event));
         }
         let mut updates = 0;
-        for ((key, _), Uses { set, replaced, replaced_ns }) in &self.versions {
+        for ((key, value), Uses { set, replaced, replaced_ns }) in &self.versions {
             // Two plain writes over one value are right in a store that keeps both.
             let is_single = !self.has_siblings && self.read_ns.get(key) >= Some(replaced_ns);
-            let counts =
-                |(_, event): &&(Id, Event)| is_single || matches!(event.fact, Fact::CompareAndSet { .. });
+            let is_counter = self.countings.get(key).is_some_and(Counting::is_counter);
+            let counts = |(_, event): &&(Id, Event)| match &event.fact {
+                Fact::Write { over, .. } => is_single && (is_counter || named(over).is_some()),
+                _ => true,
+            };
             let replaced: Vec<_> = replaced.iter().filter(counts).collect();
             updates += replaced.len() as u64;
             if let [.., (one, first), (other, second)] = replaced[..]
                 && replaced.len() > *set
             {
+                let text = value.and_then(|value| self.texts.get(&value));
+                let value = text.map_or_else(|| "the same value".to_owned(), |text| format!("{text:?}"));
                 let message =
-                    format!("an update of `{key}` is lost: {one} and {other} both replaced the same value");
+                    format!("an update of `{key}` is lost: {one} and {other} both replaced {value}");
                 let lines = vec![self.names.line(first), self.names.line(second)];
                 self.violations.add_all(at_ns, "a lost update", Some(*other), message, lines);
             }
         }
         self.judged += updates.saturating_sub(1);
     }
+}
+
+/// The one value that a write says it replaces.
+fn named(over: &[Digest]) -> Option<Digest> {
+    if let [one] = over { Some(*one).filter(|one| *one != Digest::ANY) } else { None }
 }
 
 impl Invariant for Updates {
@@ -167,8 +204,7 @@ impl Invariant for Updates {
                 self.change(event, *id, (key.clone(), Some(*value)), Some(expected.first().copied()));
             }
             Fact::Write { id, key, value, over } if self.programs || !self.versions.is_empty() => {
-                let from =
-                    if let [one] = over[..] { Some(one).filter(|one| *one != Digest::ANY) } else { None };
+                let from = named(over).or_else(|| self.read_before((event.node, id.client()), key, *value));
                 self.change(
                     event,
                     *id,
@@ -179,6 +215,7 @@ impl Invariant for Updates {
             Fact::Delete { id, key, .. } if self.programs || !self.versions.is_empty() => {
                 self.change(event, *id, (key.clone(), None), None);
             }
+            Fact::Value { value, text } => drop(self.texts.insert(*value, text.clone())),
             Fact::Written { id } => self.end(event.at_ns, *id, true),
             Fact::NotWritten { id } => self.end(event.at_ns, *id, false),
             Fact::Read { id, key, .. } => {

@@ -13,6 +13,17 @@ for number in range(3):
         balance += 0 if bug == "lost-update" and number == 1 else 10
 hogwash.read("balance").sum(balance)
 
+# A number is read, and written back with one more. Nothing says what a write replaces.
+likes = 0
+for number in range(12):
+    found = likes - 1 if bug == "overwritten" and number == 8 else likes
+    if number:
+        hogwash.read("likes").found(f"{found} likes")
+    likes = found + 1
+    with hogwash.write("likes", f"{likes} likes"):
+        time.sleep(0.01)
+hogwash.read("likes").found(f"{likes} likes")
+
 owner = None
 for user in ("ann", "bob"):
     with hogwash.compare_and_set("seat", None, user) as booking:
