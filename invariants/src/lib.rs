@@ -63,6 +63,7 @@ mod general;
 mod ids;
 mod image_service;
 pub mod linearizability;
+pub mod logs;
 mod names;
 mod on_request;
 mod opt_in;

@@ -1,6 +1,7 @@
 //! What a single run shows: its verdicts, measures and requests, in words.
 
 pub(crate) mod causality;
+pub(crate) mod clues;
 pub mod compare;
 pub(crate) mod conclusion;
 pub(crate) mod happened;

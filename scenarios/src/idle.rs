@@ -1,12 +1,12 @@
-//! Faults that can't happen: they wait for load on nodes that never compute, which only a run shows, or their trigger has no
-//! node.
+//! Faults that can't happen: their trigger has no node, or a run shows that they wait for load on nodes that never compute, or
+//! aim at a leader that no program names.
 
 use crate::diagnostics::{Diagnostic, one_of};
 use crate::planner;
 use crate::runner::{self, Options};
 use crate::scenario::{Scenario, When};
 use sim::duration_text::readable;
-use sim::fault::{Cause, Load, Trigger, WHERE_IT_HAPPENED};
+use sim::fault::{Cause, LEADER_OF, Load, Trigger, WHERE_IT_HAPPENED};
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::world::Limits;
@@ -16,7 +16,8 @@ use std::sync::Arc;
 /// The budget of the run. If it isn't enough, nothing is reported.
 const POLLS_MAX: u64 = 20_000_000;
 
-/// A problem for each fault of `scenario` that can't happen. Runs seed 0 if a fault waits for load.
+/// A problem for each fault of `scenario` that can't happen. Runs seed 0 if a fault waits for load, or needs a program's word
+/// on who leads.
 pub fn triggers(scenario: &Scenario, stack: &Arc<dyn Stack>) -> Vec<Diagnostic> {
     let waits = scenario.faults.iter().filter_map(|fault| {
         let When::After { event, .. } = &fault.when else { return None };
@@ -42,7 +43,33 @@ pub fn triggers(scenario: &Scenario, stack: &Arc<dyn Stack>) -> Vec<Diagnostic> 
         let roles = format!("roles that compute: {}", one_of(busy.iter().map(String::as_str)));
         Some(Diagnostic::of_file(title).help(help).help(roles))
     };
-    waits.iter().filter_map(problem).chain(without_node(scenario)).collect()
+    waits
+        .iter()
+        .filter_map(problem)
+        .chain(without_node(scenario))
+        .chain(without_leader(scenario, stack))
+        .collect()
+}
+
+/// The error of a run until a fault hits the leader of programs without a `leader` command, which must print `lead` facts.
+fn without_leader(scenario: &Scenario, stack: &Arc<dyn Stack>) -> Option<Diagnostic> {
+    let mut plan = planner::plan(scenario, stack.as_ref(), None, 0, &[]).ok()?;
+    let is_unnamed = |role: &str| {
+        sim::stack::program_roles(&plan.settings).any(|program| program == role)
+            && plan.nodes.iter().filter(|node| node.role == role).count() > 1
+            && !plan.settings.contains_key(&format!("{role}.leader"))
+    };
+    let needs_one = |fault: &&sim::fault::Fault| {
+        fault.inject.targets().iter().filter_map(|target| target.strip_prefix(LEADER_OF)).any(is_unnamed)
+    };
+    let first = plan.faults.iter().filter(needs_one).min_by_key(|fault| fault.start_ns)?.clone();
+    if first.after.is_none() {
+        (plan.duration_ns, plan.drain_ns) = (first.start_ns + 1, 0);
+    }
+    let limits = Limits { polls: Some(POLLS_MAX), ..Limits::default() };
+    let report = runner::run(&plan, stack, Options { limits, ..Options::default() }).ok()?;
+    let error = report.nothing_served.filter(|_| report.is_error)?;
+    Some(Diagnostic::of_file(format!("the fault `{}` can't happen", first.name)).help(error))
 }
 
 /// Faults that target the node of an event without a node: the start or end of another fault.

@@ -72,6 +72,8 @@ pub struct RunReport {
     pub is_error: bool,
     /// The longest outage, if any request failed.
     pub outage: Option<Outage>,
+    /// The files that power losses changed.
+    pub power_losses: Vec<world::PowerLoss>,
     /// The marks that it reached.
     pub coverage: Coverage,
     /// Why it was cut off, if it was.
@@ -224,6 +226,7 @@ pub fn run(plan: &Plan, stack: &Arc<dyn Stack>, options: Options<'_>) -> Result<
         nothing_served,
         is_error,
         outage,
+        power_losses: outcome.power_losses,
         coverage: outcome.coverage,
         cut_off: outcome.cut_off,
         stored: None,

@@ -216,9 +216,7 @@ pub fn end_load() {
 /// Does to the disk of `node` what a power loss does. Its open files are closed.
 pub fn lose_unsynced(node: NodeIndex) {
     kernel::with(|kernel| {
-        let now_ns = kernel.event_queue.now_ns();
-        let disk = &mut kernel.node(node).disk;
-        let (unsynced_bytes, synced) = (disk.power_loss(now_ns), disk.take_damage());
+        let (unsynced_bytes, synced) = (kernel.lose_unsynced(node), kernel.node(node).disk.take_damage());
         kernel.record(node, Fact::DiskLoss { unsynced_bytes, synced });
     });
 }

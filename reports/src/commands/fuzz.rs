@@ -230,6 +230,7 @@ fn ended(run: &Run, result: &RunResult) -> Value {
         line["verdicts"] = json!(summary.verdicts);
         line["violations"] = json!(summary.violations);
         line["nothing-served"] = json!(summary.nothing_served);
+        line["outage"] = json!(summary.outage.map(crate::forms::json::outage));
     } else {
         line["failed"] = json!(result);
     }
@@ -329,6 +330,8 @@ fn failure(program: &Program, one: &fuzz::Failure, started: &Started, with_page:
         message: one.broken.first().map_or(trouble, |(root, _)| root.message.clone()),
         cause: run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),
         runs: one.runs,
+        seed: one.first.seed,
+        outage: None,
         seeds: one.seeds.iter().copied().collect(),
         reproduce: started.command(&program.call(), &one.first, plan),
         page: run.filter(|_| with_page).and_then(|_| page(program, plan?)),
@@ -380,7 +383,8 @@ fn finished(
     let failures = summary.failures.iter().zip(&report.failures).map(|(one, shown)| {
         json!({"scenario": one.first.scenario, "variant": one.first.variant, "seed": one.first.seed,
             "seed-text": one.first.seed.to_string(), "runs": one.runs, "laws": shown.laws, "message": shown.message,
-            "reproduce": shown.reproduce, "plan": one.plan, "page": shown.page})
+            "reproduce": shown.reproduce, "plan": one.plan, "page": shown.page,
+            "outage": shown.outage.map(crate::forms::json::outage)})
     });
     let failures: Vec<Value> = failures.collect();
     json!({"v": 1, "type": "fuzz-finished", "runs": summary.runs, "held": summary.held,
@@ -391,7 +395,8 @@ fn finished(
         "never-tried": crate::batch::untried::json(&crate::batch::untried::tables(program.stack.as_ref(), summary)),
         "never-fired": exercised::never_fired(program, summary), "never-happened": results.idle,
         "without-effect": results.without_effect, "untested": summary.untested,
-        "nothing-served": summary.nothing_served, "undecided": summary.undecided, "sim-ns": summary.sim_ns,
+        "nothing-served": summary.nothing_served, "undecided": summary.undecided,
+        "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
         "wall-ns": summary.wall_ns, "guided": summary.guided, "situations": summary.situations,
         "timed-out": summary.timed_out, "not-tried": how.left, "lost": summary.lost, "interrupted": summary.interrupted})
 }

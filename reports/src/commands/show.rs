@@ -2,6 +2,7 @@
 
 use crate::exit::Exit;
 use crate::program::Program;
+use crate::run::clues;
 use crate::run::conclusion::{self, RunVerdict, title};
 use crate::run::happened::Happened;
 use crate::run::measures::Figures;
@@ -51,6 +52,7 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
         line["unmodelled"] = json!(happened.unmodelled(&report.plan));
         line["versions"] = json!(happened.versions(&report.plan));
         line["run-error"] = json!(report.nothing_served.as_ref().filter(|_| report.is_error));
+        clues::add_to(&mut line, report, happened);
         line["reproduce"] = json!(reproduce.line());
         println!("{line}");
         return;
@@ -80,6 +82,9 @@ fn details(program: &Program, shown: &Shown<'_>) {
     }
     for fault in happened.never(&report.plan) {
         println!("  never happened: {}", describe::fault(fault));
+    }
+    for text in clues::lost_files(report).filter(|_| report.plan.is_programs()) {
+        println!("  unsynced: {}", harmless(&text));
     }
     happened.unanswered(&report.plan).iter().for_each(|call| println!("  {call}"));
     happened.versions(&report.plan).iter().for_each(|version| println!("  {version}"));

@@ -18,9 +18,8 @@ use render::terminal::Paint;
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
-use sim::text::counted;
-use sim::text::quoted;
-use std::collections::BTreeSet;
+use sim::text::{counted, harmless, quoted};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -101,6 +100,8 @@ struct Described {
     notes: Vec<String>,
     /// The services whose Dockerfiles install something that `--build` hasn't.
     unbuilt: Vec<String>,
+    /// By service, the commands of its Dockerfile that no build runs.
+    skipped: BTreeMap<String, Vec<String>>,
     /// Why its application can't run, if only what serves it is left.
     missing_application: Option<String>,
 }
@@ -136,7 +137,7 @@ fn run(
     described: Described,
     before: Option<&[Answer]>,
 ) -> Result<Exit> {
-    let Described { plan, notes, unbuilt, .. } = described;
+    let Described { plan, notes, unbuilt, skipped, .. } = described;
     let begun = Instant::now();
     let mut system = System {
         stack: &program.stack,
@@ -151,11 +152,9 @@ fn run(
     let mut start = match system.start()? {
         _ if system.stop.load(Ordering::Relaxed) => return Ok(Exit::Interrupted),
         Ok(start) => start,
-        Err(failure) => return Ok(not_served(program, &failure, &unbuilt)),
+        Err(failure) => return Ok(not_served(program, &failure, &unbuilt, &skipped)),
     };
-    start.warnings.extend(
-        unbuilt.iter().map(|name| format!("the build steps of {name} are skipped: `--build` runs them")),
-    );
+    start.warnings.extend(build_warnings(&unbuilt, &skipped));
     if let Some(path) = arguments.rules.as_ref().filter(|path| !path.exists()) {
         let rules = start.rules.as_ref().context(
             "`--rules` needs an OpenAPI description or a HAR file, and an operation with an effect",
@@ -261,6 +260,7 @@ fn ask(
 fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
+    let mut skipped = BTreeMap::new();
     let scenario = if import::is_compose(path) {
         let mut project = Project::read(path, &arguments.compose.selection())?;
         project.notes.iter().for_each(|note| say(program, &format!("note: {note}")));
@@ -271,6 +271,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
         }
         let origin = project.scenario_path();
         let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
+        skipped = project.skipped_steps();
         (notes, missing_application) = (project.notes, project.missing_application);
         Scenario::parse(text.as_bytes(), &origin.display().to_string(), stack)?
     } else if path.is_dir() && arguments.system.starts_with(['.', '/']) {
@@ -294,7 +295,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
         settings.extend(limit_ns.map(|limit_ns| (key.to_owned(), format!("{limit_ns}ns"))));
     }
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
-    Ok(Described { plan: system::prepared(plan), notes, unbuilt, missing_application })
+    Ok(Described { plan: system::prepared(plan), notes, unbuilt, skipped, missing_application })
 }
 
 /// The command that runs hogwash with this store.
@@ -371,14 +372,43 @@ fn chosen(
     all.into_iter().chain(possible).filter(|question| ids.remove(&question.id)).collect()
 }
 
+/// What the images of services lack.
+fn build_warnings(unbuilt: &[String], skipped: &BTreeMap<String, Vec<String>>) -> Vec<String> {
+    const NAMED_MOST: usize = 3;
+    const CHARS_MOST: usize = 60;
+    let named = |command: &String| match command.char_indices().nth(CHARS_MOST) {
+        Some((end, _)) => format!("`{}…`", &command[..end]),
+        None => format!("`{command}`"),
+    };
+    let of_service = |(name, commands): (&String, &Vec<String>)| {
+        let mut named: Vec<String> = commands.iter().take(NAMED_MOST).map(named).collect();
+        named.extend(
+            (commands.len() > NAMED_MOST).then(|| format!("and {} more", commands.len() - NAMED_MOST)),
+        );
+        harmless(&format!(
+            "these build steps of {name} can't run here, and are skipped: {}",
+            named.join(", ")
+        ))
+    };
+    let unbuilt =
+        unbuilt.iter().map(|name| format!("the build steps of {name} are skipped: `--build` runs them"));
+    unbuilt.chain(skipped.iter().map(of_service)).collect()
+}
+
 /// Says why the system can't be asked.
-fn not_served(program: &Program, failure: &Failure, unbuilt: &[String]) -> Exit {
+fn not_served(
+    program: &Program,
+    failure: &Failure,
+    unbuilt: &[String],
+    skipped: &BTreeMap<String, Vec<String>>,
+) -> Exit {
     eprintln!("error: the system doesn't work, even without faults");
-    failure
-        .reasons
-        .iter()
-        .filter(|reason| unbuilt.is_empty() || !reason.contains("apt-get"))
-        .for_each(|reason| eprintln!("  {reason}"));
+    failure.reasons.iter().for_each(|reason| eprintln!("  {reason}"));
+    // A build may install them.
+    for name in failure.missing.iter().filter(|_| unbuilt.is_empty()) {
+        eprintln!("  {}", programs::packages::missing(name));
+    }
+    build_warnings(&[], skipped).iter().for_each(|warning| eprintln!("  {warning}"));
     if let Some(run) = &failure.run {
         eprintln!("all that the programs say: {} events {run} --kind note", call(program));
     }

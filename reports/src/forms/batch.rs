@@ -6,6 +6,7 @@ use crate::forms::spool::{Spool, Text};
 use crate::run::conclusion::listed;
 use crate::run::reproduce::{Started, is_file, quoted};
 use crate::run::words::brief;
+use invariants::outage::Outage;
 use render::junit::{self, Case, Counts, Outcome, Problem};
 use render::markdown;
 use scenarios::expectation::Judgement;
@@ -39,8 +40,12 @@ pub(crate) struct Failure {
     pub(crate) cause: Vec<String>,
     /// Number of runs.
     pub(crate) runs: u64,
+    /// The seed of the first.
+    pub(crate) seed: u64,
     /// The smallest of their seeds.
     pub(crate) seeds: Vec<u64>,
+    /// The longest outage in the first one.
+    pub(crate) outage: Option<Outage>,
     /// The command that reproduces the first one.
     pub(crate) reproduce: String,
     /// Its page.
@@ -79,6 +84,8 @@ struct Suite {
 pub(crate) struct Batch<'a> {
     pub(crate) summary: &'a Summary,
     pub(crate) failures: Vec<Failure>,
+    /// The longest outage of all runs, and its run.
+    pub(crate) longest: Option<(Outage, Run)>,
     started: &'a Started,
     call: String,
     /// How often each name of a guided run was given. Several can have one seed.
@@ -109,13 +116,17 @@ impl<'a> Batch<'a> {
             Spool::new(part.into())
         };
         let junit = junit.map(|path| (path, spool(path)));
-        Self { summary, failures, started, call, guided: BTreeMap::new(), suites: BTreeMap::new(), junit }
+        let (guided, suites) = Default::default();
+        Self { summary, failures, longest: None, started, call, guided, suites, junit }
     }
 
     /// Adds a run.
     #[expect(clippy::cast_precision_loss, reason = "milliseconds are shown")]
     pub(crate) fn add(&mut self, run: &Run, result: &RunResult) -> io::Result<()> {
         let target = target(run);
+        if let RunResult::Ended(summary) = result {
+            summary.outage.iter().for_each(|outage| self.note_outage(run, *outage));
+        }
         if self.junit.is_none() {
             self.suites.entry(target).or_default().runs += 1;
             return Ok(());
@@ -152,6 +163,22 @@ impl<'a> Batch<'a> {
             }
         };
         self.case(run, outcome, seconds)
+    }
+
+    fn note_outage(&mut self, run: &Run, outage: Outage) {
+        let is_first = |one: &&mut Failure| one.seed == run.seed && one.target == target(run);
+        self.failures.iter_mut().filter(is_first).for_each(|one| one.outage = Some(outage));
+        // Runs end in any order, so the seed decides between equal ones.
+        let rank = |outage: &Outage, run: &Run| (outage.length_ns(), std::cmp::Reverse(run.seed));
+        if self.longest.as_ref().is_none_or(|(known, other)| rank(known, other) < rank(&outage, run)) {
+            self.longest = Some((outage, run.clone()));
+        }
+    }
+
+    /// The longest outage of all runs as a sentence, if any request failed.
+    fn longest_outage(&self) -> Option<String> {
+        let (outage, run) = self.longest.as_ref()?;
+        Some(format!("longest outage: {outage}, in {}, seed {}", target(run), run.seed))
     }
 
     /// Adds runs that weren't tried. Without a JUnit file, nobody sees them one by one.
@@ -230,14 +257,15 @@ impl<'a> Batch<'a> {
         of_target.map(case).collect()
     }
 
-    /// The end of the log: the failures.
+    /// The end of the log: the longest outage, and the failures.
     pub(crate) fn lines(&self) -> Vec<String> {
-        let mut lines = Vec::new();
+        let mut lines = Vec::from_iter(self.longest_outage());
         for one in &self.failures {
             lines.push(format!("FAIL {}: {}", one.target, one.headline(&self.seeds(one))));
             let message = one.message.lines().skip(usize::from(one.laws.is_empty()));
             lines.extend(message.map(|line| format!("     {}", brief(line))));
             lines.extend(one.cause.iter().map(|cause| format!("     {cause}")));
+            lines.extend(one.outage.map(|outage| format!("     outage: {outage}")));
             lines.extend(one.which().map(|seeds| format!("     {seeds}")));
             lines.push(format!("     Reproduce with: {}", one.reproduce));
             lines.extend(one.page.iter().map(|page| format!("     Page: {page}")));
@@ -303,6 +331,9 @@ impl<'a> Batch<'a> {
     /// The summary in Markdown.
     pub(crate) fn markdown(&self) -> String {
         let mut text = format!("### hogwash: {}\n\n", self.outcome());
+        if let Some(outage) = self.longest_outage() {
+            let _ = writeln!(text, "{}\n", markdown::escaped(&outage));
+        }
         for (title, message) in self.other_failures() {
             let _ = writeln!(text, "{}: {}\n", markdown::escaped(&title), markdown::escaped(&message));
         }

@@ -3,6 +3,7 @@
 use crate::run::ledger::Ledger;
 use crate::run::measures::Latencies;
 use crate::run::past::PastRun;
+use invariants::outage::Outage;
 use scenarios::store::RunSummary;
 use serde_json::{Value, json};
 
@@ -18,12 +19,6 @@ pub(crate) fn finished(summary: &RunSummary, plan: Option<String>) -> Value {
             "fingerprint": broken.fingerprint,
             "evidence": broken.evidence,
         })
-    });
-    let outage = summary.outage.map(|outage| {
-        let mut value = json!(outage);
-        (value["length-ns"], value["failed-share"]) =
-            (json!(outage.length_ns()), json!(outage.failed_share()));
-        value
     });
     json!({
         "v": 1,
@@ -42,9 +37,16 @@ pub(crate) fn finished(summary: &RunSummary, plan: Option<String>) -> Value {
         "exercised": summary.exercised,
         "violations": violations.collect::<Vec<_>>(),
         "nothing-served": summary.nothing_served,
-        "outage": outage,
+        "outage": summary.outage.map(outage),
         "plan": plan,
     })
+}
+
+/// An outage, with its length and its share of failed requests.
+pub(crate) fn outage(outage: Outage) -> Value {
+    let mut value = json!(outage);
+    (value["length-ns"], value["failed-share"]) = (json!(outage.length_ns()), json!(outage.failed_share()));
+    value
 }
 
 /// The same line for a stored run, with its ledger and latencies.

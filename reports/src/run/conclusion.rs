@@ -1,5 +1,6 @@
 //! Summarizes a run on one screen: verdict, violations, faults, and P^N compared with the measured value.
 
+use crate::run::clues;
 use crate::run::happened::Happened;
 use crate::run::measures::Figures;
 use crate::run::sharing::Sharing;
@@ -28,6 +29,8 @@ const VIOLATIONS_MOST: usize = 3;
 const REASONS_MOST: usize = 2;
 /// Maximum number of lines for faults.
 const FAULT_LINES_MOST: usize = 4;
+/// Maximum number of power losses whose files are named.
+const POWER_LOSSES_MOST: usize = 2;
 
 /// The verdict on a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,7 +106,13 @@ pub(crate) fn lines(
     stack: &dyn Stack,
 ) -> Vec<String> {
     let mut lines = broken(&report.laws, report.plan.is_programs());
+    let is_explained = report.plan.is_programs() && !lines.is_empty();
     lines.extend(done(report, happened, stack));
+    if is_explained {
+        let lost = clues::lost_files(report).take(POWER_LOSSES_MOST).map(|text| ("unsynced", text));
+        let all = lost.chain(clues::quotes(report, happened).map(|text| ("new log", text)));
+        lines.extend(all.flat_map(|(label, text)| wrapped(label, &text, PROGRAM_LINES_MOST)));
+    }
     lines.extend(promised(sharing));
     lines.extend(figures.and_then(Figures::line).map(|text| line("requests", &text)));
     lines.extend(report.outage.map(|outage| line("outage", &outage.to_string())));

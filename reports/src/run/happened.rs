@@ -37,6 +37,8 @@ pub(crate) struct Happened {
     killed: BTreeMap<(NodeIndex, String), u32>,
     /// System calls that hogwash can't answer, with their program and effect, and their callers.
     unanswered: BTreeMap<[String; 3], BTreeSet<NodeIndex>>,
+    /// What the nodes have logged.
+    pub(crate) lines: invariants::logs::Lines,
 }
 
 /// A fault that took effect.
@@ -87,6 +89,7 @@ impl Happened {
                     .or_default()
                     .insert(event.node);
             }
+            Fact::Note { text } => self.lines.add(event.node, event.at_ns, text),
             Fact::InvalidFact { why, .. } => {
                 self.invalid.get_or_insert_with(|| (event.node, why.clone(), 0)).2 += 1
             }
@@ -117,6 +120,12 @@ impl Happened {
             }
             _ => {}
         }
+    }
+
+    /// When the first fault began, and when the last ended.
+    pub(crate) fn span(&self) -> Option<(u64, u64)> {
+        let ends = self.faults.values().map(|began| began.end_ns.unwrap_or(u64::MAX));
+        self.faults.values().map(|began| began.at_ns).min().zip(ends.max())
     }
 
     /// Accepted requests that were never done.

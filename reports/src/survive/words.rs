@@ -31,6 +31,7 @@ pub(super) fn class(class: Class) -> &'static str {
         Class::WrongResult => "wrong result",
         Class::NoRecovery => "no recovery",
         Class::Outage => "outage",
+        Class::Transient => "transient",
         Class::Configuration => "configuration",
     }
 }
@@ -139,6 +140,8 @@ pub(super) fn caveats(plan: &Plan, start: &Start, answers: &[Answer]) -> Vec<Str
         names(&|role| stores.iter().any(|store| store.is_probe && store.name == role.name))
             .map(|names| format!("hogwash writes probe keys of its own to {names}, and reads them back")),
         names(&|role| role.is_cache).map(|names| format!("taken as a cache, which may lose data and which users should do without: {names}")),
+        names(&|role| !role.is_cache && start.expiring.contains(&role.name))
+            .map(|names| format!("all that the application writes to {names} expires, so it may lose data")),
         names(&|role| role.restart == Restart::Never)
             .map(|names| format!("nothing restarts {names}: after a stop or power loss, `back after` counts from a start by hand")),
         names(&|role| entrances.contains(&role.name) && role.nodes.len() > 1 && !role.is_store())

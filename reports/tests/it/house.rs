@@ -52,7 +52,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("invariants", &["sim"]),
     ("scenarios", &["sim", "invariants"]),
     ("scenarios/import", &["sim", "scenarios", "programs"]),
-    ("scenarios/survive", &["sim", "scenarios", "invariants", "programs"]),
+    ("scenarios/survive", &["sim", "decode", "scenarios", "invariants", "programs"]),
     ("reports/render", &["sim"]),
     ("reports/review", &["sim", "scenarios", "invariants", "render"]),
     (

@@ -21,20 +21,20 @@ while True:
         time.sleep(0.001)
 "'''"#;
 
-/// The exit code and the JSON of `hogwash run`, where `x.toml` has `scenario`.
-fn run(scenario: &str, arguments: &[&str]) -> (i32, Value) {
+/// The exit code of `hogwash` and both its outputs, where `x.toml` has `scenario`.
+fn hogwash(scenario: &str, arguments: &[&str]) -> (i32, String, String) {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("x.toml"), format!("name = 'x'\n{scenario}")).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
-    let output = command
-        .args(["run", "--message-format", "json"])
-        .args(arguments)
-        .current_dir(&folder)
-        .output()
-        .unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
-    let line = text.lines().last().unwrap_or_else(|| panic!("{}", String::from_utf8_lossy(&output.stderr)));
-    (output.status.code().unwrap(), serde_json::from_str(line).unwrap())
+    let output =
+        Command::new(env!("CARGO_BIN_EXE_hogwash")).args(arguments).current_dir(&folder).output().unwrap();
+    let [text, errors] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    (output.status.code().unwrap(), text, errors)
+}
+
+/// The exit code and the JSON of `hogwash run`.
+fn run(scenario: &str, arguments: &[&str]) -> (i32, Value) {
+    let (code, text, errors) = hogwash(scenario, &[&["run", "--message-format", "json"], arguments].concat());
+    (code, serde_json::from_str(text.lines().last().unwrap_or_else(|| panic!("{errors}"))).unwrap())
 }
 
 #[test]
@@ -47,6 +47,7 @@ fn each_bug_of_the_example_breaks_its_law_alone() {
     );
     for (variant, law) in [
         ("lost-update", "updates"),
+        ("overwritten", "updates"),
         ("both-win", "updates"),
         ("dropped-job", "jobs"),
         ("undone-deletion", "store"),
@@ -86,6 +87,11 @@ fn an_outage_is_a_violation_if_only_a_redundant_part_failed_or_it_misses_its_tar
     assert_eq!(run(&scenario(1), &["x.toml", "--errors-for", "5s"]).0, 1);
     assert_eq!(run(&scenario(2), &["x.toml"]).1["verdicts"]["outages"], "violated");
     assert_eq!(run(&scenario(2), &["x.toml", "--errors-for", "20s"]).0, 0);
+    let (code, text, _) = hogwash(&scenario(1), &["fuzz", "x.toml", "--seeds", "1"]);
+    assert!(
+        code == 0 && text.contains("longest outage: 1") && text.contains("(100 %), in x, seed 0"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -98,8 +104,61 @@ fn the_leader_of_programs_is_asked_for_and_never_guessed() {
     };
     let (code, line) = run(&scenario(""), &["x.toml"]);
     assert!(code == 4 && line["run-error"].as_str().unwrap().starts_with("no leader of db"), "{line}");
+    let (code, _, errors) = hogwash(&scenario(""), &["check", "x.toml"]);
+    assert!(code == 2 && errors.contains("no leader of db"), "{errors}");
     let (_, line) = run(&scenario("leader = 'test $(hostname) = db-2'"), &["x.toml"]);
     assert!(line["run-error"].is_null() && line["verdicts"]["processes"] == "held", "{line}");
+}
+
+#[test]
+fn a_violation_names_the_files_that_a_power_loss_took_and_the_new_lines_of_logs() {
+    let scenario = r#"duration = '12s'
+nodes.db.run = '''sh -c 'if [ -e /id ] && [ ! -s /id ]; then for n in 1 2 3; do echo "the id has expired $n"; done; exit 1; fi
+    touch /id; sync; echo 1234 >/id; sleep 99' '''
+[[fault]]
+at = '2s'
+for = '1s'
+inject.power-loss = { role = 'db' }"#;
+    let (code, text, _) = hogwash(scenario, &["run", "x.toml"]);
+    assert!(
+        code == 1
+            && text.contains("db-1 at 2s: 5 bytes of /id")
+            && text.contains("times: the id has expired 1"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_value_that_nobody_wrote_is_shown_as_text_and_an_empty_result_is_none() {
+    let scenario = |answer: &str| {
+        let server = format!(
+            "import http.server as h\nclass A(h.BaseHTTPRequestHandler):\n def do_GET(a):\n  a.send_response(200); a.end_headers()\n  \
+             a.wfile.write(b'{answer}')\nh.HTTPServer(('', 8080), A).serve_forever()"
+        );
+        format!(
+            "duration = '1s'\nnodes.db = {{ run = ['python3', '-c', '''{server}'''], ready = 8080 }}\n\
+             workload = {{ client = 'http', reads = 1.0, rate = '10/s' }}"
+        )
+    };
+    let (code, text, _) = hogwash(&scenario("OK"), &["run", "x.toml"]);
+    assert!(code == 1 && text.contains(r#""OK", which was never written"#), "{text}");
+    assert_ne!(run(&scenario(r#"{"rows": []}"#), &["x.toml"]).1["verdicts"]["store"], "violated");
+}
+
+#[test]
+fn connections_of_dead_peers_leak_unless_they_time_out() {
+    let example = EXAMPLE.replace("example.toml", "hub.toml");
+    assert_eq!(run("", &[&example]).1["verdicts"]["leaks"], "violated");
+    assert_eq!(run("", &[&example, "--variant", "timeout"]).0, 0);
+}
+
+#[test]
+fn equal_runs_get_no_warning_of_nondeterminism() {
+    if Command::new("node").arg("--version").output().is_ok() {
+        let scenario = "duration = '1s'\nnodes.one = { once = true, run = 'node -e 1' }";
+        let (code, _, errors) = hogwash(scenario, &["run", "x.toml", "--check-determinism"]);
+        assert!(code == 0 && !errors.contains("nondeterminism"), "{errors}");
+    }
 }
 
 #[test]

@@ -105,7 +105,7 @@ fn a_lost_write_fails_unless_a_baseline_has_it_by_id_or_sentence() {
     };
     let survey = ask(&[]);
     survey.has(1, &["lost:/notes"]);
-    survey.says("bytes that it hadn't synced");
+    survey.says("store-1 loses what it hadn't synced: ");
     ask(&["--baseline", "answers.jsonl"]).has(0, &["lost:/notes"]);
     let old = r#"{"type":"answer","question":"store loses power","outcome":"failed","lost":{"/notes":5}}"#;
     std::fs::write(folder.path().join("old.jsonl"), old).unwrap();

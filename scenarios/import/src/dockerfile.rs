@@ -42,6 +42,8 @@ pub(super) struct Stage {
     pub(super) volumes: Vec<String>,
     pub(super) health: Option<Vec<String>>,
     pub(super) steps: Vec<Step>,
+    /// The commands of its `RUN`s that can't be repeated here.
+    skipped: Vec<String>,
 }
 
 impl Stage {
@@ -175,6 +177,21 @@ impl Recipe {
             }
         }
         work
+    }
+
+    /// The commands that no build runs here: of the stage `index`, the last first, and then of those that it copies from.
+    pub(super) fn skipped(&self, index: usize) -> Vec<String> {
+        let of_source = |step: &Step| match step {
+            Step::Copy { from: Source::Stage(other), .. } if self.is_for_browsers(*other) => {
+                self.work(*other)
+            }
+            Step::Copy { from: Source::Stage(other), .. } => self.skipped(*other),
+            _ => Vec::new(),
+        };
+        let Stage { steps, skipped, .. } = &self.stages[index];
+        let mut known = std::collections::BTreeSet::new();
+        let all = skipped.iter().rev().cloned().chain(steps.iter().flat_map(of_source));
+        all.filter(|command| known.insert(command.clone())).collect()
     }
 
     /// The files of the machine that the stage `index` copies, with their places, without a build.
@@ -314,7 +331,8 @@ impl Scope<'_> {
             let below = path.strip_prefix(&stage.folder).unwrap_or(path);
             files::read_text(&self.context.join(within("/", below).trim_start_matches('/'))).ok()
         };
-        let steps = script::steps_with_scripts(script, &stage.folder, &self.variables, &read);
+        let (steps, skipped) = script::steps_with_scripts(script, &stage.folder, &self.variables, &read);
+        stage.skipped.extend(skipped);
         stage.steps.extend(steps);
     }
 

@@ -144,6 +144,16 @@ impl Project {
         Ok(unbuilt)
     }
 
+    /// By service, the commands of its Dockerfile that no build runs here.
+    pub fn skipped_steps(&self) -> BTreeMap<String, Vec<String>> {
+        let of = |service: &Service| {
+            let recipe = service.recipe.as_ref().filter(|_| service.archive.is_none())?;
+            let commands = recipe.skipped(recipe.stages.len() - 1);
+            (!commands.is_empty()).then(|| (service.name.clone(), commands))
+        };
+        self.services.iter().filter_map(of).collect()
+    }
+
     /// The scenario file, for a place in `folder`.
     pub fn scenario(&self, folder: &Path) -> String {
         write::scenario(self, folder)

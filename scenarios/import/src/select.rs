@@ -92,11 +92,20 @@ pub(super) fn missing_application(
     without: &[String],
 ) -> Option<String> {
     let why = |service: &Service| excluded(service, profiles, without, all.len());
+    let sites: Vec<String> = all.iter().flat_map(super::workload::configurations).collect();
+    let is_upstream = |name: &String| {
+        sites.iter().any(|text| {
+            [format!("//{name}:"), format!("//{name};"), format!(" {name}:")]
+                .iter()
+                .any(|form| text.contains(form))
+        })
+    };
     // Unknown stores need no others, and have ports of their own.
     let is_application = |service: &&Service| {
         service.recipe.is_some()
             || !service.deployment.after.is_empty()
             || service.ports.iter().any(|port| WEB_PORTS.contains(port))
+            || service.aliases.iter().any(is_upstream)
     };
     let has_substitute = |missing: &Service| {
         let mut own = all.iter().filter(|service| service.known().is_none() && why(service).is_none());

@@ -122,7 +122,7 @@ fn serves_only_files(service: &Service) -> bool {
 }
 
 /// The texts of its files for a web server, which an application's image may also contain.
-fn configurations(service: &Service) -> Vec<String> {
+pub(super) fn configurations(service: &Service) -> Vec<String> {
     let is_for_server = |target: &str| {
         PRODUCTS.iter().filter_map(|product| product.sites).any(|sites| target.starts_with(sites.folder))
     };

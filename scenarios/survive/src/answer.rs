@@ -47,6 +47,8 @@ pub struct Broken {
     pub headline: String,
     /// Whether requests only fail, and nothing that was accepted is wrong.
     pub is_outage: bool,
+    /// Whether these are only single requests, after which all is well.
+    pub is_transient: bool,
     /// Lines that show it.
     pub evidence: Vec<String>,
     /// Number of requests that it happened to.

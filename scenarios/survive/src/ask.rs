@@ -2,6 +2,7 @@
 
 mod aimed;
 mod alone;
+mod leaks;
 
 use super::answer::{Answer, Outcome};
 use super::cause::Case;
@@ -13,7 +14,7 @@ use super::system::System;
 use super::targets::Targets;
 use super::{questions, timetable};
 use anyhow::Result;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 /// Number of questions in one run. The first runs have half of them, so that answers come soon.
@@ -29,6 +30,8 @@ enum Job {
     Alone(usize, Option<Box<Answer>>),
     /// A question whose requests timed out while a role was silent: a failure if users do without that role while it is down.
     Silent(usize, Box<Answer>),
+    /// A survived question after which a program holds more handles: a failure if they pile up when the fault is repeated.
+    Leaks(usize, Box<Answer>),
 }
 
 struct State {
@@ -36,6 +39,8 @@ struct State {
     /// Number of jobs that are under way.
     open: usize,
     answers: Vec<Answer>,
+    /// The roles whose faults are repeated to look for a leak.
+    repeated: BTreeSet<String>,
     error: Option<anyhow::Error>,
 }
 
@@ -70,7 +75,13 @@ impl System<'_> {
             targets: Targets::of(&self.plan),
             questions,
             on,
-            state: Mutex::new(State { jobs: jobs(questions, open), open: 0, answers: known, error: None }),
+            state: Mutex::new(State {
+                jobs: jobs(questions, open),
+                open: 0,
+                answers: known,
+                repeated: BTreeSet::new(),
+                error: None,
+            }),
             changed: Condvar::new(),
         };
         skipped.into_iter().for_each(|index| work.answered(Answer::untested(&questions[index])));
@@ -145,6 +156,7 @@ impl Work<'_> {
                 Job::Aimed(indexes) => self.aimed(&indexes),
                 Job::Alone(index, before) => self.alone(index, before.as_deref()),
                 Job::Silent(index, answer) => self.silent(index, *answer),
+                Job::Leaks(index, answer) => self.leaks(index, *answer),
             };
             let mut state = self.lock();
             state.open -= 1;
@@ -217,7 +229,7 @@ impl Work<'_> {
         let question = &self.questions[index];
         let reasons = match answer.outcome {
             Outcome::NotTested => Vec::from_iter(question.untested.clone()),
-            _ => self.case(question, seen, &answer).delay(),
+            _ => self.case(question, seen, &answer).remarks(),
         };
         answer.causes.extend(reasons);
         let is_silent = matches!(question.kind, Kind::Hang | Kind::Unreachable) && question.spare.is_none();
@@ -226,6 +238,8 @@ impl Work<'_> {
         if is_silent && is_long && seen.times_out() {
             // By then, the answer about the role being down is likely to be there.
             self.lock().jobs.push_back(Job::Silent(index, answer.into()));
+        } else if answer.outcome == Outcome::Survived && self.is_first_suspect(question, seen) {
+            self.lock().jobs.push_back(Job::Leaks(index, answer.into()));
         } else {
             self.answered(answer);
         }

@@ -2,11 +2,12 @@
 
 use super::SECOND_NS;
 use super::answer::{Answer, seconds};
-use super::logs::{Ending, Repeated, short};
+use super::logs::{Ending, quote, short};
 use super::question::{Effect, Kind, Question, Spare};
 use super::roles::Role;
 use super::seen::Seen;
 use super::targets::Targets;
+use invariants::logs::Repeated;
 use serde::{Deserialize, Serialize};
 use sim::history::FailureKind;
 
@@ -14,6 +15,8 @@ use sim::history::FailureKind;
 const SLOW_NS: u64 = 10 * SECOND_NS;
 /// Number of log lines in the evidence.
 const QUOTES_MOST: usize = 2;
+/// Number of files that are named for a power loss.
+const FILES_MOST: usize = 3;
 
 /// Why a question fails. Answers with the same [key](Cause::key) are one finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,7 +141,8 @@ impl Case<'_> {
         let has_users_loss = answer.lost.keys().any(|store| !answer.probed.contains(store));
         self.roles.iter().filter(move |role| {
             let confirms_early = role.instance.as_ref().is_some_and(|instance| {
-                instance.durable_flags().is_some() || instance.product.durable_option.is_some()
+                !instance.manages_failover()
+                    && (instance.durable_flags().is_some() || instance.product.durable_option.is_some())
             });
             // A store that kept its probe keys kept users' writes, too.
             let has_lost =
@@ -152,7 +156,7 @@ impl Case<'_> {
     }
 
     fn losses(&self) -> Vec<Symptom> {
-        let Self { question, answer, seen, .. } = self;
+        let Self { question, answer, .. } = self;
         if let (Effect::LosesDisk, Some(role)) = (question.kind.effect(), question.subject()) {
             let evidence =
                 format!("no other copy replaces the disk of {role}: that takes a replica or a backup");
@@ -169,10 +173,7 @@ impl Case<'_> {
                 self.unsafe_stores().filter(is_suspect).filter_map(advice).collect();
             let nodes: Vec<&String> =
                 self.roles.iter().filter(is_suspect).flat_map(|role| &role.nodes).collect();
-            let unsynced = seen.unsynced.iter().filter(|(node, _)| nodes.contains(&node));
-            evidence.extend(
-                unsynced.map(|(node, bytes)| format!("{node} loses {bytes} bytes that it hadn't synced")),
-            );
+            evidence.extend(self.lost_files(|node| nodes.contains(&node)));
             if evidence.is_empty() {
                 evidence.extend(self.quotes());
             }
@@ -197,9 +198,10 @@ impl Case<'_> {
             true => (Cause::NoRestart { role }, "ends, and nothing starts it again"),
             false => (Cause::CrashLoop { role }, "ends again and again"),
         };
+        let before = self.poison().chain(self.lost_files(|node| *node == ending.node));
         Symptom {
             cause,
-            evidence: self.poison().chain([format!("{} {fate}: {}", ending.node, ending.why)]).collect(),
+            evidence: before.chain([format!("{} {fate}: {}", ending.node, ending.why)]).collect(),
         }
     }
 
@@ -244,7 +246,7 @@ impl Case<'_> {
     }
 
     /// Why users are served late, or not at all, though no process is down.
-    pub(crate) fn delay(&self) -> Vec<String> {
+    fn delay(&self) -> Vec<String> {
         let Self { question, seen, answer, .. } = self;
         if answer.is_back_in_time && answer.back_ns <= Some(SLOW_NS) {
             return Vec::new();
@@ -282,8 +284,29 @@ impl Case<'_> {
         evidence
     }
 
+    /// What explains an answer that hasn't failed: a slow recovery, or a long outage after a fault of no single role.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        let is_long = self.answer.outage.is_some_and(|outage| outage.length_ns > SLOW_NS);
+        match self.delay() {
+            none if none.is_empty() && is_long && self.question.subject().is_none() => {
+                self.quotes().collect()
+            }
+            delay => delay,
+        }
+    }
+
+    /// What a power loss took from each node that `counts`.
+    fn lost_files(&self, counts: impl Fn(&String) -> bool) -> impl Iterator<Item = String> {
+        self.seen.lost_files.iter().filter(move |(node, _)| counts(node)).map(|(node, files)| {
+            let named: Vec<String> =
+                files.iter().take(FILES_MOST).map(|file| short(&file.to_string())).collect();
+            let more = if files.len() > FILES_MOST { ", and more" } else { "" };
+            format!("{node} loses what it hadn't synced: {}{more}", named.join(", "))
+        })
+    }
+
     fn quotes(&self) -> impl Iterator<Item = String> {
-        self.seen.new_lines.iter().take(QUOTES_MOST).map(Repeated::quote)
+        self.seen.new_lines.iter().take(QUOTES_MOST).map(quote)
     }
 
     fn poison(&self) -> impl Iterator<Item = String> {

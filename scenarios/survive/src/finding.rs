@@ -15,10 +15,12 @@ const EVIDENCE_MOST: usize = 4;
 pub enum Class {
     /// Accepted work is lost or done twice.
     WrongResult,
-    /// The system doesn't recover in time.
+    /// The system doesn't recover in time, or keeps what each fault leaves behind.
     NoRecovery,
     /// Users are down for want of a redundant or optional part.
     Outage,
+    /// Single requests fail after a fault, and then all is well.
+    Transient,
     /// Anyone can read it from the compose file.
     Configuration,
 }
@@ -107,8 +109,14 @@ fn finding(mut signs: Vec<Sign<'_>>) -> Finding<'_> {
 fn describe(sign: &Sign<'_>, roles: &str) -> (Class, String) {
     match &sign.symptom.cause {
         Cause::Law { .. } => {
-            let Broken { is_outage, headline, .. } = sign.broken.cloned().unwrap_or_default();
-            (if is_outage { Class::Outage } else { Class::WrongResult }, headline)
+            let broken = sign.broken.cloned().unwrap_or_default();
+            let class = match () {
+                () if broken.is_transient => Class::Transient,
+                () if broken.is_outage => Class::Outage,
+                () if broken.law == invariants::leaks::LEAKS.name => Class::NoRecovery,
+                () => Class::WrongResult,
+            };
+            (class, broken.headline)
         }
         Cause::Lost { store, .. } => (Class::WrongResult, format!("Confirmed writes to {store} are lost")),
         Cause::CrashLoop { role } => {
@@ -125,7 +133,7 @@ fn describe(sign: &Sign<'_>, roles: &str) -> (Class, String) {
             let without = match spare {
                 Spare::Cache => format!("without {role}, which is only a cache"),
                 Spare::Optional => format!("while {role} is silent, though they don't need it"),
-                Spare::Replica => format!("while one {role} is gone, though others run"),
+                Spare::Replica => format!("while a node of {role} is gone, though other replicas run"),
                 Spare::Primary => format!("while a node of {role} is gone, though another should take over"),
             };
             (Class::Outage, format!("Requests fail {without}"))
@@ -177,22 +185,23 @@ mod tests {
             of: 57,
             ..Broken::default()
         };
+        let once = Broken { cause: role("once"), is_outage: true, is_transient: true, ..Broken::default() };
         let answers = [
             answer("a", Cause::NoRestart { role: role("db") }),
             answer("b", Cause::Outage { role: role("hot"), spare: Spare::Cache }),
             answer("c", Cause::NoRestart { role: role("api") }),
             answer("d", Cause::CrashLoop { role: role("api") }),
             answer("e", Cause::Lost { store: role("/notes"), fault: None }),
-            Answer { outcome: Outcome::Failed, broken: vec![broken], ..Answer::default() },
+            Answer { outcome: Outcome::Failed, broken: vec![once, broken], ..Answer::default() },
         ];
         let findings = findings(&answers);
         let keys: Vec<String> = findings.iter().map(|finding| finding.cause.key()).collect();
-        assert_eq!(keys, ["twice", "lost:/notes", "crash-loop:api", "outage:hot", "no-restart"]);
+        assert_eq!(keys, ["twice", "lost:/notes", "crash-loop:api", "outage:hot", "once", "no-restart"]);
         assert_eq!(
             (findings[0].headline.as_str(), findings[0].extent.as_str()),
             ("Charged twice", "7 of 57")
         );
-        assert_eq!(findings[4].headline, "Nothing restarts api, db");
-        assert_eq!(findings[4].evidence, ["seen when a", "seen when c"]);
+        assert_eq!(findings[5].headline, "Nothing restarts api, db");
+        assert_eq!(findings[5].evidence, ["seen when a", "seen when c"]);
     }
 }

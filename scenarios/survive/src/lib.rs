@@ -8,6 +8,7 @@
 pub mod answer;
 mod ask;
 pub mod baseline;
+mod caches;
 pub mod cause;
 mod certificates;
 pub mod finding;

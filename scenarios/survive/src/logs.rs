@@ -1,19 +1,16 @@
 //! What the programs of a run say, and which of them are down.
 
 use super::roles::{self, Restart};
+use invariants::logs::{Lines, Repeated, Severity};
 use invariants::tolerances::LOG_RECENT_NS;
 use sim::history::{Down, Event, Fact};
-use sim::plan::Plan;
-use std::collections::{BTreeMap, VecDeque};
+use sim::plan::{NodePlan, Plan};
+use std::collections::{BTreeSet, VecDeque};
 
 /// The number of a node's last lines that are kept.
 const LINES_MOST: usize = 200;
-/// The number of a node's patterns that are counted.
-const PATTERNS_MOST: usize = 5_000;
 /// The length of quoted lines.
 const CHARS_MOST: usize = 180;
-/// A line that a role logs this often is frequent.
-const FREQUENT: usize = 3;
 
 /// A process that has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,21 +28,9 @@ pub(crate) struct Ending {
     pub(crate) is_for_good: bool,
 }
 
-/// Lines of a role that differ only in numbers and IDs.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Repeated {
-    pub(crate) role: String,
-    pub(crate) pattern: String,
-    /// The first of them.
-    pub(crate) line: String,
-    pub(crate) count: usize,
-    pub(crate) is_error: bool,
-}
-
-impl Repeated {
-    pub(crate) fn quote(&self) -> String {
-        format!("{} logs {} times: {}", self.role, self.count, short(&self.line))
-    }
+/// A repeated line as a sentence.
+pub(crate) fn quote(line: &Repeated) -> String {
+    format!("{} logs {} times: {}", line.role, line.count, short(&line.line))
 }
 
 #[derive(Default)]
@@ -61,8 +46,8 @@ struct Node {
 
 pub(crate) struct Logs {
     nodes: Vec<Node>,
-    /// By role and pattern: the first line, and the times of all.
-    patterns: BTreeMap<(String, String), (String, Vec<u64>)>,
+    plans: Vec<NodePlan>,
+    lines: Lines,
     /// The processes that ended by themselves.
     pub(crate) endings: Vec<Ending>,
 }
@@ -78,7 +63,12 @@ impl Logs {
                 .any(|role| role.name == node.role && role.restart != Restart::Always),
             ..Node::default()
         });
-        Self { nodes: nodes.collect(), patterns: BTreeMap::new(), endings: Vec::new() }
+        Self {
+            nodes: nodes.collect(),
+            plans: plan.nodes.clone(),
+            lines: Lines::default(),
+            endings: Vec::new(),
+        }
     }
 
     /// The name of the node of `event`.
@@ -88,7 +78,6 @@ impl Logs {
 
     /// Takes note of an event of a node that isn't a client.
     pub(crate) fn note(&mut self, event: &Event) {
-        let has_room = self.patterns.len() < PATTERNS_MOST * self.nodes.len();
         let Some(node) = self.nodes.get_mut(event.node.0 as usize) else { return };
         match &event.fact {
             Fact::Boot { .. } => (node.ended, node.lines) = (None, VecDeque::new()),
@@ -99,15 +88,7 @@ impl Logs {
                     node.lines.pop_front();
                 }
                 node.lines.push_back((event.at_ns, text.clone()));
-                let key = (node.role.clone(), pattern(text));
-                // Indented lines are the frames of a stack trace.
-                if !text.starts_with([' ', '\t']) && (has_room || self.patterns.contains_key(&key)) {
-                    self.patterns
-                        .entry(key)
-                        .or_insert_with(|| (text.clone(), Vec::new()))
-                        .1
-                        .push(event.at_ns);
-                }
+                self.lines.add(event.node, event.at_ns, text);
             }
             Fact::Unsupported { .. } | Fact::InvalidFact { .. } => {
                 node.lines.extend(event.fact.message().map(|text| (event.at_ns, text.into_owned())));
@@ -130,36 +111,27 @@ impl Logs {
         self.nodes.iter().filter_map(|node| node.ended.clone()).collect()
     }
 
-    /// For each role, its most telling line that is new since `from_ns`, frequent, and still logged after `still_ns`. Errors and
-    /// frequent lines come first.
+    /// For each role, its most telling line that is new since `from_ns`, frequent, and still logged after `still_ns`.
     pub(crate) fn new_lines(&self, from_ns: u64, still_ns: u64) -> Vec<Repeated> {
-        let is_new =
-            |times: &[u64]| times.len() >= FREQUENT && times[0] >= from_ns && times.last() >= Some(&still_ns);
-        let new = self
-            .patterns
-            .iter()
-            .filter(|((_, pattern), (_, times))| is_new(times) && pattern.contains(char::is_alphabetic));
-        let repeated = new.map(|((role, pattern), (line, times))| Repeated {
-            role: role.clone(),
-            pattern: pattern.clone(),
-            line: line.clone(),
-            count: times.len(),
-            is_error: invariants::reason_in_log(&[line]).is_some(),
-        });
-        let mut lines: Vec<Repeated> = repeated.collect();
-        lines.sort_by_key(|line| std::cmp::Reverse((line.is_error, line.count)));
-        let mut roles = std::collections::BTreeSet::new();
-        lines.retain(|line| roles.insert(line.role.clone()));
-        lines
+        first_of_each_role(self.lines.new_since(&self.plans, from_ns, still_ns))
+    }
+
+    /// For each role, its worst frequent complaint that began before `before_ns`, and is still logged after `still_ns`.
+    pub(crate) fn old_complaints(&self, before_ns: u64, still_ns: u64) -> Vec<Repeated> {
+        let mut lines =
+            self.lines.ranked(&self.plans, |first_ns, last_ns| first_ns < before_ns && last_ns >= still_ns);
+        lines.retain(|line| line.is_frequent() && line.severity > Severity::Plain);
+        first_of_each_role(lines)
     }
 
     /// The first error that `role` logs between these times and never before, such as one that it ignores.
     pub(crate) fn first_new_line(&self, role: Option<&String>, from_ns: u64, to_ns: u64) -> Option<String> {
-        let new = self.patterns.iter().filter(|(_, (_, times))| (from_ns..to_ns).contains(&times[0]));
-        let new = new.filter(|((other, _), _)| role.is_none_or(|role| role == other));
-        let errors = new.filter(|(_, (line, _))| invariants::reason_in_log(&[line]).is_some());
-        let ((role, _), (line, _)) = errors.min_by_key(|(_, (_, times))| times[0])?;
-        Some(format!("{role} logs: {}", short(line)))
+        let new = self.lines.ranked(&self.plans, |first_ns, _| (from_ns..to_ns).contains(&first_ns));
+        let errors = new
+            .iter()
+            .filter(|line| role.is_none_or(|role| *role == line.role) && line.severity > Severity::Plain);
+        let first = errors.min_by_key(|line| line.first_ns)?;
+        Some(format!("{} logs: {}", first.role, short(&first.line)))
     }
 
     /// The last error of each node that has logged one.
@@ -188,8 +160,18 @@ impl Node {
             why: match cause {
                 Down::OutOfMemory => "the kernel kills it for lack of memory".to_owned(),
                 Down::Crash => "it is killed".to_owned(),
-                _ => short(&error.or(exit).unwrap_or_else(|| cause.to_string())),
+                _ => error
+                    .as_deref()
+                    .map_or_else(|| self.last_line(exit.unwrap_or_else(|| cause.to_string())), short),
             },
+        }
+    }
+
+    /// How it ended, with what it said last.
+    fn last_line(&self, exit: String) -> String {
+        match self.lines.iter().rfind(|(_, line)| !is_exit(line) && !line.trim().is_empty()) {
+            Some((_, line)) => format!("{exit}, after: {}", short(line)),
+            None => exit,
         }
     }
 
@@ -209,11 +191,10 @@ fn is_exit(line: &str) -> bool {
     line.starts_with("the program ")
 }
 
-/// `line` without the words that have a digit.
-fn pattern(line: &str) -> String {
-    let words = line.split(|sign: char| !sign.is_alphanumeric());
-    let plain = words.filter(|word| !word.is_empty() && !word.contains(|sign: char| sign.is_ascii_digit()));
-    plain.take(24).collect::<Vec<_>>().join(" ")
+fn first_of_each_role(mut lines: Vec<Repeated>) -> Vec<Repeated> {
+    let mut roles = BTreeSet::new();
+    lines.retain(|line| roles.insert(line.role.clone()));
+    lines
 }
 
 /// `text` on one line of limited length.
@@ -246,7 +227,7 @@ mod tests {
             (11..15).map(|second| line(second, "ERROR as always") + &line(second, "certificate has expired"));
         let text = line(1, "ERROR as always") + &later.collect::<String>() + &line(16, "ERROR only once");
         sim::history::from_text(&text, &["db"]).unwrap().iter().for_each(|event| logs.note(event));
-        let quotes: Vec<String> = logs.new_lines(10 * SECOND_NS, 0).iter().map(Repeated::quote).collect();
+        let quotes: Vec<String> = logs.new_lines(10 * SECOND_NS, 0).iter().map(quote).collect();
         assert_eq!(quotes, ["db logs 4 times: certificate has expired 11"]);
         assert_eq!(logs.new_lines(10 * SECOND_NS, 15 * SECOND_NS), []);
     }

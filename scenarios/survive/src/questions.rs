@@ -37,6 +37,12 @@ impl Layout<'_> {
         self.links.contains(&Link::new(&one.name, &other.name))
     }
 
+    /// Whether a proxy has another role that does the same as `role`.
+    fn has_twin(&self, role: &Role) -> bool {
+        let mut proxies = self.roles.iter().filter(|proxy| proxy.is_proxy() && self.connects(proxy, role));
+        proxies.any(|proxy| self.used_by(proxy).any(|other| other.is_twin_of(role)))
+    }
+
     fn questions(&self) -> Vec<Question> {
         let mut all: Vec<Question> = self.roles.iter().flat_map(|role| of_roles::all(self, role)).collect();
         all.extend(self.own().flat_map(|role| of_links::all(self, role)));
@@ -143,6 +149,19 @@ mod tests {
     fn only_caches_and_replicas_are_spare() {
         let spares = ["unreachable:api:hot", "gone:api", "down:api", "down:db"].map(|id| find(id).spare);
         assert_eq!(spares, [Some(Spare::Cache), Some(Spare::Replica), None, None]);
+    }
+
+    #[test]
+    fn roles_that_do_the_same_behind_a_proxy_are_replicas() {
+        let plan = crate::plan_of(
+            "nodes.lb.run = 'haproxy'\nnodes.blue = { run = 'api 8001', env = 'ID=blue' }\n\
+             nodes.green = { run = 'api 8002', env = 'ID=green' }\nnodes.admin = { run = 'api 8003', env = 'ID=admin MODE=x' }",
+        );
+        let links = ["blue", "green", "admin"].map(|role| Link::new("lb", role)).into();
+        let all = questions(&plan, &BTreeSet::new(), &Start { links, ..Start::default() });
+        let spare: Vec<&str> =
+            all.iter().filter(|one| one.spare.is_some()).map(|one| one.id.as_str()).collect();
+        assert_eq!(spare, ["down:blue", "down:green", "hang:blue", "hang:green", "gone:blue", "gone:green"]);
     }
 
     #[test]

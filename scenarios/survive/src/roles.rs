@@ -46,6 +46,8 @@ pub struct Role {
     pub(crate) env: String,
     pub(crate) bad_env: String,
     pub(crate) has_next_version: bool,
+    /// Where its files come from.
+    sources: [String; 3],
 }
 
 impl Role {
@@ -75,6 +77,7 @@ impl Role {
             env: key("env").to_owned(),
             bad_env: key("bad-env").to_owned(),
             has_next_version: !key("next").is_empty(),
+            sources: ["image", "files", "volumes"].map(|name| key(name).to_owned()),
         }
     }
 
@@ -86,6 +89,17 @@ impl Role {
     /// Whether it is a known product that passes requests on.
     pub fn is_proxy(&self) -> bool {
         self.instance.is_some() && !self.is_store()
+    }
+
+    /// Whether `other` runs the same program in the same way, as `app1` and `app2` or `blue` and `green` do.
+    pub(crate) fn is_twin_of(&self, other: &Self) -> bool {
+        let plain = |text: &str| text.replace(|letter: char| letter.is_ascii_digit(), "");
+        let manner = |role: &Self| [&role.run, &role.env].map(|text| plain(&text.replace(&role.name, "")));
+        // Each service is built in a folder with its name.
+        let has_same_files = self.sources == other.sources
+            || plain(&self.name) == plain(&other.name)
+                && plain(&self.sources.concat()) == plain(&other.sources.concat());
+        self.name != other.name && self.is_program && has_same_files && manner(self) == manner(other)
     }
 
     pub(crate) fn on(&self) -> On {
@@ -169,7 +183,7 @@ pub(crate) fn guessed_links(roles: &[Role]) -> BTreeSet<Link> {
 }
 
 /// The last place where `text` has the host `role`, or one of its nodes.
-fn find(text: &str, role: &str) -> Option<usize> {
+pub(crate) fn find(text: &str, role: &str) -> Option<usize> {
     let is_end = |letter: Option<char>| {
         letter.is_none_or(|letter| !letter.is_alphanumeric() && !"_-.".contains(letter))
     };

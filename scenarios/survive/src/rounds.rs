@@ -93,7 +93,8 @@ fn broken(mut breaches: Vec<Breach>, operations: &[String]) -> Vec<Broken> {
         let of = if breach.id.is_some() && of > 1 { of } else { 0 };
         let evidence = breach.evidence.iter().take(EVIDENCE_MOST).map(|line| short(line)).collect();
         let is_outage = matches!(breach.damage, Damage::Fails | Damage::RetryStorm);
-        all.push(Broken { law: LAW.name.to_owned(), cause, headline, is_outage, evidence, count: 1, of });
+        let law = LAW.name.to_owned();
+        all.push(Broken { law, cause, headline, is_outage, evidence, count: 1, of, ..Broken::default() });
     }
     all
 }

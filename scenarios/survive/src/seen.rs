@@ -2,15 +2,17 @@
 
 use super::SECOND_NS;
 use super::answer::{Broken, Outage};
-use super::logs::{Ending, Logs, Repeated};
+use super::logs::{Ending, Logs};
 use super::rounds::{Round, Rounds};
 use super::stores::{self, Store};
 use super::timetable::{self, Slot};
+use invariants::logs::Repeated;
 use invariants::outage::{Availability, Failed, Requests, Window};
 use invariants::store::{Losses, Summary};
 use invariants::tolerances::CALM_NS;
-use sim::history::{Event, Fact, FailureKind, Observer};
+use sim::history::{Event, Fact, FailureKind, Gauge, Observer};
 use sim::plan::Plan;
+use sim::world::LostFile;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -19,6 +21,10 @@ use std::sync::{Arc, Mutex};
 const ENDINGS_MOST: usize = 5;
 /// A start has failed once a program that clients need has been down for this time.
 const GONE_NS: u64 = 15 * SECOND_NS;
+/// What a program may leak when a call fails, and how many more of them look like that.
+const HANDLES: [Gauge; 4] =
+    [Gauge::Connections, Gauge::ClosedConnections, Gauge::Descriptors, Gauge::Threads];
+const GROWTH_LEAST: u64 = 5;
 
 /// What was seen in one window.
 #[derive(Default)]
@@ -40,8 +46,10 @@ pub(crate) struct Seen {
     /// The last failure, and the store that it was sent to.
     pub(crate) last_failure: Option<(String, Failed)>,
     pub(crate) data: Vec<(Store, Summary)>,
-    /// The bytes that weren't synced when their node lost power, by node.
-    pub(crate) unsynced: Vec<(String, u64)>,
+    /// The files that power losses changed, by node.
+    pub(crate) lost_files: Vec<(String, Vec<LostFile>)>,
+    /// The nodes that hold more handles than before, which may be a leak.
+    pub(crate) growing: BTreeSet<String>,
     /// The processes that ended by themselves, and all that are down at the end.
     pub(crate) endings: Vec<Ending>,
     pub(crate) down: Vec<Ending>,
@@ -149,7 +157,7 @@ impl Watching {
         self.rounds.observe(event);
         match &event.fact {
             Fact::FaultEffect { times: 0, .. }
-            | Fact::DiskLoss { .. }
+            | Fact::Gauge { .. }
             | Fact::Uses { .. }
             | Fact::Discover { .. }
             | Fact::Lesson { .. }
@@ -225,6 +233,21 @@ impl Watching {
         self.slots.iter().enumerate().map(seen).collect()
     }
 
+    /// Compares the last count in `window` with the last before it, or else with the first.
+    fn growing(&self, window: Window) -> BTreeSet<String> {
+        let mut counts: BTreeMap<(&str, &String), (u64, u64)> = BTreeMap::new();
+        for event in self.events.iter().filter(|event| event.at_ns <= window.to_ns) {
+            if let Fact::Gauge { what, amount } = &event.fact
+                && Gauge::of(what).is_some_and(|gauge| HANDLES.contains(&gauge))
+            {
+                let (before, last) = counts.entry((self.logs.node_of(event), what)).or_insert((*amount, 0));
+                (*before, *last) = (if event.at_ns <= window.from_ns { *amount } else { *before }, *amount);
+            }
+        }
+        let grown = counts.into_iter().filter(|(_, (before, last))| *last >= before + GROWTH_LEAST);
+        grown.map(|((node, _), _)| node.to_owned()).collect()
+    }
+
     /// A loss belongs to the window if `counts` says so for the time at which it was missed.
     fn seen(&self, window: Window, counts: impl Fn(u64) -> bool) -> Seen {
         let is_within = |at_ns: u64| (window.from_ns..window.to_ns).contains(&at_ns);
@@ -258,6 +281,7 @@ impl Watching {
             last_failure: last.map(|(index, _, failed)| (self.stores[index].name.clone(), failed)),
             data: self.stores.iter().enumerate().map(data).collect(),
             endings: self.logs.endings.iter().filter(is_own).cloned().collect(),
+            growing: self.growing(window),
             ..Seen::default()
         };
         for event in self.events.iter().filter(|event| event.at_ns <= window.to_ns) {
@@ -266,9 +290,6 @@ impl Watching {
                 _ if event.at_ns < window.from_ns => {}
                 Fact::LoggedOut { .. } => seen.is_logged_out = true,
                 Fact::Unanswered { request } => drop(seen.poison.get_or_insert_with(|| request.clone())),
-                Fact::DiskLoss { unsynced_bytes: bytes @ 1.., .. } => {
-                    seen.unsynced.push((self.logs.node_of(event).to_owned(), *bytes));
-                }
                 _ => {}
             }
         }

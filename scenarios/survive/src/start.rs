@@ -2,6 +2,7 @@
 
 mod health;
 mod learn;
+mod pages;
 
 use super::answer::{Answer, Broken, Outcome};
 use super::logs::short;
@@ -12,7 +13,7 @@ use super::usage::Usage;
 use super::{SECOND_NS, setting};
 use anyhow::Result;
 use learn::Learning;
-use programs::clients::{FAILING_PAGES, LANDING_PAGE};
+use pages::Pages;
 use programs::effects::Aim;
 use sim::history::{Fact, FailureKind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,6 +48,8 @@ pub struct Start {
     pub usage: Usage,
     /// The application's roles that nobody connects to: they fetch their work.
     pub workers: BTreeSet<String>,
+    /// The stores in which all that the application writes expires.
+    pub expiring: BTreeSet<String>,
 }
 
 impl Start {
@@ -72,8 +75,24 @@ impl Start {
 pub struct Failure {
     /// Why, the likeliest cause first.
     pub reasons: Vec<String>,
+    /// The programs that were called, and that this machine lacks.
+    pub missing: BTreeSet<String>,
     /// The stored run that shows it.
     pub run: Option<String>,
+}
+
+impl Failure {
+    fn new(reasons: Vec<String>, watching: &Watching, run: Option<String>) -> Self {
+        let program = |(_, (_, line)): (String, (&str, String))| {
+            let call = line.strip_suffix(": not found").or(line.strip_suffix(": command not found"))?;
+            call.rsplit(' ').next().filter(|program| !program.contains('/')).map(str::to_owned)
+        };
+        Self {
+            reasons,
+            missing: last_words(watching, &watching.all()).into_iter().filter_map(program).collect(),
+            run,
+        }
+    }
 }
 
 impl System<'_> {
@@ -98,7 +117,11 @@ impl System<'_> {
             waits.retain(|warning| !start.warnings.contains(warning));
             start.warnings.splice(..0, waits);
             match learning {
-                Learning::Done(learned) => start.know(&learned),
+                Learning::Done(learned) => {
+                    let evidence = vec!["`GET /` gives status 500".to_owned()];
+                    start.broken.extend(learned.is_home_broken.then(|| health::broken_home(evidence)));
+                    start.know(&learned);
+                }
                 Learning::Skipped(reasons) => start.warnings.extend(reasons),
                 Learning::Down | Learning::Failed(_) => {}
             }
@@ -117,7 +140,7 @@ impl System<'_> {
             let (watching, report) = self.run(&plan, watching, &stop, true)?;
             let (seen, run) = (watching.all(), report.stored.map(|stored| stored.name()));
             if let Some(error) = &seen.error {
-                return Ok(Err(Failure { reasons: vec![format!("the run had an error: {error}")], run }));
+                return Ok(Err(Failure::new(vec![format!("the run had an error: {error}")], &watching, run)));
             }
             let loses = seen.data.iter().any(|(_, data)| data.lost > 0);
             if let Some(ready_ns) = watching.ready_ns().filter(|_| !loses) {
@@ -128,7 +151,7 @@ impl System<'_> {
                     ..Start::default()
                 };
                 if let Err(reasons) = self.adopt(&watching, &mut start) {
-                    return Ok(Err(Failure { reasons, run }));
+                    return Ok(Err(Failure::new(reasons, &watching, run)));
                 }
                 self.measure(&mut start)?;
                 return Ok(Ok(start));
@@ -141,7 +164,7 @@ impl System<'_> {
             }
             let guess = GUESSES.iter().find(|key| !setting(&plan, key).is_empty());
             let Some(guess) = guess.filter(|_| may_be_misled(&watching, &seen) && !self.is_stopped()) else {
-                return Ok(Err(Failure { reasons: reasons(&watching, &seen), run }));
+                return Ok(Err(Failure::new(reasons(&watching, &seen), &watching, run)));
             };
             warnings = Vec::from_iter(seen.endings.iter().find(|ending| !ending.is_success).map(|ending| {
                 format!(
@@ -195,18 +218,9 @@ impl System<'_> {
             _ => None,
         });
         let mut found = found.unwrap_or_default();
-        let (failing, landing) = (found.remove(FAILING_PAGES), found.remove(LANDING_PAGE));
+        let pages = Pages::take(&mut found);
         self.plan.settings.extend(found.into_iter().map(|(key, value)| (format!("workload.{key}"), value)));
-        if let Some(failing) = failing {
-            start.warnings.push(health::judge_pages(
-                &failing,
-                setting(&self.plan, "workload.pages"),
-                watching,
-            )?);
-        }
-        start.warnings.extend(landing.map(|page| {
-            format!("all pages redirect to {page}, so users test only that one: does the application wait for a setup or login?")
-        }));
+        pages.judge(setting(&self.plan, "workload.pages").split_whitespace().count(), watching, start)?;
         start.requests = requests(watching);
         let once: Vec<String> = roles::all(&self.plan)
             .into_iter()
@@ -251,19 +265,17 @@ fn reasons(watching: &Watching, seen: &Seen) -> Vec<String> {
         ),
         None => {}
     }
+    let said = last_words(watching, seen).into_iter();
+    reasons.extend(said.map(|(node, (verb, line))| format!("{node} {verb}: {}", short(&line))));
+    reasons
+}
+
+/// For each node, whether it `ends` or only `says` something, and what. What ends is more likely the cause, and comes first.
+fn last_words(watching: &Watching, seen: &Seen) -> Vec<(String, (&'static str, String))> {
     let mut said: BTreeMap<String, (&str, String)> =
         watching.logs.last_words().into_iter().map(|(node, line)| (node, ("says", line))).collect();
     said.extend(seen.endings.iter().map(|ending| (ending.node.clone(), ("ends", ending.why.clone()))));
-    // What ends is more likely the cause.
     let mut said = Vec::from_iter(said);
     said.sort_by_key(|(_, (verb, _))| *verb != "ends");
-    for (node, (verb, line)) in said {
-        reasons.push(format!("{node} {verb}: {}", short(&line)));
-        let missing = line
-            .strip_suffix(": not found")
-            .or(line.strip_suffix(": command not found"))
-            .and_then(|rest| rest.rsplit(' ').next());
-        reasons.extend(missing.filter(|program| !program.contains('/')).map(programs::packages::missing));
-    }
-    reasons
+    said
 }

@@ -3,6 +3,7 @@
 use super::{roles, setting};
 use sim::history::Id;
 use sim::plan::Plan;
+use std::collections::BTreeSet;
 
 /// The setting with the URLs of the stores beside the service.
 pub(crate) const BESIDE: &str = "workload.beside";
@@ -53,18 +54,22 @@ pub fn entrances(plan: &Plan) -> Vec<String> {
     }
 }
 
-/// Stops the probes of caches, which may lose anything. The load on other stores stays the same.
+/// Stops the probes of caches, which may lose anything.
 pub(crate) fn spare_caches(plan: &mut Plan) {
-    let roles = roles::all(plan);
-    let is_cache =
-        |url: &&str| roles.iter().any(|role| role.is_cache && Some(role.name.as_str()) == host(url));
-    let (caches, others): (Vec<&str>, Vec<&str>) =
-        setting(plan, BESIDE).split_whitespace().partition(is_cache);
-    if caches.is_empty() {
+    let caches = roles::all(plan).into_iter().filter(|role| role.is_cache).map(|role| role.name);
+    stop_probes(plan, &caches.collect());
+}
+
+/// Stops the probes of these roles. The load on other stores stays the same.
+pub(crate) fn stop_probes(plan: &mut Plan, roles: &BTreeSet<String>) {
+    let is_spared = |url: &&str| host(url).is_some_and(|host| roles.contains(host));
+    let (spared, others): (Vec<&str>, Vec<&str>) =
+        setting(plan, BESIDE).split_whitespace().partition(is_spared);
+    if spared.is_empty() {
         return;
     }
     let count = |urls: &[&str]| u32::try_from(urls.len()).unwrap_or(0);
-    let (left, before, urls) = (1 + count(&others), 1 + count(&others) + count(&caches), others.join(" "));
+    let (left, before, urls) = (1 + count(&others), 1 + count(&others) + count(&spared), others.join(" "));
     plan.workload.rate_per_s *= f64::from(left) / f64::from(before);
     plan.workload.clients = (plan.workload.clients * left / before).max(left);
     plan.settings.insert(BESIDE.to_owned(), urls);

@@ -2,17 +2,19 @@
 #![expect(clippy::disallowed_types, reason = "runs are limited in real time")]
 
 use super::answer::Broken;
+use super::caches::Keys;
 use super::logs::short;
 use super::seen::{Seen, Watcher, Watching};
 use super::timetable::Slot;
 use super::usage::Traffic;
-use super::{certificates, setting, stores};
+use super::{certificates, roles, setting, stores};
 use anyhow::{Result, anyhow};
 use scenarios::runner::{self, LawReport, Options, RunReport, Until};
 use scenarios::store::Store;
+use sim::net::tap::Written;
 use sim::plan::Plan;
 use sim::stack::Stack;
-use sim::world::{self, Limits};
+use sim::world::{self, Limits, PowerLoss};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -110,6 +112,14 @@ impl System<'_> {
             report.laws.iter().filter(|law| !SHOWN.contains(&law.law.name) && report.cut_off.is_none());
         for (seen, slot) in all.iter_mut().zip(slots) {
             seen.broken = laws.clone().flat_map(|law| broken(law, slot.window.from_ns)).collect();
+            let is_within =
+                |loss: &&PowerLoss| (slot.window.from_ns..slot.window.to_ns).contains(&loss.at_ns);
+            let named =
+                |loss: &PowerLoss| (plan.nodes[loss.node.0 as usize].name.clone(), loss.files.clone());
+            seen.lost_files = report.power_losses.iter().filter(is_within).map(named).collect();
+            // Such as a program that ends for want of a call that isn't modelled.
+            seen.error =
+                seen.error.take().or_else(|| report.nothing_served.clone().filter(|_| report.is_error));
         }
         Ok((all, report.stored.map(|stored| stored.name())))
     }
@@ -135,23 +145,33 @@ impl System<'_> {
         Ok((unshared(watching), report))
     }
 
-    /// Runs `plan` to its end, and counts its traffic.
+    /// Runs `plan` to its end, counts its traffic, and reads what the application asks of its stores.
     pub(crate) fn listen(
         &self,
         plan: &Plan,
         slots: Vec<Slot>,
         traffic: Traffic,
-    ) -> Result<(Watching, Traffic)> {
+    ) -> Result<(Watching, Traffic, Keys)> {
         let watching = Arc::new(Mutex::new(Watching::new(plan, slots, &self.idle, Arc::default())));
         let traffic = Arc::new(Mutex::new(traffic));
         let heard = traffic.clone();
         let listener =
             move |at_ns, activity| heard.lock().unwrap_or_else(PoisonError::into_inner).hear(at_ns, activity);
+        let keys = Arc::new(Mutex::new(Keys::new(plan, &roles::all(plan))));
+        let read = keys.clone();
+        let reader =
+            move |written: Written<'_>| read.lock().unwrap_or_else(PoisonError::into_inner).read(written);
         self.limited(&Arc::default(), |limits| {
             let watcher = Box::new(Watcher(watching.clone()));
-            world::run_heard(plan, self.stack.clone(), None, vec![watcher], limits, Some(Box::new(listener)))
+            world::run_tapped(
+                plan,
+                self.stack.clone(),
+                vec![watcher],
+                limits,
+                (Box::new(listener), Box::new(reader)),
+            )
         })??;
-        Ok((unshared(watching), unshared(traffic)))
+        Ok((unshared(watching), unshared(traffic), unshared(keys)))
     }
 
     /// Calls `run` with the limits of a run, which also ends when `stop` is set.

@@ -48,11 +48,14 @@ pub(super) struct Connection {
 }
 
 /// A response with any status.
+#[derive(Default)]
 pub(super) struct Answer {
     pub(super) status: u32,
     pub(super) body: String,
     /// The target of a redirection.
-    location: String,
+    pub(super) location: String,
+    /// Whether redirections on this server didn't end.
+    pub(super) is_loop: bool,
     /// The path that answered, if redirections led to it.
     pub(super) redirected_to: Option<String>,
     is_read: bool,
@@ -259,11 +262,14 @@ impl Connection {
     pub(super) async fn follow(&mut self, question: &str, body: &str) -> Result<Answer, Trouble> {
         let mut answer = self.ask(question, body).await?;
         let method = question.split(' ').next().unwrap_or_default();
-        for _ in 0..REDIRECTIONS_MOST {
+        for followed in 0..=REDIRECTIONS_MOST {
             let is_same =
                 matches!(answer.status, 307 | 308) || (answer.is_read && matches!(answer.status, 301..=303));
             let has_value = value::named(&answer.location, self.value_bytes).is_some();
             let Some(path) = self.path_of(&answer.location).filter(|_| is_same && !has_value) else { break };
+            if followed == REDIRECTIONS_MOST {
+                return Ok(Answer { is_loop: true, ..answer });
+            }
             answer = self.ask(&format!("{method} {path}"), body).await?;
             answer.redirected_to = Some(path);
         }
@@ -339,7 +345,7 @@ impl Connection {
                 let body = self.body(status, &head).await?;
                 let body = String::from_utf8_lossy(&body).into_owned();
                 session::with(|session| session.read_forms(&body));
-                return Ok(Answer { status, body, location: head.location, redirected_to: None, is_read });
+                return Ok(Answer { status, body, location: head.location, is_read, ..Answer::default() });
             }
         }
     }
@@ -459,8 +465,7 @@ mod tests {
     use super::*;
 
     fn done(status: u32, is_read: bool, location: &str) -> Result<String, Trouble> {
-        Answer { status, body: String::new(), location: location.to_owned(), redirected_to: None, is_read }
-            .done()
+        Answer { status, location: location.to_owned(), is_read, ..Answer::default() }.done()
     }
 
     #[test]

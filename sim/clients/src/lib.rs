@@ -35,7 +35,7 @@ pub use agent::{attend, drained};
 pub use lines::{fact, notice};
 pub use operations::client;
 pub use settings::{PROTOCOL, SETTINGS};
-pub use web::{FAILING_PAGES, LANDING_PAGE};
+pub use web::{FAILING_PAGES, HOME_ANSWER, LANDING_PAGE, LOOPING_PAGES};
 
 /// The start of the message of a [`Fact::Unanswered`](sim::history::Fact::Unanswered).
 #[deprecated(note = "match `Fact::Unanswered`")]

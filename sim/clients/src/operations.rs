@@ -302,6 +302,7 @@ impl Caller {
                 let found = found.map_err(unanswered)??;
                 let values: Vec<_> =
                     found.iter().map(|text| value::digest(text, settings.value_bytes)).collect();
+                found.iter().for_each(|text| value::record_if_foreign(text, settings.value_bytes));
                 let output = values.first().copied().unwrap_or(Digest::of(b""));
                 watched::find(settings, key, expected, values.first().copied());
                 record(Fact::Found { id, values });

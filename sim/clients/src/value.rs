@@ -1,10 +1,12 @@
 //! Values that identify their write.
 
 use serde_json::Value;
-use sim::history::{Digest, Id};
+use sim::history::{Digest, Fact, Id};
 
 /// The length of a value without padding.
 const NAME_BYTES: usize = 32;
+/// Maximum length of a value's text in the history.
+const TEXT_CHARS_MAX: usize = 200;
 
 /// The value of operation `id`, different from all others.
 pub(super) fn of(id: Id, bytes: usize) -> String {
@@ -19,6 +21,14 @@ pub(super) fn digest(text: &str, bytes: usize) -> Digest {
     let name = text.split_at_checked(NAME_BYTES);
     let name = name.filter(|(_, rest)| text.len() == bytes && rest.bytes().all(|byte| byte == b'x'));
     digest_of_text(name.map_or(text, |(name, _)| name))
+}
+
+/// Puts `text` into the history if no client can have written it, since its digest explains nothing.
+pub(super) fn record_if_foreign(text: &str, bytes: usize) {
+    if named(text, bytes) != Some(text) {
+        let shown = text.chars().take(TEXT_CHARS_MAX).collect();
+        sim::node::record(Fact::Value { value: digest(text, bytes), text: shown });
+    }
 }
 
 /// 32 hexadecimal digits are already a digest; other text is hashed.

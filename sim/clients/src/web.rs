@@ -15,6 +15,10 @@ pub(super) const ABOUT: About = About { name: "web", port: 80, has_one_writer: f
 
 /// A key of [`Fact::Discover`] that is no setting: the pages that fail without faults, separated by spaces.
 pub const FAILING_PAGES: &str = "failing-pages";
+/// Another: the pages that redirect without end.
+pub const LOOPING_PAGES: &str = "looping-pages";
+/// Another, if no page answers with success: the status of `/`, and where it redirects to.
+pub const HOME_ANSWER: &str = "home-answer";
 /// Another: the page to which all visited pages redirect.
 pub const LANDING_PAGE: &str = "landing-page";
 
@@ -218,32 +222,44 @@ impl Search {
             answers.iter().filter(move |(_, answer)| is(answer.status)).map(|(path, _)| path.clone())
         };
         let mut pages: Vec<String> = with(|status| (200..300).contains(&status)).take(PAGES_MOST).collect();
+        let mut defects = self.defects(&answers, &pages);
         if pages.is_empty() {
             let answer = self.get("/").await?;
-            if answer.status >= 500 {
+            let (status, text) = (answer.status, format!("{} {}", answer.status, answer.location));
+            if answer.is_loop && defects.iter().all(|(key, _)| *key != LOOPING_PAGES) {
+                defects.push((LOOPING_PAGES, "/".to_owned()));
+            }
+            if status >= 500 {
                 answer.done()?;
             }
+            defects.extend((status >= 300).then_some((HOME_ANSWER, text)));
             pages.push("/".to_owned());
         }
         let hanging =
             paths.iter().filter(|path| answers.iter().all(|(answered, _)| answered != *path)).cloned();
         let failing: Vec<String> = with(|status| status >= 500).chain(hanging).collect();
-        let defects = self.defects(&answers, &pages);
         Ok(announced(Offer { http: self.http.clone(), pages }, &failing, defects))
     }
 
     /// What `answers` show to be wrong with the service, if clients visit `pages`.
     fn defects(&self, answers: &[(String, Answer)], pages: &[String]) -> Vec<(&'static str, String)> {
         let fails = |answer: &Answer| answer.status >= 500 && !(self.is_partial && answer.status == 502);
-        let failing: Vec<&str> =
-            answers.iter().filter(|(_, answer)| fails(answer)).map(|(path, _)| path.as_str()).collect();
-        let visited = answers.iter().filter(|(path, _)| pages.contains(path));
-        let ends: Vec<&str> = visited
+        let paths = |is: &dyn Fn(&Answer) -> bool| {
+            let those = answers.iter().filter(|(_, answer)| is(answer));
+            those.map(|(path, _)| path.as_str()).collect::<Vec<_>>().join(" ")
+        };
+        let visited = || answers.iter().filter(|(path, _)| pages.contains(path));
+        let mut ends: Vec<&str> = visited()
             .filter_map(|(path, answer)| answer.redirected_to.as_ref().unwrap_or(path).split('?').next())
             .collect();
-        let landing = ends.first().filter(|first| ends.len() > 1 && ends.iter().all(|end| end == *first));
-        let failing = (!failing.is_empty()).then(|| (FAILING_PAGES, failing.join(" ")));
-        failing.into_iter().chain(landing.map(|path| (LANDING_PAGE, (*path).to_owned()))).collect()
+        ends.dedup();
+        let is_landing = ends.len() == 1 && visited().any(|(_, answer)| answer.redirected_to.is_some());
+        let all = [
+            (FAILING_PAGES, paths(&fails)),
+            (LOOPING_PAGES, paths(&|answer| answer.is_loop)),
+            (LANDING_PAGE, if is_landing { ends.concat() } else { String::new() }),
+        ];
+        all.into_iter().filter(|(_, value)| !value.is_empty()).collect()
     }
 
     async fn connect(&self, http: &settings::Http) -> Result<Http, Trouble> {

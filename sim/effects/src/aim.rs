@@ -142,7 +142,7 @@ impl Learned {
                     &format!("{role} has restarted while all was idle"),
                 );
                 let failure =
-                    Some(format!("Requests fail on old connections, long after {role} has restarted"));
+                    Some(format!("The first request after a restart of {role} fails, though {role} is back"));
                 aims.push(Aim { roles: vec![role.clone()], has_fault: true, failure, ..aim });
             }
         }

@@ -108,17 +108,22 @@ impl App {
         self.settings.fronts[turn % self.settings.fronts.len()].clone()
     }
 
-    /// Waits until the application answers at all. Returns the last failure if it doesn't `within` that time.
-    pub(crate) async fn until_up(&self, within: Duration) -> Result<(), String> {
+    /// The answer to `GET /`.
+    pub(crate) async fn home(&self) -> io::Result<Response> {
         let request = Request {
             method: "GET".to_owned(),
             target: "/".to_owned(),
             headers: Vec::new(),
             body: Vec::new(),
         };
+        self.exchange(&self.front(), &request, TIMEOUT / 5).await
+    }
+
+    /// Waits until the application answers at all. Returns the last failure if it doesn't `within` that time.
+    pub(crate) async fn until_up(&self, within: Duration) -> Result<(), String> {
         let end_ns = now_ns() + nanos(within);
         loop {
-            match self.exchange(&self.front(), &request, TIMEOUT / 5).await {
+            match self.home().await {
                 // A proxy says these while nothing is behind it.
                 Ok(response) if !(502..=504).contains(&response.status) => return Ok(()),
                 Ok(response) if now_ns() > end_ns => {

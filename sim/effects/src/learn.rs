@@ -49,6 +49,7 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
     notes.extend(explored.left_out.iter().map(|(name, why)| format!("users don't send {name}: {why}")));
     let mut nodes = BTreeMap::new();
     app.deployment.nodes.iter().for_each(|node| *nodes.entry(node.role.clone()).or_default() += 1);
+    let is_home_broken = app.home().await.is_ok_and(|response| response.status == 500);
     let mut learned = Learned {
         behaviours: vec![Behaviour::default(); explored.api.operations.len()],
         api: explored.api,
@@ -58,6 +59,7 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
         start: Vec::new(),
         nodes,
         stores: app.stores.borrow().iter().flat_map(|stores| stores.roles()).collect(),
+        is_home_broken,
         notes,
     };
     let mut all = Vec::new();

@@ -27,6 +27,9 @@ pub struct Learned {
     pub(crate) nodes: BTreeMap<String, usize>,
     /// The roles whose data is read.
     pub(crate) stores: BTreeSet<String>,
+    /// Whether `GET /` gets status 500 without faults.
+    #[serde(default)]
+    pub is_home_broken: bool,
     /// What isn't used or can't be seen, and why.
     pub notes: Vec<String>,
 }

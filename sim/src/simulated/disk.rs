@@ -12,12 +12,14 @@ mod effects;
 mod file_system;
 mod image;
 mod journal;
+mod loss;
 mod syncs;
 mod tree;
 
 pub use attributes::{Attributes, Status};
 pub(crate) use effects::DiskEffect;
 pub use file_system::FileSystem;
+pub use loss::{LostFile, PowerLoss};
 
 use crate::files::Metadata;
 use crate::plan::DiskPlan;
@@ -138,8 +140,8 @@ impl Disk {
         self.account();
     }
 
-    /// Applies a power loss; returns the number of bytes lost or torn.
-    pub(crate) fn power_loss(&mut self, now_ns: u64) -> u64 {
+    /// Applies a power loss; returns the number of bytes lost or torn, and their files.
+    pub(crate) fn power_loss(&mut self, now_ns: u64) -> (u64, Vec<LostFile>) {
         self.write_back(now_ns);
         for (_, target) in std::mem::take(&mut self.syncs) {
             if let Target::File(file, ..) = target
@@ -153,19 +155,20 @@ impl Disk {
         self.written_since_ns = None;
         self.cycle += 1;
         self.device.clear();
+        let at_risk = loss::AtRisk::of(&mut self.tree);
         self.tree.lose_power(&mut self.rng);
-        let mut lost_bytes = 0;
+        let (mut lost_bytes, mut by_file) = (0, BTreeMap::new());
         for content in self.tree.take_freed() {
             lost_bytes += content.unsynced_bytes().min(content.length());
             self.used_bytes -= content.allocated_bytes();
         }
-        for content in self.tree.contents() {
+        for (file, content) in self.tree.files() {
             if content.unsynced_since_ns.take().is_none() {
                 continue;
             }
             content.write_failed = false;
             self.used_bytes -= content.allocated_bytes();
-            lost_bytes += content.lose_power(&mut self.rng);
+            by_file.insert(file, content.lose_power(&mut self.rng));
             self.used_bytes += content.allocated_bytes();
         }
         debug_assert_eq!(
@@ -173,7 +176,7 @@ impl Disk {
             self.tree.contents().map(|content| content.allocated_bytes()).sum::<u64>(),
             "the used space is that of all files"
         );
-        lost_bytes
+        (lost_bytes + by_file.values().sum::<u64>(), at_risk.lost(&self.tree, &by_file))
     }
 
     /// A fault makes the medium slower by `factor`.
@@ -545,7 +548,7 @@ mod tests {
                 done.push(disk.sync(file, true, number).done_ns);
                 disk.close(file);
             }
-            let lost_bytes = disk.power_loss(1000);
+            let (lost_bytes, _) = disk.power_loss(1000);
             (done, lost_bytes, disk.list("/", 0).result.unwrap())
         };
         assert_eq!(run(), run());

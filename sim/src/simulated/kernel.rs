@@ -55,6 +55,8 @@ pub(crate) struct Kernel {
     pub(crate) clients_at_work: u32,
     /// Faults that wait for a trigger.
     pub(crate) armed: Armed,
+    /// The first power losses that changed files.
+    pub(crate) power_losses: Vec<super::disk::PowerLoss>,
     /// `None` in a world with a plan.
     pub(crate) opening: Option<Box<Opening>>,
 }
@@ -104,8 +106,20 @@ impl Kernel {
             leaders: Vec::new(),
             clients_at_work: 0,
             armed: Armed::default(),
+            power_losses: Vec::new(),
             opening: None,
         }
+    }
+
+    /// Applies a power loss to the disk of `node`; returns the number of bytes lost or torn.
+    pub(crate) fn lose_unsynced(&mut self, node: NodeIndex) -> u64 {
+        const KEPT_MOST: usize = 256;
+        let at_ns = self.event_queue.now_ns();
+        let (bytes, files) = self.node(node).disk.power_loss(at_ns);
+        if !files.is_empty() && self.power_losses.len() < KEPT_MOST {
+            self.power_losses.push(super::disk::PowerLoss { at_ns, node, files });
+        }
+        bytes
     }
 
     /// The node at `index`, which must not be [`WORLD`].
@@ -402,10 +416,8 @@ pub(crate) fn lose_disk(node: NodeIndex, fault: u32) {
 pub(crate) fn power_off(node: NodeIndex, fault: u32) {
     stop(node, Down::PowerLoss);
     with(|kernel| {
-        let now_ns = kernel.event_queue.now_ns();
-        let machine = kernel.node(node);
-        if machine.powered() {
-            let unsynced_bytes = machine.disk.power_loss(now_ns);
+        if kernel.node(node).powered() {
+            let unsynced_bytes = kernel.lose_unsynced(node);
             // Also drops the sockets of an earlier process.
             net::host_lost(kernel, node);
             let synced = kernel.node(node).disk.take_damage();

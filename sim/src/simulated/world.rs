@@ -2,11 +2,13 @@
 
 pub use super::activity::{Activity, Listener};
 pub use super::block_on::block_on;
+pub use super::disk::{LostFile, PowerLoss};
 pub use super::limits::{CutOff, FreshChance, Limits};
 pub use super::open_world::{Interruption, OpenWorld, WorldId};
 
 use super::kernel::{self, Kernel};
 use super::limits::Budget;
+use super::net::tap;
 use super::task::Origin;
 use super::watch::{self, Pulse};
 use super::{activity, executor, faults, libc_calls, limits, panics, reached, task, time, tokio_rng};
@@ -45,6 +47,8 @@ pub struct Outcome {
     pub coverage: Coverage,
     /// The trace, if [`Limits::trace`] was set.
     pub trace: Option<Vec<u8>>,
+    /// The files that power losses changed.
+    pub power_losses: Vec<PowerLoss>,
 }
 
 /// Runs `stack` by `plan` on a new thread, because std's hash order differs on a reused one. Writes the
@@ -96,6 +100,37 @@ pub fn run_heard(
     limits: Limits,
     listener: Option<Listener>,
 ) -> Result<Outcome, SettingError> {
+    run_on_thread(plan, stack, (sink, observers), limits, move || activity::listen(listener))
+}
+
+/// Like [`run_heard`], without a sink; `reader` also sees all that is written to connections. The run is the same.
+///
+/// # Errors
+/// Those of [`run`].
+///
+/// # Panics
+/// Those of [`run`].
+pub fn run_tapped(
+    plan: &Plan,
+    stack: Arc<dyn Stack>,
+    observers: Vec<Box<dyn Observer>>,
+    limits: Limits,
+    (listener, reader): (Listener, tap::Reader),
+) -> Result<Outcome, SettingError> {
+    run_on_thread(plan, stack, (None, observers), limits, move || {
+        activity::listen(Some(listener));
+        tap::read_all(reader);
+    })
+}
+
+/// `prepare` is called on the world's thread, before the world begins.
+fn run_on_thread(
+    plan: &Plan,
+    stack: Arc<dyn Stack>,
+    (sink, observers): (Option<Sink>, Vec<Box<dyn Observer>>),
+    limits: Limits,
+    prepare: impl FnOnce() + Send + 'static,
+) -> Result<Outcome, SettingError> {
     let plan = Arc::new(plan.clone().to_scale());
     let mut deployment = Deployment::new(stack.as_ref(), plan.nodes.clone(), &plan.settings)?;
     let prepared = stack.prepare(&plan, &deployment, limits.stop.as_ref());
@@ -108,7 +143,7 @@ pub fn run_heard(
             if limits.trace {
                 trace::begin();
             }
-            activity::listen(listener);
+            prepare();
             run_here(&plan, &stack, Arc::new(deployment), Recorder::new(sink, observers), &limits, &pulse)
         })
         .expect("the machine has a thread to spare");
@@ -137,7 +172,19 @@ fn run_here(
     let simulated_ns = world.event_queue.now_ns();
     let (digest, events, observers) = world.recorder.finish();
     let (trace, coverage) = (trace::end(), reached::end());
-    Outcome { digest, events, messages, simulated_ns, busy_ns, observers, cut_off, coverage, trace }
+    let power_losses = world.power_losses;
+    Outcome {
+        digest,
+        events,
+        messages,
+        simulated_ns,
+        busy_ns,
+        observers,
+        cut_off,
+        coverage,
+        trace,
+        power_losses,
+    }
 }
 
 /// Runs a world. Returns why it was cut off, its number of messages, and its results.

@@ -15,6 +15,7 @@ connections = threading.Semaphore(4)
 addresses: dict[str, str] = {}
 jobs: queue.Queue[threading.Event] = queue.Queue()
 waiting: list[str] = []
+leaked: list[socket.socket] = []
 
 
 def serve(port: int, answer: Callable[[str], str]) -> None:
@@ -56,8 +57,23 @@ def use_db() -> None:
     except OSError:
         if BUG != "leak":
             connections.release()
+        if BUG == "leaks-sockets":
+            leaked.append(socket.socket())
         raise
     connections.release()
+
+
+def use_redis() -> None:
+    """Keeps a page for three seconds."""
+    try:
+        with socket.create_connection(("redis", 6379), 0.3) as connection:
+            connection.sendall(b"GET page\r\n")
+            if connection.recv(99) == b"$-1\r\n":
+                connection.sendall(b"SET page text EX 3\r\n")
+                connection.recv(99)
+    except OSError:
+        if BUG == "needs-redis":
+            raise
 
 
 def back_end() -> None:
@@ -83,6 +99,12 @@ def status(path: str) -> str:
         return "200 OK"
     if BUG in ("needs-setup", "closes-unannounced") and path in ("/", "/about"):
         return "302 Found\r\nLocation: /setup"
+    if BUG == "redirect-loop" and path in ("/", "/setup"):
+        return "302 Found\r\nLocation: " + ("/setup" if path == "/" else "/")
+    if BUG == "wants-https":
+        return "301 Moved Permanently\r\nLocation: https://localhost/"
+    if BUG == "unknown-host":
+        return "400 Bad Request"
     if path not in ("/", "/about", "/setup"):
         return "404 Not Found"
     if BUG == "broken-home" and path == "/":
@@ -91,6 +113,8 @@ def status(path: str) -> str:
         use_back_end()
     if "cache" in USES:
         use_cache()
+    if "redis" in USES:
+        use_redis()
     if "db" in USES:
         use_db()
     if "queue" in USES:
@@ -118,10 +142,14 @@ def worker() -> None:
     if BUG == "worker-ends":
         print("CRITICAL: cannot use the broker")
         return
+    if BUG == "worker-quits":
+        print("no queue to listen to")
+        return
     while True:
         try:
-            job = call("db", "pop")
-        except OSError:
+            job = call("localhost" if BUG == "wrong-broker" else "db", "pop")
+        except OSError as error:
+            print(f"cannot reach the broker: {error}", flush=True)
             job = "-"
         if job == "-":
             time.sleep(0.5)

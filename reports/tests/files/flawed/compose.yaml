@@ -13,6 +13,7 @@ services:
   db: { <<: *program, command: python3 /app.py store, profiles: [db] }
   cache: { <<: *program, command: python3 /app.py store, profiles: [cache] }
   worker: { <<: *program, command: python3 /app.py worker, profiles: [worker] }
+  redis: { image: redis, restart: always, profiles: [redis] }
   lb:
     image: haproxy
     restart: always

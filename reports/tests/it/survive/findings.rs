@@ -74,6 +74,24 @@ fn a_leak_of_connections_is_explained_by_the_log() {
 }
 
 #[test]
+fn sockets_that_pile_up_with_each_fault_are_a_finding() {
+    let leaky = ask("leaks-sockets", "db", &["db"], &["--only", "down:db", "--set", "workload.rate=3/s"]);
+    leaky.has(1, &["leaks:more descriptors after each fault"]);
+    assert_eq!(leaky.findings[0]["class"], "no-recovery");
+}
+
+#[test]
+fn a_redis_that_is_used_as_a_cache_is_one() {
+    if is_missing("redis") {
+        return;
+    }
+    let correct = ask("", "redis", &["redis"], &["--only", "crash:redis"]);
+    correct.has(0, &[]);
+    correct.says("taken as a cache");
+    ask("needs-redis", "redis", &["redis"], &["--only", "hang:redis"]).has(1, &["outage:redis"]);
+}
+
+#[test]
 fn a_name_that_is_resolved_once_is_a_finding() {
     ask("resolves-once", "db", &["db"], &["--only", "restart-with-stale-dns:web"])
         .has(1, &["stale-address:web"]);
@@ -144,6 +162,59 @@ fn a_broken_home_page_is_no_table_and_a_setup_wizard_is_named() {
 }
 
 #[test]
+fn a_worker_that_never_works_is_a_finding_whatever_its_exit_code() {
+    let quits = ask("worker-quits", "queue", &["db", "worker"], &["--only", "restart:worker"]);
+    quits.has(1, &["ends:worker"]);
+    quits.says("no queue to listen to");
+    ask("wrong-broker", "queue", &["db", "worker"], &["--only", "restart:worker"]).has(1, &["errors:worker"]);
+}
+
+#[test]
+fn a_site_without_a_page_is_no_table_and_the_end_of_a_redirection_is_named() {
+    for (bug, cause) in [("redirect-loop", "redirect in a loop: /"), ("unknown-host", "`/` gives status 400")]
+    {
+        let broken = ask(bug, "", &[], &["--only", "restart:web"]);
+        broken.has(4, &[]);
+        broken.says(cause);
+    }
+    ask("wants-https", "", &[], &["--only", "restart:web"])
+        .says("warning: `/` redirects to https://localhost/");
+}
+
+#[test]
+fn an_api_may_lack_updates_and_its_broken_home_page_is_a_finding() {
+    let folder = tempfile::tempdir().unwrap();
+    let ask = |keys: &str| {
+        let api = format!(
+            "{{ image: python, command: python3 /a.py, ports: ['8000'], volumes: ['{FLAWED}/jobs.py:/a.py'] }}"
+        );
+        let compose = format!("services: {{ api: {api} }}\nx-hogwash: {{ keys: 2, {keys} }}");
+        std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
+        survive(".", folder.path(), &[], &["--only", "hang:api"])
+    };
+    let by_hand =
+        ask(r#"http-create: POST /jobs, http-body: '{"name": "{value}"}', http-read: 'GET /jobs/{id}'"#);
+    by_hand.has(0, &[]);
+    ask("paths: / /jobs, fields: name").has(1, &["home-page"]);
+}
+
+#[test]
+fn skipped_build_steps_head_the_table() {
+    let folder = tempfile::tempdir().unwrap();
+    let recipe = "FROM python\nRUN python3 manage.py compress\nCMD python3 -m http.server -d /usr/share/misc";
+    std::fs::write(folder.path().join("Dockerfile"), recipe).unwrap();
+    std::fs::write(folder.path().join("compose.yaml"), "services: { web: { build: ., ports: ['8000'] } }")
+        .unwrap();
+    let survey = survive(".", folder.path(), &[], &["--only", "restart:web"]);
+    let warning = survey.end["warnings"][0].as_str().unwrap_or_default();
+    assert!(
+        warning.contains("build steps of web") && warning.contains("manage.py compress"),
+        "{}",
+        survey.text
+    );
+}
+
+#[test]
 fn a_server_may_close_each_connection_after_its_answer() {
     ask("closes-unannounced", "", &[], &["--only", "restart:web"]).has(0, &[]);
 }
@@ -156,6 +227,14 @@ fn an_application_that_is_left_out_is_no_table() {
     let survey = survive(".", folder.path(), &[], &[]);
     survey.has(4, &[]);
     survey.says("app is left out");
+    let proxy = "services:\n  app: { image: example/notes }\n  \
+                 front: { image: nginx, ports: ['80:80'], volumes: ['./a.conf:/etc/nginx/conf.d/a.conf'] }";
+    std::fs::write(folder.path().join("compose.yaml"), proxy).unwrap();
+    std::fs::write(folder.path().join("a.conf"), "server { location /x/ { proxy_pass http://app:3000; } }")
+        .unwrap();
+    if !is_missing("nginx") {
+        survive(".", folder.path(), &[], &[]).says("the application can't run: app is left out");
+    }
 }
 
 #[test]

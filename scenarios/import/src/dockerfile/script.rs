@@ -10,6 +10,10 @@ use anyhow::Result;
 /// Programs that only tell something about the host, whose output a command may use.
 const QUERIES: [&str; 7] =
     ["echo", "nproc", "uname", "pkg-config", "pg_config", "mysql_config", "python3-config"];
+/// Commands that no program misses here, and words of commands that only maintain a tool.
+const CHORES: &str =
+    ": [ addgroup adduser cat chgrp chown done echo exit fi groupadd ls set test true useradd usermod rm";
+const UPKEEP: &str = "--upgrade --version -U autoremove cache clean config purge update upgrade venv";
 
 /// What a script runs on.
 pub(crate) trait Host {
@@ -20,12 +24,15 @@ pub(crate) trait Host {
     /// What one of the [`QUERIES`] prints.
     fn output(&mut self, words: &[String]) -> Option<String>;
     fn run(&mut self, run: Run) -> Result<()>;
+    /// Learns of a command that isn't run, as it is written.
+    fn skip(&mut self, _command: &str) {}
 }
 
 /// A host that only notes commands.
 struct Preview<'a> {
     read: &'a dyn Fn(&str) -> Option<String>,
     runs: Vec<Run>,
+    skipped: Vec<String>,
     /// Whether the script has asked for what only a build knows.
     is_open: bool,
 }
@@ -49,27 +56,41 @@ impl Host for Preview<'_> {
         self.runs.push(run);
         Ok(())
     }
+
+    fn skip(&mut self, command: &str) {
+        let words: Vec<&str> =
+            command.split_whitespace().skip_while(|word| ["do", "then", "else"].contains(word)).collect();
+        let is_among =
+            |list: &str, word: &&str| list.split(' ').any(|known| known == word.trim_matches(['(', ')']));
+        let is_chore = words.first().is_none_or(|word| is_among(CHORES, word))
+            || words.iter().take(3).any(|word| is_among(UPKEEP, word));
+        self.skipped.extend((!is_chore).then(|| words.join(" ")));
+    }
 }
 
 /// The steps of `script`, which starts in `folder` with `variables`.
 pub(crate) fn steps(script: &str, folder: &str, variables: &Variables) -> Vec<Step> {
-    steps_with_scripts(script, folder, variables, &|_| None)
+    steps_with_scripts(script, folder, variables, &|_| None).0
 }
 
-/// The same with those of the shell scripts that it runs without arguments. `read` returns the text at an absolute path.
+/// The same with those of the shell scripts that it runs without arguments. `read` returns the text at an absolute path. Also
+/// returns the commands that are skipped, and that a program may miss.
 pub(super) fn steps_with_scripts(
     script: &str,
     folder: &str,
     variables: &Variables,
     read: &dyn Fn(&str) -> Option<String>,
-) -> Vec<Step> {
+) -> (Vec<Step>, Vec<String>) {
     let start = Run { folder: folder.to_owned(), environment: variables.clone(), ..Run::default() };
-    let mut preview = Preview { read, runs: Vec::new(), is_open: false };
+    let mut preview = Preview { read, runs: Vec::new(), skipped: Vec::new(), is_open: false };
     follow(script, &start, &mut preview).expect("a preview runs nothing that can fail");
     if preview.is_open && !preview.runs.is_empty() {
-        return vec![Step::Script { text: script.to_owned(), start, preview: preview.runs }];
+        return (
+            vec![Step::Script { text: script.to_owned(), start, preview: preview.runs }],
+            preview.skipped,
+        );
     }
-    preview.runs.into_iter().map(Step::Run).collect()
+    (preview.runs.into_iter().map(Step::Run).collect(), preview.skipped)
 }
 
 /// Has `host` run the commands of `script`, which begins as `start` says.
@@ -103,9 +124,11 @@ impl Shell<'_> {
             } else if first_word(command) == "break" && !self.is_conditional {
                 return Ok(true);
             } else if let Some(words) = self.words(command) {
-                self.command(words, is_piped, is_alternative)?;
+                self.command(command, words, is_piped, is_alternative)?;
             } else if matches!(first_word(command), "if" | "elif") {
                 (self.is_conditional, self.state.only_with) = (true, None);
+            } else {
+                self.host.skip(command);
             }
         }
         Ok(false)
@@ -155,7 +178,13 @@ impl Shell<'_> {
         Some(words)
     }
 
-    fn command(&mut self, mut words: Vec<String>, is_piped: bool, is_alternative: bool) -> Result<()> {
+    fn command(
+        &mut self,
+        text: &str,
+        mut words: Vec<String>,
+        is_piped: bool,
+        is_alternative: bool,
+    ) -> Result<()> {
         let mut own = self.state.clone();
         while let Some((name, value)) = words.first().and_then(|word| word.split_once('=')) {
             own.environment.insert(name.to_owned(), value.to_owned());
@@ -169,7 +198,7 @@ impl Shell<'_> {
             }
             ["if" | "elif", ..] => (self.is_conditional, self.state.only_with) = (true, None),
             ["fi"] => (self.is_conditional, self.state.only_with) = (false, None),
-            _ if is_piped => {}
+            _ if is_piped => self.host.skip(text),
             _ => {
                 own.is_optional = self.is_conditional || is_alternative;
                 if let Some(caller) = self.caller {
@@ -181,7 +210,10 @@ impl Shell<'_> {
                         Shell { host: self.host, state, is_conditional: false, caller: Some(&own) };
                     return inner.block(&shell::commands(&text)).map(drop);
                 }
-                return repeated(words, own).map_or(Ok(()), |run| self.host.run(run));
+                match repeated(words, own) {
+                    Some(run) => return self.host.run(run),
+                    None => self.host.skip(text),
+                }
             }
         }
         Ok(())
@@ -254,10 +286,19 @@ mod tests {
         let setup = "#!/bin/sh\n# Don't.\ncd \"$(dirname \"$0\")/..\"\nuv sync\ncd ui\nyarn\n";
         let read = |path: &str| (path == "/app/bin/setup").then(|| setup.to_owned());
         let runs =
-            of(steps_with_scripts("cd bin && ./setup || true; npm ci", "/app", &Variables::new(), &read));
+            of(steps_with_scripts("cd bin && ./setup || true; npm ci", "/app", &Variables::new(), &read).0);
         let told = |run: &Run| format!("{} in {}: {}", run.words.join(" "), run.folder, run.is_optional);
         let told: Vec<String> = runs.iter().map(told).collect();
         assert_eq!(told, ["uv sync in /app: true", "yarn in /app/ui: true", "npm ci in /app/bin: false"]);
+    }
+
+    #[test]
+    fn skipped_commands_are_named_without_the_values_of_variables() {
+        let script =
+            "set -e; apt-get update && pip install a && python manage.py compress --key $KEY && rm -r /tmp/a";
+        let (_, skipped) =
+            steps_with_scripts(script, "/", &[("KEY".to_owned(), "secret".to_owned())].into(), &|_| None);
+        assert_eq!(skipped, ["python manage.py compress --key $KEY"]);
     }
 
     #[test]

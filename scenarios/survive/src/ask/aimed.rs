@@ -89,6 +89,7 @@ fn answer(question: &Question, watching: &Watching) -> Answer {
         broken.iter_mut().find(|broken| broken.cause == rounds::cause(Damage::Fails, &aim.operation));
     if let Some((broken, failure)) = failed.zip(aim.failure.as_ref()) {
         (broken.cause, broken.headline) = (rounds::cause(Damage::Fails, &aim.roles[0]), failure.clone());
+        broken.is_transient = true;
     }
     let (outcome, causes) = match &round.obstacle {
         Some(why) if round.requests == 0 => (Outcome::NotTested, vec![short(why)]),

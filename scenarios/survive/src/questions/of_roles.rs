@@ -14,7 +14,7 @@ const ROLLOUT: u64 = 6;
 pub(super) const CRASH: u64 = 1;
 
 pub(super) fn all(layout: &Layout<'_>, role: &Role) -> Vec<Question> {
-    let spare = role.is_cache.then_some(Spare::Cache);
+    let spare = role.is_cache.then_some(Spare::Cache).or(layout.has_twin(role).then_some(Spare::Replica));
     // A stop is graceful: what a crash loses is a question of its own.
     let mut all = vec![
         ask(Kind::Down, role, "is down for 30 s").and(0, 30, stop(role.nodes.clone())).sparing(spare),
@@ -82,6 +82,8 @@ fn replicas(layout: &Layout<'_>, role: &Role) -> Vec<Question> {
         let spare = (is_covered && !has_failover).then_some(Spare::Replica);
         all.push(gone(Kind::Gone, 30).sparing(spare));
         all.push(rolling(ask(Kind::RollingRestart, role, "restarts, one by one"), 0, role));
+    } else if layout.has_twin(role) {
+        all.push(gone(Kind::Gone, 30).sparing(Some(Spare::Replica)));
     }
     all
 }

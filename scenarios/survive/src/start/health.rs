@@ -2,20 +2,26 @@
 
 use super::Start;
 use crate::answer::Broken;
-use crate::logs::{Ending, Repeated, short};
+use crate::caches::{Content, Keys};
+use crate::logs::{Ending, quote, short};
 use crate::roles::{self, Role};
 use crate::seen::Watching;
-use crate::stores;
 use crate::system::System;
 use crate::timetable::Slot;
 use crate::usage::{Traffic, Usage};
+use crate::{setting, stores};
 use anyhow::Result;
+use invariants::logs::{Repeated, Severity};
 use invariants::outage::Window;
+use std::collections::BTreeSet;
 
 /// The name of what is broken without faults, in place of a law's.
 const LAW: &str = "start";
 /// A worker fails all its jobs if it logs an error for one in this many requests. Half of these read, and some delete.
 const REQUESTS_PER_JOB: u64 = 5;
+/// A process that ends this often within seconds is in a loop of restarts, whatever its exit code.
+const ENDINGS_IN_LOOP: usize = 4;
+const CACHES: &str = "workload.caches";
 
 impl System<'_> {
     /// Runs the system without requests and then with them, and adds what that shows to `start`.
@@ -24,8 +30,8 @@ impl System<'_> {
         let busy = traffic.busy();
         let slot =
             |from_ns, to_ns| Slot { window: Window { from_ns, healed_ns: from_ns, to_ns }, fault: None };
-        let slots = vec![slot(0, busy.start), slot(busy.start, busy.end)];
-        let (watching, traffic) = self.listen(&plan, slots, traffic)?;
+        let (busy_ns, slots) = (busy.start, vec![slot(0, busy.start), slot(busy.start, busy.end)]);
+        let (watching, traffic, keys) = self.listen(&plan, slots, traffic)?;
         self.note_endings(&watching, start);
         let seen = watching.finish();
         let (quiet, busy) = (&seen[0], &seen[1]);
@@ -66,59 +72,106 @@ impl System<'_> {
             let why = short(&last.detail);
             start.warnings.push(format!("{failed} of {} requests fail without faults: {why}", busy.sent));
         }
-        for line in busy.new_lines.iter().filter(|line| line.is_error) {
-            note_errors(line, busy.sent, start);
+        for line in busy.new_lines.iter().filter(|line| line.severity > Severity::Plain) {
+            self.note_errors(line, busy.sent, start);
         }
+        // Errors of a start, such as waiting for a store, are over by the middle of the time without requests.
+        for line in watching.logs.old_complaints(busy_ns, start.ready_ns.midpoint(busy_ns)) {
+            if roles.iter().any(|role| role.name == line.role && role.instance.is_none()) {
+                self.note_complaint(&line, start);
+            }
+        }
+        self.adopt_contents(&keys, start);
         Ok(())
+    }
+
+    /// A store whose keys all expire gets no probes, and a cache counts as one.
+    fn adopt_contents(&mut self, keys: &Keys, start: &mut Start) {
+        let caches = keys.stores_of(Content::Cache);
+        start.expiring = &keys.stores_of(Content::Expiring) | &caches;
+        if !caches.is_empty() {
+            let named = setting(&self.plan, CACHES).split_whitespace().map(str::to_owned);
+            let all: BTreeSet<String> = named.chain(caches).collect();
+            self.plan.settings.insert(CACHES.to_owned(), Vec::from_iter(all).join(" "));
+        }
+        // Users who know the application only read these stores.
+        if !stores::has_app_users(&self.plan) {
+            stores::stop_probes(&mut self.plan, &start.expiring);
+        }
     }
 
     /// Takes roles that end without faults out of the survey.
     pub(super) fn note_endings(&mut self, watching: &Watching, start: &mut Start) {
-        let again = watching.logs.endings.iter().filter(|ending| ending.at_ns > start.ready_ns).cloned();
-        for Ending { role, why, is_success, has_error, .. } in watching.logs.down().into_iter().chain(again) {
-            if !self.idle.insert(role.clone()) {
-                continue;
+        let endings = &watching.logs.endings;
+        let is_loop = |role: &String| {
+            let again = endings.iter().filter(|ending| ending.role == *role && !ending.is_for_good);
+            again
+                .clone()
+                .any(|one| again.clone().filter(|other| other.node == one.node).count() >= ENDINGS_IN_LOOP)
+        };
+        let again = endings.iter().filter(|ending| ending.at_ns > start.ready_ns).cloned();
+        let all: Vec<Ending> = watching.logs.down().into_iter().chain(again).collect();
+        for Ending { role, why, is_success, has_error, .. } in all {
+            let how = match () {
+                () if !is_success || has_error => Some("ends with an error"),
+                () if is_loop(&role) => Some("ends and is restarted again and again"),
+                () => None,
+            };
+            if self.idle.insert(role.clone()) {
+                start.warnings.push(format!("{role} ends without faults, and isn't asked: {why}"));
             }
-            start.warnings.push(format!("{role} ends without faults, and isn't asked: {why}"));
-            start.broken.extend((!is_success || has_error).then(|| Broken {
-                law: LAW.to_owned(),
-                cause: format!("ends:{role}"),
-                headline: format!("{role} ends with an error, even without faults"),
-                evidence: vec![why],
-                ..Broken::default()
-            }));
+            how.into_iter().for_each(|how| self.blame(start, ("ends", &role), how, why.clone()));
+        }
+    }
+
+    /// Notes an error that users' requests make a role log. No fault can test a worker that fails all its jobs anyway.
+    fn note_errors(&self, line: &Repeated, requests: u64, start: &mut Start) {
+        let name = &line.role;
+        start.warnings.push(format!("during {requests} requests without faults, {}", quote(line)));
+        if start.workers.contains(name) && line.count as u64 * REQUESTS_PER_JOB >= requests {
+            start.usage.roles.remove(name);
+            start.usage.links.retain(|link| link.from != *name);
+            self.blame(start, ("errors", name), "logs an error for each job", quote(line));
+        }
+    }
+
+    /// Notes a complaint that a program logs with and without requests. One that does no work either is broken, such as a worker
+    /// with a wrong address of its broker.
+    fn note_complaint(&self, line: &Repeated, start: &mut Start) {
+        let name = &line.role;
+        let is_alone = start.links.iter().all(|link| link.from != *name && link.to != *name);
+        let is_idle = !start.usage.roles.contains(name) && start.links.iter().all(|link| link.to != *name);
+        if line.severity == Severity::Error || is_idle && is_alone {
+            start.warnings.push(format!("without faults, {}", quote(line)));
+            if is_idle {
+                self.blame(start, ("errors", name), "keeps logging an error and does no work", quote(line));
+            }
+        }
+    }
+
+    /// Makes a finding of what a role does, unless its evidence names a service that is left out.
+    fn blame(&self, start: &mut Start, (kind, role): (&str, &str), what: &str, evidence: String) {
+        let mut absent = setting(&self.plan, "workload.absent").split_whitespace();
+        let cause = format!("{kind}:{role}");
+        if !absent.any(|name| roles::find(&evidence, name).is_some())
+            && start.broken.iter().all(|known| known.cause != cause)
+        {
+            start.broken.push(broken(cause, &format!("{role} {what}"), vec![evidence]));
         }
     }
 }
 
-/// A warning about the `failing` pages. Or, if users only visit the `working` ones and the home page or most pages fail, why a
-/// survey would mislead.
-pub(super) fn judge_pages(failing: &str, working: &str, watching: &Watching) -> Result<String, Vec<String>> {
-    let (failing, working): (Vec<&str>, _) =
-        (failing.split_whitespace().collect(), working.split_whitespace().count());
-    let text = format!("these pages give status 500 or above: {}", failing.join(", "));
-    if working == 0 || !failing.contains(&"/") && failing.len() <= working {
-        return Ok(text);
+fn broken(cause: String, what: &str, evidence: Vec<String>) -> Broken {
+    Broken {
+        law: LAW.to_owned(),
+        cause,
+        headline: format!("{what}, even without faults"),
+        evidence,
+        ..Broken::default()
     }
-    let errors =
-        watching.logs.last_errors().into_iter().map(|(node, line)| format!("{node} says: {}", short(&line)));
-    let hint = "to ask only the pages that work, name them: `--set workload.pages=PATH`".to_owned();
-    Err([text].into_iter().chain(errors).chain([hint]).collect())
 }
 
-/// Notes an error that users' requests make a role log. No fault can test a worker that fails all its jobs anyway.
-fn note_errors(line: &Repeated, requests: u64, start: &mut Start) {
-    let name = &line.role;
-    start.warnings.push(format!("during {requests} requests without faults, {}", line.quote()));
-    if start.workers.contains(name) && line.count as u64 * REQUESTS_PER_JOB >= requests {
-        start.usage.roles.remove(name);
-        start.usage.links.retain(|link| link.from != *name);
-        start.broken.push(Broken {
-            law: LAW.to_owned(),
-            cause: format!("errors:{name}"),
-            headline: format!("{name} logs an error for each job, even without faults"),
-            evidence: vec![line.quote()],
-            ..Broken::default()
-        });
-    }
+/// The finding for an application whose operations work, and whose home page doesn't.
+pub(super) fn broken_home(evidence: Vec<String>) -> Broken {
+    Broken { is_outage: true, ..broken("home-page".to_owned(), "The home page fails", evidence) }
 }

@@ -116,7 +116,7 @@ impl Network {
             connections: Connections::default(),
             corked: Vec::new(),
             messages: 0,
-            is_tapped: false,
+            is_tapped: super::tap::has_reader(),
             bandwidth_bytes_per_s: plan.network.bandwidth_bytes_per_s.max(1),
             buffer_bytes: usize::try_from(plan.network.buffer_bytes).unwrap_or(usize::MAX).max(1),
             connect_timeout_ns: plan.network.connect_timeout_ns,

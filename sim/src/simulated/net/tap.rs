@@ -46,9 +46,22 @@ pub enum Passage {
 
 type Tap = Box<dyn FnMut(Written<'_>) -> Passage>;
 
+/// Sees each write to a connection from outside the world: see [`run_tapped`](crate::world::run_tapped).
+pub type Reader = Box<dyn FnMut(Written<'_>) + Send>;
+
 thread_local! {
     /// Each world has its own thread.
     static TAP: RefCell<Option<Tap>> = const { RefCell::new(None) };
+    static READER: RefCell<Option<Reader>> = const { RefCell::new(None) };
+}
+
+/// Sets the reader of the world that begins on this thread.
+pub(crate) fn read_all(reader: Reader) {
+    READER.set(Some(reader));
+}
+
+pub(super) fn has_reader() -> bool {
+    READER.with_borrow(Option::is_some)
 }
 
 /// Calls `tap` for each write to a connection of this world. It must not use the simulation, but may wake a task that does.
@@ -102,6 +115,7 @@ impl Network {
         let [caller, callee] = [0, 1].map(|side| connection.ends[side].node);
         let (stream, port) = (Stream(token), connection.port);
         let written = Written { stream, caller, callee, port, is_callers: side == 0, bytes, at_ns };
+        READER.with_borrow_mut(|reader| reader.iter_mut().for_each(|reader| reader(written)));
         match TAP.with_borrow_mut(|tap| tap.as_mut().map(|tap| tap(written))) {
             Some(Passage::Hold) => _ = connection.pipes[side].held_bytes.get_or_insert(0),
             Some(Passage::HoldAnswer) => _ = connection.pipes[1 - side].held_bytes.get_or_insert(0),

@@ -1,0 +1,163 @@
+//! The lines that programs log again and again, as evidence of a cause.
+
+use crate::reason;
+use serde_json::{Map, Value};
+use sim::history::NodeIndex;
+use sim::plan::NodePlan;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// A line that a role logs this often is frequent.
+const FREQUENT: usize = 3;
+/// Number of a node's patterns that are counted.
+const PATTERNS_MOST: usize = 5_000;
+/// Number of words that tell lines apart.
+const WORDS_MOST: usize = 24;
+/// The fields of a line of JSON that say what happened.
+const TELLING: [&str; 6] = ["msg", "message", "event", "error", "err", "exception"];
+
+/// How bad a line sounds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// It reports nothing bad, as far as can be told.
+    Plain,
+    /// It has words such as `failed` or `refused`.
+    Complaint,
+    /// It has the level of an error, or is an exception.
+    Error,
+}
+
+/// Lines of a role that differ only in numbers and IDs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Repeated {
+    /// The role that logs them.
+    pub role: String,
+    /// Their words without digits.
+    pub pattern: String,
+    /// The first of them. Of a line of JSON, only the message and the error.
+    pub line: String,
+    /// How bad they sound.
+    pub severity: Severity,
+    /// Their number.
+    pub count: usize,
+    /// When the first was logged.
+    pub first_ns: u64,
+    /// When the last was logged.
+    pub last_ns: u64,
+}
+
+impl Repeated {
+    /// Whether there are enough of them to be evidence.
+    pub fn is_frequent(&self) -> bool {
+        self.count >= FREQUENT
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Count {
+    first: String,
+    count: usize,
+    first_ns: u64,
+    last_ns: u64,
+}
+
+/// Counts the lines of a run's logs.
+#[derive(Clone, Debug, Default)]
+pub struct Lines(BTreeMap<NodeIndex, BTreeMap<String, Count>>);
+
+impl Lines {
+    /// Counts a line of `node`.
+    pub fn add(&mut self, node: NodeIndex, at_ns: u64, line: &str) {
+        // Indented lines are the frames of a stack trace, and hogwash's own clients make their table once they miss it.
+        if line.starts_with([' ', '\t']) || line.contains("hogwash_kv") {
+            return;
+        }
+        let (patterns, pattern) =
+            (self.0.entry(node).or_default(), pattern(gist(line).as_deref().unwrap_or(line)));
+        if let Some(known) = patterns.get_mut(&pattern) {
+            (known.count, known.last_ns) = (known.count + 1, at_ns);
+        } else if patterns.len() < PATTERNS_MOST && !pattern.is_empty() {
+            patterns
+                .insert(pattern, Count { first: line.to_owned(), count: 1, first_ns: at_ns, last_ns: at_ns });
+        }
+    }
+
+    /// The lines of the servers among `nodes` whose times of first and last occurrence `are_wanted`. The worst come first, and
+    /// among them the most frequent.
+    pub fn ranked(&self, nodes: &[NodePlan], are_wanted: impl Fn(u64, u64) -> bool) -> Vec<Repeated> {
+        let mut by_role: BTreeMap<(&String, &String), Count> = BTreeMap::new();
+        for (node, patterns) in &self.0 {
+            let Some(node) = nodes.get(node.0 as usize).filter(|node| !node.is_client()) else { continue };
+            for (pattern, one) in patterns {
+                let all =
+                    by_role.entry((&node.role, pattern)).or_insert_with(|| Count { count: 0, ..one.clone() });
+                all.count += one.count;
+                (all.first_ns, all.last_ns) = (all.first_ns.min(one.first_ns), all.last_ns.max(one.last_ns));
+            }
+        }
+        let repeated =
+            |((role, pattern), Count { first, count, first_ns, last_ns }): ((&String, &String), Count)| {
+                let (role, pattern, severity) = (role.clone(), pattern.clone(), severity(&first));
+                Repeated {
+                    role,
+                    pattern,
+                    line: gist(&first).unwrap_or(first),
+                    severity,
+                    count,
+                    first_ns,
+                    last_ns,
+                }
+            };
+        let wanted = by_role.into_iter().filter(|(_, one)| are_wanted(one.first_ns, one.last_ns));
+        let mut lines: Vec<Repeated> = wanted.map(repeated).collect();
+        lines.sort_by_key(|line| Reverse((line.severity, line.count)));
+        lines
+    }
+
+    /// The frequent lines that are new since `from_ns` and still logged after `still_ns`, [ranked](Self::ranked).
+    pub fn new_since(&self, nodes: &[NodePlan], from_ns: u64, still_ns: u64) -> Vec<Repeated> {
+        let mut lines = self.ranked(nodes, |first_ns, last_ns| first_ns >= from_ns && last_ns >= still_ns);
+        lines.retain(Repeated::is_frequent);
+        lines
+    }
+}
+
+fn severity(line: &str) -> Severity {
+    match reason::error(&[line]) {
+        Some(_) => Severity::Error,
+        None if reason::reason(&[line]).is_some() => Severity::Complaint,
+        None => Severity::Plain,
+    }
+}
+
+/// What a line of JSON says, without its times and addresses.
+fn gist(line: &str) -> Option<String> {
+    let fields: Map<String, Value> =
+        serde_json::from_str(Some(line).filter(|line| line.starts_with('{'))?).ok()?;
+    let text = |name: &&str| {
+        let value = fields.get(*name)?;
+        value.as_str().or_else(|| value.get("message")?.as_str())
+    };
+    let parts: Vec<&str> = TELLING.iter().filter_map(text).collect();
+    (!parts.is_empty()).then(|| parts.join(": "))
+}
+
+/// `line` without the words that have a digit.
+fn pattern(line: &str) -> String {
+    let words = line.split(|sign: char| !sign.is_alphanumeric());
+    let plain = words.filter(|word| !word.is_empty() && !word.contains(|sign: char| sign.is_ascii_digit()));
+    plain.take(WORDS_MOST).collect::<Vec<_>>().join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_of_json_is_known_by_its_message_and_error() {
+        let line = r#"{"level":"warn","ts":"2026-01-01","msg":"no peer","id":"9f","error":"certificate has expired"}"#;
+        assert_eq!(gist(line).as_deref(), Some("no peer: certificate has expired"));
+        assert_eq!(gist(r#"{"level":50,"err":{"message":"closed"}}"#).as_deref(), Some("closed"));
+        assert_eq!([gist("{ no JSON"), gist(r#"{"status":500}"#)], [None, None]);
+    }
+}
