@@ -17,6 +17,7 @@ pub use fact::Fact;
 pub use failure::{FailureKind, Then};
 pub use fields::{Down, Stage};
 pub use gauge::Gauge;
+pub use released::ProgramEnd;
 pub use text::{TextError, from_text, to_text};
 pub use wire::{Malformed, Wire};
 

@@ -6,7 +6,7 @@ use crate::reason;
 use crate::tolerances::{LOG_LAST_NS, LOG_RECENT_NS, LOG_SIGNAL_NS};
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
-use sim::history::{Down, Event, Fact, NodeIndex};
+use sim::history::{Down, Event, Fact, NodeIndex, ProgramEnd};
 use sim::plan::Plan;
 use sim::stack::{RESTART, program_roles};
 use std::collections::{BTreeSet, VecDeque};
@@ -71,7 +71,7 @@ impl Processes {
         let Some(log) = self.log.get_mut(event.node.0 as usize) else { return };
         match &event.fact {
             Fact::Boot { .. } => *log = Log::default(),
-            other => other.message().into_iter().for_each(|text| log.add(event.at_ns, &text)),
+            other => log.hear(event.at_ns, other),
         }
     }
 
@@ -93,8 +93,7 @@ impl Processes {
             Fact::Boot { .. } => self.booted += 1,
             // The position of the panic identifies the bug; ids and numbers in the message don't.
             Fact::Panic { message } => {
-                let location =
-                    message.rsplit_once(" at ").map_or("an unknown place", |(_, location)| location);
+                let location = event.fact.panic_location().unwrap_or("an unknown place");
                 self.ended(event, message, &format!("panic at {location}"));
                 return true;
             }
@@ -141,6 +140,8 @@ struct Log {
     lines: VecDeque<(u64, String)>,
     /// Number of the last ones that may be a stack trace.
     frames: usize,
+    /// How the program ended, if the last line says so.
+    ended: Option<ProgramEnd>,
 }
 
 /// The end of a program.
@@ -152,6 +153,12 @@ struct End {
 }
 
 impl Log {
+    fn hear(&mut self, at_ns: u64, fact: &Fact) {
+        let Some(line) = fact.message() else { return };
+        self.add(at_ns, &line);
+        self.ended = fact.program_end();
+    }
+
     fn add(&mut self, at_ns: u64, line: &str) {
         self.frames = if reason::is_frame(line) { self.frames + 1 } else { 0 };
         if self.frames > FRAMES_MAX {
@@ -167,7 +174,7 @@ impl Log {
     fn end(&self, now_ns: u64) -> Option<End> {
         let (_, how) = self.lines.back()?;
         let unexplained = |why| Some(End { why, kind: how.clone() });
-        if how.ends_with(" exited with code 0") {
+        if self.ended == Some(ProgramEnd::Exited(0)) {
             return unexplained(format!("{how}; one that is meant to end needs `once = true`"));
         }
         let lines = self.lines.range(..self.lines.len() - 1);
@@ -175,7 +182,7 @@ impl Log {
             lines.map(|(at_ns, line)| (*at_ns, without_colours(line))).unzip();
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
         let within = |length_ns: u64| &lines[times.partition_point(|at_ns| at_ns + length_ns < now_ns)..];
-        let found = if how.contains(" was ended by ") {
+        let found = if matches!(self.ended, Some(ProgramEnd::Signalled(_))) {
             reason::reason(within(LOG_SIGNAL_NS))
         } else {
             reason::error(within(LOG_LAST_NS)).or_else(|| reason::reason(within(LOG_RECENT_NS)))
@@ -243,23 +250,23 @@ mod tests {
 
     const SECOND: u64 = 1_000_000_000;
 
-    fn why(lines: &[(u64, &str)], how: &str) -> String {
+    fn why(lines: &[(u64, &str)], how: ProgramEnd) -> String {
         let (mut log, end_ns) = (Log::default(), 5 * SECOND);
         for (at, text) in lines {
             text.lines().for_each(|line| log.add(at * SECOND, line));
         }
-        log.add(end_ns, &format!("the program {how}"));
+        log.hear(end_ns, &how.into());
         log.end(end_ns).unwrap().why
     }
 
     #[test]
     fn an_exception_that_was_handled_is_not_blamed() {
         let handled = (1, "Traceback (most recent call last):\n  File \"a.py\"\nKeyError: 'warm'");
-        let exited = "exited with code 1";
-        assert!(why(&[handled, (5, "ERROR no lease")], exited).starts_with("ERROR no lease; then"));
-        assert!(why(&[handled, (5, "could not remove a.pid")], exited).starts_with("KeyError"));
+        let exited = || ProgramEnd::Exited(1);
+        assert!(why(&[handled, (5, "ERROR no lease")], exited()).starts_with("ERROR no lease; then"));
+        assert!(why(&[handled, (5, "could not remove a.pid")], exited()).starts_with("KeyError"));
         assert_eq!(
-            why(&[handled, (4, "GET /")], "was ended by SIGSEGV"),
+            why(&[handled, (4, "GET /")], ProgramEnd::Signalled("SIGSEGV".to_owned())),
             "the program was ended by SIGSEGV; its last line was: GET /"
         );
     }
@@ -270,7 +277,7 @@ mod tests {
         let goroutine = "\ngoroutine 7 [select]:\nmain.f(0x1, 0x2)\n\t/a.go:3\ncreated by main.main\n";
         let go = format!("fatal error: concurrent map writes\n{}", goroutine.repeat(5000));
         for log in [java, go] {
-            let why = why(&[(5, &log)], "exited with code 2");
+            let why = why(&[(5, &log)], ProgramEnd::Exited(2));
             assert!(why.starts_with(log.lines().next().unwrap()), "{why}");
         }
     }

@@ -2,7 +2,7 @@
 
 use super::roles::{self, Restart};
 use invariants::tolerances::LOG_RECENT_NS;
-use sim::history::{Down, Event, Fact};
+use sim::history::{Down, Event, Fact, ProgramEnd};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -55,6 +55,8 @@ struct Node {
     /// Whether a supervisor starts it again however often it ends.
     has_supervisor: bool,
     lines: VecDeque<(u64, String)>,
+    /// How its program ended, if the last line says so.
+    exit: Option<ProgramEnd>,
     /// Its last process, if that has ended and no other has started.
     ended: Option<Ending>,
 }
@@ -91,7 +93,7 @@ impl Logs {
         let has_room = self.patterns.len() < PATTERNS_MOST * self.nodes.len();
         let Some(node) = self.nodes.get_mut(event.node.0 as usize) else { return };
         match &event.fact {
-            Fact::Boot { .. } => (node.ended, node.lines) = (None, VecDeque::new()),
+            Fact::Boot { .. } => (node.ended, node.exit, node.lines) = (None, None, VecDeque::new()),
             // hogwash's own clients make their table once they miss it.
             Fact::Note { text } if text.contains("hogwash_kv") => {}
             Fact::Note { text } | Fact::Panic { message: text } | Fact::RunError { reason: text } => {
@@ -99,6 +101,7 @@ impl Logs {
                     node.lines.pop_front();
                 }
                 node.lines.push_back((event.at_ns, text.clone()));
+                node.exit = event.fact.program_end();
                 let key = (node.role.clone(), pattern(text));
                 // Indented lines are the frames of a stack trace.
                 if !text.starts_with([' ', '\t']) && (has_room || self.patterns.contains_key(&key)) {
@@ -176,13 +179,13 @@ impl Logs {
 
 impl Node {
     fn ending(&self, at_ns: u64, cause: Down) -> Ending {
-        let exit = self.lines.back().map(|(_, line)| line.clone()).filter(|line| is_exit(line));
+        let exit = self.exit.as_ref().map(ToString::to_string);
         let error = self.error(at_ns);
         Ending {
             at_ns,
             node: self.name.clone(),
             role: self.role.clone(),
-            is_success: exit.as_ref().is_some_and(|exit| exit.ends_with(" code 0")),
+            is_success: self.exit == Some(ProgramEnd::Exited(0)),
             has_error: error.is_some(),
             is_for_good: !self.has_supervisor,
             why: match cause {
@@ -195,18 +198,13 @@ impl Node {
 
     /// The error that it logged shortly before `now_ns`.
     fn error(&self, now_ns: u64) -> Option<String> {
-        let recent =
-            self.lines.iter().filter(|(at_ns, line)| at_ns + LOG_RECENT_NS >= now_ns && !is_exit(line));
+        let own = self.lines.range(..self.lines.len() - usize::from(self.exit.is_some()));
+        let recent = own.filter(|(at_ns, _)| at_ns + LOG_RECENT_NS >= now_ns);
         let lines: Vec<&str> = recent.map(|(_, line)| line.as_str()).collect();
         let missing =
             lines.iter().rfind(|line| line.ends_with(": not found") || line.ends_with(": command not found"));
         missing.map(|line| (*line).to_owned()).or_else(|| invariants::reason_in_log(&lines))
     }
-}
-
-/// Whether `line` is hogwash's own, about how a program ended.
-fn is_exit(line: &str) -> bool {
-    line.starts_with("the program ")
 }
 
 /// `line` without the words that have a digit.

@@ -6,12 +6,15 @@
 use super::wire::{Malformed, Wire};
 use super::{Fact, FailureKind, Id, Then};
 use std::borrow::Cow;
+use std::fmt;
 
 const USES: &str = "users send ";
 const DISCOVER: &str = "found by trial: ";
 const LOGGED_OUT: &str = "users are logged out, and log in again";
 const UNANSWERED: &str = "no answer to the poisonous request `";
 const COMPLETE: &str = "the program ended well";
+const EXITED: &str = "the program exited with code ";
+const SIGNALLED: &str = "the program was ended by ";
 const INVALID: &str = "no fact, since ";
 const UNSUPPORTED: &str = ", which hogwash can't answer: ";
 
@@ -39,7 +42,46 @@ fn verb(then: Then) -> &'static str {
     }
 }
 
+/// How an unmodified program ended. A history has it as a note before the node's [`Fact::Exit`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProgramEnd {
+    /// With this exit code.
+    Exited(i32),
+    /// By the signal with this name.
+    Signalled(String),
+}
+
+impl fmt::Display for ProgramEnd {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exited(code) => write!(formatter, "{EXITED}{code}"),
+            Self::Signalled(signal) => write!(formatter, "{SIGNALLED}{signal}"),
+        }
+    }
+}
+
+impl From<ProgramEnd> for Fact {
+    fn from(end: ProgramEnd) -> Self {
+        Self::Note { text: end.to_string() }
+    }
+}
+
 impl Fact {
+    /// The end of a program, if the fact reports one.
+    pub fn program_end(&self) -> Option<ProgramEnd> {
+        let Self::Note { text } = self else { return None };
+        match text.strip_prefix(EXITED) {
+            Some(code) => code.parse().ok().map(ProgramEnd::Exited),
+            None => Some(ProgramEnd::Signalled(text.strip_prefix(SIGNALLED)?.to_owned())),
+        }
+    }
+
+    /// The file and line of a [`Fact::Panic`], if they are known.
+    pub fn panic_location(&self) -> Option<&str> {
+        let Self::Panic { message } = self else { return None };
+        Some(message.rsplit_once(" at ")?.1)
+    }
+
     /// The fact as a line of a log, if it is a note or a report of a client or a node. It is for people: don't parse it.
     pub fn message(&self) -> Option<Cow<'_, str>> {
         match self {
@@ -154,6 +196,19 @@ mod tests {
             assert_eq!((fact.word(), fact.message().unwrap().as_ref()), (word, text));
             assert_eq!(bytes(&fact), stored, "{text}");
         }
+    }
+
+    #[test]
+    fn the_end_of_a_program_keeps_its_released_note() {
+        for (end, text) in [
+            (ProgramEnd::Exited(3), "the program exited with code 3"),
+            (ProgramEnd::Signalled("SIGSEGV".to_owned()), "the program was ended by SIGSEGV"),
+        ] {
+            let note = Fact::Note { text: text.to_owned() };
+            assert_eq!(note.program_end().as_ref(), Some(&end));
+            assert_eq!(Fact::from(end), note);
+        }
+        assert_eq!(Fact::Note { text: "the program is ready".to_owned() }.program_end(), None);
     }
 
     #[test]

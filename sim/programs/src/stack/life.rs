@@ -2,7 +2,7 @@
 
 use crate::starts::Start;
 use crate::{End, Line, Program, facts, health};
-use sim::history::Fact;
+use sim::history::{Fact, ProgramEnd};
 use sim::stack::{Deployment, Process};
 use sim::{node, time};
 use std::cell::RefCell;
@@ -50,7 +50,7 @@ pub(super) async fn run(program: Program, process: Process) {
     });
     let at_work = (option("once") == "true").then(facts::AtWork::new);
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
-    let text = match end {
+    let end = match end {
         Ok(End::Exited(0)) if option("once") == "true" => {
             node::record(Fact::Complete {});
             drop(at_work);
@@ -58,8 +58,8 @@ pub(super) async fn run(program: Program, process: Process) {
             FINISHED.with_borrow_mut(|finished| finished.insert(process.node.name.clone()));
             return std::future::pending().await;
         }
-        Ok(End::Exited(code)) => format!("the program exited with code {code}"),
-        Ok(End::Signalled(signal)) => format!("the program was ended by {}", linux::signal_name(signal)),
+        Ok(End::Exited(code)) => ProgramEnd::Exited(code),
+        Ok(End::Signalled(signal)) => ProgramEnd::Signalled(linux::signal_name(signal)),
         Err(refusal) => {
             // A restart would fail in the same way.
             node::record(Fact::RunError { reason: refusal.to_string() });
@@ -68,10 +68,10 @@ pub(super) async fn run(program: Program, process: Process) {
     };
     if !has_null_device() {
         node::record(Fact::RunError {
-            reason: format!("{text}, and this host's `/dev/null` isn't a writable device"),
+            reason: format!("{end}, and this host's `/dev/null` isn't a writable device"),
         });
     }
-    node::record(Fact::Note { text });
+    node::record(end.into());
 }
 
 /// Whether `/dev/null` works, which programs share with the host.
