@@ -1,33 +1,31 @@
 //! What hogwash knows of common software, and how it starts the host's package as the official image would.
 //!
-//! To add a product, write `catalog/NAME.rs` and its entrypoint `catalog/NAME.sh`, and list it in [`PRODUCTS`].
+//! To add a product, write `catalog/NAME.rs` and its entrypoint `catalog/NAME.sh`, and add a line to `products!`.
 
 mod instance;
 
-mod haproxy;
-mod mariadb;
-mod memcached;
-mod mongo;
-mod nginx;
-mod pgbouncer;
-mod postgres;
-mod rabbitmq;
-mod redis;
-
 pub use instance::{Config, Instance, Login};
 
-/// All known products.
-pub const PRODUCTS: &[Product] = &[
-    postgres::PRODUCT,
-    redis::PRODUCT,
-    mariadb::PRODUCT,
-    rabbitmq::PRODUCT,
-    nginx::PRODUCT,
-    mongo::PRODUCT,
-    haproxy::PRODUCT,
-    memcached::PRODUCT,
-    pgbouncer::PRODUCT,
-];
+macro_rules! products {
+    ($($file:ident,)+) => {
+        $(mod $file;)+
+
+        /// All known products.
+        pub const PRODUCTS: &[Product] = &[$($file::PRODUCT),+];
+    };
+}
+
+products! {
+    postgres,
+    redis,
+    mariadb,
+    rabbitmq,
+    nginx,
+    mongo,
+    haproxy,
+    memcached,
+    pgbouncer,
+}
 
 /// Programs that keep data, and of which nothing else is known.
 const OTHER_STORES: &str =
