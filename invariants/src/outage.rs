@@ -1,7 +1,8 @@
 //! Outage and recovery, as users see them. The laws, `run`, `survive` and `review` share this definition.
 //!
 //! A request *fails* if it is given up or wrongly refused, or has no answer within [`UNANSWERED_NS`]. An *outage* lasts from a
-//! failed request to the first answer after which all requests succeed for [`CALM_NS`].
+//! failed request to the first answer after which all requests succeed for [`CALM_NS`]. A service has *recovered* if it has answered
+//! since its last fault, and no outage is open: [`Availability::recovery_ns`].
 
 use crate::ids::IdSet;
 use crate::table::Table;
@@ -108,8 +109,9 @@ impl Availability {
     }
 }
 
+/// What became of a request, however long it took.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
+pub(crate) enum State {
     Open,
     Served,
     Failed,
@@ -118,18 +120,20 @@ enum State {
 }
 
 #[derive(Clone, Copy)]
-struct Request {
-    id: Id,
-    node: NodeIndex,
-    state: State,
-    sent_ns: u64,
-    ended_ns: u64,
+pub(crate) struct Request {
+    pub(crate) id: Id,
+    pub(crate) node: NodeIndex,
+    pub(crate) state: State,
+    pub(crate) sent_ns: u64,
+    pub(crate) ended_ns: u64,
 }
 
 /// The requests of a run. It reads events in order, and can be asked at any time.
 pub struct Requests {
     /// Whether all servers are unmodified programs.
     programs: bool,
+    /// Whether the client that writes after the faults counts, though it is no user.
+    counts_last_client: bool,
     /// In the order in which they were first sent.
     all: Vec<Request>,
     /// Index of each open request.
@@ -140,6 +144,8 @@ pub struct Requests {
     errors: BTreeMap<usize, (FailureKind, String, bool)>,
     /// Statuses of refusals that a program's own client got before the first fault.
     ordinary: Vec<u32>,
+    /// Refusals with other statuses since the last answer, by index. They are failures unless an answer or the first fault follows.
+    doubtful: Vec<(usize, u32)>,
     /// The slowest answer before the first fault.
     slowest_ns: u64,
     has_fault: bool,
@@ -152,11 +158,13 @@ impl Requests {
     pub fn new(plan: &Plan) -> Self {
         Self {
             programs: plan.stack == PROGRAMS,
+            counts_last_client: false,
             all: Vec::new(),
             open: Table::default(),
             invalid: IdSet::default(),
             errors: BTreeMap::new(),
             ordinary: Vec::new(),
+            doubtful: Vec::new(),
             slowest_ns: 0,
             has_fault: false,
             healed_ns: 0,
@@ -164,21 +172,31 @@ impl Requests {
         }
     }
 
+    /// Like [`new`](Self::new), with the client that writes after the faults. Its requests are the only ones after a fault that
+    /// lasts as long as the load.
+    pub(crate) fn with_last_client(plan: &Plan) -> Self {
+        Self { counts_last_client: true, ..Self::new(plan) }
+    }
+
+    /// All requests, in the order in which they were first sent.
+    pub(crate) fn all(&self) -> &[Request] {
+        &self.all
+    }
+
+    pub(crate) fn is_open(&self, id: Id) -> bool {
+        self.open.contains_key(&id)
+    }
+
     /// Reads the next event.
     pub fn observe(&mut self, event: &Event) {
         self.now_ns = event.at_ns;
         match &event.fact {
-            // The client that writes after the faults is no user.
-            Fact::Submit { id, attempt: 1 } if id.client() != u32::MAX => self.send(event, *id),
-            Fact::Write { id, .. }
+            Fact::Submit { id, attempt: 1 }
+            | Fact::Write { id, .. }
             | Fact::Delete { id, .. }
             | Fact::Read { id, .. }
             | Fact::Add { id, .. }
-            | Fact::CompareAndSet { id, .. }
-                if id.client() != u32::MAX =>
-            {
-                self.send(event, *id);
-            }
+            | Fact::CompareAndSet { id, .. } => self.send(event, *id),
             Fact::Expect { id, output: None } => drop(self.invalid.insert(*id)),
             Fact::Acknowledge { id }
             | Fact::Receive { id, .. }
@@ -196,7 +214,10 @@ impl Requests {
             Fact::NotWritten { id } => {
                 self.end(*id, if self.has_final_error(*id) { State::Failed } else { State::Served });
             }
-            Fact::FaultStart { .. } => self.has_fault = true,
+            Fact::FaultStart { .. } => {
+                self.accept_refusals();
+                self.has_fault = true;
+            }
             Fact::FaultEnd { .. } => self.healed_ns = event.at_ns,
             // A client that has ended gave its requests up at a time that nobody knows.
             Fact::Complete {} => {
@@ -212,7 +233,7 @@ impl Requests {
     }
 
     fn send(&mut self, event: &Event, id: Id) {
-        if !self.open.contains_key(&id) {
+        if !self.is_open(id) && (self.counts_last_client || id.client() != u32::MAX) {
             self.open.insert(id, self.all.len());
             let (node, sent_ns) = (event.node, event.at_ns);
             self.all.push(Request { id, node, state: State::Open, sent_ns, ended_ns: sent_ns });
@@ -237,13 +258,23 @@ impl Requests {
             // A service that has lost its sessions or its tables refuses all requests.
             State::Failed
         } else {
-            self.ordinary.push(status);
-            State::Neutral
+            self.doubtful.push((index, status));
+            State::Failed
         };
         if !self.has_final_error(id) {
             self.errors.insert(index, (FailureKind::Status(status), status.to_string(), true));
         }
         self.end(id, state);
+    }
+
+    /// Takes the doubtful refusals for ordinary ones.
+    fn accept_refusals(&mut self) {
+        for (index, status) in self.doubtful.drain(..) {
+            self.all[index].state = State::Neutral;
+            if !self.ordinary.contains(&status) {
+                self.ordinary.push(status);
+            }
+        }
     }
 
     fn end(&mut self, id: Id, state: State) {
@@ -253,6 +284,7 @@ impl Requests {
         let took_ns = self.now_ns - request.sent_ns;
         if state == State::Served && !self.has_fault {
             self.slowest_ns = self.slowest_ns.max(took_ns);
+            self.accept_refusals();
         }
         if state != State::Failed && took_ns <= UNANSWERED_NS {
             self.errors.remove(&index);

@@ -34,6 +34,13 @@ pub const OUTAGE_FAILED_PERCENT: u64 = 10;
 /// A replica may lag by this much without faults, and for this time after one.
 pub const LAG_NS: u64 = SECOND;
 
+// Effects
+
+/// Tries with a shorter average pause are a retry storm. A worker that polls may try a job again twice a second.
+pub const STORM_PAUSE_NS: u64 = 250 * MILLISECOND;
+/// The same while a user waits for the answer, where polling is no excuse.
+pub const STORM_PAUSE_WHILE_WAITING_NS: u64 = SECOND;
+
 // Leaks
 
 /// A program has this time to release what a fault left behind, since usual idle timeouts are up to two minutes.

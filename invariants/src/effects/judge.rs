@@ -1,15 +1,12 @@
 //! Compares what has changed in a round with what its requests must change.
 
 use super::{Breach, Damage, signed};
+use crate::tolerances::{STORM_PAUSE_NS, STORM_PAUSE_WHILE_WAITING_NS};
 use sim::history::{Fact, Id, Limit, Manner};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of tries of one call, without growing pauses, that makes a retry storm.
 const STORM_TRIES: usize = 8;
-/// The longest average pause of a storm. A worker that polls may try a job again twice a second, and a user's request has no
-/// such excuse.
-const STORM_PAUSE_NS: u64 = 250_000_000;
-const STORM_PAUSE_WHILE_WAITING_NS: u64 = 1_000_000_000;
 
 /// Changes by count.
 type Totals = BTreeMap<String, i64>;

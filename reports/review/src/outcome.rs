@@ -7,6 +7,7 @@
 use super::compose::seconds;
 use super::file::{Good, Run};
 use super::harm;
+use invariants::outage::{Requests, Window};
 use invariants::service::is_of_the_input;
 use invariants::store::lost_writes;
 use serde::{Deserialize, Serialize};
@@ -40,9 +41,9 @@ pub struct Outcome {
     pub down_after_seconds: f64,
     /// Seconds below the stated share of service.
     pub below: Below,
-    /// Seconds from the end of the faults until the service stayed up.
+    /// Seconds from the end of the faults until all requests succeed again, as [`invariants::outage`] defines it.
     pub recovery_seconds: f64,
-    /// Whether the service stayed up before the load ended.
+    /// Whether that was seen before the load ended.
     pub recovered: bool,
     /// Share of requests served in each second.
     pub served: Vec<f64>,
@@ -93,6 +94,11 @@ impl Outcome {
         if self.settled_seconds > 0.0 { self.down_settled_seconds / self.settled_seconds } else { 0.0 }
     }
 
+    /// Whether the last second of the load is below the stated share of service, so that more downtime would follow.
+    pub fn ends_down(&self, run: &Run) -> bool {
+        self.served.last().is_some_and(|share| *share < run.down_below)
+    }
+
     /// Whether the steady state is below the stated share of service.
     pub fn is_down(&self) -> bool {
         self.below.settled_seconds > 0.0
@@ -135,6 +141,8 @@ pub struct OutcomeObserver {
     /// By role: nodes that are hit or have ended, and nodes that have ended.
     down: BTreeMap<String, [Down; 2]>,
     submitted: BTreeMap<Id, Request>,
+    /// Judges the recovery, as for `run` and `survive`.
+    requests: Requests,
     /// Invalid requests, which must be refused.
     senseless: BTreeSet<Id>,
     acknowledged: BTreeSet<Id>,
@@ -189,6 +197,7 @@ impl OutcomeObserver {
             exited: vec![false; plan.nodes.len()],
             down,
             submitted: BTreeMap::new(),
+            requests: Requests::new(plan),
             senseless: BTreeSet::new(),
             acknowledged: BTreeSet::new(),
             done: BTreeSet::new(),
@@ -295,12 +304,15 @@ impl OutcomeObserver {
         }
         let share = |valid: u32, good: u32| if valid == 0 { 1.0 } else { f64::from(good) / f64::from(valid) };
         let served: Vec<f64> = bins.iter().map(|(valid, good)| share(*valid, *good)).collect();
+        let window = Window { from_ns: start, healed_ns: end, to_ns: self.plan.duration_ns };
+        let recovery_ns = self.requests.availability(window, |_| true).recovery_ns;
         let mut outcome = Outcome {
             submitted: self.submitted.len() as u64,
             lost: self.lost(),
             drained: self.drained,
             fault_seconds: seconds(end - start),
-            recovered: true,
+            recovery_seconds: seconds(recovery_ns.unwrap_or(window.to_ns.saturating_sub(end))),
+            recovered: recovery_ns.is_some(),
             ..Outcome::default()
         };
         let middle = start + (end - start) / 2;
@@ -322,10 +334,6 @@ impl OutcomeObserver {
             } else {
                 outcome.down_after_seconds += 1.0 - share;
                 outcome.below.after_seconds += below;
-            }
-            if below > 0.0 && until > end {
-                outcome.recovery_seconds = seconds(until - end);
-                outcome.recovered = until + SECOND <= self.plan.duration_ns;
             }
         }
         let settled = share(judged.0, judged.1);
@@ -364,6 +372,7 @@ impl Observer for OutcomeObserver {
     fn observe(&mut self, event: &Event) {
         let (at_ns, node) = (event.at_ns, event.node.0 as usize);
         self.note_store(event);
+        self.requests.observe(event);
         match &event.fact {
             Fact::Submit { id, attempt: 1 } => {
                 self.submitted.insert(*id, Request { at_ns, served: false, refused: false });

@@ -240,7 +240,8 @@ impl<'a> Study<'a> {
         if self.review.dependencies.is_empty() {
             left_out.push("other services that requests need: there is no `[[dependency]]`".to_owned());
         }
-        let down_at_the_end = |one: &&Seen<'_>| one.known().any(|outcome| !outcome.recovered);
+        let down_at_the_end =
+            |one: &&Seen<'_>| one.known().any(|outcome| outcome.ends_down(&self.review.run));
         let open: BTreeSet<&str> =
             shared.iter().filter(down_at_the_end).filter_map(|one| one.stratum.event.as_deref()).collect();
         if !open.is_empty() {

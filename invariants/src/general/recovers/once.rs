@@ -46,10 +46,6 @@ impl Once {
         self.0.values().filter(|program| program.is_test).filter_map(|program| program.ended_well_ns).max()
     }
 
-    pub(super) fn has_ended_well(&self, node: NodeIndex) -> bool {
-        self.0.get(&node).is_some_and(|program| program.ended_well_ns.is_some())
-    }
-
     pub(super) fn is_running(&self) -> bool {
         self.0.values().any(|program| program.is_running)
     }

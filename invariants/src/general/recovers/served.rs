@@ -1,76 +1,69 @@
-//! Compares the requests after the last fault with those before the first.
+//! Turns what [`crate::outage`] says of a run into a verdict.
+//!
+//! That module decides which requests failed, and whether the service has recovered. A run may end too early to show a recovery,
+//! so this one decides whether its lack is a violation.
 
 use super::once::Once;
-use crate::names::{Names, Stamp};
-use crate::table::Table;
-use crate::tolerances::{IN_FLIGHT_NS, SERVED_WITHIN_NS};
+use crate::names::Names;
+use crate::outage::{Availability, Request, Requests, State};
+use crate::tolerances::{IN_FLIGHT_NS, SERVED_WITHIN_NS, UNANSWERED_NS};
 use crate::verdict::Violations;
 use sim::duration_text::readable;
-use sim::history::{Event, Fact, Id};
+use sim::history::{Event, Fact};
 use sim::plan::Plan;
 use sim::stack::PROGRAMS;
 use std::collections::BTreeSet;
 
-/// Number of failures in a row that show an outage.
-const OUTAGE_REQUESTS: u64 = 3;
+/// Number of failures that are no accident.
+const OUTAGE_REQUESTS: usize = 3;
 /// Number of requests before and after the faults from which on their shares are compared.
 const COMPARED_REQUESTS: usize = 20;
 /// Number of failed requests in the evidence.
 const SHOWN: usize = 5;
 
 /// Requests of the built-in clients and of programs. A write or read counts like a submission.
-#[derive(Default)]
 pub(super) struct Served {
-    /// Whether all servers are unedited programs.
+    /// Whether all servers are unmodified programs.
     programs: bool,
-    /// With its index in `after`.
-    open: Table<Id, (Stamp, usize)>,
+    requests: Requests,
+    seen: Seen,
+    once: Once,
+}
+
+/// What a run has exercised.
+#[derive(Default)]
+struct Seen {
     /// Whether a request succeeded, other than a read that found nothing.
     succeeded: bool,
     /// Whether a read found nothing. So does each read at a wrong address, where all writes fail.
     found_nothing: bool,
     wrote: bool,
-    sent: bool,
-    before: Share,
-    /// For each request after the faults, whether it was answered.
-    after: Vec<bool>,
-    /// From when on requests count as `after`.
-    settled_ns: u64,
+    has_invalid_fact: bool,
+    /// The active faults.
     faults: BTreeSet<u32>,
-    /// When the last fault began, and when it ended.
+    first_fault_ns: Option<u64>,
+    /// When the last fault began, and when all had ended.
     last_fault: Option<(u64, u64)>,
-    last_answer_ns: Option<u64>,
-    outage: Outage,
-    /// The first of `after` that failed.
-    failed_after: Vec<Event>,
-    /// Statuses of refusals that clients got while the service worked. They show neither an outage nor its end.
-    ordinary: BTreeSet<u32>,
     /// Programs that others wait for.
     awaited: BTreeSet<(u32, String)>,
-    once: Once,
 }
 
 /// The requests that were sent and failed since the end of the last fault or the last answer, whichever is later.
-#[derive(Default)]
-struct Outage {
+struct Streak<'a> {
     since_ns: u64,
-    /// When a request was last known to fail.
-    until_ns: u64,
-    failed: u64,
-    first_failed: Vec<Event>,
-    /// Statuses of refusals below 500.
-    statuses: BTreeSet<u32>,
+    failed: Vec<&'a Request>,
 }
 
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 struct Share {
     sent: usize,
     answered: usize,
 }
 
 impl Share {
-    fn of(answers: &[bool]) -> Self {
-        Self { sent: answers.len(), answered: answers.iter().filter(|answered| **answered).count() }
+    fn of(requests: &[Request]) -> Self {
+        let answered = requests.iter().filter(|request| request.state == State::Served).count();
+        Self { sent: requests.len(), answered }
     }
 
     fn is_below(self, percent: usize) -> bool {
@@ -78,115 +71,106 @@ impl Share {
     }
 }
 
+/// Whether `request` has no answer in a run that ends at `end_ns`. A late answer is an outage, but too little for a violation.
+fn is_unanswered(request: &Request, end_ns: u64) -> bool {
+    request.state == State::Failed || request.state == State::Open && request.sent_ns + IN_FLIGHT_NS <= end_ns
+}
+
+fn evidence<'a>(failed: impl Iterator<Item = &'a Request>, names: &Names) -> Vec<String> {
+    let submit = |&Request { id, node, sent_ns, .. }: &Request| Event {
+        at_ns: sent_ns,
+        node,
+        fact: Fact::Submit { id, attempt: 1 },
+    };
+    failed.take(SHOWN).map(|request| names.line(&submit(request))).collect()
+}
+
 impl Served {
     pub(super) fn new(plan: &Plan) -> Self {
-        Self { programs: plan.stack == PROGRAMS, once: Once::of(plan), ..Self::default() }
+        Self {
+            programs: plan.stack == PROGRAMS,
+            requests: Requests::with_last_client(plan),
+            seen: Seen::default(),
+            once: Once::of(plan),
+        }
     }
 
     pub(super) fn observe(&mut self, event: &Event) {
+        let seen = &mut self.seen;
         match &event.fact {
-            Fact::Submit { id, .. } | Fact::Read { id, .. } => self.send(event, *id),
-            Fact::Write { id, .. }
-            | Fact::Delete { id, .. }
-            | Fact::Add { id, .. }
-            | Fact::CompareAndSet { id, .. } => {
-                self.wrote = true;
-                self.send(event, *id);
+            Fact::Write { .. } | Fact::Delete { .. } | Fact::Add { .. } | Fact::CompareAndSet { .. } => {
+                seen.wrote = true;
             }
-            Fact::Refuse { id, status: 500.. } | Fact::GiveUp { id } => self.fail(*id, event.at_ns),
-            // A service that has lost its sessions or its tables refuses all requests.
-            Fact::Refuse { id, status } if self.programs && !self.ordinary.contains(status) => {
-                self.outage.statuses.insert(*status);
-                self.fail(*id, event.at_ns);
-            }
-            Fact::Refuse { id, .. } if self.programs => drop(self.open.remove(id)),
-            Fact::Refuse { id, .. } => drop(self.answer(event.at_ns, *id)),
             Fact::Found { id, values } if values.is_empty() => {
-                self.found_nothing |= self.answer(event.at_ns, *id);
+                seen.found_nothing |= self.requests.is_open(*id)
             }
             Fact::Acknowledge { id }
             | Fact::Receive { id, .. }
             | Fact::Written { id }
             | Fact::Sum { id, .. }
-            | Fact::Found { id, .. } => self.succeeded |= self.answer(event.at_ns, *id),
-            Fact::NotWritten { id } => drop(self.open.remove(id)),
+            | Fact::Found { id, .. } => seen.succeeded = seen.succeeded || self.requests.is_open(*id),
             Fact::FaultStart { fault, .. } => {
-                self.faults.insert(*fault);
-                (self.last_fault, self.settled_ns) = (Some((event.at_ns, u64::MAX)), u64::MAX);
-                self.after.clear();
-                self.failed_after.clear();
+                seen.faults.insert(*fault);
+                seen.first_fault_ns.get_or_insert(event.at_ns);
+                seen.last_fault = Some((event.at_ns, u64::MAX));
             }
             Fact::FaultEnd { fault } => {
-                self.faults.remove(fault);
-                self.outage = Outage { since_ns: event.at_ns, ..Outage::default() };
-                if let (true, Some((_, end_ns))) = (self.faults.is_empty(), &mut self.last_fault) {
-                    (*end_ns, self.settled_ns) = (event.at_ns, event.at_ns + SERVED_WITHIN_NS);
+                seen.faults.remove(fault);
+                if let (true, Some((_, end_ns))) = (seen.faults.is_empty(), &mut seen.last_fault) {
+                    *end_ns = event.at_ns;
                 }
             }
-            Fact::Await { program, .. } => drop(self.awaited.insert((event.node.0, program.clone()))),
-            Fact::Ready { program, .. } => drop(self.awaited.remove(&(event.node.0, program.clone()))),
-            // A client whose facts are all invalid has shown nothing, however it ends.
-            Fact::InvalidFact { .. } => self.sent = true,
+            Fact::Await { program, .. } => drop(seen.awaited.insert((event.node.0, program.clone()))),
+            Fact::Ready { program, .. } => drop(seen.awaited.remove(&(event.node.0, program.clone()))),
+            Fact::InvalidFact { .. } => seen.has_invalid_fact = true,
             _ => self.once.observe(event),
         }
+        self.requests.observe(event);
     }
 
-    fn is_after(&self, sent: Stamp) -> bool {
-        self.last_fault.is_some() && sent.at_ns >= self.settled_ns
+    /// A client whose facts are all invalid has tried to send, and shown nothing, however it ends.
+    fn has_sent(&self) -> bool {
+        self.seen.has_invalid_fact || !self.requests.all().is_empty()
     }
 
-    fn send(&mut self, event: &Event, id: Id) {
-        if self.open.get(&id).is_some() {
-            return;
-        }
-        let stamp = Stamp::of(event);
-        self.sent = true;
-        self.open.insert(id, (stamp, self.after.len()));
-        if self.last_fault.is_none() {
-            self.before.sent += 1;
-        } else if self.is_after(stamp) {
-            self.after.push(false);
-        }
+    /// The requests before the first fault.
+    fn before(&self) -> &[Request] {
+        let (all, fault_ns) = (self.requests.all(), self.seen.first_fault_ns.unwrap_or(u64::MAX));
+        &all[..all.partition_point(|request| request.sent_ns < fault_ns)]
     }
 
-    /// Returns whether the request was open.
-    fn answer(&mut self, at_ns: u64, id: Id) -> bool {
-        let Some((sent, index)) = self.open.remove(&id) else { return false };
-        self.last_answer_ns = Some(at_ns);
-        let outage = std::mem::replace(&mut self.outage, Outage { since_ns: at_ns, ..Outage::default() });
-        if self.last_fault.is_none() {
-            self.before.answered += 1;
-            self.ordinary.extend(outage.statuses);
-        } else if self.is_after(sent) {
-            self.after[index] = true;
-        }
-        true
+    /// When the service must have recovered; never without faults.
+    fn settled_ns(&self) -> u64 {
+        self.seen.last_fault.map_or(u64::MAX, |(_, end_ns)| end_ns.saturating_add(SERVED_WITHIN_NS))
     }
 
-    fn fail(&mut self, id: Id, at_ns: u64) {
-        let Some((sent, _)) = self.open.remove(&id) else { return };
-        let submit = || sent.event(Fact::Submit { id, attempt: 1 });
-        if sent.at_ns >= self.outage.since_ns {
-            self.outage.failed += 1;
-            self.outage.until_ns = self.outage.until_ns.max(at_ns);
-            if self.outage.first_failed.len() < SHOWN {
-                self.outage.first_failed.push(submit());
-            }
-        }
-        if self.is_after(sent) && self.failed_after.len() < SHOWN {
-            self.failed_after.push(submit());
-        }
+    /// The requests from `from_ns` on.
+    fn since(&self, from_ns: u64) -> &[Request] {
+        let all = self.requests.all();
+        &all[all.partition_point(|request| request.sent_ns < from_ns)..]
+    }
+
+    fn last_answer_ns(&self) -> Option<u64> {
+        let answered = self.requests.all().iter().filter(|request| request.state == State::Served);
+        answered.map(|request| request.ended_ns).max()
+    }
+
+    fn streak(&self, end_ns: u64) -> Streak<'_> {
+        let since_ns = self.last_answer_ns().unwrap_or(0).max(self.requests.whole().healed_ns);
+        let failed = self.since(since_ns).iter().filter(|request| is_unanswered(request, end_ns));
+        Streak { since_ns, failed: failed.collect() }
     }
 
     /// Whether the run has shown anything: all programs got ready, and a request has succeeded or, without requests, a test.
     pub(super) fn is_exercised(&self) -> bool {
-        let is_served = self.succeeded || self.found_nothing && !self.wrote;
-        self.awaited.is_empty() && (is_served || !self.sent && self.once.passed_ns().is_some())
+        let is_served = self.seen.succeeded || self.seen.found_nothing && !self.seen.wrote;
+        self.seen.awaited.is_empty() && (is_served || !self.has_sent() && self.once.passed_ns().is_some())
     }
 
     /// Whether programs didn't work even without faults, as with a wrong port or password. That says nothing of recovery.
     pub(super) fn never_worked(&self) -> bool {
-        let was_tried = self.last_fault.is_none() || self.before.sent > 0 || !self.awaited.is_empty();
+        let was_tried =
+            self.seen.last_fault.is_none() || !self.before().is_empty() || !self.seen.awaited.is_empty();
         self.programs && was_tried && !self.is_exercised()
     }
 
@@ -196,32 +180,28 @@ impl Served {
     }
 
     /// The run ends. Returns why it is unknown whether the service has recovered, if it is.
-    pub(super) fn judge(&mut self, at_ns: u64, names: &Names, violations: &mut Violations) -> Option<String> {
-        let open: Vec<(Id, Stamp)> = self.open.sorted().into_iter().map(|(id, open)| (*id, open.0)).collect();
-        for (id, sent) in open {
-            // A client that has ended gave its requests up without a word, at a time that nobody knows.
-            if self.once.has_ended_well(sent.node) {
-                self.fail(id, sent.at_ns);
-            } else if sent.at_ns + IN_FLIGHT_NS <= at_ns {
-                self.fail(id, at_ns);
-            }
-        }
-        if self.last_answer_ns.is_some() {
+    pub(super) fn judge(&self, at_ns: u64, names: &Names, violations: &mut Violations) -> Option<String> {
+        let users = self.requests.availability(self.requests.whole(), |_| true);
+        if users.recovery_ns.is_none() && self.last_answer_ns().is_some() {
             self.compare(at_ns, names, violations);
         }
-        self.unknown(at_ns, names).filter(|_| violations.is_empty() && self.is_exercised())
+        self.unknown(at_ns, &users, names).filter(|_| violations.is_empty() && self.is_exercised())
     }
 
+    /// The service hasn't recovered. Reports that if it had time to.
     fn compare(&self, at_ns: u64, names: &Names, violations: &mut Violations) {
-        let evidence = |events: &[Event]| events.iter().map(|event| names.line(event)).collect::<Vec<_>>();
-        let Outage { since_ns, until_ns, failed, ref first_failed, .. } = self.outage;
-        let (before, after) = (self.before, Share::of(&self.after));
-        // A service that starts slowly has recovered if it serves the last requests.
-        let last = Share::of(&self.after[after.sent.saturating_sub(COMPARED_REQUESTS)..]);
-        if failed >= OUTAGE_REQUESTS && since_ns + SERVED_WITHIN_NS <= until_ns {
-            let since = readable(since_ns);
-            let message = format!("no request was served after {since}: all {failed} since then failed");
-            violations.add_all(at_ns, "stops serving", None, message, evidence(first_failed));
+        let Streak { since_ns, failed } = self.streak(at_ns);
+        let failed_ns =
+            |request: &&Request| if request.state == State::Open { at_ns } else { request.ended_ns };
+        let until_ns = failed.iter().map(failed_ns).max().unwrap_or(0);
+        let settled = self.since(self.settled_ns());
+        let (before, after) = (Share::of(self.before()), Share::of(settled));
+        // A service that starts slowly may serve the last requests.
+        let last = Share::of(&settled[after.sent.saturating_sub(COMPARED_REQUESTS)..]);
+        if failed.len() >= OUTAGE_REQUESTS && since_ns + SERVED_WITHIN_NS <= until_ns {
+            let (since, count) = (readable(since_ns), failed.len());
+            let message = format!("no request was served after {since}: all {count} since then failed");
+            violations.add_all(at_ns, "stops serving", None, message, evidence(failed.into_iter(), names));
         } else if before.sent.min(after.sent) >= COMPARED_REQUESTS
             && !before.is_below(90)
             && after.is_below(50)
@@ -231,15 +211,16 @@ impl Served {
                 "{} of {} requests were answered after the faults, and {} of {} before them",
                 after.answered, after.sent, before.answered, before.sent
             );
-            violations.add_all(at_ns, "serves less", None, message, evidence(&self.failed_after));
+            let failed = settled.iter().filter(|request| is_unanswered(request, at_ns));
+            violations.add_all(at_ns, "serves less", None, message, evidence(failed, names));
         }
     }
 
     /// Why nothing shows that the service works in the end.
-    fn unknown(&self, at_ns: u64, names: &Names) -> Option<String> {
-        let (end, Outage { since_ns, failed, .. }) = (readable(at_ns), &self.outage);
-        let is_down = *failed >= OUTAGE_REQUESTS;
-        if is_down && self.last_fault.is_some() && self.settled_ns > at_ns {
+    fn unknown(&self, at_ns: u64, users: &Availability, names: &Names) -> Option<String> {
+        let (end, Streak { since_ns, failed }) = (readable(at_ns), self.streak(at_ns));
+        let is_down = failed.len() >= OUTAGE_REQUESTS;
+        if is_down && self.seen.last_fault.is_some() && self.settled_ns() > at_ns {
             return Some(format!("the run ended at {end}, before a request was served after the faults"));
         }
         if !self.programs {
@@ -249,15 +230,29 @@ impl Served {
             return Some(format!("the program of {} hadn't ended well by {end}", names.name(node)));
         }
         if is_down {
-            let (since, within) = (readable(*since_ns), readable(SERVED_WITHIN_NS));
+            let (count, since, within) = (failed.len(), readable(since_ns), readable(SERVED_WITHIN_NS));
             return Some(format!(
-                "the last {failed} requests failed, from {since} on: try for {within} or more to see whether that lasts"
+                "the last {count} requests failed, from {since} on: try for {within} or more to see whether that lasts"
             ));
         }
-        let (start_ns, end_ns) = self.last_fault?;
-        let is_tested =
-            self.last_answer_ns >= Some(end_ns) || !self.sent && self.once.passed_ns() >= Some(start_ns);
-        let end = readable(end_ns.min(at_ns));
-        (!is_tested).then(|| format!("nothing was served after the last fault, which ended at {end}"))
+        let (start_ns, end_ns) = self.seen.last_fault?;
+        let is_tested = self.last_answer_ns() >= Some(end_ns)
+            || !self.has_sent() && self.once.passed_ns() >= Some(start_ns);
+        if !is_tested {
+            let end = readable(end_ns.min(at_ns));
+            return Some(format!("nothing was served after the last fault, which ended at {end}"));
+        }
+        // An outage that began with the faults, or before they had settled, and goes on.
+        let settled_ns = self.settled_ns();
+        let outage = users
+            .outages
+            .last()
+            .filter(|outage| users.recovery_ns.is_none() && outage.from_ns < settled_ns)?;
+        let is_new = self.seen.first_fault_ns <= Some(outage.from_ns + UNANSWERED_NS);
+        let late = self.requests.failures(settled_ns, u64::MAX).count();
+        (is_new && late >= OUTAGE_REQUESTS).then(|| {
+            let within = readable(SERVED_WITHIN_NS);
+            format!("requests still fail at the end, {late} of them more than {within} after the faults")
+        })
     }
 }

@@ -4,7 +4,7 @@ use super::basis::Part;
 use super::{Study, groups, measured, name_of};
 use crate::answer::{ClaimVerdict, Figure, Open};
 use crate::compose::Seen;
-use crate::file::{Claim, Measure};
+use crate::file::{Claim, Measure, Run};
 use crate::models::real;
 use crate::outcome::Outcome;
 use crate::worlds::{self, Factor};
@@ -20,7 +20,7 @@ impl Study<'_> {
         now.below()?;
         match now.against(claim.target) {
             ClaimVerdict::Missed => return None,
-            ClaimVerdict::Met => return unseen(claim, seen),
+            ClaimVerdict::Met => return unseen(&self.review.run, claim, seen),
             ClaimVerdict::Open => {}
         }
         let is_open = |times| judged(times).against(claim.target) == ClaimVerdict::Open;
@@ -82,10 +82,11 @@ impl Study<'_> {
 }
 
 /// What runs didn't show to its end, so that their figure may be too good.
-fn unseen(claim: &Claim, seen: &[Seen<'_>]) -> Option<Open> {
+fn unseen(run: &Run, claim: &Claim, seen: &[Seen<'_>]) -> Option<Open> {
     // Losses are known once all work is done. Downtime after the end of the load isn't measured.
-    let is_stuck =
-        |outcome: &Outcome| !outcome.recovered && (claim.measure == Measure::Downtime || !outcome.drained);
+    let is_stuck = |outcome: &Outcome| {
+        outcome.ends_down(run) && (claim.measure == Measure::Downtime || !outcome.drained)
+    };
     let event = |one: &Seen<'_>| one.stratum.name.clone();
     let stuck = seen.iter().find(|one| one.known().any(is_stuck));
     let unfinished = || seen.iter().find(|one| one.outcomes.iter().any(Option::is_none));
