@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 pub const LEAKS: Law = Law {
     name: "leaks",
     sentence: "descriptors, connections, threads and processes don't pile up under a steady load",
-    needs: "an unedited program, and three minutes without faults",
+    needs: "an unmodified program, and three minutes without faults",
     survives: &[],
     make: |plan| Box::new(Gauges::new(plan, Subject::Handles)),
 };
@@ -34,7 +34,7 @@ pub const LEAKS: Law = Law {
 pub const GROWTH: Law = Law {
     name: "growth",
     sentence: "files and memory don't grow under a steady load",
-    needs: "a scenario that names it in `[expect]`, an unedited program, and three minutes without faults",
+    needs: "a scenario that names it in `[expect]`, an unmodified program, and three minutes without faults",
     survives: &[],
     make: |plan| Box::new(Gauges::new(plan, Subject::Others)),
 };

@@ -17,6 +17,29 @@ const CELL_WORDS_MAX: usize = 15;
 /// Begins the line after which the program writes a page.
 const GENERATED: &str = "<!-- The rest is written by ";
 
+/// Pages for users whose first example isn't a session, by the reason.
+const WITHOUT_SESSION: [(&str, &[&str]); 4] = [
+    ("`.ci/madsim` builds such a crate", &["test-a-rust-service", "patch-tokio", "madsim"]),
+    ("`.ci/live` sends such requests", &["run-the-image-service", "image-service-api"]),
+    ("it describes no command", &["comparison-with-other-tools", "glossary", "install"]),
+    (
+        "its example needs the reader's own system",
+        &[
+            "compose-support",
+            "effects",
+            "import-compose",
+            "judge-your-application",
+            "keep-a-rules-file",
+            "linux-support",
+            "stand-in-for-outside-services",
+            "survive",
+            "unmodified-programs",
+            "use-container-images",
+            "use-your-own-traffic",
+        ],
+    ),
+];
+
 struct Page {
     /// Its path in the repository.
     name: String,
@@ -158,13 +181,19 @@ fn table_cells_are_short() {
 }
 
 #[test]
-fn pages_start_with_an_example() {
+fn pages_start_with_an_example_that_is_run() {
     let mut problems = Vec::new();
     for page in topics() {
         // An example may be the start of the first section.
         let start: String = page.text.split("\n## ").take(2).collect();
         if !start.contains("\n```") {
             problems.push(format!("{} doesn't start with an example", page.name));
+        }
+        let is_it = |name: &&str| page.name.ends_with(&format!("/{name}.md"));
+        let is_exempt = page.name.starts_with("docs/project/")
+            || WITHOUT_SESSION.iter().any(|(_, names)| names.iter().any(is_it));
+        if !is_exempt && !start.contains("\n```console") {
+            problems.push(format!("{} doesn't start with a `console` block, which is run", page.name));
         }
     }
     assert_none(&problems);

@@ -199,7 +199,7 @@ fn nodes(stack: &dyn Stack) -> Shape {
     let programs: Vec<Key> = stack.program_settings().iter().map(of_program).collect();
     let mut keys = Vec::new();
     if !programs.is_empty() {
-        let why = "your own role, whose nodes run an unedited program";
+        let why = "your own role, whose nodes run an unmodified program";
         let options = programs.iter().cloned().chain(of(1, 1)).collect();
         let example = "redis = { run = \"redis-server --appendonly yes\" }";
         keys.push(key(OWN_NAME, why, Shape::Table(options), example));

@@ -152,7 +152,7 @@ fn check(table: &Section<'_>, name: &Spanned<String>, event: &Cause, stack: &dyn
         Cause::Mark(mark) if mark == ANY && marks.iter().all(|mark| stack.client_marks().contains(mark)) => {
             let label = format!("the stack `{}` lists none", stack.name());
             let problem = Diagnostic::new(span, "there is no mark to draw", label);
-            table.log.push(problem.help("for an unedited program, write `call = \"any\"`"));
+            table.log.push(problem.help("for an unmodified program, write `call = \"any\"`"));
         }
         Cause::Mark(mark) if mark != ANY && !marks.is_empty() && !marks.contains(&mark.as_str()) => {
             let of = format!("the stack `{}`", stack.name());

@@ -1,7 +1,7 @@
 //! Each command in a `console` block prints what the block shows. `…` stands for any text within a line, or on
 //! its own for any number of lines.
 //!
-//! The commands of a page share a folder. A `toml` or `yaml` block whose first line is a comment with a file name,
+//! The commands of a page share a folder. A `toml`, `yaml` or `csv` block whose first line is a comment with a file name,
 //! such as `# redis.toml`, is saved there. Commands run the debug build, or the program in `HOGWASH`, which also
 //! runs the slow ones, as in CI. `HOGWASH_PAGE` selects the pages whose path contains it.
 #![expect(clippy::print_stderr, reason = "prints which commands are skipped")]
@@ -14,8 +14,9 @@ use std::process::Command;
 const LONG: [&str; 5] = ["fuzz", "shrink", "explain", "review", "survive"];
 
 /// Words in a command or a scenario, and the programs that it needs then.
-const NEEDS: [(&str, &[&str]); 3] = [
+const NEEDS: &[(&str, &[&str])] = &[
     ("redis", &["redis-server"]),
+    ("notes.py", &["python3"]),
     ("clients/libraries", &["python3"]),
     ("systems/orders", &["python3", "redis-server", "psql"]),
 ];
