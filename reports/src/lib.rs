@@ -19,6 +19,8 @@ mod options;
 pub mod page;
 mod program;
 #[cfg(not(live))]
+mod pull;
+#[cfg(not(live))]
 mod run;
 #[cfg(not(live))]
 mod survive;
@@ -54,7 +56,7 @@ pub fn main_serving(stack: impl Stack, served: &'static [(&'static str, u32)]) -
     #[cfg(live)]
     let window = None;
     log::install(&cli.common, window);
-    let program = program::Program { stack: hosting(stack), served, common: cli.common };
+    let program = hosting(stack, served, cli.common);
     match commands::run(&program, cli.verb) {
         Ok(exit) => {
             if exit == exit::Exit::Undecided {
@@ -73,13 +75,23 @@ pub fn main_serving(stack: impl Stack, served: &'static [(&'static str, u32)]) -
 
 /// Adds unedited programs to `stack`.
 #[cfg(not(live))]
-fn hosting(stack: impl Stack) -> Arc<dyn Stack> {
-    Arc::new(programs::Hosting::new(stack, Vec::new()))
+fn hosting(
+    stack: impl Stack,
+    served: &'static [(&'static str, u32)],
+    common: options::Common,
+) -> program::Program {
+    let images = Arc::new(pull::sources(&common));
+    let stack = Arc::new(programs::Hosting::new(stack, Vec::new()).with_images(images.clone()));
+    program::Program { stack, served, common, images }
 }
 
 #[cfg(live)]
-fn hosting(stack: impl Stack) -> Arc<dyn Stack> {
-    Arc::new(stack)
+fn hosting(
+    stack: impl Stack,
+    served: &'static [(&'static str, u32)],
+    common: options::Common,
+) -> program::Program {
+    program::Program { stack: Arc::new(stack), served, common }
 }
 
 /// Ends quietly when the reader of a pipe is gone, as in `hogwash list | head`.

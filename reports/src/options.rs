@@ -27,6 +27,9 @@ pub struct Common {
     /// Print only results and errors
     #[arg(short, long, global = true, help_heading = "Output")]
     pub quiet: bool,
+    /// Fetch the container images that aren't on this host from their registries
+    #[arg(long, global = true, help_heading = "Images")]
+    pub pull: bool,
 }
 
 /// How results are written.

@@ -13,6 +13,9 @@ pub(crate) struct Program {
     #[cfg_attr(not(live), expect(dead_code, reason = "the simulated build serves nothing"))]
     pub(crate) served: &'static [(&'static str, u32)],
     pub(crate) common: Common,
+    /// Where container images come from.
+    #[cfg(not(live))]
+    pub(crate) images: Arc<images::Sources>,
 }
 
 impl Program {

@@ -2,6 +2,7 @@
 
 pub(crate) mod forms;
 pub(crate) mod markdown;
+pub(crate) mod origins;
 pub(crate) mod page;
 mod picture;
 pub(crate) mod text;

@@ -6,7 +6,6 @@ use crate::exit::Exit;
 use crate::program::Program;
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use import::Project;
 use sim::text::quoted;
 use std::path::{Path, PathBuf};
 
@@ -33,7 +32,7 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
             eprintln!("{text}");
         }
     };
-    let mut project = Project::read(&arguments.file, &arguments.compose.selection())?;
+    let mut project = arguments.compose.project(&arguments.file, &program.images, true)?;
     let output = arguments.output.clone().unwrap_or_else(|| project.scenario_path());
     if output.exists() && !arguments.force {
         bail!("`{}` exists; `--force` replaces it, `--output` names another file", output.display());

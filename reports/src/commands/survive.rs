@@ -13,7 +13,6 @@ use crate::survive::{Survey, forms, markdown, page, text};
 use crate::terminal::coloured;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use import::Project;
 use render::terminal::Paint;
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
@@ -262,7 +261,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
     let scenario = if import::is_compose(path) {
-        let mut project = Project::read(path, &arguments.compose.selection())?;
+        let mut project = arguments.compose.project(path, &program.images, !arguments.list)?;
         project.notes.iter().for_each(|note| say(program, &format!("note: {note}")));
         if !arguments.list {
             project.missing().map_or(Ok(()), |missing| Err(anyhow::Error::msg(missing)))?;
@@ -294,6 +293,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
         settings.extend(limit_ns.map(|limit_ns| (key.to_owned(), format!("{limit_ns}ns"))));
     }
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
+    notes.extend(crate::survive::origins::notes(&plan, import::is_compose(path)));
     Ok(Described { plan: system::prepared(plan), notes, unbuilt, missing_application })
 }
 

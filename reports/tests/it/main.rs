@@ -42,6 +42,8 @@ mod review_faults;
 mod review_runs;
 mod seeds;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod shipped;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod survive;
 mod templates;
 mod verdicts;

@@ -44,7 +44,12 @@ fn survive(system: &str, folder: &Path, variables: &[(&str, &str)], arguments: &
         .current_dir(folder);
     // The system's Python starts faster than a version manager's.
     let path = format!("/usr/bin:{}", std::env::var("PATH").unwrap());
-    let output = command.envs(variables.iter().copied()).env("PATH", path).output().unwrap();
+    let output = command
+        .envs(variables.iter().copied())
+        .env("PATH", path)
+        .env("HOGWASH_ENGINE", "none")
+        .output()
+        .unwrap();
     let lines = std::fs::read_to_string(folder.join("answers.jsonl")).unwrap_or_default();
     let lines: Vec<Value> = lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let of = |kind: &'static str| lines.iter().filter(move |line| line["type"] == kind).cloned();

@@ -36,6 +36,8 @@ pub(super) struct Build<'a> {
     tools: Tools<'a>,
     /// The digests of the stages that are up to date.
     done: BTreeMap<usize, String>,
+    /// Whether commands may run. Only the command line can say so: a repository or a restored cache may bring any folder.
+    has_consent: bool,
 }
 
 impl<'a> Build<'a> {
@@ -57,24 +59,34 @@ impl<'a> Build<'a> {
             folder,
             store,
             done: BTreeMap::new(),
+            has_consent: false,
         })
     }
 
-    /// Whether it was begun before.
-    pub(super) fn exists(&self) -> bool {
-        self.folder.is_dir()
+    /// Whether it was begun before, in files and folders of the store. Links in their place would have it write elsewhere.
+    fn exists(&self) -> bool {
+        let own = matching(&self.folder, "stage-*");
+        self.root(self.recipe.stages.len() - 1).with_extension("steps").is_file()
+            && !own.iter().chain([&self.folder]).any(|path| path.is_symlink())
     }
 
-    pub(super) fn run(mut self) -> Result<Built> {
-        if self.tools.has_other_python() {
+    /// Brings it up to date. Without consent it only copies files, and returns `None` if it was never begun.
+    pub(super) fn run(mut self, has_consent: bool) -> Result<Option<Built>> {
+        self.has_consent = has_consent;
+        if !has_consent && !self.exists() {
+            return Ok(None);
+        }
+        if has_consent && self.tools.has_other_python() {
             // Every step may have used it.
             fs::remove_dir_all(&self.folder)
                 .with_context(|| format!("`{}` can't be removed", self.folder.display()))?;
         }
         let last = self.recipe.stages.len() - 1;
         self.stage(last)?;
-        self.tools.finish()?;
-        Ok(Built { root: self.root(last), path: self.tools.runtime_path(), gems: self.tools.gems() })
+        if has_consent {
+            self.tools.finish()?;
+        }
+        Ok(Some(Built { root: self.root(last), path: self.tools.runtime_path(), gems: self.tools.gems() }))
     }
 
     fn root(&self, stage: usize) -> PathBuf {
@@ -92,11 +104,13 @@ impl<'a> Build<'a> {
         let before = fs::read_to_string(&record).unwrap_or_default();
         let (mut chain, mut steps) = (String::new(), String::new());
         // Images have these folders.
-        ["/tmp", "/usr/local/bin"].iter().try_for_each(|folder| fs::create_dir_all(placed(&root, folder)))?;
+        let usual = ["/tmp", "/usr/local/bin"].map(|folder| placed(&root, folder));
+        usual.iter().filter(|_| self.has_consent).try_for_each(fs::create_dir_all)?;
         let all = &recipe.stages[index].steps;
         let mut copies = Copies::of(&root);
         for (number, step) in all.iter().enumerate() {
             let (inputs, files) = match step {
+                Step::Skipped(_) => continue,
                 Step::Run(_) | Step::Script { .. } => (String::new(), Vec::new()),
                 Step::Copy { from: Source::Stage(other), .. } if recipe.is_for_browsers(*other) => continue,
                 Step::Copy { from: Source::Stage(other), patterns, .. } => (
@@ -104,8 +118,8 @@ impl<'a> Build<'a> {
                     patterns.iter().flat_map(|pattern| matching(&self.root(*other), pattern)).collect(),
                 ),
                 Step::Copy { from: Source::Folder(folder), patterns, .. } => {
-                    let files: Vec<PathBuf> =
-                        patterns.iter().flat_map(|pattern| matching(folder, pattern)).collect();
+                    let files = patterns.iter().flat_map(|pattern| matching(folder, pattern));
+                    let files: Vec<PathBuf> = files.filter(|file| !recipe.ignored.has(file)).collect();
                     (files.iter().map(|file| self.state(file)).collect(), files)
                 }
             };
@@ -115,28 +129,23 @@ impl<'a> Build<'a> {
             if before.starts_with(&steps) {
                 continue;
             }
+            if !self.has_consent && !matches!(step, Step::Copy { .. }) {
+                bail!(
+                    "it has changed since its build, and only `--build` runs its commands on this host again"
+                );
+            }
             // Later steps are undone, even if this one fails.
             fs::write(&record, &steps[..done])?;
             copies.undo_from(number)?;
             match step {
+                Step::Skipped(_) => {}
                 Step::Run(run) => self.command(run, &root)?,
                 Step::Script { text, start, .. } => {
                     script::follow(text, start, &mut InStage { build: self, root: &root })?
                 }
-                Step::Copy { from, target, .. } => {
-                    for file in files {
-                        let place = placed(&root, target);
-                        let is_into = (target.ends_with('/') || place.is_dir()) && !file.is_dir();
-                        let place =
-                            if is_into { place.join(file.file_name().unwrap_or_default()) } else { place };
-                        check_within(&root, &place)?;
-                        let copied = self.copy(&file, &place, matches!(from, Source::Folder(_)));
-                        let copied = copied.with_context(|| {
-                            format!("`{}` can't be copied to `{}`", file.display(), place.display())
-                        })?;
-                        copies.add(number, copied)?;
-                    }
-                }
+                Step::Copy { from, target, .. } => files
+                    .iter()
+                    .try_for_each(|file| copies.add(number, self.copy_to(file, &root, target, from)?))?,
             }
             fs::write(&record, &steps)?;
         }
@@ -145,11 +154,23 @@ impl<'a> Build<'a> {
         Ok(chain)
     }
 
+    /// Copies `file` to `target` in the stage at `root`, and returns the files that it has written.
+    fn copy_to(&self, file: &Path, root: &Path, target: &str, from: &Source) -> Result<Vec<PathBuf>> {
+        let place = placed(root, target);
+        let is_into = (target.ends_with('/') || place.is_dir()) && !file.is_dir();
+        let place = if is_into { place.join(file.file_name().unwrap_or_default()) } else { place };
+        check_within(root, &place)?;
+        let copied = self.copy(file, &place, matches!(from, Source::Folder(_)));
+        copied.with_context(|| format!("`{}` can't be copied to `{}`", file.display(), place.display()))
+    }
+
     /// The entries of a folder; of a repository's, only its sources.
     fn entries(&self, folder: &Path, is_repository: bool) -> Vec<PathBuf> {
         let entries = fs::read_dir(folder).into_iter().flatten().flatten();
         let is_source = |entry: &fs::DirEntry| {
-            entry.path() != self.store && !SKIPPED.iter().any(|name| entry.file_name() == *name)
+            entry.path() != self.store
+                && !self.recipe.ignored.has(&entry.path())
+                && !SKIPPED.iter().any(|name| entry.file_name() == *name)
         };
         let mut paths: Vec<PathBuf> =
             entries.filter(|entry| !is_repository || is_source(entry)).map(|entry| entry.path()).collect();
@@ -258,6 +279,9 @@ impl Host for InStage<'_> {
     fn run(&mut self, run: Run) -> Result<()> {
         self.build.command(&run, self.root)
     }
+
+    /// The preview of the script has named it.
+    fn skip(&mut self, _: &str) {}
 }
 
 /// The files that the steps of a stage have copied, so that a deleted source leaves the build.

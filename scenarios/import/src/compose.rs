@@ -1,5 +1,6 @@
 //! Reads compose files into the [model](crate::model).
 
+mod build;
 mod file;
 mod service;
 mod yaml;

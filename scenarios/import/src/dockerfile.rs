@@ -1,20 +1,38 @@
 //! What a Dockerfile says: the program that its image runs, and the [steps] that build it.
 
+mod ignored;
 pub(crate) mod script;
 pub(crate) mod steps;
+mod summary;
+mod words;
 
-use crate::files::{self, matching, within};
-use crate::variables::{Variables, interpolated};
+use crate::files::{self, within};
+use crate::shipped::Pin;
+use crate::variables::Variables;
 use anyhow::{Result, bail};
+use ignored::Ignored;
 use parse_dockerfile::{
     self as parser, Command, Flag, HealthcheckArguments, Instruction, JsonOrStringArray, RunInstruction,
     UnescapedString,
 };
+use programs::catalog::Product;
 use std::path::{Path, PathBuf};
-use steps::{Run, Source, Step};
+use steps::{Source, Step};
+use words::Words;
 
 /// What `$PATH` means in a Dockerfile: replaced by the folders of this machine.
 pub(super) const MACHINE_PATH: &str = "<machine>";
+
+/// How a here-document is shown.
+const DOCUMENT: &str = "<<…";
+/// The arguments that an engine sets.
+const PLATFORM: [(&str, &str); 5] = [
+    ("TARGETOS", "linux"),
+    ("TARGETARCH", "amd64"),
+    ("TARGETPLATFORM", "linux/amd64"),
+    ("BUILDARCH", "amd64"),
+    ("BUILDPLATFORM", "linux/amd64"),
+];
 
 /// A Dockerfile, up to the stage that a service runs.
 #[derive(Clone, Debug)]
@@ -24,6 +42,9 @@ pub(super) struct Recipe {
     pub(super) identity: String,
     /// At least one.
     pub(super) stages: Vec<Stage>,
+    /// The images that they start or copy from.
+    pub(super) images: Vec<String>,
+    pub(super) ignored: Ignored,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -36,6 +57,10 @@ pub(super) struct Stage {
     /// Whether `command` is that of the stage that it continues.
     is_command_inherited: bool,
     pub(super) environment: Variables,
+    /// The values of its `ARG`s.
+    arguments: Variables,
+    /// What `SHELL` says.
+    shell: Option<Vec<String>>,
     pub(super) folder: String,
     pub(super) user: String,
     pub(super) ports: Vec<u16>,
@@ -66,6 +91,25 @@ impl Stage {
         }
         Self { base, is_command_inherited: true, ..stage }
     }
+
+    /// The variables that its next instruction sees.
+    fn variables(&self) -> Variables {
+        let path = [("PATH".to_owned(), MACHINE_PATH.to_owned())];
+        path.into_iter().chain(self.arguments.clone()).chain(self.environment.clone()).collect()
+    }
+
+    /// What the image `pin` says, whose Dockerfile starts from `base`. An image that is built on a known product holds that.
+    pub(super) fn of_pin(pin: &Pin, base: String) -> Self {
+        let config = &pin.image.config;
+        Self {
+            base: if Product::find(&base).is_some() { base } else { pin.name.clone() },
+            environment: config.environment.clone(),
+            folder: config.folder.clone(),
+            ports: config.ports.clone(),
+            health: config.health.as_ref().map(|check| check.command.clone()),
+            ..Self::default()
+        }
+    }
 }
 
 /// The name of an image without registry and tag.
@@ -81,11 +125,8 @@ impl Recipe {
         target: Option<&str>,
         arguments: &Variables,
     ) -> Result<Self> {
-        let mut stages: Vec<Stage> = Vec::new();
-        let mut declared: Variables =
-            [("PATH", MACHINE_PATH), ("TARGETOS", "linux"), ("TARGETARCH", "amd64")]
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .into();
+        let (mut stages, mut images): (Vec<Stage>, Vec<String>) = Default::default();
+        let mut global = Variables::from(PLATFORM.map(|(name, value)| (name.to_owned(), value.to_owned())));
         let is_target = |stages: &[Stage]| {
             stages
                 .last()
@@ -95,23 +136,24 @@ impl Recipe {
         let file = parser::parse(&text)?;
         let escape = file.parser_directives.escape.as_ref().map_or('\\', |escape| escape.value.value);
         for instruction in &file.instructions {
-            let mut variables = declared.clone();
-            variables.extend(stages.last().map(|stage| stage.environment.clone()).unwrap_or_default());
+            let variables = stages.last().map_or_else(|| global.clone(), Stage::variables);
+            let words = Words { variables: &variables, escape };
             let is_complete = target.is_some() && is_target(&stages);
             match (instruction, stages.split_last_mut()) {
-                (Instruction::Arg(arg), _) => {
-                    for word in programs::words(&arg.arguments.value).unwrap_or_default() {
-                        let (name, default) =
-                            word.split_once('=').map_or((&*word, None), |(name, value)| (name, Some(value)));
-                        let value =
-                            arguments.get(name).cloned().or_else(|| Some(filled(default?, &variables)));
-                        declared.extend(value.map(|value| (name.to_owned(), value)));
-                    }
+                (Instruction::Arg(arg), stage) => {
+                    let declared = words.assignments(&words.joined(&text[arg.arguments.span.clone()]));
+                    let value = |(name, default): (String, Option<String>)| {
+                        let value = arguments.get(&name).or(default.as_ref()).or(global.get(&name))?.clone();
+                        Some((name, value))
+                    };
+                    let declared: Vec<_> = declared.into_iter().filter_map(value).collect();
+                    stage.map_or(&mut global, |(stage, _)| &mut stage.arguments).extend(declared);
                 }
                 (Instruction::From(_), _) if is_complete => break,
                 (Instruction::From(from), _) => {
-                    let base = filled(&from.image.value, &declared);
+                    let base = Words { variables: &global, escape }.word(&from.image.value);
                     let earlier = stages.iter().find(|stage| stage.name.eq_ignore_ascii_case(&base)).cloned();
+                    images.extend((earlier.is_none() && base != "scratch").then(|| base.clone()));
                     stages.push(Stage {
                         name: from.as_.as_ref().map(|(_, name)| name.value.to_string()).unwrap_or_default(),
                         is_command_inherited: true,
@@ -119,7 +161,8 @@ impl Recipe {
                     });
                 }
                 (_, Some((stage, earlier))) => {
-                    Scope { context, earlier, variables, escape }.apply(instruction, stage)
+                    Scope { text: &text, context, earlier, words, images: &mut images }
+                        .apply(instruction, stage)
                 }
                 (_, None) => {}
             }
@@ -127,7 +170,13 @@ impl Recipe {
         if !is_target(&stages) {
             bail!("it has no stage `{}`", target.unwrap_or_default());
         }
-        Ok(Self { context: context.to_owned(), identity: String::new(), stages })
+        Ok(Self {
+            context: context.to_owned(),
+            identity: String::new(),
+            stages,
+            images,
+            ignored: Ignored::of(context),
+        })
     }
 
     /// A recipe for a service that only has the image `base`.
@@ -136,99 +185,43 @@ impl Recipe {
             context: context.to_owned(),
             identity: base.to_owned(),
             stages: vec![Stage::of(base.to_owned())],
+            images: vec![base.to_owned()],
+            ignored: Ignored::default(),
         }
     }
 
     pub(super) fn last(&self) -> &Stage {
         self.stages.last().expect("a recipe has a stage")
     }
-
-    /// Whether the stage `index` builds files for browsers, which no client of hogwash needs.
-    pub(super) fn is_for_browsers(&self, index: usize) -> bool {
-        let is_node = |stage: &Stage| ["node", "bun"].contains(&image_name(&stage.base));
-        let is_server =
-            ["nginx", "nginx-unprivileged", "python", "golang"].contains(&image_name(&self.last().base));
-        is_node(&self.stages[index]) && is_server
-    }
-
-    /// Whether it installs or compiles anything.
-    pub(super) fn has_work(&self) -> bool {
-        !self.work(self.stages.len() - 1).is_empty()
-    }
-
-    /// The commands that install or compile something for the stage `index`.
-    pub(super) fn work(&self, index: usize) -> Vec<String> {
-        let tools =
-            |runs: &[Run]| runs.iter().filter(|run| run.is_tool()).map(|run| run.words.join(" ")).collect();
-        let of = |step: &Step| match step {
-            Step::Run(run) => tools(std::slice::from_ref(run)),
-            Step::Script { preview, .. } => tools(preview),
-            Step::Copy { from: Source::Stage(other), .. } if !self.is_for_browsers(*other) => {
-                self.work(*other)
-            }
-            Step::Copy { .. } => Vec::new(),
-        };
-        let mut work: Vec<String> = Vec::new();
-        for command in self.stages[index].steps.iter().flat_map(of) {
-            if !work.contains(&command) {
-                work.push(command);
-            }
-        }
-        work
-    }
-
-    /// The files of the machine that the stage `index` copies, with their places, without a build.
-    pub(super) fn files(&self, index: usize) -> Vec<(PathBuf, String)> {
-        let mut files: Vec<(PathBuf, String)> = Vec::new();
-        for step in &self.stages[index].steps {
-            let Step::Copy { from, patterns, target } = step else { continue };
-            let find = |pattern: &String| match from {
-                Source::Folder(folder) => matching(folder, pattern),
-                Source::Stage(other) => {
-                    let below = |(source, place): (PathBuf, String)| {
-                        Some(matching(
-                            &source,
-                            Path::new(&within("/", pattern)).strip_prefix(place).ok()?.to_str()?,
-                        ))
-                    };
-                    self.files(*other).into_iter().filter_map(below).flatten().collect()
-                }
-            };
-            for path in patterns.iter().flat_map(find) {
-                let is_in =
-                    |(_, place): &(PathBuf, String)| Path::new(place).parent() == Some(Path::new(target));
-                let is_folder = target.ends_with('/')
-                    || target.ends_with(".d")
-                    || files.iter().any(is_in)
-                    || *target == self.stages[index].folder;
-                let name = path.file_name().filter(|_| is_folder && !path.is_dir()).unwrap_or_default();
-                let place = within(target, &name.to_string_lossy());
-                // A folder has the files of it that were copied before.
-                files.retain(|(known, at)| {
-                    Path::new(at).strip_prefix(&place).map_or(true, |below| path.join(below) != *known)
-                });
-                files.push((path, place));
-            }
-        }
-        files
-    }
 }
 
 /// What an instruction can refer to.
 struct Scope<'a> {
+    /// The whole Dockerfile.
+    text: &'a str,
     context: &'a Path,
     earlier: &'a [Stage],
-    variables: Variables,
-    /// The letter that continues a line.
-    escape: char,
+    words: Words<'a>,
+    /// Those of the recipe.
+    images: &'a mut Vec<String>,
 }
 
 impl Scope<'_> {
-    fn apply(&self, instruction: &Instruction<'_>, stage: &mut Stage) {
+    fn apply(&mut self, instruction: &Instruction<'_>, stage: &mut Stage) {
         match instruction {
             Instruction::Env(env) => {
-                let pairs = assignments(&env.arguments.value).into_iter();
-                stage.environment.extend(pairs.map(|(name, value)| (name, filled(&value, &self.variables))));
+                let line = self.words.joined(&self.text[env.arguments.span.clone()]);
+                let pairs = match line.split_once(char::is_whitespace) {
+                    // The older form, `ENV NAME some text`.
+                    Some((name, rest)) if !name.contains('=') => {
+                        vec![(name.to_owned(), Some(self.words.word(rest)))]
+                    }
+                    _ => self.words.assignments(&line),
+                };
+                stage.environment.extend(pairs.into_iter().filter_map(|(name, value)| Some((name, value?))));
+            }
+            Instruction::Shell(shell) => {
+                stage.shell = Some(shell.arguments.iter().map(|word| word.value.to_string()).collect());
             }
             Instruction::Workdir(folder) => {
                 stage.folder = within(&stage.folder, &self.word(&folder.arguments));
@@ -248,23 +241,26 @@ impl Scope<'_> {
                 stage.volumes.extend(paths.iter().map(|path| self.word(path)));
             }
             Instruction::Entrypoint(entrypoint) => {
-                stage.entrypoint = Some(self.command(&entrypoint.arguments));
+                stage.entrypoint = Some(self.command(&entrypoint.arguments, stage.shell.as_deref()));
                 stage.command.take_if(|_| stage.is_command_inherited);
             }
             Instruction::Cmd(command) => {
-                (stage.command, stage.is_command_inherited) = (Some(self.command(&command.arguments)), false);
+                (stage.command, stage.is_command_inherited) =
+                    (Some(self.command(&command.arguments, stage.shell.as_deref())), false);
             }
             Instruction::Healthcheck(check) => {
                 stage.health = match &check.arguments {
-                    HealthcheckArguments::Cmd { arguments, .. } => Some(self.command(arguments)),
+                    HealthcheckArguments::Cmd { arguments, .. } => {
+                        Some(self.command(arguments, stage.shell.as_deref()))
+                    }
                     _ => None,
                 };
             }
             Instruction::Copy(copy) => {
-                stage.steps.extend(self.copy(&copy.options, &copy.src, &copy.dest, &stage.folder))
+                stage.steps.push(self.copy("COPY", &copy.options, &copy.src, &copy.dest, &stage.folder))
             }
             Instruction::Add(add) => {
-                stage.steps.extend(self.copy(&add.options, &add.src, &add.dest, &stage.folder))
+                stage.steps.push(self.copy("ADD", &add.options, &add.src, &add.dest, &stage.folder))
             }
             Instruction::Run(run) => self.run(run, stage),
             _ => {}
@@ -272,7 +268,7 @@ impl Scope<'_> {
     }
 
     fn word(&self, word: &UnescapedString<'_>) -> String {
-        unquoted(&filled(&word.value, &self.variables))
+        self.words.word(&word.value)
     }
 
     /// The values of the flags called `name`.
@@ -281,71 +277,86 @@ impl Scope<'_> {
         named.filter_map(|flag| Some(self.word(flag.value.as_ref()?))).collect()
     }
 
-    fn command(&self, command: &Command<'_>) -> Vec<String> {
+    fn command(&self, command: &Command<'_>, shell: Option<&[String]>) -> Vec<String> {
         match command {
             Command::Exec(words) => words.value.iter().map(|word| word.value.to_string()).collect(),
             // The parser leaves continued lines, and the comments between them, as they are written.
             Command::Shell(text) => {
-                let lines = text
-                    .value
-                    .lines()
-                    .map(str::trim)
-                    .filter(|line| !line.is_empty() && !line.starts_with('#'));
-                let lines: Vec<&str> =
-                    lines.map(|line| line.strip_suffix(self.escape).unwrap_or(line).trim_end()).collect();
-                in_shell(lines.join(" ").trim())
+                let line = self.words.joined(text.value).trim().to_owned();
+                shell.map_or_else(|| in_shell(&line), |shell| [shell, std::slice::from_ref(&line)].concat())
             }
             _ => Vec::new(),
         }
     }
 
-    fn run(&self, run: &RunInstruction<'_>, stage: &mut Stage) {
+    fn run(&mut self, run: &RunInstruction<'_>, stage: &mut Stage) {
         let mounts = self.values(&run.options, "mount");
-        stage.steps.extend(mounts.iter().filter_map(|mount| bound(mount, &stage.folder, self.context)));
-        let line = crate::shell::line(&self.command(&run.arguments));
+        stage.steps.extend(mounts.iter().filter_map(|mount| self.bound(mount, &stage.folder)));
+        let line = crate::shell::line(&self.command(&run.arguments, None));
         let script = match &run.here_docs[..] {
             [] => &*line,
             [document] if ["", "sh", "bash"].contains(&line.as_str()) => &document.value,
             // Another program reads them.
-            _ => return,
+            _ => return stage.steps.push(Step::Skipped(format!("{line} {DOCUMENT}"))),
         };
         // Usually the working folder is a copy of the context.
         let read = |path: &str| {
             let below = path.strip_prefix(&stage.folder).unwrap_or(path);
             files::read_text(&self.context.join(within("/", below).trim_start_matches('/'))).ok()
         };
-        let steps = script::steps_with_scripts(script, &stage.folder, &self.variables, &read);
+        let steps = script::steps_with_scripts(script, &stage.folder, self.words.variables, &read);
         stage.steps.extend(steps);
     }
 
+    /// The context, or the stage `from`; `None` if that is an image.
+    fn source(&mut self, from: Option<&String>) -> Option<Source> {
+        let Some(from) = from else { return Some(Source::Folder(self.context.to_owned())) };
+        let number = from.parse().ok().filter(|number| *number < self.earlier.len());
+        let stage =
+            number.or_else(|| self.earlier.iter().position(|stage| stage.name.eq_ignore_ascii_case(from)));
+        self.images.extend(stage.is_none().then(|| from.clone()));
+        stage.map(Source::Stage)
+    }
+
     fn copy(
-        &self,
+        &mut self,
+        instruction: &str,
         flags: &[Flag<'_>],
         sources: &[parser::Source<'_>],
         target: &UnescapedString<'_>,
         folder: &str,
-    ) -> Option<Step> {
+    ) -> Step {
         let path = |source: &parser::Source<'_>| match source {
-            parser::Source::Path(path) => Some(self.word(path)),
-            _ => None,
+            parser::Source::Path(path) => self.word(path),
+            _ => DOCUMENT.to_owned(),
         };
-        let patterns: Vec<String> = sources.iter().map(path).collect::<Option<_>>()?;
-        let from = match self.values(flags, "from").first() {
-            None => Source::Folder(self.context.to_owned()),
-            Some(from) => {
-                let number = from.parse().ok().filter(|number| *number < self.earlier.len());
-                let named = || self.earlier.iter().position(|stage| stage.name.eq_ignore_ascii_case(from));
-                Source::Stage(number.or_else(named)?)
-            }
+        let (patterns, target): (Vec<String>, _) = (sources.iter().map(path).collect(), self.word(target));
+        let named = self.values(flags, "from").pop();
+        let are_files = patterns.iter().all(|pattern| pattern != DOCUMENT && !pattern.contains("://"));
+        let Some(from) = self.source(named.as_ref()).filter(|_| are_files) else {
+            let flag = named.map(|from| format!(" --from={from}")).unwrap_or_default();
+            return Step::Skipped(format!("{instruction}{flag} {} {target}", patterns.join(" ")));
         };
-        let target = self.word(target);
         let is_folder = target.ends_with(['/', '.']) || patterns.len() > 1;
         let target = within(folder, &target);
-        Some(Step::Copy {
+        Step::Copy {
             from,
             patterns,
             target: if is_folder && target != "/" { format!("{target}/") } else { target },
-        })
+        }
+    }
+
+    /// The copy that stands for `--mount=type=bind,…`.
+    fn bound(&mut self, mount: &str, folder: &str) -> Option<Step> {
+        let options = mount.split(',').filter_map(|option| option.split_once('='));
+        let options: Variables = options.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        if options.get("type").is_some_and(|kind| kind != "bind") {
+            return None;
+        }
+        let source = options.get("source").or(options.get("src")).map_or(".", String::as_str);
+        let target = within(folder, options.get("target").or(options.get("dst"))?);
+        let copy = |from| Step::Copy { from, patterns: vec![source.to_owned()], target };
+        Some(self.source(options.get("from")).map_or_else(|| Step::Skipped(format!("--mount={mount}")), copy))
     }
 }
 
@@ -367,10 +378,6 @@ fn without_inner_documents(text: &str) -> String {
     lines.join("\n") + "\n"
 }
 
-fn filled(text: &str, variables: &Variables) -> String {
-    interpolated(text, variables).unwrap_or_else(|_| text.to_owned())
-}
-
 fn unquoted(text: &str) -> String {
     let text = text.trim();
     let inner = ['"', '\''].iter().find_map(|quote| text.strip_prefix(*quote)?.strip_suffix(*quote));
@@ -379,33 +386,4 @@ fn unquoted(text: &str) -> String {
 
 fn in_shell(line: &str) -> Vec<String> {
     ["/bin/sh", "-c", line].map(str::to_owned).to_vec()
-}
-
-/// `A=1 B="two words"`, or the older `A some text`.
-fn assignments(text: &str) -> Vec<(String, String)> {
-    let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-    if !first.contains('=') {
-        return vec![(first.to_owned(), unquoted(rest))];
-    }
-    let words = programs::words(text).unwrap_or_default();
-    words
-        .iter()
-        .filter_map(|word| word.split_once('='))
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .collect()
-}
-
-/// The copy that stands for `--mount=type=bind,…`.
-fn bound(mount: &str, folder: &str, context: &Path) -> Option<Step> {
-    let options: Variables = mount
-        .split(',')
-        .filter_map(|option| option.split_once('='))
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .collect();
-    if options.get("type").is_some_and(|kind| kind != "bind") || options.contains_key("from") {
-        return None;
-    }
-    let source = options.get("source").or(options.get("src")).map_or(".", String::as_str);
-    let target = within(folder, options.get("target").or(options.get("dst"))?);
-    Some(Step::Copy { from: Source::Folder(context.to_owned()), patterns: vec![source.to_owned()], target })
 }

@@ -15,9 +15,12 @@ mod routes;
 mod select;
 mod service;
 mod shell;
+mod shipped;
 mod variables;
 mod workload;
 mod write;
+
+pub use shipped::Images;
 
 use anyhow::{Context, Result, bail};
 use model::System;
@@ -75,8 +78,13 @@ pub fn no_compose_file(folder: &Path) -> String {
 }
 
 impl Project {
-    /// Reads the compose file at `path`, or in that folder.
+    /// Reads the compose file at `path`, or in that folder. All its services run the host's programs.
     pub fn read(path: &Path, arguments: &Selection) -> Result<Self> {
+        Self::read_with(path, arguments, None)
+    }
+
+    /// Like [`Self::read`]. The services whose images `images` has run from those.
+    pub fn read_with(path: &Path, arguments: &Selection, images: Option<Images<'_>>) -> Result<Self> {
         let path =
             USUAL.iter().map(|name| path.join(name)).find(|file| file.is_file()).unwrap_or(path.to_owned());
         if path.is_dir() {
@@ -86,17 +94,22 @@ impl Project {
         let System { name, containers, profiles, workload } =
             compose::read(&path, &arguments.files, &mut notes)?;
         let profiles = if arguments.profile.is_empty() { &profiles } else { &arguments.profile };
-        let services: Vec<_> =
-            containers.into_iter().map(|container| Service::new(container, &mut notes)).collect();
+        let folder = std::path::absolute(&path)?;
+        let name = name
+            .or_else(|| Some(files::cleaned(&folder).parent()?.file_name()?.to_string_lossy().into_owned()));
+        let finder = images.map(|images| shipped::Finder::new(images, name.as_deref().unwrap_or_default()));
+        let (mut finder, count) = (finder.transpose()?, containers.len());
+        let is_wanted = |service: &Service| select::is_wanted(service, profiles, &arguments.without, count);
+        let service = |container| match &mut finder {
+            Some(finder) => finder.service(container, is_wanted, &mut notes),
+            None => Ok(Service::new(container, &mut notes)),
+        };
+        let services = containers.into_iter().map(service).collect::<Result<Vec<_>>>()?;
         let mut known = BTreeSet::new();
         notes.retain(|note| known.insert(note.clone()));
         let missing_application = select::missing_application(&services, profiles, &arguments.without);
         let (services, absent) = select::select(services, profiles, &arguments.without, &mut notes)?;
-        let folder = std::path::absolute(&path)?
-            .parent()
-            .and_then(Path::file_name)
-            .map(|name| name.to_string_lossy().into_owned());
-        let title = name.or(folder).as_deref().and_then(role_name);
+        let title = name.as_deref().and_then(role_name);
         Ok(Self {
             title: title.unwrap_or_else(|| "system".to_owned()),
             path,
@@ -115,7 +128,7 @@ impl Project {
 
     /// What must be installed on this machine, with the command; `None` if nothing is missing.
     pub fn missing(&self) -> Option<String> {
-        let of_machine = self.services.iter().filter(|service| service.archive.is_none());
+        let of_machine = self.services.iter().filter(|service| !service.is_shipped());
         let products = of_machine.filter_map(Service::known).filter(|product| !product.is_installed());
         let missing: BTreeMap<_, _> =
             products.map(|product| (product.package, product.package_source)).collect();
@@ -123,25 +136,39 @@ impl Project {
         let sources =
             missing.values().flatten().map(|source| format!(" ({source})")).collect::<Vec<_>>().concat();
         (!packages.is_empty()).then(|| {
-            format!("images run from this machine's packages, and some are missing: `apt-get install {packages}`{sources}")
+            format!("some images aren't on this host, nor are their packages: add `--pull`, or `apt-get install {packages}`{sources}")
         })
     }
 
-    /// Builds the services below `store`: all if `is_asked`, otherwise those that were built there before. Returns the names of
-    /// the others.
+    /// Builds the services without an image below `store`. Unless `is_asked`, no command runs: only earlier builds are used,
+    /// with fresh copies of their sources. Returns the names of the services that have none.
     pub fn build(&mut self, store: &Path, is_asked: bool, say: &dyn Fn(&str)) -> Result<Vec<String>> {
         let mut unbuilt = Vec::new();
         for service in &mut self.services {
-            let Some(recipe) = service.to_build() else { continue };
-            let build = build::Build::new(recipe, store, &service.name, say)?;
-            if is_asked || build.exists() {
-                let built = build.run().with_context(|| format!("`{}` can't be built", service.name))?;
-                service.use_build(built);
-            } else {
-                unbuilt.push(service.name.clone());
+            if let Some(recipe) = service.to_build() {
+                let built = build::Build::new(recipe, store, &service.name, say)?.run(is_asked);
+                match built.with_context(|| format!("`{}` can't be built", service.name))? {
+                    Some(built) => service.use_build(built),
+                    None => unbuilt.push(service.name.clone()),
+                }
+            }
+            for step in service.skipped_steps().iter().filter(|_| is_asked) {
+                say(&format!("building {}: skipping {}", service.name, step.replace(char::is_control, " ")));
             }
         }
         Ok(unbuilt)
+    }
+
+    /// The steps of Dockerfiles that no build on the host runs, and that a program may miss: by service, the last first.
+    pub fn skipped_steps(&self) -> BTreeMap<String, Vec<String>> {
+        let of = |service: &Service| {
+            let steps = service.skipped_steps().into_iter().rev();
+            (
+                service.name.clone(),
+                steps.filter(|step| !dockerfile::steps::is_chore(step)).collect::<Vec<_>>(),
+            )
+        };
+        self.services.iter().map(of).filter(|(_, steps)| !steps.is_empty()).collect()
     }
 
     /// The scenario file, for a place in `folder`.

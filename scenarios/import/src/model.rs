@@ -18,7 +18,7 @@ pub(super) struct System {
 }
 
 /// A container as it is declared. Where a field is `None`, its image decides.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Container {
     pub(super) name: String,
     /// All its host names.
@@ -26,6 +26,11 @@ pub(super) struct Container {
     pub(super) image: String,
     /// The image as an archive or folder.
     pub(super) archive: Option<PathBuf>,
+    /// The image itself, once it is found.
+    pub(super) pin: Option<crate::shipped::Pin>,
+    pub(super) is_never_pulled: bool,
+    /// How an engine builds its image.
+    pub(super) build: Option<images::Build>,
     /// What builds its image, or why that can't be used.
     pub(super) recipe: Option<Result<Recipe, String>>,
     /// It replaces the image's command, too.
@@ -67,7 +72,7 @@ pub(super) enum Condition {
     Completed,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) enum Health {
     #[default]
     OfImage,
@@ -88,7 +93,7 @@ pub(super) struct Port {
 }
 
 /// What a container finds at a path.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Volume {
     /// A folder that starts empty. Containers with the same name would share it.
     Empty { name: Option<String> },

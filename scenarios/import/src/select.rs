@@ -110,6 +110,11 @@ pub(super) fn missing_application(
     )
 }
 
+/// Whether `service`, one of `count`, is to run if it can.
+pub(super) fn is_wanted(service: &Service, profiles: &[String], without: &[String], count: usize) -> bool {
+    !matches!(excluded(service, profiles, without, count), Some(Excluded::Unwanted(_)))
+}
+
 enum Excluded {
     Unwanted(String),
     CannotRun(String),
@@ -137,7 +142,7 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
             Excluded::Unwanted(format!("`--profile {}` adds it", service.deployment.profiles[0]))
         }
         () if service.deployment.replicas == 0 => Excluded::Unwanted("it has no replicas".to_owned()),
-        () if service.archive.is_some() => return None,
+        () if service.is_shipped() => return None,
         () if is(TOOLS)
             || service.recipe.is_none() && TOOLS.split_whitespace().any(|tool| tool == service.name)
             || ["test", "tests", "e2e"].contains(&service.name.as_str())
@@ -152,11 +157,10 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
         }
         () if service.command.first().is_some_and(can_start) => return None,
         () if service.recipe.is_some() => Excluded::CannotRun(format!(
-            "neither it nor its Dockerfile has a command, and hogwash doesn't know that of `{image}`"
+            "neither it nor its Dockerfile has a command: with Docker or Podman, `--build --pull` runs that of `{image}`"
         )),
         () => Excluded::CannotRun(format!(
-            "hogwash doesn't know what the image `{image}` runs. To add it, `docker save -o {image}.tar {}`, and give it \
-             `x-hogwash: {{ image: {image}.tar }}`",
+            "its image {:?} isn't on this host: `--pull` fetches it",
             service.image
         )),
     })
@@ -195,7 +199,9 @@ fn add_migration(services: &mut Vec<Service>, notes: &mut Vec<String>) {
         // Flask's applications may have a `manage.py`, too.
         let is_django = |path: &Path| read_text(path).is_ok_and(|text| text.contains("django"));
         let has = |file: &str| service.find(file).is_some_and(|path| file != "manage.py" || is_django(&path));
-        let found = MIGRATIONS.iter().find(|(file, _)| service.known().is_none() && has(file));
+        // A published image migrates in its own way.
+        let is_own = service.known().is_none() && (service.pin.is_none() || service.recipe.is_some());
+        let found = MIGRATIONS.iter().find(|(file, _)| is_own && has(file));
         found.map(|(_, command)| (index, *command))
     };
     let Some((index, command)) = services.iter().enumerate().find_map(of) else { return };
@@ -210,10 +216,12 @@ fn add_migration(services: &mut Vec<Service>, notes: &mut Vec<String>) {
         service.setup.push(own.map_or(script.clone(), |own| script.replace("manage.py", own)));
         return;
     }
+    let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
     let migration = Service {
         name: format!("{}-migrate", service.name),
         aliases: Vec::new(),
-        command: ["sh", "-c", &script].map(str::to_owned).to_vec(),
+        entrypoint: service.pin.as_ref().map(|_| words(&["sh"])),
+        command: words(&["sh", "-c", &script][usize::from(service.pin.is_some())..]),
         health: None,
         ports: Vec::new(),
         is_published: false,
@@ -247,7 +255,7 @@ fn uses_sqlite(service: &Service) -> bool {
 
 /// Whether the command of `service`, or a script that it names, runs migrations.
 fn migrates(service: &Service) -> bool {
-    let line = service.command.join(" ");
+    let line = service.whole_command().join(" ");
     let scripts = line.split_whitespace().filter_map(|word| {
         service.find(word).or_else(|| service.find(&format!("/usr/local/bin/{}", name(word))))
     });

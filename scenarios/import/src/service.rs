@@ -1,10 +1,13 @@
 //! A [container](Container) as it runs on this host: with what its image adds, and without what only developers need.
 
+mod in_image;
+
 use crate::build::Built;
 use crate::dockerfile::steps::{Source, Step};
-use crate::dockerfile::{MACHINE_PATH, Recipe, image_name, script};
+use crate::dockerfile::{MACHINE_PATH, Recipe, Stage, image_name, script};
 use crate::files::{self, read_text};
 use crate::model::{Container, Deployment, Health, Port, Volume};
+use crate::shipped::Pin;
 use crate::variables::{self, Variables};
 use crate::{command, role_name, shell};
 use programs::catalog::{Config, Instance, PRODUCTS, Product, Protocol};
@@ -23,6 +26,12 @@ pub(super) struct Service {
     pub(super) image: String,
     /// The image as an archive or folder, if it names one. Then nothing is built, or taken from this machine.
     pub(super) archive: Option<PathBuf>,
+    /// The image of an engine or registry, of which the same holds.
+    pub(super) pin: Option<Pin>,
+    /// What replaces the entrypoint of either.
+    pub(super) entrypoint: Option<Vec<String>>,
+    /// The volumes of a pinned image that start empty.
+    pub(super) folders: Vec<String>,
     pub(super) recipe: Option<Recipe>,
     /// Why its Dockerfile can't be used.
     pub(super) broken: Option<String>,
@@ -59,6 +68,7 @@ impl Service {
         let (recipe, broken) =
             container.recipe.take().transpose().map_or_else(|why| (None, Some(why)), |recipe| (recipe, None));
         let stage = recipe.as_ref().map(|recipe| recipe.last().clone()).unwrap_or_default();
+        let stage = container.pin.as_ref().map_or(stage.clone(), |pin| Stage::of_pin(pin, stage.base));
         let mut environment = stage.environment;
         environment.extend(container.environment.clone());
         let mut service = Self {
@@ -66,6 +76,7 @@ impl Service {
             aliases: container.aliases,
             image: if stage.base.is_empty() { container.image } else { stage.base },
             archive: container.archive,
+            pin: container.pin,
             recipe,
             broken,
             health: match container.health {
@@ -80,16 +91,11 @@ impl Service {
             deployment: container.deployment,
             ..Self::default()
         };
-        if service.archive.is_some() {
+        if service.is_shipped() {
             // The image has what its Dockerfile says.
             service.environment = container.environment;
             service.user = container.user.unwrap_or_default();
-            let command = container.command.unwrap_or_default();
-            service.mount(&container.volumes, &command);
-            service.command = command;
-            service
-                .left_out
-                .extend(container.entrypoint.map(|_| "entrypoint: that of the image runs".to_owned()));
+            service.run_in_image(container.entrypoint, container.command, &container.volumes);
         } else {
             let command = match container.entrypoint {
                 Some(entrypoint) => [entrypoint, container.command.unwrap_or_default()],
@@ -99,8 +105,7 @@ impl Service {
             };
             service.environment = environment;
             service.user = container.user.unwrap_or(stage.user);
-            service.files =
-                service.recipe.iter().flat_map(|recipe| recipe.files(recipe.stages.len() - 1)).collect();
+            service.files = service.recipe.iter().flat_map(Recipe::files).collect();
             service.mount(&container.volumes, &command.concat());
             service.adapt(&command.concat());
             service.follow_conventions(notes);
@@ -125,7 +130,8 @@ impl Service {
     pub(super) fn instance(&self) -> Option<Instance> {
         let product = self.known()?;
         let config = Config {
-            command: self.command.clone(),
+            command: self.given_command(),
+            image: self.pin.as_ref().map(|pin| pin.image.clone()),
             environment: self.environment.clone(),
             folder: self.folder.clone(),
             volumes: self.files.iter().chain(&self.mounts).cloned().collect(),
@@ -136,7 +142,7 @@ impl Service {
 
     /// Whether it runs the server of its known image, and not one of the tools that come with it.
     pub(super) fn runs_server(&self) -> bool {
-        self.known().is_some_and(|product| product.runs_server(&self.command))
+        self.known().is_some_and(|product| product.runs_server(&self.given_command()))
     }
 
     /// Whether it is an application or a web server.
@@ -176,7 +182,8 @@ impl Service {
         let below = |(source, target): &(PathBuf, String)| {
             Some(files::cleaned(&source.join(path.strip_prefix(target).ok()?)))
         };
-        self.files.iter().chain(&self.mounts).rev().filter_map(below).find(|path| path.exists())
+        let own = self.files.iter().chain(&self.mounts).rev().filter_map(below).find(|path| path.exists());
+        own.or_else(|| self.pin.as_ref()?.image.file(path.to_str()?))
     }
 
     pub(super) fn use_build(&mut self, built: Built) {
@@ -189,9 +196,17 @@ impl Service {
         self.environment.entry("PATH".to_owned()).or_insert_with(|| MACHINE_PATH.to_owned());
     }
 
-    /// Its recipe, if that installs or compiles something that it needs.
+    /// Its recipe, if that installs, compiles or edits something that it needs.
     pub(super) fn to_build(&self) -> Option<&Recipe> {
-        self.recipe.as_ref().filter(|recipe| self.archive.is_none() && recipe.has_work())
+        self.recipe
+            .as_ref()
+            .filter(|recipe| !self.is_shipped() && (recipe.has_work() || recipe.edits_files()))
+    }
+
+    /// The steps of its Dockerfile that the host skips, apart from [those of a build](Self::to_build).
+    pub(super) fn skipped_steps(&self) -> Vec<String> {
+        let recipe = self.recipe.as_ref().filter(|_| !self.is_shipped());
+        recipe.map(|recipe| recipe.skipped(self.installed.is_some())).unwrap_or_default()
     }
 
     /// Makes the folders of volumes that start empty, as Docker does. Entrypoints of known images make their own.
@@ -241,8 +256,10 @@ impl Service {
         let mut adapted = command::adapted(&watcher.unwrap_or_else(|| words.to_vec()));
         if let Some(first) = adapted.words.first_mut() {
             // An entrypoint may install what its Dockerfile doesn't.
-            let script =
-                self.find(first).filter(|_| self.to_build().is_none()).and_then(|path| read_text(&path).ok());
+            let script = self
+                .find(first)
+                .filter(|_| !self.recipe.as_ref().is_some_and(Recipe::has_work))
+                .and_then(|path| read_text(&path).ok());
             adapted.build.insert_str(0, &command::installs(&script.unwrap_or_default()));
             // Package managers install programs elsewhere here.
             let is_installed = ["python", "node", "ruby"].contains(&image_name(&self.image))

@@ -110,7 +110,16 @@ fn front(services: &[Service]) -> Option<&Service> {
             .iter()
             .any(|product| product.protocol == Protocol::Http && text.contains(product.name()));
         let place = if is_web_server { None } else { FRONTS.iter().position(|word| text.contains(word)) };
-        (serves_only_files(service), !service.is_published, !is_web_server, place.unwrap_or(FRONTS.len()))
+        // An unknown store has ports too, but needs no other service.
+        let may_be_store =
+            service.pin.is_some() && service.recipe.is_none() && service.deployment.after.is_empty();
+        (
+            serves_only_files(service),
+            !service.is_published,
+            !is_web_server,
+            may_be_store,
+            place.unwrap_or(FRONTS.len()),
+        )
     };
     services.iter().filter(|service| service.may_serve_http() && !service.ports.is_empty()).min_by_key(rank)
 }

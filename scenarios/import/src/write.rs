@@ -1,7 +1,7 @@
 //! Writes the scenario file.
 
 use super::build::tools;
-use super::dockerfile::MACHINE_PATH;
+use super::dockerfile::{MACHINE_PATH, Recipe};
 use super::model::Condition;
 use super::service::Service;
 use super::{Project, outside, workload};
@@ -48,7 +48,7 @@ fn write_service(text: &mut String, service: &Service, all: &[Service], folder: 
         service.aliases.iter().filter(|alias| all.iter().all(|other| other.role() != **alias)).collect();
     keys.extend((!aliases.is_empty()).then(|| ("aliases", listed(&aliases))));
     let user = user(service, folder);
-    keys.extend(user.iter().flatten().map(|user| ("user", user.to_string())));
+    keys.extend(user.iter().flatten().map(|user| ("user", user.clone())));
     keys.retain(|(key, _)| service.deployment.own.iter().all(|(own, _)| own != key));
     for (key, value) in keys
         .into_iter()
@@ -57,8 +57,11 @@ fn write_service(text: &mut String, service: &Service, all: &[Service], folder: 
         let _ = writeln!(text, "{} = {value}", quoted_key(key));
     }
     let recipe = service.to_build().filter(|_| service.installed.is_none());
-    for command in recipe.iter().flat_map(|recipe| recipe.work(recipe.stages.len() - 1)) {
+    for command in recipe.into_iter().flat_map(Recipe::work) {
         comment(text, &format!("left out without `--build`: {command}"));
+    }
+    for command in service.skipped_steps() {
+        comment(text, &format!("left out without its image: {command}"));
     }
     for left in service.left_out.iter().chain(user.as_ref().err()) {
         comment(text, &format!("left out: {left}"));
@@ -68,7 +71,7 @@ fn write_service(text: &mut String, service: &Service, all: &[Service], folder: 
     }
     for (name, value) in &service.environment {
         let value =
-            if name == "PATH" && service.archive.is_none() { path(service, value) } else { value.clone() };
+            if name == "PATH" && !service.is_shipped() { path(service, value) } else { value.clone() };
         let _ = writeln!(text, "{} = {}", quoted_key(name), quoted(&value));
     }
 }
@@ -79,7 +82,7 @@ fn program(service: &Service, folder: &Path) -> Vec<(&'static str, String)> {
     let mut command = service.command.clone();
     if command.first().is_some_and(|word| word == "python")
         && service.installed.is_none()
-        && service.archive.is_none()
+        && !service.is_shipped()
         && !tools::is_installed("python")
     {
         "python3".clone_into(&mut command[0]);
@@ -92,9 +95,15 @@ fn program(service: &Service, folder: &Path) -> Vec<(&'static str, String)> {
     };
     if let Some(archive) = &service.archive {
         keys.push(("image", quoted(&relative(archive))));
+    } else if let Some(pin) = &service.pin {
+        keys.extend([("image", quoted(&pin.name)), ("digest", quoted(pin.digest.as_str()))]);
+        let unnamed = service.known().filter(|_| service.image != pin.name);
+        keys.extend(unnamed.map(|product| ("product", quoted(product.name()))));
     } else if service.known().is_some() {
         keys.push(("image", quoted(&service.image)));
     }
+    keys.extend(service.entrypoint.as_deref().map(|words| ("entrypoint", listed(words))));
+    keys.extend((!service.folders.is_empty()).then(|| ("folders", listed(&service.folders))));
     if !command.is_empty() {
         keys.push(("run", listed(&command)));
     }
@@ -102,7 +111,8 @@ fn program(service: &Service, folder: &Path) -> Vec<(&'static str, String)> {
         keys.push(("folder", quoted(&service.folder)));
     }
     let mut known = BTreeSet::new();
-    let volumes = service.files.iter().chain(&service.mounts).rev().filter(|volume| known.insert(*volume));
+    let files = service.files.iter().filter(|_| !service.is_shipped());
+    let volumes = files.chain(&service.mounts).rev().filter(|volume| known.insert(*volume));
     let mut volumes: Vec<String> =
         volumes.map(|(source, target)| format!("{}:{target}", relative(source))).collect();
     volumes.reverse();
@@ -146,8 +156,11 @@ fn order(service: &Service, all: &[Service]) -> Vec<(&'static str, String)> {
     keys
 }
 
-/// The number of the service's user, or why it runs as another.
-fn user(service: &Service, folder: &Path) -> Result<Option<u16>, String> {
+/// The value of the service's `user`, or why it runs as another.
+fn user(service: &Service, folder: &Path) -> Result<Option<String>, String> {
+    if service.is_shipped() {
+        return Ok((!service.user.is_empty()).then(|| quoted(&service.user)));
+    }
     let name = service.user.split(':').next().unwrap_or_default();
     let is_open = |path: &Path| {
         path.ancestors().all(|above| above.metadata().is_ok_and(|above| above.permissions().mode() & 1 != 0))
@@ -162,7 +175,7 @@ fn user(service: &Service, folder: &Path) -> Result<Option<u16>, String> {
         Err(format!("user `{name}`, who couldn't read this folder or the programs on the PATH"))
     } else {
         // The first user that an image adds has this number.
-        Ok(Some(name.parse().unwrap_or(1000)))
+        Ok(Some(name.parse::<u16>().unwrap_or(1000).to_string()))
     }
 }
 

@@ -58,6 +58,18 @@ pub fn check_in_image(_: &Program) -> Result<(), Refusal> {
     Err(refusal())
 }
 
+/// Refuses, as programs can't run here.
+#[cfg(not(live))]
+pub fn open_image(_: &std::path::Path) -> Result<std::sync::Arc<images::Image>, Refusal> {
+    Err(refusal())
+}
+
+/// Refuses, as programs can't run here.
+#[cfg(not(live))]
+pub fn enter_image(_: &images::Image, _: &str, _: &mut Program) -> Result<(), Refusal> {
+    Err(refusal())
+}
+
 /// Like [`check`].
 #[cfg(not(live))]
 pub fn check_start(program: &Program) -> Result<(), Refusal> {

@@ -23,7 +23,9 @@ mod signal;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 use elsewhere as machine;
 #[cfg(not(live))]
-pub use machine::{check_in_image, check_start, command_in_image, complete_in_image, rehearse};
+pub use machine::{
+    check_in_image, check_start, command_in_image, complete_in_image, enter_image, open_image, rehearse,
+};
 pub use refusal::Refusal;
 pub use signal::signal_name;
 
@@ -43,6 +45,10 @@ pub struct Program {
     pub files: Option<PathBuf>,
     /// Files and folders of the machine, each with its path on the node's disk, where they are before the first start.
     pub volumes: Vec<(PathBuf, String)>,
+    /// Whether a folder among its volumes hides what its image has there, as a bind mount does.
+    pub do_volumes_cover: bool,
+    /// Folders that are made if missing. Within a volume that covers, they keep the image's files, as Docker's volumes do.
+    pub folders: Vec<String>,
     /// Further files on the node's disk: their content by path.
     pub texts: BTreeMap<String, String>,
     /// The user that it runs as; by default that of hogwash.

@@ -21,7 +21,10 @@ mod system;
 mod time;
 mod wait;
 
-pub use image::{check as check_in_image, command as command_in_image, complete as complete_in_image};
+pub use image::{
+    check as check_in_image, command as command_in_image, complete as complete_in_image,
+    enter as enter_image, open as open_image,
+};
 pub(crate) use process::elf::check;
 pub(crate) use process::launch::supported;
 pub use process::obstacles::check_start;

@@ -167,6 +167,8 @@ pub struct Product {
     pub(crate) stop_signal: Option<i32>,
     /// A shell script that gets the command's words as arguments. That of a database ends with `start`, not `exec`.
     entrypoint: &'static str,
+    /// The path and text of a file with which its real image prepares the login of hogwash's clients.
+    pub(crate) file_in_image: Option<(&'static str, &'static str)>,
     /// Whether a health check, as a line for a shell, can run with the host's package.
     pub can_run_check: fn(&str) -> bool,
     /// The variable that a configuration lacks.
@@ -210,6 +212,7 @@ impl Product {
             is_database: false,
             stop_signal: None,
             entrypoint,
+            file_in_image: None,
             can_run_check: |_| true,
             fallback: |_| None,
             login: |_| None,
@@ -229,6 +232,11 @@ impl Product {
         }
         let name = file_name(reference).split(['@', ':']).next().unwrap_or_default();
         PRODUCTS.iter().find(|product| product.names.contains(&name))
+    }
+
+    /// The product in the image of a role, where `key` returns the value of one of its keys.
+    pub(crate) fn of_role<'a>(key: impl Fn(&str) -> &'a str) -> Option<&'static Self> {
+        Self::find(key(crate::keys::PRODUCT)).or_else(|| Self::find(key(sim::stack::IMAGE)))
     }
 
     /// The product whose server is `program`, a name or a path.

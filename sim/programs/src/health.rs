@@ -1,7 +1,7 @@
 //! Health checks: a command that runs beside a program until it first succeeds, and for which other roles wait.
 
 use crate::catalog::{Config, Product};
-use sim::stack::{Deployment, FILES, IMAGE, RUN};
+use sim::stack::{Deployment, FILES, RUN};
 use sim::time;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -95,8 +95,10 @@ pub(crate) async fn all_passed(deployment: &Deployment, roles: &[&str]) {
 /// command, a file or a variable may have changed it.
 pub(crate) fn awaited_port(deployment: &Deployment, role: &str) -> u16 {
     let option = |key: &str| deployment.program(role, key).unwrap_or_default().trim();
-    let is_plain = [RUN, FILES, "volumes", "texts", "setup"].into_iter().all(|key| option(key).is_empty());
+    let is_plain = [RUN, crate::keys::ENTRYPOINT, FILES, "volumes", "texts", "setup"]
+        .into_iter()
+        .all(|key| option(key).is_empty());
     let is_usual = is_plain && !option("env").contains("PORT");
-    let known = || Product::find(option(IMAGE)).filter(|_| is_usual)?.port_with(&Config::of_role(option));
+    let known = || Product::of_role(option).filter(|_| is_usual)?.port_with(&Config::of_role(option));
     option("ready").parse().ok().or_else(known).unwrap_or(0)
 }

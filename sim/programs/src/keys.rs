@@ -3,6 +3,10 @@
 use sim::fs::FileSystem;
 use sim::stack::{FILE_SYSTEM, FILES, IMAGE, RESTART, RUN, Setting, SettingKind};
 
+pub(crate) const DIGEST: &str = "digest";
+pub(crate) const PRODUCT: &str = "product";
+pub(crate) const ENTRYPOINT: &str = "entrypoint";
+
 /// Keys of a role under `[nodes]` that describe its program.
 pub(crate) const PROGRAM: &[Setting] = &[
     text(
@@ -11,13 +15,23 @@ pub(crate) const PROGRAM: &[Setting] = &[
     ),
     text(
         IMAGE,
-        "its root file system: `app.tar` or `./app`, as `docker save`, `docker export` or an OCI layout gives it. Or common software that starts as its official image does, such as `postgres:15`. `run` then replaces its command",
+        "its root file system: `app.tar` or `./app`, as `docker save`, `docker export` or an OCI layout gives it. Or a name such as `postgres:15`: with `digest` that image runs, and without it the host's package of a known product. `run` replaces the image's command",
     ),
+    text(
+        DIGEST,
+        "`sha256:…`: pins the image that `image` names, which comes from Docker, Podman or `--pull`",
+    ),
+    text(PRODUCT, "the known product in its image, such as `postgres`, if the image's name doesn't say"),
+    text(ENTRYPOINT, "replaces the `ENTRYPOINT` and `CMD` of an image that runs; `run` has its arguments"),
     text("env", "its environment: `NAME=value`, as a shell has it"),
     text("folder", "the folder that it starts in, which is made if missing; `/` by default"),
     text(
         "volumes",
         "files and folders that it finds elsewhere: `SOURCE:TARGET`, separated by spaces, relative to the scenario's file",
+    ),
+    text(
+        "folders",
+        "folders that are made if missing, separated by spaces; within a volume, they keep the image's files",
     ),
     text(
         FILES,
@@ -33,12 +47,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
         default: "true",
         kind: SettingKind::Flag,
     },
-    Setting {
-        name: "user",
-        why: "the number of the user that it runs as; 0 is root",
-        default: "0",
-        kind: SettingKind::Number { least: 0, most: 65_535 },
-    },
+    text(
+        "user",
+        "the number of the user that it runs as; 0 is root. In an image also a name, and a group after a colon",
+    ),
     Setting {
         name: "once",
         why: "whether it stays down once it has ended well, as a client's program does",

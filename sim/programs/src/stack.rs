@@ -61,6 +61,7 @@ pub struct Hosting<S> {
     own: S,
     settings: &'static [Setting],
     folders: Vec<PathBuf>,
+    sources: Option<Arc<images::Sources>>,
 }
 
 impl<S: Stack> Hosting<S> {
@@ -69,7 +70,13 @@ impl<S: Stack> Hosting<S> {
         let settings: Vec<Setting> =
             own.settings().iter().chain(clients::SETTINGS).chain(effects::SETTINGS).copied().collect();
         // Leaked once per stack, and a process has one stack.
-        Self { own, settings: settings.leak(), folders }
+        Self { own, settings: settings.leak(), folders, sources: None }
+    }
+
+    /// Lets it get pinned images that aren't in the cache from `sources`.
+    #[must_use]
+    pub fn with_images(self, sources: Arc<images::Sources>) -> Self {
+        Self { sources: Some(sources), ..self }
     }
 
     fn keys<'a>(&'a self, deployment: &'a Deployment, node: &'a NodePlan) -> Keys<'a> {
@@ -119,7 +126,10 @@ impl<S: Stack> Stack for Hosting<S> {
         if lessons::has_users(deployment) {
             effects::check(deployment)?;
         }
-        deployment.nodes.iter().try_for_each(|node| self.keys(deployment, node).check())
+        deployment
+            .nodes
+            .iter()
+            .try_for_each(|node| self.keys(deployment, node).check(self.sources.as_deref()))
     }
 
     fn prepare(

@@ -1,13 +1,14 @@
 //! Flags for compose files.
 
 use clap::Args;
-use std::path::PathBuf;
+use import::{Images, Project, Selection};
+use std::path::{Path, PathBuf};
 
 /// Flags for compose files.
 #[derive(Debug, Default, Args)]
 #[command(next_help_heading = "Compose files")]
 pub struct ComposeArgs {
-    /// Run the package managers and compilers that the Dockerfiles run, on this machine, into the store
+    /// Build the images with Docker or Podman; without these, run the Dockerfiles' package managers and compilers on this host
     #[arg(long)]
     pub build: bool,
     /// Merge this compose file into the first, in place of its override file
@@ -22,8 +23,16 @@ pub struct ComposeArgs {
 }
 
 impl ComposeArgs {
-    pub(crate) fn selection(&self) -> import::Selection {
-        let Self { files, profile, without, .. } = self;
-        import::Selection { files: files.clone(), profile: profile.clone(), without: without.clone() }
+    /// Reads the compose file at `path`. Its services get their images from `sources`, and are built only if `is_to_run`.
+    pub(crate) fn project(
+        &self,
+        path: &Path,
+        sources: &images::Sources,
+        is_to_run: bool,
+    ) -> anyhow::Result<Project> {
+        let Self { files, profile, without, build } = self;
+        let selection =
+            Selection { files: files.clone(), profile: profile.clone(), without: without.clone() };
+        Project::read_with(path, &selection, Some(Images { sources, may_build: *build && is_to_run }))
     }
 }

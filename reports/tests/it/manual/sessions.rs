@@ -148,7 +148,13 @@ impl Session {
             None => named.unwrap_or_else(|| built.to_owned()),
         };
         assert!(program.is_file(), "{} is not there", program.display());
-        let ran = Command::new(&program).args(&arguments).current_dir(folder).output().unwrap();
+        // The manual shows the host's programs, whatever images an engine has here.
+        let ran = Command::new(&program)
+            .env("HOGWASH_ENGINE", "none")
+            .args(&arguments)
+            .current_dir(folder)
+            .output()
+            .unwrap();
         // Readers have the program on their `PATH`, and long commands fit into a line of the manual.
         let path = program.canonicalize().unwrap().display().to_string();
         let printed =

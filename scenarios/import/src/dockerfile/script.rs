@@ -11,6 +11,10 @@ use anyhow::Result;
 const QUERIES: [&str; 7] =
     ["echo", "nproc", "uname", "pkg-config", "pg_config", "mysql_config", "python3-config"];
 
+/// Commands whose absence changes no file, unless they write to one.
+const IDLE: [&str; 14] =
+    ["set", "echo", "true", ":", "exit", "done", "done)", "esac", "{", "}", "[", "test", "ls", "pwd"];
+
 /// What a script runs on.
 pub(crate) trait Host {
     /// The text of the file at an absolute path.
@@ -20,12 +24,15 @@ pub(crate) trait Host {
     /// What one of the [`QUERIES`] prints.
     fn output(&mut self, words: &[String]) -> Option<String>;
     fn run(&mut self, run: Run) -> Result<()>;
+    /// Takes note of a command that can't be repeated.
+    fn skip(&mut self, command: &str);
 }
 
 /// A host that only notes commands.
 struct Preview<'a> {
     read: &'a dyn Fn(&str) -> Option<String>,
     runs: Vec<Run>,
+    skipped: Vec<String>,
     /// Whether the script has asked for what only a build knows.
     is_open: bool,
 }
@@ -49,6 +56,13 @@ impl Host for Preview<'_> {
         self.runs.push(run);
         Ok(())
     }
+
+    fn skip(&mut self, command: &str) {
+        let words = command.split_whitespace().filter(|word| *word != "\\");
+        let words: Vec<&str> = words.skip_while(|word| ["do", "then", "else"].contains(word)).collect();
+        let is_idle = words.first().is_none_or(|first| IDLE.contains(first)) && !command.contains('>');
+        self.skipped.extend((!is_idle).then(|| words.join(" ")));
+    }
 }
 
 /// The steps of `script`, which starts in `folder` with `variables`.
@@ -64,12 +78,15 @@ pub(super) fn steps_with_scripts(
     read: &dyn Fn(&str) -> Option<String>,
 ) -> Vec<Step> {
     let start = Run { folder: folder.to_owned(), environment: variables.clone(), ..Run::default() };
-    let mut preview = Preview { read, runs: Vec::new(), is_open: false };
+    let mut preview = Preview { read, runs: Vec::new(), skipped: Vec::new(), is_open: false };
     follow(script, &start, &mut preview).expect("a preview runs nothing that can fail");
+    let skipped = preview.skipped.into_iter().map(Step::Skipped);
     if preview.is_open && !preview.runs.is_empty() {
-        return vec![Step::Script { text: script.to_owned(), start, preview: preview.runs }];
+        return skipped
+            .chain([Step::Script { text: script.to_owned(), start, preview: preview.runs }])
+            .collect();
     }
-    preview.runs.into_iter().map(Step::Run).collect()
+    skipped.chain(preview.runs.into_iter().map(Step::Run)).collect()
 }
 
 /// Has `host` run the commands of `script`, which begins as `start` says.
@@ -103,9 +120,11 @@ impl Shell<'_> {
             } else if first_word(command) == "break" && !self.is_conditional {
                 return Ok(true);
             } else if let Some(words) = self.words(command) {
-                self.command(words, is_piped, is_alternative)?;
+                self.command(command, words, is_piped, is_alternative)?;
             } else if matches!(first_word(command), "if" | "elif") {
                 (self.is_conditional, self.state.only_with) = (true, None);
+            } else {
+                self.host.skip(command);
             }
         }
         Ok(false)
@@ -113,7 +132,10 @@ impl Shell<'_> {
 
     /// Follows `for NAME in WORDS`.
     fn repeat(&mut self, head: &str, body: &[(&str, &str)]) -> Result<()> {
-        let words = self.words(head).unwrap_or_default();
+        let Some(words) = self.words(head) else {
+            body.iter().for_each(|(command, _)| self.host.skip(command));
+            return Ok(());
+        };
         let [_, variable, _, words @ ..] = &words[..] else { return Ok(()) };
         for word in words {
             let is_pattern = word.contains(['*', '?', '[']);
@@ -155,7 +177,13 @@ impl Shell<'_> {
         Some(words)
     }
 
-    fn command(&mut self, mut words: Vec<String>, is_piped: bool, is_alternative: bool) -> Result<()> {
+    fn command(
+        &mut self,
+        text: &str,
+        mut words: Vec<String>,
+        is_piped: bool,
+        is_alternative: bool,
+    ) -> Result<()> {
         let mut own = self.state.clone();
         while let Some((name, value)) = words.first().and_then(|word| word.split_once('=')) {
             own.environment.insert(name.to_owned(), value.to_owned());
@@ -169,7 +197,7 @@ impl Shell<'_> {
             }
             ["if" | "elif", ..] => (self.is_conditional, self.state.only_with) = (true, None),
             ["fi"] => (self.is_conditional, self.state.only_with) = (false, None),
-            _ if is_piped => {}
+            _ if is_piped => self.host.skip(text),
             _ => {
                 own.is_optional = self.is_conditional || is_alternative;
                 if let Some(caller) = self.caller {
@@ -181,7 +209,10 @@ impl Shell<'_> {
                         Shell { host: self.host, state, is_conditional: false, caller: Some(&own) };
                     return inner.block(&shell::commands(&text)).map(drop);
                 }
-                return repeated(words, own).map_or(Ok(()), |run| self.host.run(run));
+                match repeated(words, own) {
+                    Some(run) => self.host.run(run)?,
+                    None => self.host.skip(text),
+                }
             }
         }
         Ok(())
@@ -228,6 +259,7 @@ mod tests {
     fn of(steps: Vec<Step>) -> Vec<Run> {
         steps
             .into_iter()
+            .filter(|step| !matches!(step, Step::Skipped(_)))
             .map(|step| if let Step::Run(run) = step { run } else { panic!("{step:?}") })
             .collect()
     }
@@ -280,7 +312,7 @@ mod tests {
     #[test]
     fn only_queries_are_substituted() {
         assert!(
-            steps("make `rm a`; make $(echo a; rm b); make $(echo $(rm c))", "/", &Variables::new())
+            runs("make `rm a`; make $(echo a; rm b); make $(echo $(rm c))", "/", &Variables::new())
                 .is_empty()
         );
     }

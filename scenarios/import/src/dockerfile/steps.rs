@@ -32,6 +32,10 @@ const IDLE: &[&str] = &[
     "venv",
 ];
 
+/// Commands that no program misses here, and words of commands that only maintain a tool.
+const CHORES: &str = "addgroup adduser chgrp chown groupadd useradd usermod rm";
+const UPKEEP: &str = "--upgrade --version -U autoremove cache clean config purge update upgrade venv";
+
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     /// Copies files of the machine, or of an earlier stage, to an absolute path. It ends with a slash if it is a folder.
@@ -48,6 +52,8 @@ pub(crate) enum Step {
         start: Run,
         preview: Vec<Run>,
     },
+    /// A command or instruction that only an engine can run.
+    Skipped(String),
 }
 
 #[derive(Clone, Debug)]
@@ -75,6 +81,14 @@ impl Run {
     pub(crate) fn is_tool(&self) -> bool {
         TOOLS.contains(&name(&self.words[0]))
     }
+}
+
+/// Whether a program on the host does as well without the skipped `command`.
+pub(crate) fn is_chore(command: &str) -> bool {
+    let is_among =
+        |list: &str, word: &str| list.split(' ').any(|known| known == word.trim_matches(['(', ')']));
+    command.split(' ').take(1).any(|word| is_among(CHORES, word))
+        || command.split(' ').take(3).any(|word| is_among(UPKEEP, word))
 }
 
 /// `words` as this machine runs them; `None` if it doesn't.

@@ -9,6 +9,8 @@ use crate::{call, raw, start};
 pub const HIDDEN: [&core::ffi::CStr; 2] =
     [c"LD_PRELOAD=/proc/self/fd/1001", c"GLIBC_TUNABLES=glibc.pthread.rseq=0"];
 const PRELOAD: &[u8] = b"LD_PRELOAD=";
+/// The loader would run that library before this one, with the host's system calls.
+const AUDIT: &[u8] = b"LD_AUDIT=";
 const TUNABLES: &[u8] = b"GLIBC_TUNABLES=";
 
 pub unsafe fn execute(a: [u64; 6]) -> isize {
@@ -80,7 +82,7 @@ pub unsafe fn replace(slot: *mut Slot) -> isize {
         push(HIDDEN[1].as_ptr().cast());
         for index in 0..count(environment) {
             let text = *environment.add(index);
-            if !begins_with(text, PRELOAD) && !begins_with(text, TUNABLES) {
+            if !begins_with(text, PRELOAD) && !begins_with(text, TUNABLES) && !begins_with(text, AUDIT) {
                 push(text);
             }
         }

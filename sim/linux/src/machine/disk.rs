@@ -78,6 +78,7 @@ pub(crate) struct Disk {
     /// The owner of new files, unless that is the user of hogwash.
     ids: Option<[u32; 2]>,
     pub(crate) lower: Lower,
+    trusted: bytecode::Trusted,
     /// What makes its image the root of its processes, if it has one.
     pub(crate) namespace: Option<Namespace>,
     /// What is visible of the machine's hidden directories: what the program's command names.
@@ -128,6 +129,7 @@ impl Disk {
             first_start: now(true),
             ids: program.ids(),
             lower: Lower::of(program),
+            trusted: bytecode::Trusted::of(program),
             namespace: None,
             named,
             mapped,

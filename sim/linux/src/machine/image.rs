@@ -1,32 +1,23 @@
 //! Container images as root file systems: a program finds an image's files in place of the machine's.
 
-mod cache;
-mod config;
-mod layer;
-mod layout;
-
 use super::process::{elf, namespace};
 use crate::{Program, Refusal};
-use config::Config;
+use images::Image;
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::io;
-use std::path::{Component, Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
-
-/// Maximum number of links in a path, as in Linux.
-const LINKS_MAX: usize = 40;
+use std::path::Path;
+use std::sync::Arc;
 
 /// The command that `docker run IMAGE WORDS` starts, for the image at `path`.
 pub fn command(path: &Path, words: Vec<String>) -> Result<Vec<String>, Refusal> {
-    Some(Root::open(path)?.command(words))
+    Some(open(path)?.config.command(None, words))
         .filter(|command| !command.is_empty())
         .ok_or_else(|| Refusal::new("the image doesn't say what it runs: name its command in `run`"))
 }
 
 /// Puts `program` into the image at `path`, with the image's environment, folder and user where it has none.
 pub fn complete(path: &Path, program: &mut Program) -> Result<(), Refusal> {
-    Root::open(path)?.complete(program)
+    let user = program.user.map(|user| user.to_string()).unwrap_or_default();
+    enter(open(path)?.as_ref(), &user, program)
 }
 
 /// Checks whether `program` can run in its image, without starting it.
@@ -34,97 +25,66 @@ pub fn check(program: &Program) -> Result<(), Refusal> {
     namespace::supported().and_then(|()| elf::check_in_image(program))
 }
 
-/// An unpacked image.
-struct Root {
-    /// Its files, which are only read.
-    folder: PathBuf,
-    config: Config,
+/// The image in the archive or folder at `path`.
+pub fn open(path: &Path) -> Result<Arc<Image>, Refusal> {
+    Image::open(path).map_err(|error| {
+        Refusal::new(format!("the image can't be used: {error}; `docker save -o app.tar NAME` writes one"))
+    })
 }
 
-impl Root {
-    /// The image at `path`: an archive or a folder, as `docker export`, `docker save` or an OCI layout gives it.
-    fn open(path: &Path) -> Result<Arc<Self>, Refusal> {
-        // Locked while one is unpacked, since the worlds of a batch all need it.
-        static OPEN: Mutex<BTreeMap<PathBuf, Arc<Root>>> = Mutex::new(BTreeMap::new());
-        let mut open = OPEN.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(root) = open.get(path) {
-            return Ok(root.clone());
-        }
-        let root = Self::read(path).map_err(|error| {
-            Refusal::new(format!(
-                "the image can't be used: {error}; `docker save -o app.tar NAME` writes one"
-            ))
-        })?;
-        Ok(open.entry(path.to_owned()).or_insert(Arc::new(root)).clone())
+/// Puts `program` into `image`, with the image's environment and folder where it has none. `user` is as `docker run --user`
+/// takes it; empty for the image's.
+pub fn enter(image: &Image, user: &str, program: &mut Program) -> Result<(), Refusal> {
+    let config = &image.config;
+    program.root = Some(image.root.clone());
+    program.stop_signal = signal(&config.stop_signal);
+    if program.folder.is_none() && !config.folder.is_empty() {
+        program.folder = Some(config.folder.clone());
     }
-
-    fn read(path: &Path) -> io::Result<Self> {
-        let path = path.canonicalize()?;
-        if path.is_dir() && !layout::is_one(&path) {
-            return Ok(Self { folder: path, config: Config::default() });
-        }
-        let kept = cache::unpacked(&path, |work| unpack(&path, work))?;
-        let config = cache::read(&kept.join(CONFIG))?;
-        Ok(Self { folder: kept.join(FILES), config: Config::read(&config)? })
-    }
-}
-
-/// The parts of an unpacked image.
-const FILES: &str = "files";
-const CONFIG: &str = "config.json";
-
-/// Unpacks the archive or layout at `path` into the empty folder `work`.
-fn unpack(path: &Path, work: &Path) -> io::Result<()> {
-    let (files, outer) = (work.join(FILES), work.join("archive"));
-    let layout = if path.is_dir() {
-        path
-    } else {
-        layer::apply(path, &outer)?;
-        &outer
+    let user = if user.is_empty() { &config.user } else { user };
+    let (user, group) = user.split_once(':').unwrap_or((user, ""));
+    let account = image.entry("/etc/passwd", if user.is_empty() { "0" } else { user });
+    let field = |index: usize| account.as_ref().and_then(|fields| fields.get(index)).map(String::as_str);
+    let number = |text: &str, what: &str, file: &str| match text {
+        "" | "root" => Ok(0),
+        text => text.parse().map_err(|_| {
+            Refusal::new(format!("its {what} `{text}` isn't in its {file}: give a number as `user`"))
+        }),
     };
-    if !layout::is_one(layout) {
-        std::fs::rename(&outer, files)?;
-        return cache::write(&work.join(CONFIG), b"{}");
-    }
-    let image = layout::read(layout)?;
-    let config = cache::read(&image.config)?;
-    // Refuses an image for another processor before its layers take time.
-    Config::read(&config)?;
-    std::fs::create_dir(&files)?;
-    image.layers.iter().try_for_each(|layer| layer::apply(layer, &files))?;
-    cache::write(&work.join(CONFIG), &config)?;
-    if outer.exists() { std::fs::remove_dir_all(outer) } else { Ok(()) }
+    let listed = image.entry("/etc/group", group).map(|mut fields| fields.swap_remove(2));
+    let group =
+        if group.is_empty() { field(3).unwrap_or_default() } else { listed.as_deref().unwrap_or(group) };
+    let ids =
+        (number(field(2).unwrap_or(user), "user", "/etc/passwd")?, number(group, "group", "/etc/group")?);
+    // Without root rights, all files of the image belong to the user of hogwash, who then runs it.
+    (program.user, program.group) = Some(ids).filter(|_| !has_one_user()).unzip();
+    let mut environment = BTreeMap::from([("PATH".to_owned(), config.path().to_owned())]);
+    environment.extend(field(5).map(|home| ("HOME".to_owned(), home.to_owned())));
+    environment.extend(config.environment.clone());
+    environment.append(&mut program.environment);
+    program.environment = environment;
+    Ok(())
 }
 
-/// Where `path` leads if `root` is `/`: links, absolute ones too, and `..` stay within it. The end of the path may be
-/// missing. `None` for a loop of links.
-pub(crate) fn resolve(root: &Path, path: &Path) -> Option<PathBuf> {
-    let names = |path: &Path| -> Vec<OsString> {
-        let names = path.components().filter(|name| !matches!(name, Component::RootDir | Component::CurDir));
-        names.rev().map(|name| name.as_os_str().to_owned()).collect()
-    };
-    let (mut rest, mut at, mut links) = (names(path), PathBuf::new(), 0);
-    while let Some(name) = rest.pop() {
-        if name == ".." {
-            at.pop();
-            continue;
-        }
-        let Ok(target) = root.join(&at).join(&name).read_link() else {
-            at.push(name);
-            continue;
-        };
-        links += 1;
-        if links > LINKS_MAX {
-            return None;
-        }
-        if target.is_absolute() {
-            at.clear();
-        }
-        rest.extend(names(&target));
-    }
-    Some(root.join(at))
+/// Whether the user of hogwash stands in for all users of an image, since only root can become others. Entrypoints that give
+/// their data to a user and then switch to it succeed all the same.
+pub(crate) fn has_one_user() -> bool {
+    // SAFETY: a system call on nothing.
+    unsafe { libc::geteuid() != 0 }
 }
 
-fn invalid(what: impl Into<String>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, what.into())
+/// The number of a signal such as `SIGQUIT`, `QUIT` or `3`.
+fn signal(name: &str) -> Option<i32> {
+    let names = [
+        ("HUP", libc::SIGHUP),
+        ("INT", libc::SIGINT),
+        ("QUIT", libc::SIGQUIT),
+        ("KILL", libc::SIGKILL),
+        ("USR1", libc::SIGUSR1),
+        ("USR2", libc::SIGUSR2),
+        ("WINCH", libc::SIGWINCH),
+        ("PWR", libc::SIGPWR),
+    ];
+    let known = names.iter().find(|(known, _)| known.eq_ignore_ascii_case(name.trim_start_matches("SIG")));
+    known.map(|(_, number)| *number).or(name.parse().ok().filter(|number| (1..=64).contains(number)))
 }

@@ -2,9 +2,12 @@
 
 use super::{Kind, Product, Protocol, file_name};
 use crate::command::{volumes, words};
-use sim::stack::{IMAGE, RUN};
+use crate::keys::{DIGEST, ENTRYPOINT};
+use images::Image;
+use sim::stack::{IMAGE, RUN, is_image_path};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// What a container is started with.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +22,8 @@ pub struct Config {
     pub volumes: Vec<(PathBuf, String)>,
     /// The content of further files, by path.
     pub texts: BTreeMap<String, String>,
+    /// The image that it runs from, whose variables and files count where it has none of its own.
+    pub image: Option<Arc<Image>>,
 }
 
 impl Config {
@@ -30,7 +35,11 @@ impl Config {
             pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
         };
         Self {
-            command: words(key(RUN)).unwrap_or_default(),
+            command: [ENTRYPOINT, RUN].map(|name| words(key(name)).unwrap_or_default()).concat(),
+            image: match key(IMAGE) {
+                path if is_image_path(path) => Image::open(Path::new(path)).ok(),
+                _ => key(DIGEST).parse().ok().as_ref().and_then(Image::pinned),
+            },
             environment: assignments("env"),
             folder: key("folder").to_owned(),
             volumes: volumes(key("volumes")),
@@ -89,7 +98,8 @@ impl Config {
 
     /// The value of a variable, unless it is empty.
     pub(super) fn variable(&self, name: &str) -> Option<&str> {
-        self.environment.get(name).map(String::as_str).filter(|value| !value.is_empty())
+        let of_image = || self.image.as_ref()?.config.environment.get(name);
+        self.environment.get(name).or_else(of_image).map(String::as_str).filter(|value| !value.is_empty())
     }
 
     /// The value of the first of the variables `names` that is set, or whose `NAME_FILE` names a file.
@@ -105,7 +115,12 @@ impl Config {
             let below = whole.strip_prefix(target).ok()?;
             std::fs::read_to_string(source.components().chain(below.components()).collect::<PathBuf>()).ok()
         };
-        self.texts.get(path).cloned().or_else(|| self.volumes.iter().rev().find_map(of_volume))
+        let of_image = || std::fs::read_to_string(self.image.as_ref()?.file(whole.to_str()?)?).ok();
+        self.texts
+            .get(path)
+            .cloned()
+            .or_else(|| self.volumes.iter().rev().find_map(of_volume))
+            .or_else(of_image)
     }
 }
 
@@ -134,7 +149,7 @@ impl Instance {
     pub fn of_role(settings: &BTreeMap<String, String>, role: &str) -> Option<Self> {
         let key = |key: &str| settings.get(&format!("{role}.{key}")).map_or("", String::as_str);
         let config = Config::of_role(key);
-        let product = Product::find(key(IMAGE)).or_else(|| Product::of_program(config.command.first()?))?;
+        let product = Product::of_role(key).or_else(|| Product::of_program(config.command.first()?))?;
         Some(Self { product, config })
     }
 

@@ -12,7 +12,12 @@ pub(super) const PRODUCT: Product = Product {
     configured_port: |config| config.flag("--port").or_else(|| config.flag("-P"))?.parse().ok(),
     data_folders: &["/var/lib/mysql"],
     is_database: true,
-    // The entrypoint makes this user.
+    file_in_image: Some((
+        "/docker-entrypoint-initdb.d/zz-hogwash.sql",
+        "CREATE DATABASE IF NOT EXISTS hogwash; CREATE USER IF NOT EXISTS hogwash;\n\
+         GRANT ALL ON hogwash.* TO hogwash; GRANT SELECT ON *.* TO hogwash;\n",
+    )),
+    // That file or our entrypoint makes this user.
     login: |_| Some(Login { user: "hogwash".to_owned(), database: "hogwash".to_owned(), ..Login::default() }),
     durable_flags: Some(DurableFlags {
         flags: "--innodb-flush-log-at-trx-commit=1",

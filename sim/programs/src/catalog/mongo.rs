@@ -22,6 +22,8 @@ pub(super) const PRODUCT: Product = Product {
 
 /// hogwash's clients neither log in nor look for a primary.
 fn login(config: &Config) -> Option<Login> {
-    let is_open = !config.has_flag(&["--auth", "--keyFile", "--replSet", "--config", "-f"]);
+    let is_open = !config.has_flag(&["--auth", "--keyFile", "--replSet", "--config", "-f"])
+        // With this user, the real image asks for a login.
+        && (config.image.is_none() || config.secret(&["MONGO_INITDB_ROOT_USERNAME", "MONGODB_ROOT_PASSWORD"]).is_none());
     is_open.then(|| Login { database: "hogwash".to_owned(), ..Login::default() })
 }

@@ -3,11 +3,14 @@
 use super::stand_in;
 use crate::catalog::{PRODUCTS, Product};
 use crate::command::{self, Target};
+use crate::keys::{DIGEST, ENTRYPOINT, PRODUCT};
 use crate::starts::Extent;
 use crate::{Program, Refusal, health, rollout};
+use images::{Image, Sources};
 use sim::fs::FileSystem;
 use sim::stack::{CannotRun, Deployment, FILE_SYSTEM, FILES, IMAGE, RUN, is_image_path};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Enters the folder `$1`, and runs the rest.
 const ENTER: &str = r#"[ -d "$1" ] || mkdir -p "$1"; cd "$1" || exit 126; shift; exec "$@""#;
@@ -31,17 +34,19 @@ impl Keys<'_> {
         self.deployment.program(self.target.role, key).unwrap_or_default()
     }
 
+    /// Whether it runs from an image, and not the host's programs.
+    fn has_image(&self) -> bool {
+        is_image_path(self.get(IMAGE)) || !self.get(DIGEST).is_empty()
+    }
+
     /// The node's program, if it runs one.
     pub(super) fn program(&self, extent: Extent) -> Option<Result<Program, CannotRun>> {
         if outside::is_stand_in(self.deployment, self.target.role) {
             return None;
         }
         let run = rollout::command(self.deployment, self.target.role)?;
-        let program = if is_image_path(self.get(IMAGE)) {
-            self.in_image(run, extent)
-        } else {
-            self.on_machine(run, extent)
-        };
+        let program =
+            if self.has_image() { self.in_image(run, extent) } else { self.on_machine(run, extent) };
         Some(program.map(|program| stand_in::trust(program, self.deployment)))
     }
 
@@ -64,18 +69,42 @@ impl Keys<'_> {
         })
     }
 
+    /// The image that it runs from. Only `sources` can bring one that isn't in the cache.
+    fn image(&self, sources: Option<&Sources>) -> Result<Arc<Image>, CannotRun> {
+        let (name, digest) = (self.get(IMAGE), self.get(DIGEST));
+        if digest.is_empty() {
+            let cannot =
+                |refusal: Refusal| CannotRun { program: name.to_owned(), reason: refusal.to_string() };
+            return linux::open_image(Path::new(name)).map_err(cannot);
+        }
+        let program = format!("{}@{digest}", name.split('@').next().unwrap_or_default());
+        crate::images::pinned(name, digest, sources)
+            .map_err(|error| CannotRun { program, reason: error.to_string() })
+    }
+
     fn in_image(&self, run: &str, extent: Extent) -> Result<Program, CannotRun> {
-        let image = self.get(IMAGE);
-        let cannot = |refusal: Refusal| CannotRun { program: image.to_owned(), reason: refusal.to_string() };
+        let cannot = |reason: String| CannotRun { program: self.get(IMAGE).to_owned(), reason };
+        let image = self.image(None)?;
+        let entrypoint = Some(self.arguments(self.get(ENTRYPOINT))?).filter(|words| !words.is_empty());
         let words = match extent {
             Extent::Setup => ["sh", "-c", "true"].map(str::to_owned).into(),
-            Extent::Whole => {
-                linux::command_in_image(Path::new(image), self.arguments(run)?).map_err(cannot)?
-            }
+            Extent::Whole => image.config.command(entrypoint, self.arguments(run)?),
         };
+        if words.is_empty() {
+            return Err(cannot("the image doesn't say what it runs: name its command in `run`".to_owned()));
+        }
         let folder = Some(self.get("folder").to_owned()).filter(|folder| !folder.is_empty());
         let mut program = Program { folder, ..self.running(words, extent) };
-        linux::complete_in_image(Path::new(image), &mut program).map_err(cannot)?;
+        linux::enter_image(&image, self.get("user"), &mut program)
+            .map_err(|refusal| cannot(refusal.to_string()))?;
+        if !self.get(DIGEST).is_empty() {
+            crate::images::furnish(&mut program, &image, self.target.node);
+        }
+        if let Some((path, text)) =
+            Product::of_role(|key| self.get(key)).and_then(|product| product.file_in_image)
+        {
+            program.texts.entry(path.to_owned()).or_insert_with(|| text.to_owned());
+        }
         Ok(program)
     }
 
@@ -94,6 +123,7 @@ impl Keys<'_> {
         Program {
             command: set_up(words, &target.fill(self.get("setup"))),
             volumes: command::volumes(self.get("volumes")),
+            folders: command::words(self.get("folders")).unwrap_or_default(),
             texts: command::assignments(self.get("texts"), target),
             environment: command::assignments(&rollout::environment(deployment, target.role), target),
             files: Some(self.get(FILES)).filter(|path| !path.is_empty()).map(PathBuf::from),
@@ -104,9 +134,10 @@ impl Keys<'_> {
     }
 
     /// Checks that the node's program can run, if it has one.
-    pub(super) fn check(&self) -> Result<(), CannotRun> {
+    pub(super) fn check(&self, sources: Option<&Sources>) -> Result<(), CannotRun> {
         stand_in::answers(self.deployment, self.target.role)?;
-        self.check_image()?;
+        self.check_keys()?;
+        if self.has_image() { self.image(sources).map(drop) } else { self.check_package(sources) }?;
         command::check_assignments(self.get("env"), self.target.role)?;
         let Some(mut program) = self.program(Extent::Whole).transpose()? else { return Ok(()) };
         program.command = health::unwatched(&program.command).to_vec();
@@ -128,20 +159,48 @@ impl Keys<'_> {
             .map_err(|refusal| CannotRun { program: name, reason: refusal.to_string() })
     }
 
-    /// Checks that the image of the role is known and installed.
-    fn check_image(&self) -> Result<(), CannotRun> {
+    /// Refuses keys that would have no effect.
+    fn check_keys(&self) -> Result<(), CannotRun> {
+        let is_set = |key| !self.get(key).is_empty();
+        let reason = match () {
+            () if is_set(DIGEST) && (!is_set(IMAGE) || is_image_path(self.get(IMAGE))) => {
+                "`digest` needs the name of its image in `image`"
+            }
+            () if is_set(PRODUCT) && Product::find(self.get(PRODUCT)).is_none() => {
+                "its `product` isn't one that hogwash knows"
+            }
+            () if self.has_image() => return Ok(()),
+            () if is_set(ENTRYPOINT) || is_set(PRODUCT) => {
+                "`entrypoint` and `product` need an image that runs: a file, or one with `digest`"
+            }
+            () if is_set("user") && self.get("user").parse::<u16>().is_err() => {
+                "without an image that runs, its `user` must be a number up to 65535"
+            }
+            () => return Ok(()),
+        };
+        Err(CannotRun { program: self.target.role.to_owned(), reason: reason.to_owned() })
+    }
+
+    /// Checks that the host has the programs that stand in for the role's image.
+    fn check_package(&self, sources: Option<&Sources>) -> Result<(), CannotRun> {
         let name = self.get(IMAGE);
         let runs = !self.get(RUN).trim().is_empty();
         let reason = match Product::find(name) {
             Some(image) if !image.is_installed() => {
                 format!("it isn't installed: `apt-get install {}`, or your system's package", image.package)
             }
-            None if !name.is_empty() && !runs && !is_image_path(name) => {
-                let known: Vec<&str> = PRODUCTS.iter().map(Product::name).collect();
-                format!(
-                    "hogwash doesn't know this image: name its command in `run`, or save it with `docker save -o app.tar {name}` and write `image = \"app.tar\"` (it knows {})",
-                    known.join(", ")
-                )
+            // `--pull` asks for the image, where a command would else run the host's program.
+            None if !name.is_empty() && (!runs || sources.is_some_and(Sources::may_pull)) => {
+                let known = Vec::from_iter(PRODUCTS.iter().map(Product::name)).join(", ");
+                match sources.map(|sources| sources.get(&name.parse()?)) {
+                    Some(Ok(digest)) => {
+                        format!("pin the image, so that runs repeat: add `digest = \"{digest}\"`")
+                    }
+                    None | Some(Err(images::Error::Absent)) => format!(
+                        "hogwash doesn't know this image: `--pull` fetches it, or name its command in `run` (the host's packages stand in for {known})"
+                    ),
+                    Some(Err(error)) => error.to_string(),
+                }
             }
             _ => return Ok(()),
         };

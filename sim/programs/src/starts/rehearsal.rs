@@ -37,6 +37,8 @@ pub(super) enum Kind {
     Migration,
     /// By its stop signal, after all migrations.
     Database,
+    /// By its stop signal, once it answers on this port: a database has made its files by then.
+    FirstStart(u16),
 }
 
 /// A world with jobs on some nodes. The others are there for their names and addresses.
@@ -196,9 +198,13 @@ impl State {
             }
             lock(&state.lines).entry(node.clone()).or_default().push((begun.elapsed(), text.to_owned()));
         };
-        let (state, kind) = (self.clone(), job.kind);
+        let (state, kind, node) = (self.clone(), job.kind, process.node.name.clone());
         let stop = async move {
-            if kind == Kind::Database { state.migrated(|_| true).await } else { std::future::pending().await }
+            match kind {
+                Kind::Database => state.migrated(|_| true).await,
+                Kind::FirstStart(port) => facts::until_ready(&node, port).await,
+                Kind::Setup | Kind::Migration => std::future::pending().await,
+            }
         };
         let end = linux::rehearse(job.program.clone(), names, me, say, stop).await;
         health::pass();

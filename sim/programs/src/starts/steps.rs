@@ -5,7 +5,7 @@ use super::rehearsal::{Job, Kind};
 use crate::Program;
 use crate::catalog::Product;
 use sim::plan::NodePlan;
-use sim::stack::Deployment;
+use sim::stack::{Deployment, IMAGE, is_image_path};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The job of preparing the disk of `node`; none if there is nothing to prepare.
@@ -15,9 +15,17 @@ pub(super) fn setup(
     program: impl Fn(&NodePlan, Extent) -> Option<Program>,
 ) -> BTreeMap<String, Job> {
     let role = Role { deployment, name: &node.role };
-    let prepares = role.is_database() || !role.option("setup").is_empty();
-    let program = (prepares && role.is_remembered()).then(|| program(node, Extent::Setup)).flatten();
-    let job = |program| (node.name.clone(), Job { program, kind: Kind::Setup, after: Vec::new() });
+    let has_setup = !role.option("setup").is_empty();
+    let (prepares, extent, kind) = match crate::health::awaited_port(deployment, role.name) {
+        _ if !role.has_image() => (role.is_database() || has_setup, Extent::Setup, Kind::Setup),
+        // Its own entrypoint can't be told to stop before the server.
+        port @ 1.. if role.is_database() && role.after().next().is_none() => {
+            (true, Extent::Whole, Kind::FirstStart(port))
+        }
+        _ => (has_setup, Extent::Setup, Kind::Setup),
+    };
+    let program = (prepares && role.is_remembered()).then(|| program(node, extent)).flatten();
+    let job = |program| (node.name.clone(), Job { program, kind, after: Vec::new() });
     program.map(job).into_iter().collect()
 }
 
@@ -78,6 +86,10 @@ impl<'a> Role<'a> {
         self.option("after").split_whitespace().map(move |name| Self { name, ..self })
     }
 
+    fn has_image(self) -> bool {
+        is_image_path(self.option(IMAGE)) || !self.option(crate::keys::DIGEST).is_empty()
+    }
+
     fn is_remembered(self) -> bool {
         self.option("remember") != "false"
     }
@@ -89,7 +101,7 @@ impl<'a> Role<'a> {
 
     /// Whether it has all its data on its disk when it stops. `None` if it isn't a known server.
     fn is_durable(self) -> Option<bool> {
-        let image = Product::find(self.option("image")).filter(|_| self.option("once") != "true");
+        let image = Product::of_role(|key| self.option(key)).filter(|_| self.option("once") != "true");
         image.map(|image| image.is_database)
     }
 

@@ -5,6 +5,7 @@
 
 use super::paths::{Resolved, bytes_of};
 use super::{MACHINE_DATE, leftovers, read, write};
+use crate::Program;
 use crate::machine::process::thread::Thread;
 use bytes::Bytes;
 use sim::fs::volume;
@@ -22,6 +23,18 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 /// The parts of a compiled file's header (PEP 552): its flags, and the date and length of its source.
 const FLAGS: std::ops::Range<usize> = 4..8;
 const SOURCE: std::ops::Range<usize> = 8..16;
+
+/// Where systems and version managers install Python, beside the `PATH`. Relative to the user's home.
+const INSTALLATIONS: [&str; 8] = [
+    "/usr/bin",
+    "/usr/local/bin",
+    "/opt/hostedtoolcache",
+    "/nix/store",
+    ".pyenv",
+    ".asdf",
+    ".local/share/uv",
+    ".local/share/mise",
+];
 
 /// Answers each request, a length and `PATH\0TAG\0OPTIMIZATION\0SOURCE`, with a length and a compiled file, or none. A new
 /// process compiles each, since `marshal` writes other bytes for strings that are known already.
@@ -93,9 +106,11 @@ impl Thread {
             Resolved::Nothing(_) => return None,
         };
         let interpreter = fs::read_link(format!("/proc/{}/exe", self.process.pid.get())).ok()?;
-        // What programs have written, or an image has brought, never runs outside the world.
+        // What programs have written, or a repository or an image has brought, never runs outside the world.
         let disk = &self.process.host.disk;
-        let is_machines = disk.path_of(&interpreter).is_none() && disk.lower.image.is_none();
+        let is_machines = disk.path_of(&interpreter).is_none()
+            && disk.lower.image.is_none()
+            && disk.trusted.has(&interpreter);
         let interpreter = is_machines.then_some(interpreter);
         let stamp = [date.as_secs() as u32, length as u32];
         let wanted = Wanted { path: path.to_owned(), source, stamp, interpreter };
@@ -173,6 +188,34 @@ impl Wanted {
         write(&real, &compiled)?;
         fs::set_permissions(&real, Permissions::from_mode(0o444))?;
         Ok(real)
+    }
+}
+
+/// The interpreters that may run outside the simulation: those that the host's owner has installed.
+pub(super) struct Trusted {
+    /// The folders that a repository controls.
+    foreign: Vec<PathBuf>,
+}
+
+impl Trusted {
+    pub(super) fn of(program: &Program) -> Self {
+        let home = std::env::home_dir();
+        let here = std::env::current_dir()
+            .ok()
+            .filter(|here| here.parent().is_some() && Some(here) != home.as_ref());
+        let own = program.volumes.iter().map(|(source, _)| source).chain(&program.files).chain(&here);
+        Self { foreign: own.filter_map(|folder| folder.canonicalize().ok()).collect() }
+    }
+
+    fn has(&self, interpreter: &Path) -> bool {
+        static INSTALLED: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
+            let path = std::env::var_os("PATH").unwrap_or_default();
+            let home = std::env::home_dir().unwrap_or_else(|| "/".into());
+            let own = INSTALLATIONS.iter().map(|folder| home.join(folder));
+            std::env::split_paths(&path).chain(own).filter_map(|folder| folder.canonicalize().ok()).collect()
+        });
+        let is_in = |folders: &[PathBuf]| folders.iter().any(|folder| interpreter.starts_with(folder));
+        is_in(&INSTALLED) && !is_in(&self.foreign)
     }
 }
 

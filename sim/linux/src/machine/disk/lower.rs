@@ -2,7 +2,7 @@
 
 use super::paths::{os_path, text_of};
 use crate::Program;
-use crate::machine::image;
+use crate::machine::image::has_one_user;
 use crate::machine::process::namespace::KEPT;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -27,7 +27,7 @@ impl Lower {
 
     /// Where hogwash finds what `path` leads to.
     pub(crate) fn followed(&self, path: &str) -> PathBuf {
-        let within = |image| image::resolve(image, &os_path(path)).unwrap_or_default();
+        let within = |image| images::resolve(image, &os_path(path)).unwrap_or_default();
         self.image_at(path).map_or_else(|| os_path(path), within)
     }
 
@@ -40,6 +40,11 @@ impl Lower {
     /// Like [`Self::seen`], as text.
     pub(crate) fn path(&self, real: &Path) -> String {
         text_of(self.seen(real).as_os_str().as_bytes())
+    }
+
+    /// Whether changes of users and owners succeed without effect: see [`has_one_user`].
+    pub(crate) fn ignores_users(&self) -> bool {
+        self.image.is_some() && has_one_user()
     }
 
     fn image_at(&self, path: &str) -> Option<&Path> {

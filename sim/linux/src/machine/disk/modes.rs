@@ -68,7 +68,8 @@ impl Thread {
         }
         // Paths are resolved already, but descriptors are links.
         let follow = if real.starts_with("/proc") { 0 } else { libc::AT_SYMLINK_NOFOLLOW as u64 };
-        let [user, group] = owner.map(|id| u64::from(id as u32));
+        let [user, group] =
+            owner.map(|id| u64::from(if self.lower().ignores_users() { u32::MAX } else { id as u32 }));
         self.act(call::fchownat, &[&real], |at| [HERE, at[0], user, group, follow, 0])?;
         let file = if follow == 0 { fs::metadata(real)? } else { fs::symlink_metadata(real)? };
         self.note(inode, &file);

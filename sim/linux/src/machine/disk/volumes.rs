@@ -15,10 +15,20 @@ const LINKED: [&str; 6] = ["node_modules", ".git", ".venv", "venv", "target", "v
 impl Disk {
     /// Adds the volumes of `program` in order, and its texts. Later files replace earlier ones.
     pub(super) fn add_volumes(&self, program: &Program) -> Result<(), Refusal> {
+        let targets: Vec<String> =
+            program.volumes.iter().map(|(_, target)| self.folder(&join("/", target))).collect();
+        let mut folders: Vec<String> =
+            program.folders.iter().map(|folder| self.folder(&join("/", folder))).collect();
+        folders.retain(|folder| !targets.contains(folder));
         for (source, target) in &program.volumes {
             inputs::note(source, Use::Name);
-            let added = source.canonicalize().and_then(|source| self.add(&source, &join("/", target)));
+            let added =
+                source.canonicalize().and_then(|source| self.add(&source, &join("/", target), &folders));
             added.map_err(|error| Refusal::new(format!("the volume `{}`: {error}", source.display())))?;
+        }
+        for folder in &folders {
+            let made = self.note_directories(folder);
+            made.map_err(|error| Refusal::new(format!("the folder `{folder}` in `folders`: {error}")))?;
         }
         for (path, text) in &program.texts {
             let (path, attributes) = (join("/", path), self.attributes(libc::S_IFREG | 0o644));
@@ -28,6 +38,10 @@ impl Disk {
                 .note_directories(parent(&path))
                 .and_then(|_| volume::create(&path, attributes, Some(text.clone().into()), true));
             added.map_err(|error| Refusal::new(format!("the file `{path}` in `texts`: {error}")))?;
+        }
+        for target in targets.iter().filter(|_| program.do_volumes_cover) {
+            self.cover(target, &folders)
+                .map_err(|error| Refusal::new(format!("the volume at `{target}`: {error}")))?;
         }
         // An image has its own, and a volume may have taken its place.
         if self.lower.image.is_none() && volume::status("/var/run").is_err() {
@@ -39,16 +53,40 @@ impl Disk {
         Ok(())
     }
 
-    fn add(&self, source: &Path, target: &str) -> io::Result<()> {
+    /// Where the folder `path` is. The machine may have a link there, as `/bin` is one to `/usr/bin`.
+    fn folder(&self, path: &str) -> String {
+        let real = self.lower.followed(path).canonicalize().ok().filter(|real| real.is_dir());
+        real.map_or(path.to_owned(), |real| self.lower.path(&real))
+    }
+
+    /// Hides the image's files in the directory `path` of the disk, but not those in `folders`.
+    fn cover(&self, path: &str, folders: &[String]) -> io::Result<()> {
+        if !volume::status(path).is_ok_and(|known| known.is_directory)
+            || folders.iter().any(|folder| folder == path)
+        {
+            return Ok(());
+        }
+        let entries = fs::read_dir(self.lower.followed(path)).into_iter().flatten().flatten();
+        let mut paths: Vec<String> =
+            entries.map(|entry| join(path, &text_of(entry.file_name().as_bytes()))).collect();
+        paths.sort();
+        paths.iter().try_for_each(|path| {
+            if volume::status(path).is_ok() { self.cover(path, folders) } else { self.hide(path) }
+        })
+    }
+
+    /// Adds the file or folder `source`, except what belongs in `folders`.
+    fn add(&self, source: &Path, target: &str, folders: &[String]) -> io::Result<()> {
+        if folders.iter().any(|folder| folder == target) {
+            return Ok(());
+        }
         let is_folder = source.symlink_metadata()?.is_dir();
         let known = volume::status(target).ok();
         let name = target.rsplit('/').next().unwrap_or_default();
         // A link can't leave an image.
         let is_linked = LINKED.contains(&name) && self.lower.image.is_none();
         if is_folder && !is_linked {
-            // The machine may have a link there, as `/bin` is one to `/usr/bin`.
-            let real = self.lower.followed(target).canonicalize().ok().filter(|real| real.is_dir());
-            let target = real.map_or(target.to_owned(), |real| self.lower.path(&real));
+            let target = self.folder(target);
             if known.is_some_and(|known| !known.is_directory) {
                 volume::remove(&target)?;
             }
@@ -59,7 +97,7 @@ impl Disk {
             names.sort();
             // Python's caches are only valid with the dates of their sources.
             for name in names.iter().filter(|name| *name != "__pycache__") {
-                self.add(&source.join(name), &join(&target, &text_of(name.as_bytes())))?;
+                self.add(&source.join(name), &join(&target, &text_of(name.as_bytes())), folders)?;
             }
             return Ok(());
         }

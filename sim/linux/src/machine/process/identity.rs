@@ -50,6 +50,17 @@ impl Thread {
             }
             // The world creates new files.
             call::umask => Ok(process.umask.replace(args[0] as u32 & 0o777) as isize),
+            call::setuid
+            | call::setgid
+            | call::setresuid
+            | call::setresgid
+            | call::setreuid
+            | call::setregid
+            | call::setgroups
+                if self.lower().ignores_users() =>
+            {
+                Ok(0)
+            }
             call::getgroups | call::getresuid | call::getresgid | call::setgroups => {
                 Ok(self.perform(number, args))
             }

@@ -128,6 +128,8 @@ pub(crate) fn launch(
         command.env("GODEBUG", "asyncpreemptoff=1");
     }
     command.envs(&program.environment).env("GLIBC_TUNABLES", "glibc.pthread.rseq=0");
+    // The loader would run that library before ours, with the host's system calls.
+    command.env_remove("LD_AUDIT");
     let preload = format!("/proc/self/fd/{LIBRARY_FD}");
     let theirs = program.environment.get("LD_PRELOAD").filter(|theirs| !theirs.is_empty());
     command.env("LD_PRELOAD", theirs.map_or(preload.clone(), |theirs| format!("{preload}:{theirs}")));

@@ -1,12 +1,13 @@
 //! Unpacks a tar archive over a folder, as a layer of an image (OCI Image Format Specification: layer).
 //!
 //! Nothing is written outside of the folder, whatever paths and links the archive has. Devices, pipes and setuid bits are left out.
-#![expect(clippy::disallowed_methods, reason = "images are the machine's files")]
 
-use super::{invalid, resolve};
+use crate::{Digest, Hasher, invalid, resolve};
+use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
+use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -17,10 +18,10 @@ const WHITEOUT: &[u8] = b".wh.";
 /// A name that removes all that lower layers have in its directory.
 const OPAQUE: &str = ".wh..wh..opq";
 
-/// Adds the archive at `path` to the folder `root`, which is made if missing.
-pub(super) fn apply(path: &Path, root: &Path) -> io::Result<()> {
+/// Adds `archive` to the folder `root`, which is made if missing. Returns the digest of the uncompressed archive.
+pub(crate) fn apply(archive: impl Read, root: &Path) -> io::Result<Digest> {
     make_directory(root, root)?;
-    let mut archive = Archive::new(decompressed(path)?);
+    let mut archive = Archive::new(Hashed(decompressed(archive)?, Hasher::default()));
     let mut layer = Layer { root, written: BTreeSet::new() };
     for entry in archive.entries()? {
         // The library's text would quote the bytes that aren't a header.
@@ -30,17 +31,53 @@ pub(super) fn apply(path: &Path, root: &Path) -> io::Result<()> {
             io::Error::new(error.kind(), format!("its `{}` can't be unpacked ({error})", name.display()))
         })?;
     }
-    Ok(())
+    let mut rest = archive.into_inner();
+    io::copy(&mut rest, &mut io::sink())?;
+    Ok(rest.1.finish())
 }
 
-fn decompressed(path: &Path) -> io::Result<Box<dyn Read>> {
-    let mut file = BufReader::with_capacity(1 << 16, File::open(path)?);
+/// Hashes what is read.
+struct Hashed<R>(R, Hasher);
+
+impl<R: Read> Read for Hashed<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.0.read(buffer)?;
+        self.1.write(&buffer[..length])
+    }
+}
+
+/// Decompresses all frames of zstd. Podman's `zstd:chunked` has one for each file, and others that are to be skipped.
+struct Frames<R>(R, FrameDecoder);
+
+impl<R: BufRead> Read for Frames<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Self(source, decoder) = self;
+        let wrong = |error: FrameDecoderError| invalid(error.to_string());
+        while decoder.can_collect() == 0 {
+            if !decoder.is_finished() {
+                decoder.decode_blocks(&mut *source, BlockDecodingStrategy::UptoBlocks(1)).map_err(wrong)?;
+            } else if source.fill_buf()?.is_empty() {
+                return Ok(0);
+            } else if let Err(error) = decoder.reset(&mut *source) {
+                let FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
+                    length, ..
+                }) = error
+                else {
+                    return Err(wrong(error));
+                };
+                io::copy(&mut source.take(length.into()), &mut io::sink())?;
+            }
+        }
+        decoder.read(buffer)
+    }
+}
+
+fn decompressed<'a>(archive: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
+    let mut file = BufReader::with_capacity(1 << 16, archive);
     Ok(match file.fill_buf()? {
         [] => return Err(invalid("it is empty")),
         [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(file)),
-        [0x28, 0xb5, 0x2f, 0xfd, ..] => Box::new(
-            ruzstd::decoding::StreamingDecoder::new(file).map_err(|error| invalid(error.to_string()))?,
-        ),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => Box::new(Frames(file, FrameDecoder::new())),
         [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', b'1'..=b'9', ..] => {
             return Err(invalid("it is compressed with xz or bzip2, and only gzip and zstd are read"));
         }
@@ -121,7 +158,7 @@ fn is_directory(path: &Path) -> bool {
 }
 
 /// Makes `path` and the directories above it in `root`, with a mode that doesn't depend on the umask.
-fn make_directory(root: &Path, path: &Path) -> io::Result<()> {
+pub(crate) fn make_directory(root: &Path, path: &Path) -> io::Result<()> {
     if is_directory(path) {
         return Ok(());
     }

@@ -1,7 +1,7 @@
 //! Finds an image's configuration and layers, in a folder as `docker save` writes it or in an OCI layout
 //! (OCI Image Format Specification: image-layout, image-index, manifest).
 
-use super::{cache, invalid, resolve};
+use crate::{Config, invalid, resolve};
 use serde_json::Value;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,18 +10,18 @@ use std::path::{Path, PathBuf};
 const INDEXES_MAX: usize = 8;
 
 /// The files of one image.
-pub(super) struct Parts {
-    pub(super) config: PathBuf,
+pub(crate) struct Parts {
+    pub(crate) config: PathBuf,
     /// Lowest first.
-    pub(super) layers: Vec<PathBuf>,
+    pub(crate) layers: Vec<PathBuf>,
 }
 
 /// Whether `folder` has layers, and isn't a root file system itself.
-pub(super) fn is_one(folder: &Path) -> bool {
+pub(crate) fn is_one(folder: &Path) -> bool {
     folder.join("oci-layout").is_file() || saved(folder).is_some()
 }
 
-pub(super) fn read(folder: &Path) -> io::Result<Parts> {
+pub(crate) fn read(folder: &Path) -> io::Result<Parts> {
     let file = |name: Option<&str>| {
         let path = name.and_then(|name| resolve(folder, Path::new(name))).filter(|path| path.is_file());
         path.ok_or_else(|| invalid(format!("its part `{}` is missing", name.unwrap_or_default())))
@@ -63,8 +63,7 @@ fn saved(folder: &Path) -> Option<Vec<Value>> {
 
 /// Attestations have the platform `unknown`.
 fn runs_here(image: &Value) -> bool {
-    let platform = &image["platform"];
-    platform.is_null() || platform["os"] == "linux" && platform["architecture"] == "amd64"
+    Config::other_platform(&image["platform"]).is_none()
 }
 
 /// The one image among `images`, which may be listed under several names.
@@ -89,7 +88,7 @@ fn list(value: &Value) -> &[Value] {
 }
 
 fn json(path: &Path) -> io::Result<Value> {
-    serde_json::from_slice(&cache::read(path)?).map_err(|error| {
+    serde_json::from_slice(&crate::read(path)?).map_err(|error| {
         invalid(format!("its `{}` is no JSON ({error})", path.file_name().unwrap_or_default().display()))
     })
 }

@@ -1,0 +1,140 @@
+//! What the steps of a recipe come to: its commands, what the host skips, and its files.
+
+use super::steps::{Run, Source, Step};
+use super::{Recipe, Stage, image_name};
+use crate::files::{matching, within};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+/// The number of ignored files that are named.
+const NAMES_SHOWN: usize = 3;
+
+impl Recipe {
+    /// Whether the stage `index` builds files for browsers, which no client of hogwash needs.
+    pub(crate) fn is_for_browsers(&self, index: usize) -> bool {
+        let is_node = |stage: &Stage| ["node", "bun"].contains(&image_name(&stage.base));
+        let is_server =
+            ["nginx", "nginx-unprivileged", "python", "golang"].contains(&image_name(&self.last().base));
+        is_node(&self.stages[index]) && is_server
+    }
+
+    /// The steps of its last stage, and of each stage that one copies from, once.
+    fn steps(&self) -> Vec<&Step> {
+        let (mut steps, mut seen, mut open) = (Vec::new(), BTreeSet::new(), vec![self.last().steps.iter()]);
+        while let Some(stage) = open.last_mut() {
+            let Some(step) = stage.next() else {
+                open.pop();
+                continue;
+            };
+            steps.push(step);
+            if let Step::Copy { from: Source::Stage(other), .. } = step
+                && !self.is_for_browsers(*other)
+                && seen.insert(*other)
+            {
+                open.push(self.stages[*other].steps.iter());
+            }
+        }
+        steps
+    }
+
+    /// The commands that a build on the host runs, and that `counts`; each once.
+    fn commands(&self, counts: impl Fn(&Run) -> bool) -> Vec<String> {
+        let runs = self.steps().into_iter().flat_map(|step| match step {
+            Step::Run(run) => std::slice::from_ref(run),
+            Step::Script { preview, .. } => preview,
+            Step::Copy { .. } | Step::Skipped(_) => &[],
+        });
+        distinct(runs.filter(|run| counts(run)).map(|run| run.words.join(" ")))
+    }
+
+    /// The commands that install or compile something.
+    pub(crate) fn work(&self) -> Vec<String> {
+        self.commands(Run::is_tool)
+    }
+
+    /// Whether it installs or compiles anything.
+    pub(crate) fn has_work(&self) -> bool {
+        !self.work().is_empty()
+    }
+
+    /// Whether it changes files that it has copied, as by `chmod +x`.
+    pub(crate) fn edits_files(&self) -> bool {
+        !self.commands(|run| !run.is_tool() && run.words[0] != "mkdir").is_empty()
+    }
+
+    /// What its image has and the host lacks, but for its [work](Self::work). `WORKDIR` needs no build for its folder.
+    pub(crate) fn skipped(&self, is_built: bool) -> Vec<String> {
+        let skipped = self.steps().into_iter().filter_map(|step| match step {
+            Step::Skipped(command) => Some(command.clone()),
+            Step::Copy { from: Source::Stage(other), patterns, target } if self.is_for_browsers(*other) => {
+                Some(format!("COPY --from={} {} {target}", self.stages[*other].name, patterns.join(" ")))
+            }
+            _ => None,
+        });
+        let folders = self.commands(|run| run.words[0] == "mkdir" && run.words != ["mkdir", "-p", "."]);
+        let edits = self.commands(|run| !run.is_tool() && run.words[0] != "mkdir");
+        let of_build = folders.into_iter().chain(edits).chain(self.not_ignored());
+        distinct(skipped.chain(of_build.filter(|_| !is_built)))
+    }
+
+    /// Names the files that are on a node without a build, although `.dockerignore` keeps them from the image.
+    fn not_ignored(&self) -> Option<String> {
+        let ignored = self.files().into_iter().flat_map(|(source, _)| self.ignored.below(&source));
+        let names = distinct(
+            ignored.filter_map(|path| Some(path.strip_prefix(&self.context).ok()?.display().to_string())),
+        );
+        let more = if names.len() > NAMES_SHOWN { " …" } else { "" };
+        (!names.is_empty())
+            .then(|| format!(".dockerignore ({}{more})", names[..names.len().min(NAMES_SHOWN)].join(", ")))
+    }
+
+    /// The files of the machine that it copies, with their places, without a build.
+    pub(crate) fn files(&self) -> Vec<(PathBuf, String)> {
+        let mut all = Vec::new();
+        for index in 0..self.stages.len() {
+            all.push(self.files_of(index, &all));
+        }
+        all.pop().unwrap_or_default()
+    }
+
+    /// Those of the stage `index`, given those of the `earlier` ones.
+    fn files_of(&self, index: usize, earlier: &[Vec<(PathBuf, String)>]) -> Vec<(PathBuf, String)> {
+        let mut files: Vec<(PathBuf, String)> = Vec::new();
+        for step in &self.stages[index].steps {
+            let Step::Copy { from, patterns, target } = step else { continue };
+            let find = |pattern: &String| match from {
+                Source::Folder(folder) => matching(folder, pattern),
+                Source::Stage(other) => {
+                    let below = |(source, place): (PathBuf, String)| {
+                        Some(matching(
+                            &source,
+                            Path::new(&within("/", pattern)).strip_prefix(place).ok()?.to_str()?,
+                        ))
+                    };
+                    earlier[*other].iter().cloned().filter_map(below).flatten().collect()
+                }
+            };
+            for path in patterns.iter().flat_map(find) {
+                let is_in =
+                    |(_, place): &(PathBuf, String)| Path::new(place).parent() == Some(Path::new(target));
+                let is_folder = target.ends_with('/')
+                    || target.ends_with(".d")
+                    || files.iter().any(is_in)
+                    || *target == self.stages[index].folder;
+                let name = path.file_name().filter(|_| is_folder && !path.is_dir()).unwrap_or_default();
+                let place = within(target, &name.to_string_lossy());
+                // A folder has the files of it that were copied before.
+                files.retain(|(known, at)| {
+                    Path::new(at).strip_prefix(&place).map_or(true, |below| path.join(below) != *known)
+                });
+                files.push((path, place));
+            }
+        }
+        files
+    }
+}
+
+fn distinct(texts: impl Iterator<Item = String>) -> Vec<String> {
+    let mut known = BTreeSet::new();
+    texts.filter(|text| known.insert(text.clone())).collect()
+}

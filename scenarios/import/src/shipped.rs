@@ -1,0 +1,155 @@
+//! Gives each service its image, where one can be had. The others fall back on the host's programs.
+
+use crate::dockerfile::Recipe;
+use crate::model::Container;
+use crate::service::Service;
+use anyhow::{Context, Result};
+use images::{Digest, Engine, Error, Image, Name, Sources};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Where the images of a project come from.
+#[derive(Clone, Copy)]
+pub struct Images<'a> {
+    /// The engines, the cache, and registries if they may be asked.
+    pub sources: &'a Sources,
+    /// Whether an engine may run the project's Dockerfiles.
+    pub may_build: bool,
+}
+
+/// The image that a service runs from.
+#[derive(Clone, Debug)]
+pub(super) struct Pin {
+    pub(super) name: String,
+    pub(super) digest: Digest,
+    pub(super) image: Arc<Image>,
+}
+
+/// Finds the images of one project.
+pub(super) struct Finder<'a> {
+    images: Images<'a>,
+    /// The project's name, as in the names of its images.
+    project: String,
+    /// What this command has built, by name.
+    built: BTreeMap<String, Digest>,
+}
+
+impl<'a> Finder<'a> {
+    pub(super) fn new(images: Images<'a>, project: &str) -> Result<Self> {
+        // A wrong choice of engine is no fault of one image.
+        images.sources.engines()?;
+        let mut project = project.to_ascii_lowercase();
+        project.retain(|letter| letter.is_ascii_alphanumeric() || "_-".contains(letter));
+        Ok(Self {
+            images,
+            project: project.trim_start_matches(['_', '-']).to_owned(),
+            built: BTreeMap::new(),
+        })
+    }
+
+    /// `container` as a service: from its image, unless there is none or `is_wanted` refuses what it would be on the host.
+    pub(super) fn service(
+        &mut self,
+        container: Container,
+        is_wanted: impl Fn(&Service) -> bool,
+        notes: &mut Vec<String>,
+    ) -> Result<Service> {
+        let mut on_host = Vec::new();
+        let fallback = Service::new(container.clone(), &mut on_host);
+        let pin = if container.archive.is_none() && is_wanted(&fallback) {
+            self.pin(&container, notes)?
+        } else {
+            None
+        };
+        if pin.is_some() {
+            return Ok(Service::new(Container { pin, ..container }, notes));
+        }
+        notes.extend(on_host);
+        Ok(fallback)
+    }
+
+    fn pin(&mut self, container: &Container, notes: &mut Vec<String>) -> Result<Option<Pin>> {
+        for text in self.names(container) {
+            let found = text.parse().and_then(|name| self.find(container, &name, notes));
+            let digest = match found {
+                Err(Error::Absent) => continue,
+                // It may lack a variable that only the image needs.
+                Err(Error::Name(_) | Error::Digest(_)) if !self.images.sources.may_pull() => continue,
+                // As compose, which then builds it.
+                Err(Error::Unknown(_) | Error::NoLogin(_) | Error::Denied(_))
+                    if container.build.is_some() =>
+                {
+                    continue;
+                }
+                other => other.with_context(|| format!("the image {text:?} of {}", container.name))?,
+            };
+            let image = digest.as_ref().and_then(Image::pinned);
+            return Ok(digest.zip(image).map(|(digest, image)| Pin { name: text, digest, image }));
+        }
+        Ok(None)
+    }
+
+    /// The names that its image may have: its own, or those that compose gives a build, now and in version 1.
+    fn names(&self, container: &Container) -> Vec<String> {
+        let of_build =
+            |separator| format!("{}{separator}{}", self.project, container.name.to_ascii_lowercase());
+        match &container.build {
+            _ if !container.image.is_empty() => vec![container.image.clone()],
+            Some(_) => ['-', '_'].map(of_build).into(),
+            None => Vec::new(),
+        }
+    }
+
+    /// `None` if it is to be built, and no engine can.
+    fn find(
+        &mut self,
+        container: &Container,
+        name: &Name,
+        notes: &mut Vec<String>,
+    ) -> Result<Option<Digest>, Error> {
+        let Images { sources, may_build } = self.images;
+        let Some(build) = container.build.as_ref().filter(|_| may_build && name.digest.is_none()) else {
+            let is_published = !container.image.is_empty() && !container.is_never_pulled;
+            let digest = if is_published { sources.get(name) } else { sources.on_host(name) }?;
+            let note = format!(
+                "{} runs from {name} as it was last built: `--build` builds it again",
+                container.name
+            );
+            notes.extend(container.build.as_ref().map(|_| note));
+            return Ok(Some(digest));
+        };
+        if let Some(digest) = self.built.get(&name.to_string()) {
+            return Ok(Some(digest.clone()));
+        }
+        let Some(engine) = self.builder(container, notes)? else { return Ok(None) };
+        let digest = sources.build(engine, build, name)?;
+        self.built.insert(name.to_string(), digest.clone());
+        Ok(Some(digest))
+    }
+
+    /// The first engine that can build `container`. Without leave to pull, it must have all that the build starts from.
+    fn builder(&self, container: &Container, notes: &mut Vec<String>) -> Result<Option<Engine>, Error> {
+        let sources = self.images.sources;
+        let recipe = container.recipe.as_ref().and_then(|recipe| recipe.as_ref().ok());
+        let mut lacking = None;
+        for engine in sources.engines()?.into_iter().filter(|engine| sources.works(*engine)) {
+            let has = |base: &&String| {
+                container.build.as_ref().is_some_and(|build| build.contexts.contains_key(*base))
+                    || base.parse().is_ok_and(|name| sources.has(engine, &name))
+            };
+            let missing = || recipe.map(|Recipe { images, .. }| images.iter().find(|base| !has(base)));
+            match (!sources.may_pull()).then(missing) {
+                None | Some(Some(None)) => return Ok(Some(engine)),
+                Some(Some(Some(base))) => lacking = Some(format!("{} lacks {base}", engine.name())),
+                Some(None) => lacking = Some("its base images aren't known".to_owned()),
+            }
+        }
+        notes.extend(lacking.map(|why| {
+            format!(
+                "{} is built with this host's programs, since {why}: add `--pull` to build its image",
+                container.name
+            )
+        }));
+        Ok(None)
+    }
+}

@@ -1,0 +1,263 @@
+//! Keeps unpacked images, so that each is unpacked once.
+//!
+//! An image appears under its name only when it is whole, and is checked against its seal before a process uses it. So neither an
+//! interruption nor damage leaves anything that a later run would take for the image.
+#![expect(clippy::disallowed_types, reason = "unused images age in real time")]
+
+use crate::layout::{self, Parts};
+use crate::{Config, Digest, Image, Name, invalid, layer, read};
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Read};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+/// The folders of the cache, and the days for which each keeps what isn't used. What an engine or archive has is easy to get again.
+const PULLED: (&str, u32) = ("pulled", 30);
+const COPIED: (&str, u32) = ("copied", 2);
+const BLOBS: (&str, u32) = ("blobs", 30);
+
+/// The parts of an unpacked image.
+const FILES: &str = "files";
+const CONFIG: &str = "config.json";
+const SEAL: &str = "seal";
+
+/// A folder of images.
+#[derive(Clone, Debug)]
+pub struct Cache(PathBuf);
+
+impl Cache {
+    /// `~/.cache/hogwash/images`, or that below `XDG_CACHE_HOME`.
+    pub fn of_user() -> io::Result<Self> {
+        let of = |name| std::env::var_os(name).map(PathBuf::from).filter(|folder| folder.is_absolute());
+        let cache = of("XDG_CACHE_HOME").or_else(|| Some(of("HOME")?.join(".cache")));
+        let cache = cache
+            .ok_or_else(|| io::Error::other("there is no folder to unpack it in: set XDG_CACHE_HOME"))?;
+        Ok(Self(cache.join("hogwash/images")))
+    }
+
+    /// The image `digest`, if it is here and whole.
+    pub(crate) fn image(&self, digest: &Digest) -> Option<Image> {
+        [PULLED, COPIED].iter().find_map(|(kind, _)| whole(&self.place(kind, digest)))
+    }
+
+    /// The image in the archive or layout at `path`.
+    pub(crate) fn archive(&self, path: &Path) -> io::Result<Image> {
+        // A layout's index names all its content by hash.
+        let version = if path.is_dir() {
+            read(&path.join("manifest.json")).or_else(|_| read(&path.join("index.json")))?
+        } else {
+            let file = path.metadata()?;
+            format!("{} {} {} {}", file.ino(), file.size(), file.ctime(), file.ctime_nsec()).into_bytes()
+        };
+        self.keep(COPIED.0, &Digest::of(&[path.as_os_str().as_bytes(), &version].concat()), |work| {
+            if path.is_dir() {
+                unpack(&layout::read(path)?, work)
+            } else {
+                unpack_archive(File::open(path)?, work)
+            }
+        })
+    }
+
+    /// Adds the image `digest` from what `docker save` writes. `finish` tells whether that was all.
+    pub(crate) fn add_saved(
+        &self,
+        digest: &Digest,
+        archive: impl Read,
+        finish: impl FnOnce() -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.keep(COPIED.0, digest, |work| unpack_archive(archive, work).and_then(|()| finish())).map(drop)
+    }
+
+    /// Adds the image `digest` from the [blobs](Self::blob) of its configuration and layers.
+    pub fn add_pulled(&self, digest: &Digest, config: PathBuf, layers: Vec<PathBuf>) -> io::Result<()> {
+        self.keep(PULLED.0, digest, |work| unpack(&Parts { config, layers }, work)).map(drop)
+    }
+
+    /// The file for a registry's blob. It may be missing or hold only a beginning, so its digest must be checked before each use.
+    pub fn blob(&self, digest: &Digest) -> io::Result<PathBuf> {
+        Ok(self.folder(BLOBS.0)?.join(digest.hex()))
+    }
+
+    /// The digest that `name` had when it was pulled.
+    pub(crate) fn pulled_as(&self, name: &Name) -> Option<Digest> {
+        fs::read_to_string(self.0.join("names").join(key(name).hex())).ok()?.parse().ok()
+    }
+
+    pub(crate) fn set_pulled_as(&self, name: &Name, digest: &Digest) -> io::Result<()> {
+        // A part of a digest is none, so this needs no second file.
+        fs::write(self.folder("names")?.join(key(name).hex()), digest.as_str())
+    }
+
+    fn folder(&self, name: &str) -> io::Result<PathBuf> {
+        let folder = self.0.join(name);
+        let named = |error: io::Error| {
+            io::Error::new(error.kind(), format!("`{}` can't be made: {error}", folder.display()))
+        };
+        DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(named)?;
+        Ok(folder)
+    }
+
+    /// Files keep their owners only if root unpacks them, so each user and user namespace has its own copy.
+    fn place(&self, kind: &str, digest: &Digest) -> PathBuf {
+        let user = fs::metadata("/proc/self").map_or(0, |process| process.uid());
+        let owners = format!("{user} {}", fs::read_to_string("/proc/self/uid_map").unwrap_or_default());
+        self.0.join(kind).join(format!("{}-{}", digest.hex(), Digest::of(owners.as_bytes()).short()))
+    }
+
+    /// The image that `fill` has unpacked into an empty folder, now or earlier.
+    fn keep(
+        &self,
+        kind: &str,
+        digest: &Digest,
+        fill: impl FnOnce(&Path) -> io::Result<()>,
+    ) -> io::Result<Image> {
+        let (kept, folder) = (self.place(kind, digest), self.folder(kind)?);
+        if let Some(image) = whole(&kept) {
+            return Ok(image);
+        }
+        // Other processes wait here, and then find it unpacked.
+        let lock = File::open(&self.0)?;
+        lock.lock()?;
+        if let Some(image) = whole(&kept) {
+            return Ok(image);
+        }
+        self.remove_unused();
+        let work = folder.join("unfinished");
+        for old in [&work, &kept] {
+            let _ = fs::remove_dir_all(old);
+        }
+        fs::create_dir(&work)?;
+        let sealed = fill(&work).and_then(|()| fs::write(work.join(SEAL), seal(&work)?));
+        sealed.inspect_err(|_| drop(fs::remove_dir_all(&work)))?;
+        fs::rename(work, &kept)?;
+        opened(&kept)
+    }
+
+    fn remove_unused(&self) {
+        for (kind, days) in [PULLED, COPIED, BLOBS] {
+            for entry in fs::read_dir(self.0.join(kind)).into_iter().flatten().flatten() {
+                let unused_for = entry.metadata().and_then(|file| file.modified()).map(|used| used.elapsed());
+                if matches!(unused_for, Ok(Ok(span)) if span > DAY * days) {
+                    let _ = fs::remove_dir_all(entry.path()).or_else(|_| fs::remove_file(entry.path()));
+                }
+            }
+        }
+    }
+}
+
+fn key(name: &Name) -> Digest {
+    Digest::of(format!("{}:{}", name.place(), name.tag()).as_bytes())
+}
+
+/// The image in `kept`, unless it has changed since it was unpacked.
+fn whole(kept: &Path) -> Option<Image> {
+    (fs::read_to_string(kept.join(SEAL)).ok()? == seal(kept).ok()?).then(|| opened(kept).ok())?
+}
+
+fn opened(kept: &Path) -> io::Result<Image> {
+    // A cache that can only be read never ages.
+    let _ = File::open(kept)?.set_modified(SystemTime::now());
+    Ok(Image { root: kept.join(FILES), config: Config::read(&read(&kept.join(CONFIG))?)? })
+}
+
+/// A text that changes if files are added, removed or cut short. Reading them all would take as long as unpacking.
+fn seal(kept: &Path) -> io::Result<String> {
+    let (mut count, mut bytes, mut folders) = (0_u64, 0_u64, vec![kept.join(FILES)]);
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            count += 1;
+            if entry.file_type()?.is_dir() {
+                folders.push(entry.path());
+            } else {
+                bytes = bytes.wrapping_add(entry.metadata()?.len());
+            }
+        }
+    }
+    Ok(format!("{count} {bytes} {}", Digest::of(&read(&kept.join(CONFIG))?)))
+}
+
+/// Unpacks an image or a root file system into the empty folder `work`.
+fn unpack_archive(archive: impl Read, work: &Path) -> io::Result<()> {
+    let outer = work.join("archive");
+    layer::apply(archive, &outer)?;
+    if layout::is_one(&outer) {
+        unpack(&layout::read(&outer)?, work)?;
+        return fs::remove_dir_all(outer);
+    }
+    fs::rename(&outer, work.join(FILES))?;
+    fs::write(work.join(CONFIG), "{}")
+}
+
+fn unpack(parts: &Parts, work: &Path) -> io::Result<()> {
+    let (text, files) = (read(&parts.config)?, work.join(FILES));
+    // Refuses an image for another processor before its layers take time.
+    let config = Config::read(&text)?;
+    layer::make_directory(&files, &files)?;
+    for (index, path) in parts.layers.iter().enumerate() {
+        let found = layer::apply(File::open(path)?, &files)?;
+        if config.layers.get(index).is_some_and(|expected| *expected != found) {
+            return Err(invalid(format!("its layer {} doesn't match its digest", index + 1)));
+        }
+    }
+    fs::write(work.join(CONFIG), text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn layer(content: &str) -> Vec<u8> {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(content.len() as u64);
+        header.set_mode(0o644);
+        let mut archive = tar::Builder::new(Vec::new());
+        archive.append_data(&mut header, "etc/version", content.as_bytes()).unwrap();
+        archive.into_inner().unwrap()
+    }
+
+    /// Adds an image whose configuration names the layer `named`, and whose blob is `given`.
+    fn add(cache: &Cache, named: &[u8], given: &[u8]) -> io::Result<Image> {
+        let config = format!(r#"{{"rootfs": {{"diff_ids": ["{}"]}}}}"#, Digest::of(named));
+        let [config, blob] = [config.as_bytes(), given].map(|bytes| {
+            let path = cache.blob(&Digest::of(bytes)).unwrap();
+            fs::write(&path, bytes).unwrap();
+            path
+        });
+        let added = cache.add_pulled(&Digest::of(named), config, vec![blob]);
+        assert_eq!(added.is_ok(), cache.image(&Digest::of(named)).is_some());
+        added.map(|()| cache.image(&Digest::of(named)).unwrap())
+    }
+
+    #[test]
+    fn neither_a_wrong_layer_nor_a_damaged_copy_is_taken_for_the_image() {
+        let folder = tempfile::tempdir().unwrap();
+        let (cache, good) = (Cache(folder.path().to_owned()), layer("good"));
+        assert!(
+            add(&cache, &good, &layer("evil")).unwrap_err().to_string().contains("layer 1 doesn't match")
+        );
+        fs::create_dir_all(folder.path().join("pulled/unfinished/files/left")).unwrap();
+        let image = add(&cache, &good, &good).unwrap();
+        assert_eq!(image.file("/left"), None);
+        fs::write(image.file("/etc/version").unwrap(), "").unwrap();
+        assert!(cache.image(&Digest::of(&good)).is_none());
+        assert_eq!(
+            fs::read(add(&cache, &good, &good).unwrap().file("/etc/version").unwrap()).unwrap(),
+            b"good"
+        );
+    }
+
+    #[test]
+    fn a_layer_may_have_several_frames_of_zstd() {
+        use ruzstd::encoding::{CompressionLevel, compress_to_vec};
+        let folder = tempfile::tempdir().unwrap();
+        let plain = layer("good");
+        let frame = |part: &[u8]| compress_to_vec(part, CompressionLevel::Uncompressed);
+        let skipped = vec![0x50, 0x2a, 0x4d, 0x18, 2, 0, 0, 0, 7, 7];
+        let blob = [frame(&plain[..514]), skipped.clone(), frame(&plain[514..]), skipped].concat();
+        add(&Cache(folder.path().to_owned()), &plain, &blob).unwrap();
+    }
+}
