@@ -35,6 +35,7 @@
 //! #     network: Default::default(),
 //! #     disk: Default::default(),
 //! #     usual: Default::default(),
+//! #     secrets: Default::default(),
 //! #     byte_scale: 1,
 //! #     nodes: vec![node("queue-1", "queue"), node("client-1", "client")],
 //! #     faults: Vec::new(),

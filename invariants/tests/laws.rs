@@ -51,6 +51,7 @@ fn plan() -> Plan {
         network: NetworkPlan::default(),
         disk: DiskPlan::default(),
         usual: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         byte_scale: 1,
         nodes: NODES.iter().map(node).collect(),
         faults: faults(),

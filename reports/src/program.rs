@@ -80,7 +80,7 @@ pub(crate) fn render(error: &anyhow::Error, coloured: bool) -> String {
         return error.render(coloured);
     }
     let _ = coloured;
-    format!("error: {error:#}")
+    sim::text::harmless(&format!("error: {error:#}"))
 }
 
 #[cfg(test)]

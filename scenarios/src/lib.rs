@@ -72,6 +72,7 @@ pub mod describe;
 pub mod diagnostics;
 #[cfg(not(live))]
 pub mod diff;
+pub mod env_file;
 pub mod error;
 pub mod expectation;
 #[cfg(not(live))]
@@ -95,6 +96,7 @@ pub mod runner;
 #[cfg(not(live))]
 pub mod sandbox;
 pub mod scenario;
+mod secrets;
 pub mod section;
 mod setting;
 #[cfg(not(live))]

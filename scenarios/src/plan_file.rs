@@ -27,6 +27,7 @@ pub fn write(plan: &Plan) -> String {
         objectives,
         settings,
         usual,
+        secrets,
         workload,
         network,
         disk,
@@ -54,6 +55,9 @@ pub fn write(plan: &Plan) -> String {
     line(&mut text, "settings", settings);
     if !usual.is_empty() {
         line(&mut text, "usual", usual);
+    }
+    if !secrets.is_empty() {
+        line(&mut text, "secrets", secrets);
     }
     line(&mut text, "workload", workload);
     line(&mut text, "network", network);

@@ -79,6 +79,7 @@ pub fn plan(
         objectives,
         settings,
         usual,
+        secrets: crate::secrets::checked(&scenario.secrets),
         workload: scenario.workload.clone(),
         network: scenario.network.clone(),
         disk: scenario.disk.clone(),

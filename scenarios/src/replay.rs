@@ -162,10 +162,11 @@ pub fn replay_with(
     let trace = recorded.run.as_ref().and_then(|(run, _)| run.trace());
     options.limits.trace |= trace.is_some();
     let report = runner::run(&recorded.plan, stack, options)?;
+    let mut changed = crate::secrets::changed(&recorded.plan.secrets);
     let Some((run, summary)) = &recorded.run else {
-        return Ok(Replay { report, comparison: Comparison::Nothing, changed: Vec::new(), parting: None });
+        return Ok(Replay { report, comparison: Comparison::Nothing, changed, parting: None });
     };
-    let mut changed = store::Provenance::here().differences(&summary.provenance);
+    changed.extend(store::Provenance::here().differences(&summary.provenance));
     changed.extend(store::changed_programs(&store::digests(&report.coverage.files), &summary.programs));
     let traces = trace.as_deref().zip(report.trace.as_deref());
     let parting = traces.and_then(|(first, second)| trace::divergence(first, second).ok().flatten());

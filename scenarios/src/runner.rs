@@ -14,7 +14,7 @@ use invariants::{Finding, Law, Verdict, Watch, recovers, service};
 use sim::coverage::Coverage;
 use sim::history::{Event, Observer, Sink};
 use sim::plan::Plan;
-use sim::stack::{Deployment, PROGRAMS, Stack};
+use sim::stack::{CannotRun, Deployment, PROGRAMS, Stack};
 use sim::world::{self, CutOff, Limits};
 use std::fs::File;
 use std::io::Write;
@@ -184,8 +184,11 @@ fn hits(coverage: &Coverage) -> Hits {
 /// # Panics
 /// If there is a bug in hogwash.
 pub fn run(plan: &Plan, stack: &Arc<dyn Stack>, options: Options<'_>) -> Result<RunReport, ScenarioError> {
-    let deployment = Deployment::new(stack.as_ref(), plan.nodes.clone(), &plan.settings)?;
-    stack.check(&deployment)?;
+    let deployment = Deployment::of_plan(stack.as_ref(), plan)?;
+    stack.check(&deployment).map_err(|CannotRun { program, reason }| {
+        let mask = sim::secrets::Mask::of(&plan.secrets);
+        CannotRun { program: mask.conceal(&program).into(), reason: mask.conceal(&reason).into() }
+    })?;
     let mut unstored = None;
     let mut without_store = |error: ScenarioError| {
         if !options.store.is_some_and(Store::is_optional) {

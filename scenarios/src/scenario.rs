@@ -69,6 +69,8 @@ pub struct Scenario {
     pub byte_scale: u32,
     /// Settings of the service that differ from their defaults.
     pub settings: BTreeMap<String, String>,
+    /// Where the values come from that settings refer to as `{secret:NAME}`.
+    pub secrets: sim::secrets::Secrets,
     /// The faults.
     pub faults: Vec<FaultSpec>,
     /// Expected verdicts. Laws without one must hold.
@@ -152,6 +154,7 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     settings.extend(changes.settings);
     settings.extend(clients);
     programs::add_commands(&mut settings, &programs);
+    let secrets = crate::secrets::read(root);
     let expect = expectations(root);
     let objectives = objectives(root);
     let variants = variants_of(root, "variant", stack, &programs);
@@ -174,6 +177,7 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
         disk: disk.unwrap_or_else(|| Some(DiskPlan::default()))?,
         byte_scale,
         settings,
+        secrets,
         faults,
         expect,
         objectives,

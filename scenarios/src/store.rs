@@ -304,7 +304,7 @@ impl Store {
 
     /// Removes what killed processes left.
     #[cfg(not(live))]
-    pub(crate) fn sweep(&self) {
+    pub fn sweep(&self) {
         let _making = self.making(File::lock);
         for entry in fs::read_dir(&self.folder).into_iter().flatten().flatten() {
             let is_partial = entry.file_name().to_string_lossy().starts_with(PARTIAL);

@@ -138,6 +138,7 @@ mod bench {
             network: NetworkPlan::default(),
             disk: DiskPlan::default(),
             usual: BTreeMap::new(),
+            secrets: BTreeMap::new(),
             byte_scale: 1,
             nodes: nodes.collect(),
             faults: Vec::new(),

@@ -28,3 +28,10 @@ pub fn decode(bytes: &[u8]) -> (String, Option<&'static str>) {
         },
     }
 }
+
+/// The text of a file in any usual encoding, with Unix line ends.
+pub fn lines(bytes: &[u8]) -> String {
+    let text = decode(bytes).0;
+    let text = text.trim_start_matches('\u{feff}');
+    if text.contains('\n') { text.replace("\r\n", "\n") } else { text.replace('\r', "\n") }
+}

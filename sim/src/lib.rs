@@ -46,6 +46,7 @@ pub mod rest;
 mod restart;
 pub mod rng;
 pub mod rpc;
+pub mod secrets;
 pub mod stack;
 pub mod text;
 #[cfg(not(live))]

@@ -2,6 +2,7 @@
 
 use crate::duration_text;
 use crate::fault::{Fault, Inject};
+use crate::secrets::{Mask, Secrets, references};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -44,6 +45,9 @@ pub struct Plan {
     /// The scenario's own values of the settings that a variant or flag changed. They change no run, and explain failures.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub usual: BTreeMap<String, String>,
+    /// Where the values come from that settings refer to as `{secret:NAME}`, and that histories don't show.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: Secrets,
     /// The clients' requests.
     pub workload: Workload,
     /// Properties of the healthy network.
@@ -65,6 +69,29 @@ impl Plan {
     /// Whether all its servers are unmodified programs.
     pub fn is_programs(&self) -> bool {
         self.stack == crate::stack::PROGRAMS
+    }
+
+    /// Its settings with the values of secrets, which must not be stored. A missing value leaves its reference.
+    pub fn revealed_settings(&self) -> BTreeMap<String, String> {
+        let mask = Mask::of(&self.secrets);
+        self.settings.iter().map(|(name, text)| (name.clone(), mask.reveal_setting(name, text))).collect()
+    }
+
+    /// The sources of the secrets that its settings need, and that have no value.
+    pub fn missing_secrets(&self) -> Vec<String> {
+        let mask = Mask::of(&self.secrets);
+        let open =
+            self.settings.values().flat_map(|text| references(text)).filter(|(whole, _)| !mask.knows(whole));
+        let mut names: Vec<&str> = open.map(|(_, name)| name).collect();
+        let mut sources = BTreeMap::new();
+        while let Some(name) = names.pop() {
+            let Some(secret) = self.secrets.get(name) else { continue };
+            if sources.insert(name, secret.source(name)).is_none() {
+                let used = secret.with.values().flat_map(|text| references(text));
+                names.extend(used.filter(|(whole, _)| !mask.knows(whole)).map(|(_, name)| name));
+            }
+        }
+        sources.into_values().collect()
     }
 
     /// Scales capacities for [`Plan::byte_scale`]: network cards, disks, buffers and memory carry and hold

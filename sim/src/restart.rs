@@ -155,6 +155,14 @@ impl Supervisor {
         }
     }
 
+    /// Somebody stops the process. A limit of starts without a window, as Docker's, begins anew.
+    #[cfg_attr(live, expect(dead_code, reason = "the live world has no faults"))]
+    pub(crate) fn stopped_by_hand(&mut self) {
+        if self.restart.gives_up_after.is_some_and(|(_, window)| window == Duration::MAX) {
+            self.window = None;
+        }
+    }
+
     /// The machine has started again. Supervisors count in memory, so they begin anew; only a process that is never restarted stays
     /// down.
     #[cfg_attr(live, expect(dead_code, reason = "the live world has no faults"))]

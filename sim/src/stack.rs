@@ -266,6 +266,18 @@ impl Deployment {
         Self { nodes, settings: defaults.collect(), prepared: None }.changed(stack, changed)
     }
 
+    /// The deployment of `plan`, with the values of its secrets.
+    ///
+    /// # Errors
+    /// Those of [`Deployment::new`], and secrets without a value.
+    pub fn of_plan(stack: &dyn Stack, plan: &Plan) -> Result<Self, SettingError> {
+        let missing = plan.missing_secrets();
+        if !missing.is_empty() {
+            return Err(SettingError::Secrets(missing));
+        }
+        Self::new(stack, plan.nodes.clone(), &plan.revealed_settings())
+    }
+
     /// The same nodes with further `changed` settings.
     ///
     /// # Errors
@@ -342,6 +354,9 @@ pub enum SettingError {
     /// Unknown setting.
     #[error("there is no setting `{0}`")]
     Unknown(String),
+    /// Secrets without a value, each as its source.
+    #[error("plans hold no secrets, and this one needs {}", .0.join("; "))]
+    Secrets(Vec<String>),
     /// Invalid value.
     #[error("`{name}` cannot be `{value}`: it must be {allowed}")]
     Value {

@@ -30,6 +30,35 @@ pub fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
+/// What a role's keys may have in braces, for the name of a node and its number.
+const PLACEHOLDERS: [&str; 2] = ["node}", "number}"];
+
+/// `text` for a role's key in which `{node}` and `{number}` must stay as they are: `{!node}`.
+pub fn escape_placeholders(text: &str) -> String {
+    let is_one = |rest: &str| PLACEHOLDERS.iter().any(|name| rest.trim_start_matches('!').starts_with(name));
+    let pieces = text.split('{').enumerate();
+    let pieces = pieces
+        .map(|(index, rest)| if index > 0 && is_one(rest) { format!("!{rest}") } else { rest.to_owned() });
+    pieces.collect::<Vec<_>>().join("{")
+}
+
+/// Replaces `{node}` and `{number}` in `text` for the node `node`, and takes back [`escape_placeholders`].
+pub fn fill_placeholders(text: &str, node: &str) -> String {
+    let values = [node, node.rsplit('-').next().unwrap_or_default()];
+    let mut pieces = text.split('{');
+    let mut filled = pieces.next().unwrap_or_default().to_owned();
+    for rest in pieces {
+        let found =
+            PLACEHOLDERS.iter().zip(values).find(|(name, _)| rest.trim_start_matches('!').starts_with(*name));
+        filled.extend(match found {
+            Some(_) if rest.starts_with('!') => ["{", &rest[1..]],
+            Some((name, value)) => [value, &rest[name.len()..]],
+            None => ["{", rest],
+        });
+    }
+    filled
+}
+
 /// Whether XML 1.0 or HTML forbids the character. XML also reads a carriage return as another character.
 pub fn is_forbidden(letter: char) -> bool {
     let is_noncharacter = u32::from(letter) & 0xfffe == 0xfffe || matches!(letter, '\u{fdd0}'..='\u{fdef}');
@@ -59,6 +88,13 @@ mod tests {
     fn words_are_quoted_for_a_shell() {
         assert_eq!(quoted("a/b-c.toml"), "a/b-c.toml");
         assert_eq!(quoted("it's $HOME"), r"'it'\''s $HOME'");
+    }
+
+    #[test]
+    fn escaped_placeholders_stay_text() {
+        let text = "node} {node} {{number}} {!node} {!x}";
+        assert_eq!(fill_placeholders(text, "db-2"), "node} db-2 {2} {node} {!x}");
+        assert_eq!(fill_placeholders(&escape_placeholders(text), "db-2"), text);
     }
 
     #[test]

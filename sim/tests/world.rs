@@ -77,6 +77,7 @@ fn plan(faults: Vec<Fault>) -> Plan {
         network: NetworkPlan::default(),
         disk: DiskPlan::default(),
         usual: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         byte_scale: 1,
         nodes: vec![node("server-1", "server"), node("client-1", "client")],
         faults,

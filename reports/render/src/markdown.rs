@@ -10,6 +10,8 @@ pub fn escaped(text: &str) -> String {
             '<' => escaped.push_str("&lt;"),
             '&' => escaped.push_str("&amp;"),
             '\n' => escaped.push(' '),
+            // A comment keeps `@name` from notifying somebody.
+            '@' => escaped.push_str("@<!-- -->"),
             '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '#' | '~' => escaped.extend(['\\', letter]),
             letter => escaped.push(letter),
         }
@@ -19,7 +21,14 @@ pub fn escaped(text: &str) -> String {
 
 /// `text` as code, also in a table cell.
 pub fn code(text: &str) -> String {
-    format!("<code>{}</code>", escaped(text))
+    format!("<code>{}</code>", escaped(text).replace("@<!-- -->", "@"))
+}
+
+/// `text` as a block of code, with a fence that it can't close.
+pub fn block(text: &str) -> String {
+    let longest = text.split(|letter| letter != '`').map(str::len).max().unwrap_or(0);
+    let fence = "`".repeat(3.max(longest + 1));
+    format!("{fence}\n{}\n{fence}\n", harmless(text.trim_end()))
 }
 
 /// Text in which pairs of backticks mark code.
@@ -39,6 +48,8 @@ mod tests {
     #[test]
     fn no_text_becomes_markup() {
         assert_eq!(prose("a|b\n`<i>_`"), "a\\|b <code>&lt;i>\\_</code>");
+        assert_eq!(prose("~~@all `a@b`"), "\\~\\~@<!-- -->all <code>a@b</code>");
+        assert_eq!(block("'a```$(b)`'\u{1b}"), "````\n'a```$(b)`'\u{fffd}\n````\n");
         assert_eq!(prose("one ` only"), "one \\` only");
     }
 }

@@ -124,7 +124,11 @@ impl Lines {
             self.kinds.insert(event.fact.word());
         }
         if self.wanted.has(event) {
-            let line = if self.json { value(event, &self.plan).to_string() } else { line(event, &self.plan) };
+            let line = if self.json {
+                value(event, &self.plan).to_string()
+            } else {
+                sim::text::harmless(&line(event, &self.plan))
+            };
             self.write(&line);
         }
     }

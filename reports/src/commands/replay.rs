@@ -114,7 +114,7 @@ fn words(recorded: &Recorded, replayed: &Replay) -> Vec<String> {
                 "the code has changed, or the run isn't deterministic: `run --check-determinism` finds out"
                     .to_owned()
             } else {
-                "hogwash, the compiler, dependencies or programs have changed (see above), which may change a history"
+                "hogwash, the compiler, dependencies, programs or secrets have changed (see above), which may change a history"
                     .to_owned()
             });
             words.extend(again(recorded, &replayed.report));

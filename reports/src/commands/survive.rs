@@ -172,9 +172,7 @@ fn run(
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
     let journal = Journal::of(&program.common.store, &system.plan, &asked);
-    if arguments.fresh {
-        journal.close();
-    }
+    let journal = resumed(program, arguments, &system.plan, journal);
     let mut answers = Vec::from_iter(start.answer());
     let questions = answers.len() + asked.len();
     answers.extend(ask(program, &system, &asked, &start, &journal)?);
@@ -200,6 +198,20 @@ fn run(
         say(program, "the time limit is reached: the same command continues");
     }
     Ok(judge(&survey))
+}
+
+/// `journal` without the answers that no longer count.
+fn resumed(program: &Program, arguments: &SurviveArgs, plan: &Plan, journal: Journal) -> Journal {
+    let outputs = [&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html];
+    let written = outputs.into_iter().flatten().chain([&program.common.store]).map(PathBuf::as_path);
+    let (journal, has_changed) = journal.for_files(plan, &Vec::from_iter(written));
+    if arguments.fresh {
+        journal.close();
+    } else if has_changed {
+        say(program, "files have changed since the interrupted survey, so all is asked again");
+    }
+    program.store().sweep();
+    journal
 }
 
 fn list(program: &Program, questions: Vec<Question>) {
@@ -395,9 +407,10 @@ fn not_served(program: &Program, failure: &Failure, unbuilt: &[String]) -> Exit 
 
 fn read_baseline(path: &Path) -> Result<Vec<Answer>> {
     let file = path.display();
-    let text = std::fs::read_to_string(path)
+    let bytes = std::fs::read(path)
         .with_context(|| format!("the baseline `{file}` can't be read; `survive --json {file}` writes it"))?;
-    baseline::read(&text).with_context(|| format!("`{file}` isn't a file that `survive --json` wrote"))
+    baseline::read(&sim::encoding::lines(&bytes))
+        .with_context(|| format!("`{file}` isn't a file that `survive --json` wrote"))
 }
 
 /// Writes a survey as text.

@@ -315,12 +315,8 @@ impl<'a> Batch<'a> {
                 .map(|cell| markdown::escaped(cell));
             let _ = writeln!(text, "| {} |", cells.join(" | "));
         }
-        text.push_str("\n```\n");
         let commands: BTreeSet<&str> = self.failures.iter().map(|one| one.reproduce.as_str()).collect();
-        for command in commands {
-            let _ = writeln!(text, "{}", command.replace('`', "'"));
-        }
-        text.push_str("```\n");
+        let _ = write!(text, "\n{}", markdown::block(&Vec::from_iter(commands).join("\n")));
         text
     }
 }

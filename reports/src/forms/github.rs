@@ -107,13 +107,13 @@ pub fn summary(run: &PastRun, reproduce: &str) -> String {
     let ledger = Ledger::of_run(run);
     let _ = writeln!(
         text,
-        "\nRequests: {} sent, {} acknowledged, {} done, {} received, {} missing.\n\n```\n{}\n```\n",
+        "\nRequests: {} sent, {} acknowledged, {} done, {} received, {} missing.\n\n{}",
         ledger.submitted,
         ledger.acknowledged,
         ledger.done,
         ledger.received,
         ledger.missing.len(),
-        reproduce.replace('`', "'")
+        render::markdown::block(reproduce)
     );
     text
 }

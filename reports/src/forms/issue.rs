@@ -2,7 +2,7 @@
 
 use crate::run::past::PastRun;
 use invariants::LAWS;
-use render::markdown::escaped;
+use render::markdown::{self, escaped};
 use scenarios::{describe, plan_file};
 use sim::duration_text;
 use sim::history::Event;
@@ -64,7 +64,5 @@ fn last_lines(run: &PastRun, at_ns: u64) -> String {
 
 /// `text` as a code block.
 fn block(text: &str) -> String {
-    let longest = text.split(|letter| letter != '`').map(str::len).max().unwrap_or(0);
-    let fence = "`".repeat(3.max(longest + 1));
-    format!("{fence}\n{}\n{fence}\n\n", text.trim_end())
+    markdown::block(text) + "\n"
 }

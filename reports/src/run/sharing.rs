@@ -279,6 +279,7 @@ mod tests {
             network: NetworkPlan::default(),
             disk: DiskPlan::default(),
             usual: BTreeMap::new(),
+            secrets: BTreeMap::new(),
             byte_scale: 1,
             nodes: NODES.iter().map(node).collect(),
             faults: vec![fault],

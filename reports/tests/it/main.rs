@@ -10,6 +10,8 @@ mod commands;
 mod compare;
 mod coverage;
 mod effects;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod engine;
 mod events;
 mod evidence;
 mod evidence_coverage;
@@ -40,6 +42,8 @@ mod review_boards;
 mod review_claims;
 mod review_faults;
 mod review_runs;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod secrets;
 mod seeds;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod survive;

@@ -91,10 +91,15 @@ fn without_nodemon(words: &[String]) -> Option<Vec<String>> {
     Some([kept, files].concat())
 }
 
+/// Whether `command` starts with an init process, which passes signals on.
+pub(super) fn has_init(command: &[String]) -> bool {
+    command.first().is_some_and(|first| ["tini", "dumb-init"].contains(&name(first)))
+}
+
 pub(super) fn adapted(command: &[String]) -> Adapted {
     let mut adapted = Adapted::default();
     let mut words = command.to_vec();
-    if words.first().is_some_and(|first| ["tini", "dumb-init"].contains(&name(first))) {
+    if has_init(&words) {
         words = words.into_iter().skip(1).skip_while(|word| word.starts_with('-')).collect();
     }
     if let Some(script) = script(&words) {

@@ -1,25 +1,156 @@
 //! Reads compose files into the [model](crate::model).
 
-mod file;
+mod forms;
+mod ignored;
+mod load;
+mod merge;
+mod rules;
 mod service;
+mod words;
 mod yaml;
 
-use crate::model::System;
-use anyhow::{Context, Result, bail};
-use std::path::{Path, PathBuf};
+#[cfg(test)]
+mod tests;
 
-/// The system of the compose file at `path`, merged with `others`, or else with its override file.
-pub(super) fn read(path: &Path, others: &[PathBuf], notes: &mut Vec<String>) -> Result<System> {
-    let (document, profiles) = file::read(path, others, notes)?;
-    let Some(services) = document.get("services").and_then(|services| services.as_mapping()) else {
-        bail!("`{}` has no `services`", path.display());
-    };
-    let mut containers = Vec::new();
-    for (name, value) in services {
-        let name = yaml::text(name).context("a service's name isn't a text")?;
-        let container = service::read(&name, value, &document, notes);
-        containers.push(container.with_context(|| format!("the service `{name}` in `{}`", path.display()))?);
+use crate::dockerfile::image_name;
+use crate::files::{self, folder_of};
+use crate::model::{Container, System};
+use crate::secrets::Outside;
+use crate::variables::{EnvFile, Scope, Variables};
+use anyhow::{Context, Result, bail, ensure};
+use load::Loader;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use yaml::text;
+use yaml_serde::{Mapping, Value};
+
+/// The names that `docker compose` looks for, in its order.
+pub(super) const USUAL: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+const OVERRIDES: [&str; 4] = [
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
+];
+/// Maximum number of services.
+const SERVICES_MAX: usize = 1000;
+
+/// The files of the project at `path`, a file or a folder, in the order in which they are merged. None if a folder has none.
+pub(super) fn files(path: &Path, others: &[PathBuf]) -> Vec<PathBuf> {
+    if path.is_dir() {
+        // Reading the project reports what is wrong with its `.env`.
+        let scope = scope(path, &Outside::default(), &mut Vec::new()).unwrap_or_else(|_| Scope::of_process());
+        if let Some(named) = scope.peek("COMPOSE_FILE") {
+            let named = named.split(scope.peek("COMPOSE_PATH_SEPARATOR").unwrap_or(":"));
+            return named.map(|name| path.join(name)).chain(others.iter().cloned()).collect();
+        }
+        let first = USUAL.iter().map(|name| path.join(name)).find(|file| file.is_file());
+        return first.map(|first| files(&first, others)).unwrap_or_default();
     }
-    let name = document.get("name").and_then(yaml::text);
-    Ok(System { name, containers, profiles, workload: file::own_keys(&document) })
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    let names = match USUAL.iter().any(|name| path.ends_with(name)) {
+        true => OVERRIDES.map(str::to_owned).to_vec(),
+        false => ["yml", "yaml"].map(|extension| format!("{stem}.override.{extension}")).to_vec(),
+    };
+    let usual =
+        names.iter().map(|name| path.with_file_name(name)).find(|file| others.is_empty() && file.is_file());
+    [path.to_owned()].into_iter().chain(usual).chain(others.iter().cloned()).collect()
+}
+
+/// The variables of this process, and of the `.env` in `folder`.
+fn scope(folder: &Path, outside: &Outside, notes: &mut Vec<String>) -> Result<Scope> {
+    with_env_file(Scope::of_process(), &files::whole(folder).join(".env"), outside, notes)
+}
+
+/// `scope`, and the variables that only the env file at `path` has.
+fn with_env_file(scope: Scope, path: &Path, outside: &Outside, notes: &mut Vec<String>) -> Result<Scope> {
+    let file =
+        EnvFile { path, is_raw: false, outer: &|name| scope.get(name, outside), earlier: &Variables::new() };
+    let variables = file.read(outside, notes)?.unwrap_or_default();
+    Ok(scope.or(variables))
+}
+
+/// The system of the project at `path`, whose `files` are merged.
+pub(super) fn read(path: &Path, files: &[PathBuf], notes: &mut Vec<String>) -> Result<System> {
+    let (first, folder, outside) = (files[0].display(), folder_of(&files[0]), Outside::default());
+    let mut scope = if path.is_dir() { scope(path, &outside, notes)? } else { Scope::of_process() };
+    if files::whole(path) != folder {
+        scope = with_env_file(scope, &folder.join(".env"), &outside, notes)?;
+    }
+    let mut loader = Loader::new(&outside, notes);
+    let project = loader.project_name(files, &folder, &scope)?;
+    let scope = scope.or([("COMPOSE_PROJECT_NAME".to_owned(), project.clone())].into());
+    let mut document = loader.project(files, &folder, &scope)?;
+    let unset = loader.unset();
+    notes.extend(unset_note(&unset, &folder));
+    build_own_image(&mut document, &folder, notes);
+    let Some(services) = document.get("services").and_then(Value::as_mapping) else {
+        bail!("`{first}` has no `services`");
+    };
+    ensure!(services.len() <= SERVICES_MAX, "`{first}` has more than {SERVICES_MAX} services");
+    let (surroundings, mut containers) =
+        (service::Surroundings::new(&document, &scope, &outside), Vec::new());
+    for (name, value) in services {
+        let name = text(name).context("a service's name isn't a text")?;
+        let container = service::read(&name, value, &surroundings, notes);
+        containers.push(container.with_context(|| format!("the service `{name}` in `{first}`"))?);
+    }
+    check_order(&containers).with_context(|| format!("`{first}`"))?;
+    let profiles = scope.peek("COMPOSE_PROFILES").into_iter().flat_map(|names| names.split(','));
+    Ok(System {
+        name: document.get("name").and_then(text),
+        project,
+        containers,
+        profiles: profiles.map(|name| name.trim().to_owned()).collect(),
+        workload: forms::own_keys(&document),
+        ignored: ignored::of_project(&document),
+        outside,
+    })
+}
+
+fn unset_note(unset: &BTreeSet<String>, folder: &Path) -> Option<String> {
+    let is_template = |name: &&str| ["example", "sample", "template"].iter().any(|word| name.contains(word));
+    let found = files::matching(folder, "*env*");
+    let names: Vec<&str> =
+        found.iter().filter_map(|file| file.file_name()?.to_str()).filter(is_template).collect();
+    let like = if names.is_empty() { String::new() } else { format!(", as in {}", names.join(" or ")) };
+    let unset = Vec::from_iter(unset.iter().map(String::as_str)).join(", ");
+    (!unset.is_empty()).then(|| format!("no value for {unset}: set variables in `.env`{like}"))
+}
+
+/// Refuses services that wait for each other.
+fn check_order(containers: &[Container]) -> Result<()> {
+    let mut open: BTreeMap<&str, _> =
+        containers.iter().map(|one| (one.name.as_str(), &one.deployment.after)).collect();
+    let mut path: Vec<&str> = Vec::new();
+    while let Some(name) = path.last().or(open.keys().next()).copied() {
+        path.extend(path.is_empty().then_some(name));
+        let Some((next, _)) = open[name].iter().find(|(other, _)| open.contains_key(other.as_str())) else {
+            open.remove(name);
+            path.pop();
+            continue;
+        };
+        if let Some(start) = path.iter().position(|known| known == next) {
+            bail!("services wait for each other: {} waits for {next}", path[start..].join(" waits for "));
+        }
+        path.push(next);
+    }
+    Ok(())
+}
+
+/// A project's compose file often names the image that the project publishes. Its Dockerfile builds the same.
+fn build_own_image(document: &mut Value, folder: &Path, notes: &mut Vec<String>) {
+    let services = document.get_mut("services").and_then(Value::as_mapping_mut).into_iter().flatten();
+    for (name, service) in services.filter(|_| folder.join("Dockerfile").is_file()) {
+        let image = service.get("image").and_then(text).unwrap_or_default();
+        let is_own = folder.file_name().is_some_and(|own| own.eq_ignore_ascii_case(image_name(&image)));
+        let has_source = service.get("build").or_else(|| service.get("x-hogwash")?.get("image")).is_some();
+        if is_own && !has_source && programs::catalog::Product::find(&image).is_none() {
+            let name = text(name).unwrap_or_default();
+            notes.push(format!("{name} runs from the `Dockerfile` of this folder, in place of `{image}`"));
+            service["build"] =
+                Mapping::from_iter([("context".into(), folder.display().to_string().into())]).into();
+        }
+    }
 }

@@ -40,6 +40,7 @@ pub(super) struct Stage {
     pub(super) user: String,
     pub(super) ports: Vec<u16>,
     pub(super) volumes: Vec<String>,
+    pub(super) stop_signal: Option<String>,
     pub(super) health: Option<Vec<String>>,
     pub(super) steps: Vec<Step>,
 }
@@ -234,6 +235,7 @@ impl Scope<'_> {
                 stage.folder = within(&stage.folder, &self.word(&folder.arguments));
                 stage.steps.extend(script::steps("mkdir -p .", &stage.folder, &Variables::new()));
             }
+            Instruction::Stopsignal(signal) => stage.stop_signal = Some(self.word(&signal.arguments)),
             Instruction::User(user) => stage.user = self.word(&user.arguments),
             Instruction::Expose(expose) => {
                 let ports = expose.arguments.iter().map(|word| self.word(word)).collect::<Vec<_>>().join(" ");

@@ -1,13 +1,36 @@
 //! Paths, and the host's files.
 #![expect(clippy::disallowed_methods, reason = "a project's files are the host's")]
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use std::path::{Component, Path, PathBuf};
+
+/// Maximum length of a file that is read as text.
+const TEXT_BYTES_MAX: u64 = 4 << 20;
 
 /// The text of a file in any usual encoding, with Unix line ends.
 pub(super) fn read_text(path: &Path) -> Result<String> {
-    let bytes = std::fs::read(path).with_context(|| format!("`{}` can't be read", path.display()))?;
-    Ok(sim::encoding::decode(&bytes).0.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
+    let cannot = || format!("`{}` can't be read", path.display());
+    let file = path.metadata().with_context(cannot)?;
+    ensure!(file.is_file() && file.len() <= TEXT_BYTES_MAX, "{}: it isn't a file of at most 4 MiB", cannot());
+    Ok(sim::encoding::lines(&std::fs::read(path).with_context(cannot)?))
+}
+
+/// The absolute form of `path`.
+pub(super) fn whole(path: &Path) -> PathBuf {
+    cleaned(&std::path::absolute(Path::new(".").join(path)).unwrap_or_else(|_| path.to_owned()))
+}
+
+/// The folder that the file `path` is in.
+pub(super) fn folder_of(path: &Path) -> PathBuf {
+    whole(path).parent().map(Path::to_owned).unwrap_or_default()
+}
+
+/// `path` as a file in `folder` names it.
+pub(super) fn relative(path: &Path, folder: &Path) -> String {
+    path.strip_prefix(folder)
+        .map_or(path.to_owned(), |below| Path::new(".").join(below))
+        .display()
+        .to_string()
 }
 
 /// `path` without `.` and `..`.

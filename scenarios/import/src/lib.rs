@@ -10,8 +10,10 @@ mod compose;
 mod dockerfile;
 mod files;
 mod model;
+mod notes;
 mod outside;
 mod routes;
+mod secrets;
 mod select;
 mod service;
 mod shell;
@@ -20,13 +22,11 @@ mod workload;
 mod write;
 
 use anyhow::{Context, Result, bail};
+use compose::USUAL;
 use model::System;
 use service::Service;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-
-/// The names that `docker compose` looks for.
-const USUAL: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 /// Which files and services of a project to read.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +42,9 @@ pub struct Selection {
 /// The services of a compose file that can run here.
 pub struct Project {
     title: String,
+    /// What the names of its containers begin with.
+    prefix: String,
+    hidden: secrets::Hidden,
     /// The compose file.
     pub path: PathBuf,
     services: Vec<Service>,
@@ -57,7 +60,7 @@ pub struct Project {
 
 /// Whether `path` is a compose file, or a folder with one.
 pub fn is_compose(path: &Path) -> bool {
-    let has_one = path.is_dir() && USUAL.iter().any(|name| path.join(name).is_file());
+    let has_one = path.is_dir() && !compose::files(path, &[]).is_empty();
     has_one || path.extension().is_some_and(|extension| extension == "yml" || extension == "yaml")
 }
 
@@ -77,14 +80,12 @@ pub fn no_compose_file(folder: &Path) -> String {
 impl Project {
     /// Reads the compose file at `path`, or in that folder.
     pub fn read(path: &Path, arguments: &Selection) -> Result<Self> {
-        let path =
-            USUAL.iter().map(|name| path.join(name)).find(|file| file.is_file()).unwrap_or(path.to_owned());
-        if path.is_dir() {
-            bail!(no_compose_file(&path));
-        }
+        let files = compose::files(path, &arguments.files);
+        let Some(first) = files.first().cloned() else { bail!(no_compose_file(path)) };
         let mut notes = Vec::new();
-        let System { name, containers, profiles, workload } =
-            compose::read(&path, &arguments.files, &mut notes)?;
+        let System { name, project, containers, profiles, workload, ignored, outside } =
+            compose::read(path, &files, &mut notes)?;
+        let path = first;
         let profiles = if arguments.profile.is_empty() { &profiles } else { &arguments.profile };
         let services: Vec<_> =
             containers.into_iter().map(|container| Service::new(container, &mut notes)).collect();
@@ -92,6 +93,13 @@ impl Project {
         notes.retain(|note| known.insert(note.clone()));
         let missing_application = select::missing_application(&services, profiles, &arguments.without);
         let (services, absent) = select::select(services, profiles, &arguments.without, &mut notes)?;
+        service::check_roles(&services)?;
+        notes.extend(notes::differences(&services, &ignored));
+        services.iter().for_each(|service| service.note_env_file(&outside));
+        let hidden = outside.hidden();
+        notes
+            .iter_mut()
+            .for_each(|note| *note = sim::text::harmless(&hidden.conceal(note).replace('\n', " ")));
         let folder = std::path::absolute(&path)?
             .parent()
             .and_then(Path::file_name)
@@ -99,6 +107,8 @@ impl Project {
         let title = name.or(folder).as_deref().and_then(role_name);
         Ok(Self {
             title: title.unwrap_or_else(|| "system".to_owned()),
+            prefix: project,
+            hidden,
             path,
             services,
             absent,
@@ -130,7 +140,7 @@ impl Project {
     /// Builds the services below `store`: all if `is_asked`, otherwise those that were built there before. Returns the names of
     /// the others.
     pub fn build(&mut self, store: &Path, is_asked: bool, say: &dyn Fn(&str)) -> Result<Vec<String>> {
-        let mut unbuilt = Vec::new();
+        let (mut unbuilt, say) = (Vec::new(), &|text: &str| say(&self.hidden.conceal(text)));
         for service in &mut self.services {
             let Some(recipe) = service.to_build() else { continue };
             let build = build::Build::new(recipe, store, &service.name, say)?;

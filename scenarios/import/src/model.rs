@@ -1,8 +1,10 @@
 //! What a team's files declare, whatever their format. An importer fills these types, and needs to know nothing of the host.
 
 use crate::dockerfile::Recipe;
+use crate::secrets::Outside;
 use crate::variables::Variables;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// Keys of a scenario that a team gives itself, with their values in TOML.
 pub(super) type Keys = Vec<(String, String)>;
@@ -11,10 +13,15 @@ pub(super) type Keys = Vec<(String, String)>;
 #[derive(Debug, Default)]
 pub(super) struct System {
     pub(super) name: Option<String>,
+    /// What the names of its containers begin with.
+    pub(super) project: String,
     pub(super) containers: Vec<Container>,
     /// The profiles whose containers run.
     pub(super) profiles: Vec<String>,
     pub(super) workload: Keys,
+    /// Keys beside the containers that have no effect here.
+    pub(super) ignored: Vec<String>,
+    pub(super) outside: Outside,
 }
 
 /// A container as it is declared. Where a field is `None`, its image decides.
@@ -48,8 +55,9 @@ pub(super) struct Container {
 pub(super) struct Deployment {
     /// The containers that it waits for.
     pub(super) after: Vec<(String, Condition)>,
-    /// Whether it is started again when it fails.
-    pub(super) is_restarted: bool,
+    pub(super) rules: Rules,
+    /// Keys that have no effect here.
+    pub(super) ignored: Vec<String>,
     pub(super) replicas: u64,
     pub(super) cores: Option<u64>,
     /// As a scenario writes it.
@@ -57,6 +65,32 @@ pub(super) struct Deployment {
     /// It runs only with one of these profiles; with any if there are none.
     pub(super) profiles: Vec<String>,
     pub(super) own: Keys,
+}
+
+/// What the engine does with a container. Where a field is `None`, its image or the engine decides.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Rules {
+    pub(super) restart: Restart,
+    pub(super) stop_signal: Option<String>,
+    pub(super) stop_grace: Option<Duration>,
+    /// Whether an init process passes signals on to its program.
+    pub(super) has_init: bool,
+    pub(super) networks: Vec<String>,
+    pub(super) tmpfs: Vec<String>,
+    /// How long one try of its health check may take.
+    pub(super) health_timeout: Option<Duration>,
+    /// When it is unhealthy, if no try has succeeded.
+    pub(super) health_within: Option<Duration>,
+}
+
+/// When a container that has ended is started again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Restart {
+    #[default]
+    Never,
+    Always,
+    /// Unless its exit code is 0, and at most so often; 0 is no limit.
+    OnFailure(u32),
 }
 
 /// What another service must have reached before this one starts.
@@ -90,7 +124,7 @@ pub(super) struct Port {
 /// What a container finds at a path.
 #[derive(Debug)]
 pub(super) enum Volume {
-    /// A folder that starts empty. Containers with the same name would share it.
+    /// A folder that starts empty. Containers with the same name share it.
     Empty { name: Option<String> },
     /// A file or folder of the host, which may be missing.
     Bind(PathBuf),

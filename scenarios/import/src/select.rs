@@ -3,7 +3,7 @@
 use super::build::tools;
 use super::dockerfile::image_name;
 use super::files::{matching, name, read_text};
-use super::model::{Condition, Deployment};
+use super::model::{Condition, Deployment, Restart, Rules};
 use super::service::Service;
 use super::shell;
 use anyhow::{Result, bail};
@@ -65,15 +65,6 @@ pub(super) fn select(
     notes.extend(absent.iter().map(|(_, why)| why.clone()));
     if kept.is_empty() {
         bail!("no service can run here:\n  {}", notes.join("\n  "));
-    }
-    for index in 0..kept.len() {
-        let shared = kept[index]
-            .named_volumes
-            .iter()
-            .filter(|name| kept.iter().filter(|other| other.named_volumes.contains(name)).count() > 1);
-        let shared: Vec<String> =
-            shared.map(|name| format!("sharing the volume `{name}`: each node has its own disk")).collect();
-        kept[index].left_out.extend(shared);
     }
     add_migration(&mut kept, notes);
     if absent.is_empty() && kept.iter().all(|service| !service.may_serve_http()) {
@@ -157,7 +148,7 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
         () => Excluded::CannotRun(format!(
             "hogwash doesn't know what the image `{image}` runs. To add it, `docker save -o {image}.tar {}`, and give it \
              `x-hogwash: {{ image: {image}.tar }}`",
-            service.image
+            sim::text::quoted(&service.image)
         )),
     })
 }
@@ -219,12 +210,14 @@ fn add_migration(services: &mut Vec<Service>, notes: &mut Vec<String>) {
         is_published: false,
         deployment: Deployment {
             after: databases,
-            is_restarted: false,
+            rules: Rules { restart: Restart::Never, ..service.deployment.rules.clone() },
+            ignored: Vec::new(),
             replicas: 1,
             own: Vec::new(),
             ..service.deployment.clone()
         },
         left_out: Vec::new(),
+        named_volumes: Vec::new(),
         ..service.clone()
     };
     service.deployment.after.push((migration.name.clone(), Condition::Completed));

@@ -5,10 +5,12 @@ use crate::dockerfile::steps::{Source, Step};
 use crate::dockerfile::{MACHINE_PATH, Recipe, image_name, script};
 use crate::files::{self, read_text};
 use crate::model::{Container, Deployment, Health, Port, Volume};
-use crate::variables::{self, Variables};
+use crate::secrets::Outside;
+use crate::variables::{self, EnvFile, Variables};
 use crate::{command, role_name, shell};
 use programs::catalog::{Config, Instance, PRODUCTS, Product, Protocol};
 use sim::plan::CLIENT_ROLE;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The usual ports of SSH, mail, TLS and debuggers.
@@ -41,7 +43,8 @@ pub(super) struct Service {
     pub(super) mounts: Vec<(PathBuf, String)>,
     /// Secrets and configs that have no file: path and content.
     pub(super) texts: Vec<(String, String)>,
-    pub(super) named_volumes: Vec<String>,
+    /// The volumes that start empty and that others may mount too: name and target.
+    pub(super) named_volumes: Vec<(String, String)>,
     /// Lines for a shell that prepare its disk.
     pub(super) setup: Vec<String>,
     /// The folders of the programs that its build installed.
@@ -99,6 +102,9 @@ impl Service {
             };
             service.environment = environment;
             service.user = container.user.unwrap_or(stage.user);
+            let rules = &mut service.deployment.rules;
+            rules.stop_signal = rules.stop_signal.take().or(stage.stop_signal);
+            rules.has_init |= command::has_init(&command.concat());
             service.files =
                 service.recipe.iter().flat_map(|recipe| recipe.files(recipe.stages.len() - 1)).collect();
             service.mount(&container.volumes, &command.concat());
@@ -114,6 +120,15 @@ impl Service {
     pub(super) fn role(&self) -> String {
         let role = role_name(&self.name).unwrap_or_else(|| "service".to_owned());
         if role == CLIENT_ROLE { format!("{role}-app") } else { role }
+    }
+
+    /// Notes the values of a `.env` among its files, which its program may read and print.
+    pub(super) fn note_env_file(&self, outside: &Outside) {
+        if let Some(path) = self.find(".env").filter(|path| path.ends_with(".env")) {
+            let file = EnvFile { path: &path, is_raw: false, outer: &|_| None, earlier: &Variables::new() };
+            // The program's library may read more than compose does.
+            let _ = file.read(outside, &mut Vec::new());
+        }
     }
 
     /// The product of its image, if hogwash has an entrypoint for it.
@@ -276,7 +291,9 @@ impl Service {
         for (target, volume) in volumes {
             match volume {
                 // Each node's disk lasts.
-                Volume::Empty { name } => self.named_volumes.extend(name.clone()),
+                Volume::Empty { name } => {
+                    self.named_volumes.extend(name.clone().map(|name| (name, target.clone())))
+                }
                 Volume::Bind(source) => self.bind(source, target, command),
                 Volume::File(source) => secrets.push((source.clone(), target.clone())),
                 Volume::Text(text) => self.texts.push((target.clone(), text.clone())),
@@ -293,11 +310,48 @@ impl Service {
         } else if let Some(template) = variables::template(source).filter(|_| !source.exists()) {
             self.mounts.push((template, target.to_owned()));
         } else if !source.exists() || self.is_data(target, command) {
-            self.left_out.push(format!("what is in `{target}`: it starts empty"));
+            self.named_volumes.extend(
+                (!files::name(target).contains('.'))
+                    .then(|| (source.display().to_string(), target.to_owned())),
+            );
+            self.left_out.extend(source.exists().then(|| format!("what is in `{target}`: it starts empty")));
         } else {
+            // A folder that is only there to be filled, unlike one with sources.
+            let is_marker =
+                |path: &PathBuf| files::name(&path.to_string_lossy()).starts_with(".git") && path.is_file();
+            if source.is_dir() && files::matching(source, "*").iter().all(is_marker) {
+                self.named_volumes.push((source.display().to_string(), target.to_owned()));
+            }
             self.mounts.push((source.to_owned(), target.to_owned()));
         }
     }
+}
+
+/// Refuses services whose roles would have the same name.
+pub(super) fn check_roles(services: &[Service]) -> anyhow::Result<()> {
+    let mut names = BTreeMap::new();
+    for service in services {
+        if let Some(other) = names.insert(service.role(), &service.name) {
+            anyhow::bail!(
+                "the services `{other}` and `{}` would both be the role `{}`: rename one",
+                service.name,
+                service.role()
+            );
+        }
+    }
+    Ok(())
+}
+
+/// The volumes that more than one container mounts.
+pub(super) fn shared_volumes(services: &[Service]) -> BTreeSet<&str> {
+    let mut users = BTreeMap::<&str, u64>::new();
+    for service in services {
+        for (name, _) in &service.named_volumes {
+            let count = users.entry(name).or_default();
+            *count = count.saturating_add(service.deployment.replicas);
+        }
+    }
+    users.into_iter().filter(|(_, count)| *count > 1).map(|(name, _)| name).collect()
 }
 
 /// Whether a bind mount shows a container something of its host.

@@ -1,12 +1,12 @@
 #![expect(clippy::disallowed_methods, reason = "compose files are the machine's")]
 
-use super::variables::{self, interpolated};
+use super::variables::interpolated;
 use super::*;
 use scenarios::scenario::Scenario;
 use std::fs;
 
 /// A folder with the compose file `text` and these files.
-fn folder(text: &str, files: &[(&str, &str)]) -> tempfile::TempDir {
+pub(crate) fn folder(text: &str, files: &[(&str, &str)]) -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     for (name, content) in files.iter().chain(&[("compose.yaml", text)]) {
         let path = folder.path().join(name);
@@ -35,7 +35,7 @@ fn assert_has(text: &str, lines: &[&str]) {
 
 #[test]
 fn override_files_and_included_ones_are_merged_as_compose_does() {
-    let compose = "\u{feff}include: [other/more.yaml]\r\nx-a: &a { restart: always }\r\nx-b: &b { <<: *a, image: redis }\r\nservices:\r\n  one:\r\n    <<: *b\r\n    \
+    let compose = "\u{feff}name: shop\r\ninclude: [other/more.yaml]\r\nx-a: &a { restart: always }\r\nx-b: &b { <<: *a, image: redis }\r\nservices:\r\n  one:\r\n    <<: *b\r\n    \
                    container_name: First\r\n    environment: [A=1, B=$B]\r\n    cap_add: [X]\r\n    volumes: ['./a:/conf']\r\n";
     let overrides = "services:\n  one:\n    environment: { A: 2 }\n    cap_add: !reset []\n    volumes: [{ type: bind, source: b, target: /conf }]\n";
     let more = "services: { two: { image: nginx, volumes: ['./c:/c'], links: ['one:cache'] } }";
@@ -50,7 +50,13 @@ fn override_files_and_included_ones_are_merged_as_compose_does() {
     let text = imported(compose, &files);
     assert_has(
         &text,
-        &["A = \"2\"", "B = \"$x\"", "restart = \"docker\"", "aliases = \"First cache\"", "after = \"one\""],
+        &[
+            "A = \"2\"",
+            "B = \"$x\"",
+            "restart = \"docker\"",
+            "aliases = \"First cache shop-one-{number}\"",
+            "after = \"one\"",
+        ],
     );
     assert_has(&text, &["volumes = \"./b:/conf\"", "volumes = \"./other/c:/c\""]);
 }
@@ -116,13 +122,6 @@ fn others_wait_for_the_port_of_rabbitmq_and_not_for_its_tools() {
 }
 
 #[test]
-fn env_files_have_quotation_marks_comments_and_variables() {
-    let text = "export A=1 # one\nB=\"two\nlines $A\"\nC='$A'\nD=\n# E=5\nF=a#b=c";
-    let values: Vec<String> = variables::parse(text, &variables::Variables::new()).into_values().collect();
-    assert_eq!(values, ["1", "two\nlines 1", "$A", "", "a#b=c"]);
-}
-
-#[test]
 fn a_service_keeps_what_its_compose_file_and_dockerfile_say() {
     let compose = r#"
 name: shop
@@ -145,11 +144,11 @@ services:
     image: postgres:15
     restart: always
     healthcheck: { test: [CMD, pg_isready, -U, postgres] }
-    secrets: [password]
+    secrets: [{ source: db_login, target: password }]
     environment: { POSTGRES_PASSWORD_FILE: /run/secrets/password, POSTGRES_DB: shop }
   admin: { image: adminer }
   seed: { image: "redis", profiles: [seed] }
-secrets: { password: { file: password.txt } }
+secrets: { db_login: { file: password.txt } }
 "#;
     let dockerfile = "FROM python:3 AS base\nWORKDIR /code\nENV FLASK_APP=shop \\\n  MODE=\"a b\"\nCOPY req.txt .\nRUN pip install -r req.txt\nCOPY . .\nCMD flask run\nFROM base AS dev\nENV DEV 1\nFROM scratch\n";
     let files = [
@@ -174,7 +173,8 @@ secrets: { password: { file: password.txt } }
             "DEBUG = \"1\"",
             "DEV = \"1\"",
             "MODE = \"a b\"",
-            "MORE = \"x y\"",
+            "MORE = \"{secret:MORE}\"",
+            "MORE = { env-file = \"./more.env\" }",
             "URL = \"postgres://db/shop\"",
             "run = [\"flask\", \"db upgrade\"]",
             "once = true",
@@ -183,7 +183,7 @@ secrets: { password: { file: password.txt } }
             "# left out without `--build`: pip install -r req.txt",
             "target = \"web\"",
             "port = 8000",
-            "beside = \"postgres://postgres:s3%2Fcret@db:5432/shop\"",
+            "beside = \"postgres://postgres:{secret:db_login|url}@db:5432/shop\"",
             "health = \"pg_isready -U postgres\"",
         ],
     );

@@ -2,66 +2,125 @@
 
 use super::build::tools;
 use super::dockerfile::MACHINE_PATH;
-use super::model::Condition;
-use super::service::Service;
-use super::{Project, outside, workload};
+use super::model::{Condition, Restart};
+use super::service::{self, Service};
+use super::{Project, files, outside, workload};
+use sim::text::escape_placeholders;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+/// The keys of a role in which `{node}` and `{number}` have a meaning.
+const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
+/// Keys with names and paths, which are needed before secrets are filled in.
+const NAMES: &str = "image volumes files folder aliases after networks tmpfs shared restart filesystem user memory domains \
+    stop-signal answers client target replicas absent caches description rules";
+
 /// The scenario file for a place in `folder`.
 pub(super) fn scenario(project: &Project, folder: &Path) -> String {
     let file = project.path.file_name().unwrap_or_default().to_string_lossy();
-    let mut text = format!("# Made by `hogwash import {file}`. This file is yours: change it as you like.\n");
+    let mut text = String::new();
+    comment(
+        &mut text,
+        &format!("Made by `hogwash import {file}`. This file is yours: change it as you like."),
+    );
     let _ = write!(text, "name = {}\nduration = \"30s\"\n", quoted(&project.title));
-    project.absent.iter().for_each(|(_, why)| comment(&mut text, why));
-    let folder = super::files::cleaned(&std::path::absolute(folder.join(".")).unwrap_or_default());
-    for service in &project.services {
-        write_service(&mut text, service, &project.services, &folder);
+    project.absent.iter().for_each(|(_, why)| comment(&mut text, &project.hidden.conceal(why)));
+    let folder = files::whole(folder);
+    let all = &project.services;
+    let around = Around {
+        project,
+        folder: &folder,
+        roles: all.iter().map(Service::role).collect(),
+        shared: service::shared_volumes(all),
+    };
+    for service in all {
+        write_service(&mut text, service, &around);
     }
     text.push_str(&outside::table(project));
     text.push_str("\n[workload]\n");
     for (key, value, why) in workload::keys(project).into_iter().filter(|(key, ..)| key != outside::KEY) {
         comment(&mut text, why);
+        let mut value = concealed(project, &key, value, false);
+        if key == "beside" {
+            // Another password may need the encoding that this one doesn't.
+            value = value.replace("|url}@", "}@").replace("}@", "|url}@");
+        }
         let _ = writeln!(text, "{} = {value}", quoted_key(&key));
     }
-    text
+    let secrets = project.hidden.table(&text, &folder);
+    text + &secrets
+}
+
+/// What all roles are written with.
+struct Around<'a> {
+    project: &'a Project,
+    folder: &'a Path,
+    roles: BTreeSet<String>,
+    /// The volumes that several containers mount.
+    shared: BTreeSet<&'a str>,
+}
+
+/// The TOML `value` of `key` without secrets. If it `is_literal`, what looks like a placeholder is escaped.
+fn concealed(project: &Project, key: &str, value: String, is_literal: bool) -> String {
+    fn change(value: &mut toml::Value, changed: &dyn Fn(&str) -> String) {
+        match value {
+            toml::Value::String(text) => *text = changed(text),
+            toml::Value::Array(items) => items.iter_mut().for_each(|item| change(item, changed)),
+            toml::Value::Table(table) => table.iter_mut().for_each(|(_, item)| change(item, changed)),
+            _ => {}
+        }
+    }
+    let is_name = NAMES.split_whitespace().any(|name| name == key);
+    let Some(before) = value.parse::<toml::Value>().ok().filter(|_| !is_name) else { return value };
+    let mut after = before.clone();
+    change(&mut after, &|text| {
+        let text = project.hidden.conceal(text);
+        if is_literal { escape_placeholders(&text) } else { text }
+    });
+    if after == before { value } else { after.to_string() }
 }
 
 fn comment(text: &mut String, lines: &str) {
     lines.lines().for_each(|line| text.push_str(&format!("# {}\n", line.replace(char::is_control, " "))));
 }
 
-fn write_service(text: &mut String, service: &Service, all: &[Service], folder: &Path) {
+fn write_service(text: &mut String, service: &Service, around: &Around<'_>) {
+    let Around { project, folder, .. } = *around;
     let role = service.role();
     let _ = write!(text, "\n[nodes.{role}]\n");
     let mut keys = program(service, folder);
-    keys.extend(order(service, all));
-    keys.push(("restart", quoted(if service.deployment.is_restarted { "docker" } else { "never" })));
+    keys.extend(order(service, &project.services));
+    keys.extend(rules(service, around));
     keys.extend(
         (service.deployment.replicas != 1).then(|| ("count", service.deployment.replicas.to_string())),
     );
     keys.extend(service.deployment.cores.map(|cores| ("cores", cores.to_string())));
     keys.extend(service.deployment.memory.as_deref().map(|memory| ("memory", quoted(memory))));
-    let aliases: Vec<&String> =
-        service.aliases.iter().filter(|alias| all.iter().all(|other| other.role() != **alias)).collect();
-    keys.extend((!aliases.is_empty()).then(|| ("aliases", listed(&aliases))));
+    let mut aliases: Vec<String> =
+        service.aliases.iter().filter(|alias| !around.roles.contains(*alias)).cloned().collect();
+    aliases.push(format!("{}-{}-{{number}}", project.prefix, service.name));
+    keys.push(("aliases", quoted(&aliases.join(" "))));
     let user = user(service, folder);
     keys.extend(user.iter().flatten().map(|user| ("user", user.to_string())));
     keys.retain(|(key, _)| service.deployment.own.iter().all(|(own, _)| own != key));
-    for (key, value) in keys
-        .into_iter()
-        .chain(service.deployment.own.iter().map(|(key, value)| (key.as_str(), value.clone())))
-    {
+    let keys =
+        keys.into_iter().map(|(key, value)| (key, concealed(project, key, value, FILLED.contains(&key))));
+    let own = service
+        .deployment
+        .own
+        .iter()
+        .map(|(key, value)| (&**key, concealed(project, key, value.clone(), false)));
+    for (key, value) in keys.chain(own) {
         let _ = writeln!(text, "{} = {value}", quoted_key(key));
     }
     let recipe = service.to_build().filter(|_| service.installed.is_none());
     for command in recipe.iter().flat_map(|recipe| recipe.work(recipe.stages.len() - 1)) {
-        comment(text, &format!("left out without `--build`: {command}"));
+        comment(text, &project.hidden.conceal(&format!("left out without `--build`: {command}")));
     }
-    for left in service.left_out.iter().chain(user.as_ref().err()) {
-        comment(text, &format!("left out: {left}"));
+    for left in service.left_out.iter().chain(&service.deployment.ignored).chain(user.as_ref().err()) {
+        comment(text, &project.hidden.conceal(&format!("left out: {left}")));
     }
     if !service.environment.is_empty() {
         let _ = write!(text, "\n[nodes.{role}.env]\n");
@@ -69,8 +128,41 @@ fn write_service(text: &mut String, service: &Service, all: &[Service], folder: 
     for (name, value) in &service.environment {
         let value =
             if name == "PATH" && service.archive.is_none() { path(service, value) } else { value.clone() };
+        let value = escape_placeholders(&project.hidden.conceal_variable(name, &value));
         let _ = writeln!(text, "{} = {}", quoted_key(name), quoted(&value));
     }
+}
+
+/// The keys that say what the engine does with the container.
+fn rules(service: &Service, around: &Around<'_>) -> Vec<(&'static str, String)> {
+    let rules = &service.deployment.rules;
+    let (restart, limit) = match rules.restart {
+        Restart::Never => ("never", 0),
+        Restart::Always => ("docker", 0),
+        Restart::OnFailure(limit) => ("on-failure", limit),
+    };
+    let is_shared = |(name, _): &&(String, String)| around.shared.contains(name.as_str());
+    let volume = |(name, target): &(String, String)| {
+        format!("{}:{target}", files::relative(Path::new(name), around.folder))
+    };
+    let shared: Vec<String> = service.named_volumes.iter().filter(is_shared).map(volume).collect();
+    let list = |words: &[String]| (!words.is_empty()).then(|| listed(words));
+    let keys = [
+        ("container", Some("true".to_owned())),
+        ("restart", Some(quoted(restart))),
+        ("restart-limit", (limit > 0).then(|| limit.to_string())),
+        ("stop-signal", rules.stop_signal.as_deref().map(quoted)),
+        ("stop-grace", rules.stop_grace.map(duration)),
+        ("init", rules.has_init.then(|| "true".to_owned())),
+        ("networks", list(&rules.networks).filter(|_| rules.networks != ["default"])),
+        ("tmpfs", list(&rules.tmpfs)),
+        ("shared", list(&shared)),
+    ];
+    keys.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
+}
+
+fn duration(time: std::time::Duration) -> String {
+    quoted(&sim::duration_text::format(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)))
 }
 
 /// The keys that say what runs, and with which files.
@@ -84,12 +176,7 @@ fn program(service: &Service, folder: &Path) -> Vec<(&'static str, String)> {
     {
         "python3".clone_into(&mut command[0]);
     }
-    let relative = |path: &Path| {
-        path.strip_prefix(folder)
-            .map_or(path.to_owned(), |below| Path::new(".").join(below))
-            .display()
-            .to_string()
-    };
+    let relative = |path: &Path| files::relative(path, folder);
     if let Some(archive) = &service.archive {
         keys.push(("image", quoted(&relative(archive))));
     } else if service.known().is_some() {
@@ -124,20 +211,20 @@ fn program(service: &Service, folder: &Path) -> Vec<(&'static str, String)> {
 fn order(service: &Service, all: &[Service]) -> Vec<(&'static str, String)> {
     let mut keys = Vec::new();
     let is_awaited = |condition| {
-        all.iter().any(|other| other.deployment.after.contains(&(service.name.clone(), condition)))
+        let mut awaited = all.iter().flat_map(|other| &other.deployment.after);
+        awaited.any(|(name, how)| *how == condition && *name == service.name)
     };
     if is_awaited(Condition::Completed) {
         keys.push(("once", "true".to_owned()));
     } else {
         let is_server = service.runs_server() || service.is_published;
         keys.extend(workload::port(service).filter(|_| is_server).map(|port| ("ready", port.to_string())));
-        keys.extend(
-            service
-                .health
-                .as_deref()
-                .filter(|_| is_awaited(Condition::Healthy))
-                .map(|check| ("health", quoted(check))),
-        );
+        if let Some(check) = service.health.as_deref().filter(|_| is_awaited(Condition::Healthy)) {
+            let rules = &service.deployment.rules;
+            keys.push(("health", quoted(check)));
+            keys.extend(rules.health_timeout.map(|time| ("health-timeout", duration(time))));
+            keys.extend(rules.health_within.map(|time| ("health-within", duration(time))));
+        }
     }
     let awaited =
         all.iter().filter(|other| service.deployment.after.iter().any(|(name, _)| *name == other.name));
@@ -179,7 +266,7 @@ pub(super) fn quoted(text: &str) -> String {
     toml::Value::String(text.to_owned()).to_string()
 }
 
-fn quoted_key(text: &str) -> String {
+pub(super) fn quoted_key(text: &str) -> String {
     let is_plain = !text.is_empty()
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');
     if is_plain { text.to_owned() } else { serde_json::to_string(text).expect("a text is JSON") }

@@ -89,7 +89,7 @@ fn plan(root: &Section<'_>, stack: &dyn Stack) -> Option<Plan> {
     let expect = expectations(root);
     let objectives = objectives(root);
     let settings = settings(root, "settings", stack);
-    let usual = usual(root);
+    let (usual, secrets) = (usual(root), crate::secrets::read(root));
     let duration_ns = duration.as_ref().map(|duration| *duration.get_ref());
     let workload = workload(root, duration_ns);
     let network = part(root, "network", "the network").and_then(|section| overlay(&section, true));
@@ -125,6 +125,7 @@ fn plan(root: &Section<'_>, stack: &dyn Stack) -> Option<Plan> {
         objectives,
         settings,
         usual,
+        secrets,
         workload: workload?,
         network: network?,
         disk: disk?,

@@ -51,6 +51,7 @@ pub fn keys(stack: &dyn Stack) -> Vec<Key> {
             settings.clone(),
             "settings = { \"queue.lease\" = \"5s\" }",
         ),
+        secrets(),
         network(),
         disk(),
         byte_scale(),
@@ -74,6 +75,39 @@ pub fn keys(stack: &dyn Stack) -> Vec<Key> {
         ),
         variant(stack, settings),
     ]
+}
+
+fn secrets() -> Key {
+    let text = |name, why, example| key(name, why, Shape::Text, example);
+    let keys = vec![
+        text("file", "the file that holds only this value", "file = \"password.txt\""),
+        text(
+            "env-file",
+            "the env file with its variable; by default the environment has it",
+            "env-file = \".env\"",
+        ),
+        text("variable", "its variable, if that has another name", "variable = \"DB_PASSWORD\""),
+        key(
+            "raw",
+            "whether the env file has neither quotation marks nor variables",
+            Shape::Flag,
+            "raw = true",
+        ),
+        key(
+            "password",
+            "whether logs hide it even if it is short or one word",
+            Shape::Flag,
+            "password = true",
+        ),
+        key(
+            "with",
+            "variables that its line in the env file uses",
+            Shape::Map(Box::new(Shape::Text)),
+            "with = { HOST = \"db\" }",
+        ),
+    ];
+    let why = "values that other keys refer to as `{secret:NAME}`, and that stay out of plans and logs";
+    key("secrets", why, Shape::Map(Box::new(Shape::Table(keys))), "secrets.TOKEN = { env-file = \".env\" }")
 }
 
 fn network() -> Key {

@@ -115,6 +115,7 @@ fn bare(stack: &dyn Stack) -> Scenario {
         disk: sim::plan::DiskPlan::default(),
         byte_scale: 1,
         settings: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         faults: Vec::new(),
         expect: BTreeMap::new(),
         objectives: sim::plan::Objectives::default(),

@@ -6,9 +6,9 @@ use serde_json::Value;
 
 /// The answers in a file that `survive --json FILE` wrote.
 pub fn read(text: &str) -> Result<Vec<Answer>> {
-    let lines = text.trim_start_matches('\u{feff}').lines().filter(|line| !line.trim().is_empty());
-    let values =
-        lines.map(serde_json::from_str::<Value>).collect::<Result<Vec<_>, _>>().context("not JSON lines")?;
+    // A formatter may have given each object several lines.
+    let values = serde_json::Deserializer::from_str(text.trim_start_matches('\u{feff}')).into_iter::<Value>();
+    let values = values.collect::<Result<Vec<_>, _>>().context("not JSON lines")?;
     let answers = values.into_iter().filter(|value| value["type"] == "answer");
     let answers: Vec<Answer> =
         answers.map(|value| serde_json::from_value(value).context("not an answer")).collect::<Result<_>>()?;

@@ -173,6 +173,10 @@ impl Case<'_> {
             evidence.extend(
                 unsynced.map(|(node, bytes)| format!("{node} loses {bytes} bytes that it hadn't synced")),
             );
+            evidence.extend(seen.overstayed.iter().filter(|(node, _)| nodes.contains(&node)).map(|(node, grace_ns)| {
+                let grace = sim::duration_text::format(*grace_ns);
+                format!("{node} is killed {grace} after its stop signal, which it ignores or needs more time for")
+            }));
             if evidence.is_empty() {
                 evidence.extend(self.quotes());
             }

@@ -30,6 +30,26 @@ impl Journal {
         text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
 
+    /// The journal for the present content of the files that `plan` names, but for those that the survey has `written`.
+    /// Also returns whether there was one for other content, which is removed.
+    #[must_use]
+    pub fn for_files(self, plan: &Plan, written: &[&Path]) -> (Self, bool) {
+        let files = super::inputs::digest(plan, written).to_string();
+        let path = self.path.with_extension(format!("{}.jsonl", &files[..8]));
+        let all = self
+            .path
+            .parent()
+            .into_iter()
+            .flat_map(Path::read_dir)
+            .flatten()
+            .flatten()
+            .map(|file| file.path());
+        let stale = all
+            .filter(|other| *other != path && other.with_extension("").file_stem() == self.path.file_stem());
+        let removed = stale.filter(|other| fs::remove_file(other).is_ok()).count();
+        (Self { path }, removed > 0)
+    }
+
     /// Appends an answer.
     pub fn add(&self, answer: &Answer) -> std::io::Result<()> {
         self.path.parent().map_or(Ok(()), fs::create_dir_all)?;

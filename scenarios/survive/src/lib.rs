@@ -11,6 +11,7 @@ pub mod baseline;
 pub mod cause;
 mod certificates;
 pub mod finding;
+mod inputs;
 pub mod journal;
 mod logs;
 pub mod question;

@@ -5,14 +5,17 @@ use programs::catalog::{Instance, Kind};
 use serde::{Deserialize, Serialize};
 use sim::fault::On;
 use sim::plan::Plan;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How long Docker lets a container stop.
+const STOP_GRACE_NS: u64 = 10 * super::SECOND_NS;
 
 /// Who starts a process again after it has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Restart {
     /// A supervisor that never gives up, as Docker's and Kubernetes'.
     Always,
-    /// A supervisor that gives up after some starts, as systemd.
+    /// A supervisor that gives up after some starts or a clean exit, as systemd and `on-failure`.
     Limited,
     /// Nobody.
     Never,
@@ -44,15 +47,21 @@ pub struct Role {
     pub(crate) after: Vec<String>,
     pub(crate) run: String,
     pub(crate) env: String,
+    /// `run` and `env` with the values of secrets, which must reach no plan.
+    pub(crate) revealed_run: String,
+    pub(crate) revealed_env: String,
+    /// How long it may take to stop, if no fault decides that.
+    pub(crate) stop_grace_ns: Option<u64>,
     pub(crate) bad_env: String,
     pub(crate) has_next_version: bool,
 }
 
 impl Role {
-    fn read(plan: &Plan, name: &str) -> Self {
+    fn read(plan: &Plan, revealed: &BTreeMap<String, String>, name: &str) -> Self {
         let key = |key: &str| setting(plan, &format!("{name}.{key}"));
         let words = |name: &str| key(name).split_whitespace().map(str::to_owned).collect();
-        let instance = Instance::of_role(&plan.settings, name);
+        let instance = Instance::of_role(revealed, name);
+        let clear = |key: &str| revealed.get(&format!("{name}.{key}")).cloned().unwrap_or_default();
         let is_cache = |kind: Kind| kind == Kind::Cache || kind.holds_data() && name.contains("cache");
         Self {
             name: name.to_owned(),
@@ -65,7 +74,7 @@ impl Role {
             is_once: key("once") == "true",
             restart: match key("restart") {
                 "never" => Restart::Never,
-                "systemd" => Restart::Limited,
+                "systemd" | "on-failure" => Restart::Limited,
                 _ => Restart::Always,
             },
             start_ns: sim::duration_text::parse(key("start")).ok(),
@@ -73,6 +82,11 @@ impl Role {
             after: words("after"),
             run: key("run").to_owned(),
             env: key("env").to_owned(),
+            revealed_run: clear("run"),
+            revealed_env: clear("env"),
+            stop_grace_ns: sim::duration_text::parse(key("stop-grace"))
+                .ok()
+                .or((key("container") == "true").then_some(STOP_GRACE_NS)),
             bad_env: key("bad-env").to_owned(),
             has_next_version: !key("next").is_empty(),
         }
@@ -116,9 +130,9 @@ impl Role {
 
 /// All roles but that of the clients, in the order of their nodes.
 pub fn all(plan: &Plan) -> Vec<Role> {
-    let mut known = BTreeSet::new();
+    let (mut known, revealed) = (BTreeSet::new(), plan.revealed_settings());
     let nodes = plan.nodes.iter().filter(|node| !node.is_client() && known.insert(&node.role));
-    nodes.map(|node| Role::read(plan, &node.role)).collect()
+    nodes.map(|node| Role::read(plan, &revealed, &node.role)).collect()
 }
 
 /// The roles that serve: neither programs that run once, nor those in `idle`.
@@ -158,8 +172,8 @@ pub(crate) fn guessed_links(roles: &[Role]) -> BTreeSet<Link> {
     let names = |one: &Role, other: &Role| {
         // Stores often share an env file with their users.
         one.after.contains(&other.name)
-            || other.position_in(&one.run).is_some()
-            || !one.is_store() && other.position_in(&one.env).is_some()
+            || other.position_in(&one.revealed_run).is_some()
+            || !one.is_store() && other.position_in(&one.revealed_env).is_some()
     };
     let is_unnamed = |store: &Role| roles.iter().all(|one| one.name == store.name || !names(one, store));
     let uses = |(one, other): &(&Role, &Role)| {

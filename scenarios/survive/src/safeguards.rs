@@ -53,14 +53,19 @@ impl Safeguard {
     fn ask_for_durability(&mut self, product: &Product, plan: &Plan) {
         let Some(option) = product.durable_option.map(|option| option.option) else { return };
         let (mut roles, mut is_changed) = (Vec::new(), false);
+        let mask = sim::secrets::Mask::of(&plan.secrets);
         for (name, text) in &plan.settings {
             let role = name.strip_suffix(".env");
             let words = programs::words(text)
                 .filter(|_| role.is_some() || name == stores::BESIDE)
                 .unwrap_or_default();
-            if words.iter().any(|word| product.durable_url(word).is_some()) {
-                let changed =
-                    words.iter().map(|word| product.durable_url(word).unwrap_or_else(|| word.clone()));
+            // A secret may hold the whole URL.
+            let durable = |word: &String| {
+                let revealed = mask.reveal(word);
+                Some(format!("{word}{}", product.durable_url(&revealed)?.strip_prefix(&revealed)?))
+            };
+            if words.iter().any(|word| durable(word).is_some()) {
+                let changed = words.iter().map(|word| durable(word).unwrap_or_else(|| word.clone()));
                 let quoted = changed.map(|word| if role.is_some() { sim::text::quoted(&word) } else { word });
                 self.settings.push((name.clone(), quoted.collect::<Vec<_>>().join(" ")));
                 roles.extend(role);

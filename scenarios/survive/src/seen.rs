@@ -42,6 +42,8 @@ pub(crate) struct Seen {
     pub(crate) data: Vec<(Store, Summary)>,
     /// The bytes that weren't synced when their node lost power, by node.
     pub(crate) unsynced: Vec<(String, u64)>,
+    /// The nodes whose process was killed after its grace period, with that period.
+    pub(crate) overstayed: Vec<(String, u64)>,
     /// The processes that ended by themselves, and all that are down at the end.
     pub(crate) endings: Vec<Ending>,
     pub(crate) down: Vec<Ending>,
@@ -150,6 +152,7 @@ impl Watching {
         match &event.fact {
             Fact::FaultEffect { times: 0, .. }
             | Fact::DiskLoss { .. }
+            | Fact::Overstay { .. }
             | Fact::Uses { .. }
             | Fact::Discover { .. }
             | Fact::Lesson { .. }
@@ -264,6 +267,9 @@ impl Watching {
             match &event.fact {
                 Fact::RunError { reason } => drop(seen.error.get_or_insert_with(|| reason.clone())),
                 _ if event.at_ns < window.from_ns => {}
+                Fact::Overstay { grace_ns } => {
+                    seen.overstayed.push((self.logs.node_of(event).to_owned(), *grace_ns))
+                }
                 Fact::LoggedOut { .. } => seen.is_logged_out = true,
                 Fact::Unanswered { request } => drop(seen.poison.get_or_insert_with(|| request.clone())),
                 Fact::DiskLoss { unsynced_bytes: bytes @ 1.., .. } => {

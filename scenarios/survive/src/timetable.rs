@@ -15,6 +15,8 @@ use std::time::Duration;
 const SETTLE_NS: u64 = 2 * CALM_NS;
 /// Time between questions, in which the requests of one end.
 const GAP_NS: u64 = SECOND_NS;
+/// A process that takes longer to stop counts as not back.
+const GRACE_MAX_NS: u64 = 120 * SECOND_NS;
 /// A power loss follows a second's requests within this time, since some stores lose only their last moment's writes.
 const RUSH_NS: u64 = SECOND_NS / 20;
 
@@ -34,6 +36,16 @@ pub(crate) fn round_ns(plan: &Plan) -> u64 {
     u64::try_from(Duration::from_secs_f64(seconds).as_nanos()).unwrap_or_default()
 }
 
+/// When the processes that `question` asks to stop are gone at the latest, from its start.
+fn stopped_ns(question: &Question, roles: &[roles::Role]) -> u64 {
+    let ends = question.harms.iter().filter_map(|harm| {
+        let Inject::GracefulStop(stop) = &harm.inject else { return None };
+        let stopped = roles.iter().filter(|role| role.nodes.iter().any(|node| stop.nodes.contains(node)));
+        Some(harm.after_ns + stopped.filter_map(|role| role.stop_grace_ns).max()?.min(GRACE_MAX_NS))
+    });
+    ends.max().unwrap_or(0)
+}
+
 /// The run that asks `questions`, of a system that is ready after `ready_ns`. After each, users get at least `wait_ns` to recover.
 pub(crate) fn plan(base: &Plan, questions: &[&Question], ready_ns: u64, wait_ns: u64) -> (Plan, Vec<Slot>) {
     let mut plan = base.clone();
@@ -47,7 +59,7 @@ pub(crate) fn plan(base: &Plan, questions: &[&Question], ready_ns: u64, wait_ns:
     let (mut slots, mut at_ns) = (Vec::new(), ready_ns + round_ns + 2 * SECOND_NS);
     for (number, question) in questions.iter().enumerate() {
         let healed_ns = at_ns + question.length_ns;
-        let to_ns = healed_ns + wait_ns.max(SETTLE_NS) + round_ns;
+        let to_ns = healed_ns.max(at_ns + stopped_ns(question, &roles)) + wait_ns.max(SETTLE_NS) + round_ns;
         let fault = u32::try_from(plan.faults.len()).ok().filter(|_| !question.harms.is_empty());
         for (part, harm) in question.harms.iter().enumerate() {
             let start_ns = at_ns + harm.after_ns;

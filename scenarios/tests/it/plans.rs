@@ -124,6 +124,7 @@ fn plans() -> impl Strategy<Value = Plan> {
                 network: NetworkPlan { jitter: rate_per_s, ..NetworkPlan::default() },
                 disk: DiskPlan { queue_depth: 7, ..DiskPlan::default() },
                 usual: BTreeMap::new(),
+                secrets: BTreeMap::new(),
                 byte_scale: 1,
                 nodes: nodes.clone(),
                 faults: faults

@@ -50,6 +50,7 @@ const OF_THE_WORLD: &[&str] = &[
     "end",
     "set-off",
     "await",
+    "overstay",
     "ready",
     "value",
     "killed",

@@ -71,6 +71,7 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
     watch_idle(app, IDLE[1], &mut noise).await.map_err(Unlearned::Down)?;
     conclude(app, &mut learned, &all, noise, &start);
     if let Some(text) = settings::file(&app.deployment, settings::RULES).map_err(Unlearned::Unusable)? {
+        let text = sim::node::with_mask(|mask| mask.reveal(&text));
         learned.obey(&text).map_err(Unlearned::Unusable)?;
     }
     Ok(learned)

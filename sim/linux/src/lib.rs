@@ -25,7 +25,7 @@ use elsewhere as machine;
 #[cfg(not(live))]
 pub use machine::{check_in_image, check_start, command_in_image, complete_in_image, rehearse};
 pub use refusal::Refusal;
-pub use signal::signal_name;
+pub use signal::{signal_name, signal_number};
 
 #[cfg(not(live))]
 pub use sim::fs::FileSystem;
@@ -55,6 +55,12 @@ pub struct Program {
     pub folder: Option<String>,
     /// The number of the signal that asks it to stop; by default SIGTERM.
     pub stop_signal: Option<i32>,
+    /// Whether it ignores that signal unless it handles it, as the first process of a container does.
+    pub is_init: bool,
+    /// Folders that are empty at each start.
+    pub tmpfs: Vec<String>,
+    /// Volumes that it shares with other nodes: the name of each, and its folder here.
+    pub shared: Vec<(String, String)>,
     /// What its disk keeps at a power loss; by default as ext4.
     #[cfg(not(live))]
     pub file_system: Option<FileSystem>,

@@ -75,6 +75,7 @@ async fn live(
     supported()?;
     cores::settle();
     let disk = disk::Disk::of_this_node(&program).await?;
+    disk.mount(&program)?;
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     let running = Running(host.clone());
@@ -90,7 +91,7 @@ async fn live(
         }
         if !asked && stopping.as_mut().poll(context).is_ready() {
             asked = true;
-            host.ask_to_stop(program.stop_signal.unwrap_or(libc::SIGTERM));
+            host.ask_to_stop(program.stop_signal.unwrap_or(libc::SIGTERM), program.is_init);
         }
         host.changes.add(context.waker());
         Poll::Pending

@@ -157,6 +157,8 @@ pub struct Product {
     configured_port: fn(&Config) -> Option<u16>,
     /// Where its images keep their data.
     pub data_folders: &'static [&'static str],
+    /// Where its entrypoint keeps that data on the host's package, if that is elsewhere.
+    pub(crate) own_data_folder: Option<&'static str>,
     /// Its configuration files, if it is a web server.
     pub sites: Option<Sites>,
     /// The user that it runs as, if it refuses to run as root.
@@ -205,6 +207,7 @@ impl Product {
             port: 0,
             configured_port: |_| None,
             data_folders: &[],
+            own_data_folder: None,
             sites: None,
             user: None,
             is_database: false,

@@ -13,8 +13,7 @@ pub(crate) struct Target<'a> {
 impl Target<'_> {
     /// Replaces `{node}` and `{number}` in `text`.
     pub(crate) fn fill(&self, text: &str) -> String {
-        let number = self.node.rsplit('-').next().unwrap_or_default();
-        text.replace("{node}", self.node).replace("{number}", number)
+        sim::text::fill_placeholders(text, self.node)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Health checks: a command that runs beside a program until it first succeeds, and for which other roles wait.
 
 use crate::catalog::{Config, Product};
-use sim::stack::{Deployment, FILES, IMAGE, RUN};
+use sim::stack::{Deployment, FILES, IMAGE, RUN, is_image_path};
 use sim::time;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -13,17 +13,23 @@ const HEALTH: &str = "health";
 const HEALTHY: &str = "hogwash: the health check is over";
 const POLL: Duration = Duration::from_millis(20);
 
-/// Repeats the check `$1` in the background, and runs the rest. An image may have programs that this machine lacks.
+/// Repeats the check `$1` in the background, and runs the rest. `$2` has the seconds that one try may take, the number of tries,
+/// and whether a missing program skips the check: an image may have programs that the host lacks.
 const WATCH: &str = r#"
-check=$1; shift
+check=$1 limits=$2; shift 2
 ( (
   # Where our entrypoint of `postgres` has its socket, and where others do.
   export PGHOST="${PGHOST:-/tmp,/var/run/postgresql}"
-  tries=0
+  set -- $limits
+  tries=0 limit=
+  if [ $1 != 0 ] && command -v timeout >/dev/null; then limit="timeout -s KILL $1"; fi
   while sleep 1; do
-    if said=$(sh -c "$check" 2>&1); then break; fi
-    case "$said" in *": not found"*) echo "hogwash: the health check is skipped: $said"; break ;; esac
+    said=$($limit sh -c "$check" 2>&1) && break
+    case "$3 $? $said" in
+      "true 127 "* | true*"sh: "[0-9]*": not found"*) echo "hogwash: the health check is skipped: $said"; break ;;
+    esac
     tries=$((tries + 1))
+    if [ $tries = $2 ]; then echo "hogwash: error: unhealthy after $2 s, so nothing that waits for it starts: \`$check\`: $said"; exit; fi
     if [ $tries = 20 ]; then echo "hogwash: error: the health check \`$check\` fails: $said"; fi
   done
   echo "hogwash: the health check is over"
@@ -55,19 +61,26 @@ fn check<'a>(deployment: &'a Deployment, role: &str, node: &str) -> Option<&'a s
 
 /// The command `words`, with the health check of `node` beside it unless that has passed, and its role's `leader`.
 pub(crate) fn watched(words: Vec<String>, deployment: &Deployment, role: &str, node: &str) -> Vec<String> {
-    let beside = |words: Vec<String>, script: &str, line: Option<&str>| match line {
-        Some(line) => {
-            ["sh", "-c", script, "start", line].map(str::to_owned).into_iter().chain(words).collect()
-        }
-        None => words,
+    let option = |key| deployment.program(role, key).unwrap_or_default();
+    let beside = |words: Vec<String>, script: &str, arguments: &[&str]| {
+        ["sh", "-c", script, "start"]
+            .iter()
+            .chain(arguments)
+            .map(|word| (*word).to_owned())
+            .chain(words)
+            .collect()
     };
-    let leader = deployment.program(role, "leader").filter(|line| !line.trim().is_empty());
-    beside(beside(words, LEADER, leader), WATCH, check(deployment, role, node))
+    let words =
+        if option("leader").trim().is_empty() { words } else { beside(words, LEADER, &[option("leader")]) };
+    let Some(check) = check(deployment, role, node) else { return words };
+    let [timeout, within] = ["health-timeout", "health-within"]
+        .map(|key| sim::duration_text::parse(option(key)).unwrap_or(0).div_ceil(1_000_000_000));
+    beside(words, WATCH, &[check, &format!("{timeout} {within} {}", !is_image_path(option(IMAGE)))])
 }
 
 /// The command `words` without its health check.
 pub(crate) fn unwatched(words: &[String]) -> &[String] {
-    if words.get(2).is_some_and(|word| word == WATCH) { &words[5..] } else { words }
+    if words.get(2).is_some_and(|word| word == WATCH) { &words[6..] } else { words }
 }
 
 /// The current node needs no check any more, since its program has done its work.

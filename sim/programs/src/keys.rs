@@ -7,7 +7,7 @@ use sim::stack::{FILE_SYSTEM, FILES, IMAGE, RESTART, RUN, Setting, SettingKind};
 pub(crate) const PROGRAM: &[Setting] = &[
     text(
         RUN,
-        "the command that each node runs; `{node}` is the node's name, `{number}` its number in its role",
+        "the command that each node runs; `{node}` is the node's name, `{number}` its number in its role; `{!node}` is the text `{node}`",
     ),
     text(
         IMAGE,
@@ -47,8 +47,45 @@ pub(crate) const PROGRAM: &[Setting] = &[
     },
     Setting::choice(
         RESTART,
-        "who starts a process again that ended by itself: `kubernetes` and `docker` wait ever longer, `systemd` gives up after 5 starts in 10 s",
-        &["kubernetes", "docker", "systemd", "never"],
+        "who starts a process again that ended by itself: `kubernetes` and `docker` wait ever longer, `systemd` gives up after 5 starts in 10 s, `on-failure` is `docker` unless the exit code is 0",
+        &["kubernetes", "docker", "on-failure", "systemd", "never"],
+    ),
+    Setting {
+        name: "restart-limit",
+        why: "how often `on-failure` starts it again; 0: without limit",
+        default: "0",
+        kind: SettingKind::Number { least: 0, most: 1_000_000 },
+    },
+    text(
+        "stop-signal",
+        "the signal that asks it to stop, such as `SIGQUIT`; by default that of its image, or `SIGTERM`",
+    ),
+    Setting {
+        name: "stop-grace",
+        why: "how long it may take to stop before it is killed; without it, 10 s for a container, and else the fault's `grace`",
+        default: "10s",
+        kind: SettingKind::Duration,
+    },
+    Setting {
+        name: "container",
+        why: "whether Docker's rules apply: its names resolve only while it runs, and it ignores a stop signal that it doesn't handle",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
+    Setting {
+        name: "init",
+        why: "whether a container has an init process, so that a stop signal ends a program that doesn't handle it",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
+    text(
+        "networks",
+        "the networks of a container, separated by spaces; it reaches only the containers in one of them",
+    ),
+    text("tmpfs", "folders that are empty at each start, separated by spaces"),
+    text(
+        "shared",
+        "folders whose files all nodes with the same volume see: `VOLUME:TARGET`, separated by spaces",
     ),
     Setting::choice(
         FILE_SYSTEM,
@@ -75,12 +112,27 @@ pub(crate) const PROGRAM: &[Setting] = &[
         "health",
         "a line for a shell that succeeds once the program is ready; roles with `after` wait for it",
     ),
+    Setting {
+        name: "health-timeout",
+        why: "after how long a run of `health` counts as failed; 0s: never",
+        default: "0s",
+        kind: SettingKind::Duration,
+    },
+    Setting {
+        name: "health-within",
+        why: "after how long without a success of `health` it is unhealthy, and roles that wait for it don't start; 0s: never",
+        default: "0s",
+        kind: SettingKind::Duration,
+    },
     text(
         "leader",
         "a line for a shell that succeeds only on the role's leader; it runs on each node every second, for `leader-of`",
     ),
     text("texts", "small files on its disk, such as secrets: a table of their content by path"),
-    text("aliases", "further host names of the role, separated by spaces"),
+    text(
+        "aliases",
+        "further host names of the role, separated by spaces; one with `{number}` names a single node",
+    ),
     Setting {
         name: outside::KEY,
         why: "whether it runs no program, and answers HTTP, HTTPS and SMTP for every host name outside the system",

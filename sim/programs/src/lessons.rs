@@ -4,6 +4,7 @@ use crate::{Alone, End, Hosting, Line, Program};
 use effects::{Learned, Lesson, Unlearned};
 use sim::history::{Event, Fact, Observer};
 use sim::plan::Plan;
+use sim::secrets::Mask;
 use sim::stack::Deployment;
 use sim::world::{self, Limits};
 use std::path::{Path, PathBuf};
@@ -74,8 +75,14 @@ fn learned(plan: Plan, folders: &[PathBuf], stop: Option<&Arc<AtomicBool>>) -> L
     }
     let (stack, heard) = (Arc::new(Hosting::new(Alone, folders.to_vec())), Arc::new(Mutex::new(None)));
     let limits = Limits { stop: stop.cloned(), ..Limits::default() };
-    world::run_within(&plan, stack, None, vec![Box::new(Pupil(heard.clone()))], limits)
-        .map_err(|error| Unlearned::Unusable(format!("all its servers must be programs: {error}")))?;
+    world::run_within(
+        &plan,
+        stack,
+        None,
+        vec![Box::new(Pupil(heard.clone(), Mask::of(&plan.secrets)))],
+        limits,
+    )
+    .map_err(|error| Unlearned::Unusable(format!("all its servers must be programs: {error}")))?;
     let lesson = heard.lock().unwrap_or_else(PoisonError::into_inner).take();
     let lesson: Lesson =
         lesson.ok_or_else(|| Unlearned::Down("the run without faults didn't end".to_owned()))?;
@@ -84,12 +91,13 @@ fn learned(plan: Plan, folders: &[PathBuf], stop: Option<&Arc<AtomicBool>>) -> L
     lesson
 }
 
-struct Pupil(Arc<Mutex<Option<Lesson>>>);
+struct Pupil(Arc<Mutex<Option<Lesson>>>, Mask);
 
 impl Observer for Pupil {
     fn observe(&mut self, event: &Event) {
         if let Fact::Lesson { json } = &event.fact {
-            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = serde_json::from_str(json).ok();
+            *self.0.lock().unwrap_or_else(PoisonError::into_inner) =
+                serde_json::from_str(&self.1.reveal(json)).ok();
         }
     }
 }

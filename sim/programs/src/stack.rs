@@ -1,5 +1,6 @@
 //! Adds unedited programs to any stack: they run on the nodes of the roles that have a command in the scenario.
 
+mod container;
 mod life;
 mod program;
 mod stand_in;
@@ -11,25 +12,14 @@ use crate::lessons;
 use crate::starts::{Extent, Preparation, Starts};
 use program::Keys;
 use sim::fs::FileSystem;
-use sim::node::{self, Restart};
+use sim::node;
 use sim::plan::{NodePlan, Plan};
 use sim::stack::{
-    CannotRun, Client, Deployment, FILE_SYSTEM, PROGRAMS, Prepared, Process, RESTART, RUN, Role, Setting,
-    Stack, Task,
+    CannotRun, Client, Deployment, FILE_SYSTEM, PROGRAMS, Prepared, Process, RUN, Role, Setting, Stack, Task,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
-
-/// Docker's supervisor: after 100 ms, 200 ms … 1 min. A run of 10 s resets it.
-const DOCKER: Restart = Restart {
-    first: Duration::from_millis(100),
-    next: Duration::from_millis(200),
-    most: Duration::from_secs(60),
-    forgives_after: Duration::from_secs(10),
-    gives_up_after: None,
-};
 
 /// A stack whose nodes all run programs.
 pub struct Alone;
@@ -139,10 +129,7 @@ impl<S: Stack> Stack for Hosting<S> {
 
     fn boot(&self, process: Process) -> Task {
         let role = &process.node.role;
-        let restart = process.deployment.program(role, RESTART).and_then(|name| match name {
-            "docker" => Some(DOCKER),
-            name => Restart::named(name),
-        });
+        let restart = container::restart(&process.deployment, role);
         let file_system = process.deployment.program(role, FILE_SYSTEM).and_then(FileSystem::named);
         let program = self.keys(&process.deployment, &process.node).program(Extent::Whole);
         let process: Task = match program {

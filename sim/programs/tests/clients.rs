@@ -50,6 +50,7 @@ fn plan(seed: u64, stores: u32, settings: &[(&str, &str)], faults: Vec<Inject>) 
         network: NetworkPlan::default(),
         disk: DiskPlan::default(),
         usual: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         byte_scale: 1,
         nodes: stores.chain([node("client-1".to_owned(), CLIENT_ROLE)]).collect(),
         faults: (0..).zip(faults).map(fault).collect(),

@@ -52,6 +52,12 @@ macro_rules! facts {
                 match self { $(Self::$name { $($field),* } => vec![$((stringify!($field), $field.show())),*],)+ }
             }
 
+            /// Calls `change` with each of its texts.
+            pub(crate) fn change_texts(&mut self, change: &mut dyn FnMut(&mut String)) {
+                let mut visit = |field: &mut dyn std::any::Any| field.downcast_mut().map(&mut *change);
+                match self { $(Self::$name { $($field),* } => { $(visit($field);)* })+ }
+            }
+
             pub(super) fn put_fields(&self, bytes: &mut Vec<u8>) {
                 match self { $(Self::$name { $($field),* } => { bytes.push($code); $($field.put(bytes);)* })+ }
             }
@@ -136,6 +142,11 @@ facts! {
         times: u64,
         /// The effect in words, such as `refused 14 writes`; empty if it had none.
         effect: String
+    }
+    /// The node's process is killed, since it hasn't ended within its grace period.
+    Overstay = 201 "overstay" {
+        /// The time since its stop signal, in nanoseconds.
+        grace_ns: u64
     }
     /// A node waits until the program of another node answers on a port.
     Await = 13 "await" {

@@ -56,6 +56,9 @@ impl Fact {
             Self::LoggedOut {} => LOGGED_OUT.to_owned(),
             Self::Unanswered { request } => format!("{UNANSWERED}{request}`"),
             Self::Complete {} => COMPLETE.to_owned(),
+            Self::Overstay { grace_ns } => {
+                format!("killed {} after its stop signal", crate::duration_text::format(*grace_ns))
+            }
             Self::InvalidFact { why, line } => format!("{INVALID}{why}: {line}"),
             Self::Unsupported { caller, call, program, effect } => {
                 format!("{caller} calls `{call}` in {program}{UNSUPPORTED}{effect}")

@@ -77,6 +77,7 @@ pub(super) fn plan(seed: u64) -> Plan {
         network: NetworkPlan::default(),
         disk: DiskPlan::default(),
         usual: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         byte_scale: 1,
         nodes: vec![node],
         faults: Vec::new(),

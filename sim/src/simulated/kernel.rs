@@ -15,6 +15,7 @@ use crate::plan::{NodePlan, Plan};
 use crate::profile::{self, Part};
 use crate::restart::Supervisor;
 use crate::rng::Stream;
+use crate::secrets::Mask;
 use crate::trace;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,6 +50,8 @@ pub(crate) struct Kernel {
     pub(crate) nodes: Vec<Node>,
     pub(crate) net: Network,
     pub(crate) recorder: Recorder,
+    /// Keeps secrets out of the history.
+    pub(crate) mask: Mask,
     /// The latest leader of each role.
     pub(crate) leaders: Vec<(String, NodeIndex)>,
     /// Client nodes with open or coming requests.
@@ -83,6 +86,8 @@ pub(crate) struct Node {
     /// Whether its process was asked to stop, and the waiting tasks.
     pub(crate) stopping: bool,
     pub(crate) stop_wakers: Vec<Waker>,
+    /// How long its supervisor lets it stop, if that and not the fault decides.
+    pub(crate) stop_grace_ns: Option<u64>,
     /// Maximum number of open files and sockets of its process.
     pub(crate) open_files_most: Option<u32>,
     /// Restarts processes that end by themselves.
@@ -101,6 +106,7 @@ impl Kernel {
             nodes,
             net: Network::new(plan),
             recorder,
+            mask: Mask::of(&plan.secrets),
             leaders: Vec::new(),
             clients_at_work: 0,
             armed: Armed::default(),
@@ -120,7 +126,8 @@ impl Kernel {
     }
 
     /// Records an event on `node` at the current time.
-    pub(crate) fn record(&mut self, node: NodeIndex, fact: Fact) {
+    pub(crate) fn record(&mut self, node: NodeIndex, mut fact: Fact) {
+        self.mask.conceal_fact(&mut fact);
         if let Fact::Lead { .. } = fact {
             let role = self.node(node).plan.role.clone();
             self.leaders.retain(|(of, _)| *of != role);
@@ -183,6 +190,7 @@ impl Node {
             names: Names::default(),
             stopping: false,
             stop_wakers: Vec::new(),
+            stop_grace_ns: None,
             open_files_most: None,
             supervisor: Supervisor::default(),
             plan: plan.clone(),
@@ -294,6 +302,7 @@ pub(crate) fn halt(node: NodeIndex, cause: Down) -> bool {
         if !machine.running {
             return false;
         }
+        let is_overdue = machine.stopping && machine.stop_grace_ns.is_some() && machine.crashed_by.is_empty();
         machine.running = false;
         machine.memory_used_bytes = 0;
         machine.stop_wakers.clear();
@@ -310,6 +319,8 @@ pub(crate) fn halt(node: NodeIndex, cause: Down) -> bool {
                 kernel.node(node).supervisor.ended(now_ns)
             }
             Down::Restart => Some(RESTART),
+            // The fault that asked it to stop is over.
+            Down::Crash | Down::Stop if is_overdue => Some(RESTART),
             Down::Crash | Down::Stop | Down::PowerLoss => None,
         };
         if let Some(wait) = wait {
@@ -351,6 +362,7 @@ pub(crate) fn ask_to_stop(node: NodeIndex, fault: u32, grace_ns: u64) {
         let machine = kernel.node(node);
         machine.crashed_by.insert(fault);
         machine.stopping = machine.running;
+        machine.supervisor.stopped_by_hand();
         !machine.stop_wakers.is_empty()
     });
     if !listens {
@@ -359,16 +371,28 @@ pub(crate) fn ask_to_stop(node: NodeIndex, fault: u32, grace_ns: u64) {
     let wakers = with(|kernel| {
         let machine = kernel.node(node);
         let (incarnation, wakers) = (machine.incarnation, std::mem::take(&mut machine.stop_wakers));
+        let own_ns = machine.stop_grace_ns;
         let late = move || {
-            if with(|kernel| kernel.node(node).incarnation == incarnation) {
+            if with(|kernel| kernel.alive(node).is_ok_and(|now| now == incarnation)) {
+                if let Some(grace_ns) = own_ns {
+                    with(|kernel| kernel.record(node, Fact::Overstay { grace_ns }));
+                }
                 stop(node, Down::Crash);
             }
         };
-        let late_ns = kernel.event_queue.now_ns().saturating_add(grace_ns);
+        let late_ns = kernel.event_queue.now_ns().saturating_add(own_ns.unwrap_or(grace_ns));
         kernel.event_queue.push(late_ns, QueuedEvent::Control(Box::new(late)));
         wakers
     });
     wakers.into_iter().for_each(Waker::wake);
+}
+
+/// Ends that request. A process that is still there is killed, so that a fresh one starts, unless it has a grace period of its own.
+pub(crate) fn end_stop(node: NodeIndex, fault: u32) {
+    if !with(|kernel| kernel.node(node).stopping && kernel.node(node).stop_grace_ns.is_some()) {
+        stop(node, Down::Crash);
+    }
+    uncrash(node, fault);
 }
 
 /// The process of `node` returned, as requested or not.

@@ -53,6 +53,17 @@ pub fn set_restart(restart: Restart) {
     kernel::with(|kernel| kernel.node(node).supervisor.restart = restart);
 }
 
+/// Sets how long this node's process may take to stop before it is killed, whatever time the fault gives it.
+pub fn set_stop_grace(grace: std::time::Duration) {
+    let (node, grace_ns) = (kernel::current(), u64::try_from(grace.as_nanos()).unwrap_or(u64::MAX));
+    kernel::with(|kernel| kernel.node(node).stop_grace_ns = Some(grace_ns));
+}
+
+/// Uses the mask that keeps secrets out of this world's history. `use_it` must call nothing of the simulation.
+pub fn with_mask<T>(use_it: impl FnOnce(&mut crate::secrets::Mask) -> T) -> T {
+    kernel::with(|kernel| use_it(&mut kernel.mask))
+}
+
 /// Notes that an unedited program ran a file of the machine, on which the run depends.
 pub fn runs_file(path: std::path::PathBuf) {
     super::reached::ran_file(path);

@@ -97,7 +97,7 @@ pub fn run_heard(
     listener: Option<Listener>,
 ) -> Result<Outcome, SettingError> {
     let plan = Arc::new(plan.clone().to_scale());
-    let mut deployment = Deployment::new(stack.as_ref(), plan.nodes.clone(), &plan.settings)?;
+    let mut deployment = Deployment::of_plan(stack.as_ref(), &plan)?;
     let prepared = stack.prepare(&plan, &deployment, limits.stop.as_ref());
     deployment.prepared = prepared.map(|prepared| Arc::new(std::panic::AssertUnwindSafe(prepared)));
     let (pulse, watch) = watch::new(&plan);

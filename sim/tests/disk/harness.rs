@@ -69,6 +69,7 @@ pub(crate) fn plan(disk: DiskPlan, faults: Vec<Fault>) -> Plan {
         network: NetworkPlan::default(),
         disk,
         usual: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         byte_scale: 1,
         nodes: vec![node("server-1", "server"), node("client-1", "client")],
         faults,

@@ -106,6 +106,7 @@ mod world {
             network: NetworkPlan::default(),
             disk: DiskPlan::default(),
             usual: BTreeMap::new(),
+            secrets: BTreeMap::new(),
             byte_scale: 1,
             nodes: nodes(),
             faults: Vec::new(),

@@ -189,6 +189,7 @@ fn run_stack(setup: &Setup, stack: Arc<Tested>, through: mpsc::Receiver<()>) -> 
         network: NetworkPlan::default(),
         disk: DiskPlan::default(),
         usual: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         byte_scale: 1,
         nodes: setup.nodes(),
         faults: setup.faults.clone(),

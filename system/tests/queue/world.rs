@@ -139,6 +139,7 @@ pub(crate) fn plan_of(replicas: u32, seed: u64, seconds: u64, rate: f64, faults:
         network: NetworkPlan::default(),
         disk: DiskPlan::default(),
         usual: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         byte_scale: 1,
         nodes,
         faults,

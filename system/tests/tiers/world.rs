@@ -36,6 +36,7 @@ pub(crate) fn plan(
         network: NetworkPlan::default(),
         disk: DiskPlan::default(),
         usual: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         byte_scale: 1,
         nodes: roles
             .iter()

@@ -1,69 +1,139 @@
 //! Reads a service of a compose file.
 
-use super::file::own_keys;
+use super::forms::own_keys;
 use super::yaml::{entries, items, text, texts};
+use super::{ignored, rules, words};
 use crate::dockerfile::Recipe;
 use crate::files::{self, read_text};
 use crate::model::{Condition, Container, Deployment, Health, Port, Volume};
+use crate::secrets::Outside;
 use crate::shell;
-use crate::variables::{self, Variables};
-use anyhow::{Context, Result};
+use crate::variables::{EnvFile, Scope, Variables};
+use anyhow::{Context, Result, ensure};
+use sim::secrets::Secret;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use yaml_serde::Value;
 
-/// Keys that are read, or that are only about the container and not about the program.
-const KNOWN: &str = "image build command entrypoint environment env_file depends_on ports expose volumes working_dir user restart \
-    deploy scale cpus mem_limit profiles secrets configs networks healthcheck links container_name hostname \
-    labels logging platform pull_policy stdin_open tty init develop";
+/// What a service is read with.
+pub(super) struct Surroundings<'a> {
+    document: &'a Value,
+    scope: &'a Scope,
+    outside: &'a Outside,
+    /// By service, the names that the `links` of others give it.
+    linked: BTreeMap<String, Vec<String>>,
+    /// The services whose volumes others mount.
+    lenders: BTreeSet<String>,
+    /// By image, the `build` of the first service that builds it.
+    builds: BTreeMap<String, &'a Value>,
+}
 
-/// The service `name`, whose keys are `value`, of `document`.
+impl<'a> Surroundings<'a> {
+    pub(super) fn new(document: &'a Value, scope: &'a Scope, outside: &'a Outside) -> Self {
+        let (linked, lenders, builds) = Default::default();
+        let mut all = Self { document, scope, outside, linked, lenders, builds };
+        for (_, service) in entries(document.get("services")) {
+            let links = service.get("links").map(texts).unwrap_or_default();
+            for (name, alias) in links.iter().filter_map(|link| link.split_once(':')) {
+                all.linked.entry(name.to_owned()).or_default().push(alias.to_owned());
+            }
+            all.lenders.extend(named(service, "volumes_from"));
+            if let Some((image, build)) = service.get("image").and_then(text).zip(own_build(service)) {
+                all.builds.entry(image).or_insert(build);
+            }
+        }
+        all
+    }
+}
+
+fn own_build(service: &Value) -> Option<&Value> {
+    service.get("build").filter(|build| !build.is_null())
+}
+
+/// The services that the list at `key` names, as in `db:alias` or `data:ro`.
+fn named(service: &Value, key: &str) -> impl Iterator<Item = String> + use<> {
+    let all = service
+        .get(key)
+        .map(texts)
+        .unwrap_or_default()
+        .into_iter()
+        .filter(|item| !item.starts_with("container:"));
+    all.map(|item| item.split(':').next().unwrap_or_default().to_owned())
+}
+
+/// The service `name`, whose keys are `value`.
 pub(super) fn read(
     name: &str,
     value: &Value,
-    document: &Value,
+    around: &Surroundings<'_>,
     notes: &mut Vec<String>,
 ) -> Result<Container> {
     let get = |key: &str| value.get(key).filter(|value| !value.is_null());
     let archive = get("x-hogwash").and_then(|own| text(own.get("image")?));
+    let image = get("image").and_then(text).unwrap_or_default();
+    let build = own_build(value).or(around.builds.get(&image).copied());
     let mut container = Container {
         name: name.to_owned(),
-        aliases: aliases(name, value, document),
-        image: get("image").and_then(text).unwrap_or_default(),
+        aliases: aliases(name, value, around),
+        image,
         archive: archive.filter(|image| sim::stack::is_image_path(image)).map(PathBuf::from),
-        recipe: build_of(value, document).map(|build| recipe(build).map_err(|error| format!("{error:#}"))),
-        entrypoint: get("entrypoint").map(words),
-        command: get("command").map(words),
-        environment: environment(name, value, notes),
+        recipe: build.map(|build| recipe(build).map_err(|error| format!("{error:#}"))),
+        entrypoint: command(name, value, "entrypoint", notes)?,
+        command: command(name, value, "command", notes)?,
+        environment: environment(name, value, around, notes)?,
         folder: get("working_dir").and_then(text),
         user: get("user").and_then(text),
         health: get("healthcheck").map(health).unwrap_or_default(),
         ports: ports(value),
-        volumes: entries(get("volumes")).map(|(target, source)| (target, volume(source))).collect(),
-        deployment: deployment(value).context("`deploy`")?,
+        volumes: volumes(name, around, &mut BTreeSet::new()),
+        deployment: deployment(name, value, around.document)?,
         left_out: Vec::new(),
     };
     container.deployment.own.retain(|(key, _)| container.archive.is_none() || key != "image");
-    add_secrets(&mut container, value, document);
-    let is_unknown =
-        |key: &String| !KNOWN.split_whitespace().any(|known| known == key) && !key.starts_with("x-");
-    container.left_out.extend(entries(Some(value)).map(|(key, _)| key).filter(is_unknown));
-    if entries(document.get("networks")).count() > 1 && get("networks").is_some() {
-        container.left_out.push("networks: each node reaches all others".to_owned());
-    }
+    add_secrets(&mut container, value, around);
     Ok(container)
 }
 
-fn environment(name: &str, service: &Value, notes: &mut Vec<String>) -> Variables {
-    let mut environment = Variables::new();
-    for path in service.get("env_file").map(texts).unwrap_or_default() {
-        match variables::of_file(Path::new(&path), &variables::of_process(), notes) {
-            Some(variables) => environment.extend(variables),
+/// The words at `key`.
+fn command(name: &str, service: &Value, key: &str, notes: &mut Vec<String>) -> Result<Option<Vec<String>>> {
+    let Some(line) = service.get(key).and_then(Value::as_str) else {
+        return Ok(service.get(key).filter(|value| !value.is_null()).map(texts));
+    };
+    let (words, operator) = words::split(line).with_context(|| format!("`{key}`"))?;
+    notes.extend(
+        operator
+            .map(|at| format!("{name}: as in Docker, its `{key}` ends at `{at}`: the rest needs `sh -c`")),
+    );
+    Ok(Some(words))
+}
+
+fn environment(
+    name: &str,
+    service: &Value,
+    around: &Surroundings<'_>,
+    notes: &mut Vec<String>,
+) -> Result<Variables> {
+    let own: BTreeMap<_, _> =
+        entries(service.get("environment")).map(|(name, value)| (name, text(value))).collect();
+    let outer = |name: &str| around.scope.get(name, around.outside).or_else(|| own.get(name)?.clone());
+    let mut all = Variables::new();
+    for (path, options) in entries(service.get("env_file")) {
+        let is_raw = options.get("format").is_some_and(|format| format == "raw");
+        let file = EnvFile { path: Path::new(&path), is_raw, outer: &outer, earlier: &all };
+        match file.read(around.outside, notes)? {
+            Some(variables) => all.extend(variables),
+            None if is_optional(options) => {}
             None => notes.push(format!("{name}: the env file `{}` doesn't exist", files::name(&path))),
         }
     }
-    environment
-        .extend(entries(service.get("environment")).filter_map(|(name, value)| Some((name, text(value)?))));
-    environment
+    // A name without a value also takes back what a file says.
+    all.retain(|name, _| !own.contains_key(name));
+    all.extend(own.into_iter().filter_map(|(name, value)| Some((name, value?))));
+    Ok(all)
+}
+
+fn is_optional(options: &Value) -> bool {
+    options.get("required").and_then(text).is_some_and(|flag| flag == "false")
 }
 
 fn ports(service: &Value) -> Vec<Port> {
@@ -87,30 +157,54 @@ fn ports(service: &Value) -> Vec<Port> {
     let mut ports: Vec<Port> = items(service.get("ports")).iter().filter_map(published).collect();
     // Traefik reads the port from a label.
     let labels =
-        entries(service.get("labels")).filter_map(|(name, value)| Some(format!("{name}={}", text(value)?)));
-    let labels = service.get("labels").map(texts).unwrap_or_default().into_iter().chain(labels);
-    ports.extend(labels.filter_map(|label| port(label.split_once("loadbalancer.server.port=")?.1, true)));
+        entries(service.get("labels")).filter(|(name, _)| name.ends_with("loadbalancer.server.port"));
+    ports.extend(labels.filter_map(|(_, value)| port(&text(value)?, true)));
     ports.extend(
         service.get("expose").map(texts).unwrap_or_default().iter().filter_map(|text| port(text, false)),
     );
     ports
 }
 
-fn volume(source: &Value) -> Volume {
-    match text(source).filter(|source| !source.is_empty()) {
-        Some(source) if source.starts_with(['/', '~']) => Volume::Bind(source.into()),
-        name => Volume::Empty { name },
+/// The volumes of the service `name`, with those of the services in its `volumes_from` that aren't `visited` yet.
+fn volumes(name: &str, around: &Surroundings<'_>, visited: &mut BTreeSet<String>) -> Vec<(String, Volume)> {
+    let Some(service) = around.document["services"].get(name).filter(|_| visited.insert(name.to_owned()))
+    else {
+        return Vec::new();
+    };
+    let mut all: Vec<_> =
+        named(service, "volumes_from").flat_map(|other| volumes(&other, around, visited)).collect();
+    all.retain(|(target, _)| service.get("volumes").and_then(|own| own.get(target)).is_none());
+    for (target, options) in
+        entries(service.get("volumes")).filter(|(_, options)| !rules::is_in_memory(options))
+    {
+        let volume = match options.get("source").and_then(text).filter(|source| !source.is_empty()) {
+            Some(source) if source.starts_with(['/', '~']) => Volume::Bind(source.into()),
+            Some(source) => {
+                Volume::Empty { name: Some(rules::real_name(around.document, "volumes", &source)) }
+            }
+            None => Volume::Empty { name: around.lenders.contains(name).then(|| format!("{name}{target}")) },
+        };
+        all.push((target, volume));
     }
+    all
 }
 
-fn add_secrets(container: &mut Container, service: &Value, document: &Value) {
-    for (kind, place) in [("secrets", "/run/secrets"), ("configs", "/")] {
-        for entry in items(service.get(kind)) {
-            let Some(name) = text(entry.get("source").unwrap_or(entry)) else { continue };
-            let target =
-                files::within(place, &entry.get("target").and_then(text).unwrap_or_else(|| name.clone()));
-            let of = |key: &str| document.get(kind).and_then(|all| all.get(&name)?.get(key)).and_then(text);
+fn add_secrets(container: &mut Container, service: &Value, around: &Surroundings<'_>) {
+    for kind in ["secrets", "configs"] {
+        for (target, entry) in entries(service.get(kind)) {
+            let name = entry.get("source").and_then(text).unwrap_or_default();
+            let of =
+                |key: &str| around.document.get(kind).and_then(|all| all.get(&name)?.get(key)).and_then(text);
             let file = of("file").map(PathBuf::from).filter(|file| file.exists());
+            if let Some(file) = file.as_ref().filter(|_| kind == "secrets") {
+                let source = Secret { file: Some(file.display().to_string()), ..Secret::default() };
+                around.outside.add(&name, read_text(file).unwrap_or_default().trim_end(), source);
+            }
+            if let Some((variable, value)) =
+                of("environment").zip(of("content")).filter(|_| kind == "secrets")
+            {
+                around.outside.mark_password(&variable, &value);
+            }
             match file.map(Volume::File).or_else(|| of("content").map(Volume::Text)) {
                 Some(volume) => container.volumes.push((target, volume)),
                 None => container.left_out.push(format!("{kind} `{name}`, which has no file here")),
@@ -119,7 +213,7 @@ fn add_secrets(container: &mut Container, service: &Value, document: &Value) {
     }
 }
 
-fn deployment(service: &Value) -> Result<Deployment> {
+fn deployment(name: &str, service: &Value, document: &Value) -> Result<Deployment> {
     let deploy = |path: &[&str]| path.iter().try_fold(service.get("deploy")?, |value, key| value.get(key));
     let either = |path: &[&str], older: &str| deploy(path).or_else(|| service.get(older)).and_then(text);
     let cores = either(&["resources", "limits", "cpus"], "cpus").and_then(|cores| cores.parse().ok());
@@ -129,13 +223,10 @@ fn deployment(service: &Value) -> Result<Deployment> {
         reason = "a number of cores; saturates"
     )]
     let whole = |cores: f64| cores.ceil().max(1.0) as u64;
-    let restart = either(&["restart_policy", "condition"], "restart").unwrap_or_default();
     Ok(Deployment {
-        after: after(service),
-        is_restarted: matches!(
-            restart.split(':').next(),
-            Some("always" | "any" | "unless-stopped" | "on-failure")
-        ),
+        after: after(service, document)?,
+        rules: rules::read(name, service, document)?,
+        ignored: ignored::of_service(service),
         replicas: either(&["replicas"], "scale")
             .map_or(Ok(1), |text| text.parse())
             .context("`replicas` isn't a number")?,
@@ -145,16 +236,6 @@ fn deployment(service: &Value) -> Result<Deployment> {
         profiles: service.get("profiles").map(texts).unwrap_or_default(),
         own: own_keys(service),
     })
-}
-
-/// The `build` of a service, or of the one that builds its image.
-fn build_of<'a>(service: &'a Value, document: &'a Value) -> Option<&'a Value> {
-    let others = entries(document.get("services")).map(|(_, other)| other);
-    let same =
-        others.filter(|other| service.get("image").is_some() && other.get("image") == service.get("image"));
-    std::iter::once(service)
-        .chain(same)
-        .find_map(|service| service.get("build").filter(|build| !build.is_null()))
 }
 
 fn recipe(build: &Value) -> Result<Recipe> {
@@ -170,42 +251,51 @@ fn recipe(build: &Value) -> Result<Recipe> {
     Ok(Recipe { identity: format!("{name} {target:?} {arguments:?}"), ..recipe })
 }
 
-fn words(value: &Value) -> Vec<String> {
-    match value {
-        Value::String(line) => programs::words(line.trim()).unwrap_or_else(|| vec![line.clone()]),
-        other => texts(other),
-    }
-}
-
 /// The names under which others reach the service `name`.
-fn aliases(name: &str, service: &Value, document: &Value) -> Vec<String> {
+fn aliases(name: &str, service: &Value, around: &Surroundings<'_>) -> Vec<String> {
     let own = ["container_name", "hostname"].iter().filter_map(|key| text(service.get(key)?));
     let of_networks =
         entries(service.get("networks")).filter_map(|(_, network)| network.get("aliases")).flat_map(texts);
-    let links = entries(document.get("services")).filter_map(|(_, other)| other.get("links")).flat_map(texts);
-    let of_links = links.filter_map(|link| Some(link.strip_prefix(name)?.strip_prefix(':')?.to_owned()));
+    let of_links = around.linked.get(name).into_iter().flatten().cloned();
     let mut aliases: Vec<String> = own.chain(of_networks).chain(of_links).chain([name.to_owned()]).collect();
     aliases.sort();
     aliases.dedup();
     aliases
 }
 
-fn after(service: &Value) -> Vec<(String, Condition)> {
-    let condition = |value: &Value| match value.get("condition").and_then(Value::as_str) {
-        Some("service_healthy") => Condition::Healthy,
-        Some("service_completed_successfully") => Condition::Completed,
-        _ => Condition::Started,
-    };
-    let links = service.get("links").map(texts).unwrap_or_default();
-    let links =
-        links.iter().map(|link| (link.split(':').next().unwrap_or_default().to_owned(), Condition::Started));
-    entries(service.get("depends_on")).map(|(name, value)| (name, condition(value))).chain(links).collect()
+/// The services that it waits for: those of `depends_on`, and those whose names, volumes or namespaces it uses.
+fn after(service: &Value, document: &Value) -> Result<Vec<(String, Condition)>> {
+    let exists = |name: &str| document["services"].get(name).is_some();
+    let mut after = Vec::new();
+    for (name, value) in
+        entries(service.get("depends_on")).filter(|(name, value)| exists(name) || !is_optional(value))
+    {
+        let condition = match value.get("condition").and_then(Value::as_str) {
+            Some("service_healthy") => Condition::Healthy,
+            Some("service_completed_successfully") => Condition::Completed,
+            Some("service_started") | None => Condition::Started,
+            Some(other) => anyhow::bail!("`{other}` is no condition of `depends_on`"),
+        };
+        after.push((name, condition));
+    }
+    let namespaces = ["network_mode", "ipc", "pid", "uts", "cgroup"].into_iter();
+    let namespaces =
+        namespaces.filter_map(|key| Some(text(service.get(key)?)?.strip_prefix("service:")?.to_owned()));
+    for name in named(service, "links").chain(named(service, "volumes_from")).chain(namespaces) {
+        if after.iter().all(|(known, _)| *known != name) {
+            after.push((name, Condition::Started));
+        }
+    }
+    for (name, _) in &after {
+        ensure!(exists(name), "it depends on `{name}`, which is no service");
+    }
+    Ok(after)
 }
 
 fn health(check: &Value) -> Health {
     let words = check.get("test").map(texts).unwrap_or_default();
     match words.split_first() {
-        _ if check.get("disable").is_some_and(|disable| *disable == true) => Health::Disabled,
+        _ if check.get("disable").and_then(text).is_some_and(|flag| flag == "true") => Health::Disabled,
         None => Health::OfImage,
         Some((kind, _)) if kind == "NONE" => Health::Disabled,
         Some((kind, words)) if kind == "CMD" => Health::Check(shell::line(words)),

@@ -6,6 +6,7 @@ use crate::roles::{Restart, Role};
 use crate::stores;
 use programs::catalog::Instance;
 use sim::fault::{ClockStep, DiskError, Inject, On, Share, SlowDisk};
+use sim::secrets::Mask;
 use sim::text::quoted;
 
 /// Seconds between the restarts of a rollout.
@@ -177,15 +178,15 @@ fn bad_configuration(layout: &Layout<'_>, role: &Role) -> Option<(String, String
     if !role.bad_env.is_empty() {
         return Some(("a bad configuration".to_owned(), role.bad_env.clone()));
     }
-    let variables = programs::words(&role.env)?;
+    let (variables, mask) = (programs::words(&role.revealed_env)?, Mask::of(&layout.plan.secrets));
     layout.used_by(role).find_map(|other| {
         let pairs = variables.iter().filter_map(|word| word.split_once('='));
         let is_address = |(name, value): &(&str, &str)| {
             value.contains([':', '=']) || ["HOST", "SERVER", "ADDR"].iter().any(|word| name.contains(word))
         };
-        let wrong = pairs
-            .filter(is_address)
-            .filter_map(|(name, value)| Some(format!("{name}={}", quoted(&other.misspelt_in(value)?))));
+        let wrong = pairs.filter(is_address).filter_map(|(name, value)| {
+            Some(format!("{name}={}", quoted(&mask.conceal(&other.misspelt_in(value)?))))
+        });
         let wrong = wrong.collect::<Vec<_>>().join(" ");
         (!wrong.is_empty())
             .then(|| (format!("a configuration with a wrong address of {}", other.name), wrong))

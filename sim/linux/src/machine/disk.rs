@@ -18,6 +18,7 @@ mod locks;
 pub(crate) mod lower;
 pub(crate) mod maps;
 mod modes;
+mod mounts;
 pub(crate) mod names;
 mod opening;
 pub(crate) mod paths;
@@ -84,6 +85,8 @@ pub(crate) struct Disk {
     named: Vec<String>,
     /// Files with writable shared maps, by inode.
     pub(crate) mapped: RefCell<BTreeMap<u64, Mapped>>,
+    /// The volumes that it shares with other disks, from its first start on: the name of each, and its folder here.
+    shared: std::cell::OnceCell<Vec<(String, String)>>,
 }
 
 impl Disk {
@@ -131,6 +134,7 @@ impl Disk {
             namespace: None,
             named,
             mapped,
+            shared: std::cell::OnceCell::new(),
         };
         allow_open_files();
         for folder in [&disk.base, &disk.root] {

@@ -243,9 +243,9 @@ impl Host {
         self.waker.wake_by_ref();
     }
 
-    /// Sends `signal` to the first process.
-    pub(crate) fn ask_to_stop(&self, signal: i32) {
-        if let Some(first) = self.process(FIRST) {
+    /// Sends `signal` to the first process. If that `is_init`, Linux drops a signal that it doesn't expect.
+    pub(crate) fn ask_to_stop(&self, signal: i32, is_init: bool) {
+        if let Some(first) = self.process(FIRST).filter(|first| !is_init || first.expects(signal)) {
             first.signal(signal);
         }
     }

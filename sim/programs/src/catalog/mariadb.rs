@@ -11,6 +11,7 @@ pub(super) const PRODUCT: Product = Product {
     port: 3306,
     configured_port: |config| config.flag("--port").or_else(|| config.flag("-P"))?.parse().ok(),
     data_folders: &["/var/lib/mysql"],
+    own_data_folder: Some("/mysql-data"),
     is_database: true,
     // The entrypoint makes this user.
     login: |_| Some(Login { user: "hogwash".to_owned(), database: "hogwash".to_owned(), ..Login::default() }),

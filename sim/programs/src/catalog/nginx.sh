@@ -18,4 +18,10 @@ else
     'keepalive_timeout 65; include /etc/nginx/conf.d/*.conf; }' >/etc/nginx/hogwash.conf
 fi
 mkdir -p /var/log/nginx /var/lib/nginx /var/cache/nginx /run
-exec nginx -c /etc/nginx/hogwash.conf -g 'daemon off;'
+case "${1:-}" in /docker-entrypoint.sh) shift ;; esac
+case "${1:-}" in
+  "") exec nginx -c /etc/nginx/hogwash.conf -g 'daemon off;' ;;
+  # A later `-c` counts.
+  nginx | nginx-debug | */nginx) shift && exec nginx -c /etc/nginx/hogwash.conf "$@" ;;
+  *) cp /etc/nginx/hogwash.conf /etc/nginx/nginx.conf && exec "$@" ;;
+esac

@@ -13,6 +13,7 @@ pub(super) const PRODUCT: Product = Product {
     port: 5432,
     configured_port,
     data_folders: &["/var/lib/postgresql", "/bitnami/postgresql"],
+    own_data_folder: Some("/pgdata"),
     user: Some(65_534),
     is_database: true,
     stop_signal: Some(SIGINT),

@@ -23,8 +23,10 @@ if ! [ -f $PGDATA/hogwash-ready ]; then
   fi
   rm -rf $PGDATA
   printf '%s\n' "$password" >/tmp/password
-  initdb --username "$POSTGRES_USER" --pwfile /tmp/password --auth-local trust --auth-host "$method" \
-    --encoding UTF8 --no-locale --no-sync ${POSTGRES_INITDB_ARGS:-} >/tmp/initdb.log 2>&1 || { cat /tmp/initdb.log; exit 1; }
+  # As the image does, so that quotation marks count.
+  init() { eval "initdb \"\$@\" ${POSTGRES_INITDB_ARGS:-}"; }
+  init --username "$POSTGRES_USER" --pwfile /tmp/password --auth-local trust --auth-host "$method" \
+    --encoding UTF8 --no-locale --no-sync >/tmp/initdb.log 2>&1 || { cat /tmp/initdb.log; exit 1; }
   rm /tmp/password
   echo "host all all all $method" >>$PGDATA/pg_hba.conf
   if [ "$POSTGRES_DB" != postgres ] || ls /docker-entrypoint-initdb.d/* >/dev/null 2>&1; then
@@ -36,9 +38,14 @@ if ! [ -f $PGDATA/hogwash-ready ]; then
     sql() { psql -v ON_ERROR_STOP=1 --no-psqlrc --quiet --username "$POSTGRES_USER" --dbname "$POSTGRES_DB" "$@"; }
     for file in /docker-entrypoint-initdb.d/*; do
       case "$file" in
-        *.sh) if [ -x "$file" ]; then "$file"; else bash "$file"; fi ;;
+        *.sh)
+          if grep -q /var/lib/postgresql/data "$file"; then
+            bash -c "$(sed "s|/var/lib/postgresql/data|$PGDATA|g" "$file")" "$file"
+          elif [ -x "$file" ]; then "$file"; else bash "$file"; fi ;;
         *.sql) sql -f "$file" ;;
         *.sql.gz) gunzip -c "$file" | sql ;;
+        *.sql.xz) xzcat "$file" >/tmp/init.sql && sql -f /tmp/init.sql ;;
+        *.sql.zst) zstd -dc "$file" >/tmp/init.sql && sql -f /tmp/init.sql ;;
         *) true ;;
       esac || { echo "error: $file failed"; exit 1; }
     done

@@ -1,9 +1,10 @@
 //! A node's process: it waits for other roles, runs its program, and records how that ended.
 
+use super::container;
 use crate::starts::Start;
 use crate::{End, Line, Program, facts, health};
 use sim::history::Fact;
-use sim::stack::{Deployment, Process};
+use sim::stack::{Deployment, Process, RESTART};
 use sim::{node, time};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -22,6 +23,8 @@ pub(super) async fn run(program: Program, process: Process) {
     let (deployment, role) = (&process.deployment, &process.node.role);
     let option = |key| deployment.program(role, key).unwrap_or_default();
     let start = Start::of(&process);
+    container::stop_grace(deployment, role).into_iter().for_each(node::set_stop_grace);
+    let running = linux::aliases::Running::new(&process.node.name);
     if let Some(start) = &start {
         start.replay(&program).await;
     }
@@ -50,6 +53,10 @@ pub(super) async fn run(program: Program, process: Process) {
     });
     let at_work = (option("once") == "true").then(facts::AtWork::new);
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
+    drop(running);
+    if end == Ok(End::Exited(0)) && option(RESTART) == container::ON_FAILURE {
+        node::set_restart(node::Restart::NEVER);
+    }
     let text = match end {
         Ok(End::Exited(0)) if option("once") == "true" => {
             node::record(Fact::Complete {});

@@ -1,6 +1,6 @@
 //! Turns the keys of a role into the program of one of its nodes, and checks that it can run.
 
-use super::stand_in;
+use super::{container, stand_in};
 use crate::catalog::{PRODUCTS, Product};
 use crate::command::{self, Target};
 use crate::starts::Extent;
@@ -42,6 +42,8 @@ impl Keys<'_> {
         } else {
             self.on_machine(run, extent)
         };
+        let program =
+            program.and_then(|program| container::apply(program, self.deployment, self.target.role));
         Some(program.map(|program| stand_in::trust(program, self.deployment)))
     }
 

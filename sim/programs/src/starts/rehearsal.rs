@@ -75,7 +75,8 @@ impl Rehearsal {
                 plan.nodes.iter().any(|node| node.role == role && jobs.contains_key(&node.name))
             }
             other => other.is_some_and(|(_, key)| {
-                key == "aliases" || key == outside::KEY || setting == "workload.absent"
+                ["aliases", "container", "networks", outside::KEY].contains(&key)
+                    || setting == "workload.absent"
             }),
         };
         let DiskPlan { capacity_bytes, sector_bytes, .. } = plan.disk;

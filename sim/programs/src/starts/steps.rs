@@ -79,7 +79,8 @@ impl<'a> Role<'a> {
     }
 
     fn is_remembered(self) -> bool {
-        self.option("remember") != "false"
+        // Other nodes must see what it writes to a shared volume.
+        self.option("remember") != "false" && self.option("shared").is_empty()
     }
 
     /// Whether others wait for its end, and not for its port.

@@ -104,6 +104,7 @@ impl World {
             network: NetworkPlan { connect_timeout_ns: 2_000_000_000, ..NetworkPlan::default() },
             disk: DiskPlan::default(),
             usual: BTreeMap::new(),
+            secrets: BTreeMap::new(),
             byte_scale: 1,
             nodes: self.nodes.iter().map(node).collect(),
             faults: self.faults.clone(),

@@ -34,9 +34,5 @@ pub(in crate::fault) fn describe(stop: &GracefulStop) -> String {
 pub(in crate::fault) fn begin(stop: &GracefulStop, fault: &Injection<'_>) -> Heal {
     let index = fault.index;
     fault.each(|node| kernel::ask_to_stop(node, index, stop.grace_ns));
-    // Kill a process that hasn't stopped by the end, so that a fresh one starts.
-    fault.heal_each(move |node| {
-        kernel::stop(node, Down::Crash);
-        kernel::uncrash(node, index);
-    })
+    fault.heal_each(move |node| kernel::end_stop(node, index))
 }

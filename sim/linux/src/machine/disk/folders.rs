@@ -16,6 +16,7 @@ impl Thread {
     /// The names in a directory with their status: those on the disk, and those of the machine that it shows.
     pub(crate) fn names_in(&self, path: &str) -> Answer<BTreeMap<Vec<u8>, (u64, u32)>> {
         let disk = &self.process.host.disk;
+        disk.refresh_listing(path);
         let mut names = BTreeMap::new();
         if disk.shows_machines(path) {
             let real = disk.lower.real(path);

@@ -246,6 +246,7 @@ impl Thread {
             };
             return Ok(Some((Place::Made, entry)));
         }
+        let place = if disk.refresh(path) { Place::Disk } else { place };
         if place == Place::Disk
             && let Ok(status) = volume::status(path)
         {

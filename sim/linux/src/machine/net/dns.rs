@@ -3,13 +3,14 @@
 
 use super::sockets::node_at;
 use super::udp::MARKS;
+use crate::aliases;
 use crate::machine::errno::Answer;
 use crate::machine::here::Here;
 use crate::machine::host::Host;
 use bytes::Bytes;
 use sim::net::socket::{Datagrams, Listener, Scope, Stream};
 use std::future::poll_fn;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr};
 use std::rc::Rc;
 use std::task::Poll;
 
@@ -19,6 +20,8 @@ pub(crate) const RESOLV_CONF: &str = "nameserver 127.0.0.11\noptions ndots:0\n";
 const PORT: u16 = 53;
 /// How long resolvers may keep an answer, in seconds: as long as in Kubernetes.
 const KEEP_S: u32 = 30;
+/// The same in Docker.
+const CONTAINER_KEEP_S: u32 = 600;
 /// Without extensions, a datagram has 512 bytes.
 const RECORDS_MOST: usize = 25;
 /// Types of records.
@@ -105,7 +108,7 @@ async fn reply(query: &[u8], names: &[String]) -> Option<Vec<u8>> {
         // The name of the question, which is at byte 12.
         reply.extend([0xC0, 12]);
         reply.extend([kind, 1].map(u16::to_be_bytes).concat());
-        reply.extend(KEEP_S.to_be_bytes());
+        reply.extend(if aliases::is_container() { CONTAINER_KEEP_S } else { KEEP_S }.to_be_bytes());
         reply.extend((content.len() as u16).to_be_bytes());
         reply.extend(content);
     }
@@ -133,13 +136,18 @@ async fn addresses(name: &str) -> Vec<(u16, Vec<u8>)> {
     if name.parse::<IpAddr>().is_ok() {
         return Vec::new();
     }
-    let host = format!("{}:0", crate::aliases::resolve(name));
-    let found = sim::net::lookup_host(&host).await;
-    let record = |address: SocketAddr| match address.ip() {
-        IpAddr::V4(ip) => Some((A, ip.octets().to_vec())),
-        IpAddr::V6(_) => None,
-    };
-    found.into_iter().flatten().filter_map(record).take(RECORDS_MOST).collect()
+    let mut records = Vec::new();
+    for target in aliases::resolve(name) {
+        let host = format!("{target}:0");
+        let found = sim::net::lookup_host(&host).await;
+        records.extend(found.into_iter().flatten().filter_map(|address| match address.ip() {
+            IpAddr::V4(ip) if node_at(ip).is_some_and(|node| aliases::is_hidden(node, &target)) => None,
+            IpAddr::V4(ip) => Some((A, ip.octets().to_vec())),
+            IpAddr::V6(_) => None,
+        }));
+    }
+    records.truncate(RECORDS_MOST);
+    records
 }
 
 /// The record for the name of an address, such as `1.0.0.10.in-addr.arpa`.

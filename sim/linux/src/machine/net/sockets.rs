@@ -27,6 +27,17 @@ pub(crate) fn node_at(ip: Ipv4Addr) -> Option<usize> {
     ip.to_bits().checked_sub(NETWORK + 1).map(|node| node as usize)
 }
 
+/// Where packets for `peer` go: to nobody if it is a container in other networks, since Docker drops them.
+pub(crate) fn routed(peer: SocketAddr) -> SocketAddr {
+    const NOBODY: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 254);
+    match peer.ip() {
+        std::net::IpAddr::V4(ip) if node_at(ip).is_some_and(crate::aliases::is_apart) => {
+            (NOBODY, peer.port()).into()
+        }
+        _ => peer,
+    }
+}
+
 /// Whether it is an address of this node.
 fn is_local(ip: std::net::IpAddr) -> bool {
     ip.is_loopback() || ip.is_unspecified() || ip == own_address(ip)

@@ -275,7 +275,7 @@ impl Tcp {
         let binding = self.binding.borrow();
         let own = binding.as_ref().map(|binding| binding.address);
         let from = (own.map(|own| own.ip()).filter(|ip| !ip.is_unspecified()), own.map(|own| own.port()));
-        let stream = Stream::connect(from, peer, settings.patience)?;
+        let stream = Stream::connect(from, super::sockets::routed(peer), settings.patience)?;
         *state = State::Connected(Box::new(Connection::new(thread, stream, &settings)?));
         Ok(false)
     }

@@ -83,6 +83,12 @@ impl Process {
         self.dispositions.get().ignored & bit(signal) != 0
     }
 
+    /// Whether it handles `signal`, can't ignore it, or blocks it in order to wait for it.
+    pub(crate) fn expects(&self, signal: i32) -> bool {
+        let blocked = self.threads.borrow().values().fold(0, |all, thread| all | thread.blocked());
+        (self.dispositions.get().handled | blocked | bit(libc::SIGKILL)) & bit(signal) != 0
+    }
+
     pub(crate) fn is_stopped(&self) -> bool {
         self.stopped.get() != 0
     }

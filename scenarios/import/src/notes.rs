@@ -1,0 +1,29 @@
+//! Notes on what the simulation leaves out of a project.
+
+use crate::service::{self, Service};
+use std::collections::BTreeMap;
+
+/// What differs from Docker for `services`, with the keys that are `ignored` beside them.
+pub(super) fn differences(services: &[Service], ignored: &[String]) -> Vec<String> {
+    let by_text = |texts: fn(&Service) -> &Vec<String>| {
+        let mut names = BTreeMap::<&str, Vec<&str>>::new();
+        for service in services {
+            texts(service).iter().for_each(|text| names.entry(text).or_default().push(&service.name));
+        }
+        names.into_iter().map(|(text, names)| (text, names.join(", ")))
+    };
+    let keys =
+        by_text(|service| &service.deployment.ignored).map(|(key, names)| format!("`{key}` of {names}"));
+    let keys: Vec<String> = keys.chain(ignored.iter().map(|key| format!("`{key}`"))).collect();
+    let mut notes = Vec::from_iter((!keys.is_empty()).then(|| format!("ignored keys: {}", keys.join("; "))));
+    notes.extend(
+        by_text(|service| &service.left_out).map(|(what, names)| format!("left out of {names}: {what}")),
+    );
+    let shared = service::shared_volumes(services);
+    notes.extend((!shared.is_empty()).then(|| {
+        let names =
+            Vec::from_iter(shared.iter().map(|name| format!("`{}`", crate::files::name(name)))).join(", ");
+        format!("services share the files in {names} when they open them, but no locks or sockets there")
+    }));
+    notes
+}

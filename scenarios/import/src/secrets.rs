@@ -1,0 +1,131 @@
+//! The values that a project takes from env files, the environment and files of secrets. Its scenario only refers to them.
+
+use sim::secrets::{Mask, Secret, Secrets, Value, is_harmless, reference, references};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// Values from outside the files that a team commits. An importer notes them while it reads.
+#[derive(Debug, Default)]
+pub(super) struct Outside {
+    /// In the order in which they were met.
+    found: RefCell<Vec<Found>>,
+    known: RefCell<BTreeSet<(String, String)>>,
+    /// The text of the committed files.
+    public: RefCell<String>,
+}
+
+#[derive(Debug)]
+struct Found {
+    /// Its variable, or the name of its secret.
+    name: String,
+    value: String,
+    source: Secret,
+}
+
+impl Outside {
+    /// Notes the `value` of a variable or secret, and where it is from.
+    pub(super) fn add(&self, name: &str, value: &str, source: Secret) {
+        if !value.trim().is_empty() && self.known.borrow_mut().insert((name.to_owned(), value.to_owned())) {
+            self.found.borrow_mut().push(Found { name: name.to_owned(), value: value.to_owned(), source });
+        }
+    }
+
+    /// Notes that a variable that has been added is a password, whatever it is called.
+    pub(super) fn mark_password(&self, name: &str, value: &str) {
+        let mut found = self.found.borrow_mut();
+        found
+            .iter_mut()
+            .filter(|one| one.name == name && one.value == value)
+            .for_each(|one| one.source.password = true);
+    }
+
+    /// Notes the text of a committed file. What stands there is no secret.
+    pub(super) fn publish(&self, text: &str) {
+        self.public.borrow_mut().extend([text, "\n"]);
+    }
+
+    /// What is to be hidden of them.
+    pub(super) fn hidden(self) -> Hidden {
+        let (public, mut hidden) = (self.public.into_inner(), Hidden::default());
+        let is_public = |value: &str| {
+            let is_whole = |at: usize| {
+                !public[..at].ends_with(char::is_alphanumeric)
+                    && !public[at + value.len()..].starts_with(char::is_alphanumeric)
+            };
+            public.match_indices(value).any(|(at, _)| is_whole(at))
+        };
+        let mut earlier = Secrets::new();
+        for Found { name: variable, value, mut source } in self.found.into_inner() {
+            if is_public(&value) {
+                continue;
+            }
+            let plain =
+                variable.replace(|letter: char| !letter.is_alphanumeric() && !"_-.".contains(letter), "_");
+            let mut names =
+                std::iter::once(plain.clone()).chain((2..).map(|number| format!("{plain}~{number}")));
+            let name = names.find(|name| !earlier.contains_key(name)).expect("there is no last number");
+            source.variable =
+                Some(variable.clone()).filter(|variable| *variable != name && source.file.is_none());
+            source.value = Some(Value::new(&value));
+            // Only earlier secrets, so that none depends on itself.
+            source.with.values_mut().for_each(|text| *text = hidden.mask.conceal(text).into_owned());
+            let is_needed = source.password || source.file.is_some() || !is_harmless(&variable, &value);
+            hidden.mask.add_secret(&name, &source);
+            hidden.names.push(Named { name: name.clone(), variable, value, is_needed });
+            earlier.insert(name, source);
+        }
+        Hidden { secrets: earlier, ..hidden }
+    }
+}
+
+/// The secrets of a project.
+#[derive(Default)]
+pub(super) struct Hidden {
+    secrets: Secrets,
+    names: Vec<Named>,
+    mask: Mask,
+}
+
+struct Named {
+    name: String,
+    variable: String,
+    value: String,
+    /// Whether logs must hide it, even if no key refers to it.
+    is_needed: bool,
+}
+
+impl Hidden {
+    /// `text` with references in place of secrets.
+    pub(super) fn conceal(&self, text: &str) -> String {
+        self.mask.conceal(text).into_owned()
+    }
+
+    /// The value of a service's `variable`. One that is passed on as it is becomes a reference even if it is harmless.
+    pub(super) fn conceal_variable(&self, variable: &str, value: &str) -> String {
+        let own = self.names.iter().find(|named| named.variable == variable && named.value == value);
+        own.map_or_else(|| self.conceal(value), |named| reference(&named.name))
+    }
+
+    /// The table `secrets` for the rest of a `scenario` in `folder`, or nothing.
+    pub(super) fn table(&self, scenario: &str, folder: &Path) -> String {
+        let used: BTreeSet<&str> = references(scenario).map(|(_, name)| name).collect();
+        let mut lines = String::new();
+        for Named { name, .. } in
+            self.names.iter().filter(|named| named.is_needed || used.contains(&*named.name))
+        {
+            let mut secret = self.secrets[name].clone();
+            for path in secret.file.iter_mut().chain(&mut secret.env_file) {
+                *path = crate::files::relative(Path::new(path), folder);
+            }
+            let source = toml::Value::try_from(secret).expect("a source is a table");
+            lines.push_str(&format!("{} = {source}\n", crate::write::quoted_key(name)));
+        }
+        if lines.is_empty() {
+            return lines;
+        }
+        format!(
+            "\n# Where the values are from that stay out of this file, of plans and of logs.\n[secrets]\n{lines}"
+        )
+    }
+}

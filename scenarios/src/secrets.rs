@@ -1,0 +1,107 @@
+//! Reads the table `secrets` of scenarios and plans, and finds the values on this host.
+#![expect(clippy::disallowed_methods, reason = "secrets are the host's")]
+
+use crate::env_file::{self, Variables};
+use crate::section::Section;
+use crate::value;
+use sim::secrets::{Mask, Secret, Secrets, Value, references};
+use toml::Spanned;
+
+/// Maximum length of a file with secrets.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// The secrets that a file declares, with the values that this host has.
+pub(crate) fn read(root: &Section<'_>) -> Secrets {
+    let Some(all) = root.section("secrets", "the secrets") else { return Secrets::new() };
+    let one = |name: &str, value| {
+        let section = all.table_of(name, value, "a secret")?;
+        let text = |key| section.get(key, value::text).map(Spanned::into_inner);
+        let path = |key| text(key).map(|path| section.log.path_of(&path));
+        let flag = |value: &toml::de::DeValue<'_>| {
+            value.as_bool().ok_or_else(|| value::Wrong::expected("`true` or `false`"))
+        };
+        let secret = Secret {
+            file: path("file"),
+            env_file: path("env-file"),
+            variable: text("variable"),
+            raw: section.get("raw", flag).is_some_and(Spanned::into_inner),
+            password: section.get("password", flag).is_some_and(Spanned::into_inner),
+            with: section.section("with", "its variables").map(|with| variables(&with)).unwrap_or_default(),
+            check: text("check"),
+            value: None,
+        };
+        section.finish();
+        Some((name.to_owned(), secret))
+    };
+    let mut secrets = all.entries().filter_map(|(name, value)| one(name.get_ref(), value)).collect();
+    find_values(&mut secrets);
+    secrets
+}
+
+fn variables(section: &Section<'_>) -> Variables {
+    let text = |value: &toml::de::DeValue<'_>| {
+        value.as_str().map(str::to_owned).ok_or_else(|| value::Wrong::expected("text in quotes"))
+    };
+    let one = |name: &str| Some((name.to_owned(), section.get(name, text)?.into_inner()));
+    section.entries().filter_map(|(name, _)| one(name.get_ref())).collect()
+}
+
+/// Finds the values, those that others use first.
+fn find_values(secrets: &mut Secrets) {
+    loop {
+        let (mask, mut is_done) = (Mask::of(secrets), true);
+        for (name, secret) in secrets.iter_mut().filter(|(_, secret)| secret.value.is_none()) {
+            secret.value = value_of(name, secret, &mask).map(Value::new);
+            is_done &= secret.value.is_none();
+        }
+        if is_done {
+            return;
+        }
+    }
+}
+
+fn value_of(name: &str, secret: &Secret, mask: &Mask) -> Option<String> {
+    if let Some(file) = &secret.file {
+        return text_of(file).map(|text| text.trim_end().to_owned());
+    }
+    let variable = secret.variable.as_deref().unwrap_or(name);
+    let outer = |name: &str| secret.with.get(name).map(|text| mask.reveal(text));
+    let entry = secret.env_file.as_deref().and_then(text_of).and_then(|text| {
+        let entries = if secret.raw {
+            Ok(env_file::parse_raw(&text, &outer))
+        } else {
+            env_file::parse(&text, &outer, &Variables::new())
+        };
+        entries.ok()?.remove(variable)
+    });
+    let is_ready =
+        secret.with.values().flat_map(|text| references(text)).all(|(reference, _)| mask.knows(reference));
+    match entry {
+        Some(entry) => entry.value.ok().filter(|_| is_ready),
+        None => std::env::var(variable).ok(),
+    }
+}
+
+fn text_of(path: &str) -> Option<String> {
+    std::fs::metadata(path).ok().filter(|file| file.is_file() && file.len() <= FILE_BYTES_MAX)?;
+    Some(sim::encoding::lines(&std::fs::read(path).ok()?))
+}
+
+/// `secrets` with the checks of their present values.
+pub(crate) fn checked(secrets: &Secrets) -> Secrets {
+    let checked =
+        |secret: &Secret| Secret { check: secret.value.as_ref().map(Value::check), ..secret.clone() };
+    secrets.iter().map(|(name, secret)| (name.clone(), checked(secret))).collect()
+}
+
+/// The secrets whose values aren't those with which their plan was made: name, value now, value then.
+#[cfg(not(live))]
+pub(crate) fn changed(secrets: &Secrets) -> Vec<(&'static str, String, String)> {
+    let change = |(name, secret): (&String, &Secret)| {
+        let (now, then) = (secret.value.as_ref().map(Value::check), secret.check.as_ref()?);
+        let state = now.as_ref().map_or("no value".to_owned(), |now| format!("another value (check {now})"));
+        (now.as_ref() != Some(then))
+            .then(|| ("secret", format!("{} has {state}", secret.source(name)), format!("check {then}")))
+    };
+    secrets.iter().filter_map(change).collect()
+}

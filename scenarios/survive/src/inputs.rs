@@ -1,0 +1,94 @@
+//! The files that a plan names, such as mounted configurations: a survey continues only while they are the same.
+#![expect(clippy::disallowed_methods, reason = "they are the host's")]
+
+use sim::history::Digest;
+use sim::plan::Plan;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+/// Settings that name one file or folder.
+const OF_ONE: [&str; 5] = ["files", "image", "answers", "description", "rules"];
+/// Folders that change while no program does.
+const SKIPPED: [&str; 2] = [".git", "__pycache__"];
+/// Folders of dependencies. Like long files, their files count by length and date.
+const LARGE: [&str; 5] = ["node_modules", ".venv", "venv", "target", "vendor"];
+const READ_BYTES_MAX: u64 = 8 << 20;
+
+/// A digest of the files that `plan` names, without those that the survey itself has `written`.
+pub(crate) fn digest(plan: &Plan, written: &[&Path]) -> Digest {
+    let mut roots: Vec<(PathBuf, bool)> = Vec::new();
+    for (name, value) in &plan.settings {
+        let (role, key) = name.rsplit_once('.').unwrap_or_default();
+        if key == "volumes" {
+            let volumes = programs::words(value).unwrap_or_default();
+            roots
+                .extend(volumes.iter().filter_map(|volume| Some((volume.rsplit_once(':')?.0.into(), false))));
+        } else if OF_ONE.contains(&key) && (key != "image" || sim::stack::is_image_path(value)) {
+            roots.push((value.into(), key == "image"));
+        } else if role == "workload" && ["traffic", "prepare"].contains(&key) {
+            // A command, which may name a script.
+            let folder = Path::new(super::setting(plan, "workload.folder"));
+            let words = programs::words(value).unwrap_or_default();
+            roots.extend(
+                words.iter().map(|word| (folder.join(word), false)).filter(|(path, _)| path.is_file()),
+            );
+        }
+    }
+    let mut roots: Vec<_> = roots
+        .into_iter()
+        .filter_map(|(path, is_large)| Some((path.canonicalize().ok()?, is_large)))
+        .collect();
+    roots.sort();
+    roots.dedup();
+    let written: Vec<PathBuf> = written.iter().filter_map(|path| path.canonicalize().ok()).collect();
+    let mut listing = String::new();
+    roots.iter().for_each(|(root, is_large)| list(root, *is_large, &written, &mut listing));
+    Digest::of(listing.as_bytes())
+}
+
+/// Adds a line for each file at or below `path`.
+fn list(path: &Path, is_large: bool, written: &[PathBuf], listing: &mut String) {
+    let Ok(file) = path.symlink_metadata() else { return };
+    if file.is_dir() {
+        let mut paths =
+            Vec::from_iter(path.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()));
+        paths.sort();
+        for path in paths
+            .iter()
+            .filter(|path| !written.contains(path) && !SKIPPED.iter().any(|name| path.ends_with(name)))
+        {
+            list(path, is_large || LARGE.iter().any(|name| path.ends_with(name)), written, listing);
+        }
+        return;
+    }
+    let content = match file.is_file() && !is_large && file.len() <= READ_BYTES_MAX {
+        true => Digest::of(&std::fs::read(path).unwrap_or_default()).to_string(),
+        false => format!("{} {} {}", file.len(), file.mtime(), file.mtime_nsec()),
+    };
+    listing.push_str(&format!("{} {:o} {content}\n", path.display(), file.mode()));
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::journal::Journal;
+    use std::fs::write;
+
+    #[test]
+    fn a_survey_continues_only_while_its_files_are_the_same() {
+        let folder = tempfile::tempdir().unwrap();
+        let [store, output, configuration] =
+            ["store", "answers.jsonl", "redis.conf"].map(|name| folder.path().join(name));
+        let plan = crate::plan_of(&format!(
+            "nodes.db = {{ run = 'true', volumes = '{}:/app' }}",
+            folder.path().display()
+        ));
+        let open = || Journal::of(&store, &plan, &[]).for_files(&plan, &[&store, &output]);
+        write(&configuration, "appendonly yes").unwrap();
+        open().0.add(&Default::default()).unwrap();
+        write(&output, "the answers so far").unwrap();
+        assert_eq!((open().0.answers().len(), open().1), (1, false));
+        write(&configuration, "appendonly no ").unwrap();
+        let (journal, has_changed) = open();
+        assert_eq!((journal.answers().len(), has_changed), (0, true));
+    }
+}
