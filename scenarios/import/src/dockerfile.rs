@@ -65,6 +65,7 @@ pub(super) struct Stage {
     pub(super) user: String,
     pub(super) ports: Vec<u16>,
     pub(super) volumes: Vec<String>,
+    pub(super) stop_signal: Option<String>,
     pub(super) health: Option<Vec<String>>,
     pub(super) steps: Vec<Step>,
 }
@@ -106,7 +107,7 @@ impl Stage {
             environment: config.environment.clone(),
             folder: config.folder.clone(),
             ports: config.ports.clone(),
-            health: config.health.as_ref().map(|check| check.command.clone()),
+            health: config.health.clone(),
             ..Self::default()
         }
     }
@@ -227,6 +228,7 @@ impl Scope<'_> {
                 stage.folder = within(&stage.folder, &self.word(&folder.arguments));
                 stage.steps.extend(script::steps("mkdir -p .", &stage.folder, &Variables::new()));
             }
+            Instruction::Stopsignal(signal) => stage.stop_signal = Some(self.word(&signal.arguments)),
             Instruction::User(user) => stage.user = self.word(&user.arguments),
             Instruction::Expose(expose) => {
                 let ports = expose.arguments.iter().map(|word| self.word(word)).collect::<Vec<_>>().join(" ");

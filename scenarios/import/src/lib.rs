@@ -10,8 +10,10 @@ mod compose;
 mod dockerfile;
 mod files;
 mod model;
+mod notes;
 mod outside;
 mod routes;
+mod secrets;
 mod select;
 mod service;
 mod shell;
@@ -23,13 +25,11 @@ mod write;
 pub use shipped::Images;
 
 use anyhow::{Context, Result, bail};
+use compose::USUAL;
 use model::System;
 use service::Service;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-
-/// The names that `docker compose` looks for.
-const USUAL: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 /// Which files and services of a project to read.
 #[derive(Clone, Debug, Default)]
@@ -45,6 +45,9 @@ pub struct Selection {
 /// The services of a compose file that can run here.
 pub struct Project {
     title: String,
+    /// What the names of its containers begin with.
+    prefix: String,
+    hidden: secrets::Hidden,
     /// The compose file.
     pub path: PathBuf,
     services: Vec<Service>,
@@ -60,7 +63,7 @@ pub struct Project {
 
 /// Whether `path` is a compose file, or a folder with one.
 pub fn is_compose(path: &Path) -> bool {
-    let has_one = path.is_dir() && USUAL.iter().any(|name| path.join(name).is_file());
+    let has_one = path.is_dir() && !compose::files(path, &[]).is_empty();
     has_one || path.extension().is_some_and(|extension| extension == "yml" || extension == "yaml")
 }
 
@@ -85,19 +88,14 @@ impl Project {
 
     /// Like [`Self::read`]. The services whose images `images` has run from those.
     pub fn read_with(path: &Path, arguments: &Selection, images: Option<Images<'_>>) -> Result<Self> {
-        let path =
-            USUAL.iter().map(|name| path.join(name)).find(|file| file.is_file()).unwrap_or(path.to_owned());
-        if path.is_dir() {
-            bail!(no_compose_file(&path));
-        }
+        let files = compose::files(path, &arguments.files);
+        let Some(first) = files.first().cloned() else { bail!(no_compose_file(path)) };
         let mut notes = Vec::new();
-        let System { name, containers, profiles, workload } =
-            compose::read(&path, &arguments.files, &mut notes)?;
+        let System { name, project, containers, profiles, workload, ignored, outside } =
+            compose::read(path, &files, &mut notes)?;
+        let path = first;
         let profiles = if arguments.profile.is_empty() { &profiles } else { &arguments.profile };
-        let folder = std::path::absolute(&path)?;
-        let name = name
-            .or_else(|| Some(files::cleaned(&folder).parent()?.file_name()?.to_string_lossy().into_owned()));
-        let finder = images.map(|images| shipped::Finder::new(images, name.as_deref().unwrap_or_default()));
+        let finder = images.map(|images| shipped::Finder::new(images, &project));
         let (mut finder, count) = (finder.transpose()?, containers.len());
         let is_wanted = |service: &Service| select::is_wanted(service, profiles, &arguments.without, count);
         let service = |container| match &mut finder {
@@ -109,9 +107,22 @@ impl Project {
         notes.retain(|note| known.insert(note.clone()));
         let missing_application = select::missing_application(&services, profiles, &arguments.without);
         let (services, absent) = select::select(services, profiles, &arguments.without, &mut notes)?;
-        let title = name.as_deref().and_then(role_name);
+        service::check_roles(&services)?;
+        notes.extend(notes::differences(&services, &ignored));
+        services.iter().for_each(|service| service.note_env_file(&outside));
+        let hidden = outside.hidden();
+        notes
+            .iter_mut()
+            .for_each(|note| *note = sim::text::harmless(&hidden.conceal(note).replace('\n', " ")));
+        let folder = std::path::absolute(&path)?
+            .parent()
+            .and_then(Path::file_name)
+            .map(|name| name.to_string_lossy().into_owned());
+        let title = name.or(folder).as_deref().and_then(role_name);
         Ok(Self {
             title: title.unwrap_or_else(|| "system".to_owned()),
+            prefix: project,
+            hidden,
             path,
             services,
             absent,
@@ -143,7 +154,7 @@ impl Project {
     /// Builds the services without an image below `store`. Unless `is_asked`, no command runs: only earlier builds are used,
     /// with fresh copies of their sources. Returns the names of the services that have none.
     pub fn build(&mut self, store: &Path, is_asked: bool, say: &dyn Fn(&str)) -> Result<Vec<String>> {
-        let mut unbuilt = Vec::new();
+        let (mut unbuilt, say) = (Vec::new(), &|text: &str| say(&self.hidden.conceal(text)));
         for service in &mut self.services {
             if let Some(recipe) = service.to_build() {
                 let built = build::Build::new(recipe, store, &service.name, say)?.run(is_asked);

@@ -38,13 +38,7 @@ impl<'a> Finder<'a> {
     pub(super) fn new(images: Images<'a>, project: &str) -> Result<Self> {
         // A wrong choice of engine is no fault of one image.
         images.sources.engines()?;
-        let mut project = project.to_ascii_lowercase();
-        project.retain(|letter| letter.is_ascii_alphanumeric() || "_-".contains(letter));
-        Ok(Self {
-            images,
-            project: project.trim_start_matches(['_', '-']).to_owned(),
-            built: BTreeMap::new(),
-        })
+        Ok(Self { images, project: project.to_owned(), built: BTreeMap::new() })
     }
 
     /// `container` as a service: from its image, unless there is none or `is_wanted` refuses what it would be on the host.

@@ -4,7 +4,6 @@ use crate::{Digest, invalid};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io;
-use std::time::Duration;
 
 /// The only platform whose programs run.
 pub(crate) const PLATFORM: &str = "linux/amd64";
@@ -30,25 +29,10 @@ pub struct Config {
     pub ports: Vec<u16>,
     /// `VOLUME`.
     pub volumes: Vec<String>,
-    /// `HEALTHCHECK`.
-    pub health: Option<HealthCheck>,
+    /// The command of `HEALTHCHECK`.
+    pub health: Option<Vec<String>>,
     /// The digests of its uncompressed layers, lowest first.
     pub(crate) layers: Vec<Digest>,
-}
-
-/// An image's `HEALTHCHECK`. Where a field is `None`, the engine's default applies.
-#[derive(Debug)]
-pub struct HealthCheck {
-    /// The program and its arguments.
-    pub command: Vec<String>,
-    /// `--interval`.
-    pub interval: Option<Duration>,
-    /// `--timeout`.
-    pub timeout: Option<Duration>,
-    /// `--start-period`.
-    pub start_period: Option<Duration>,
-    /// `--retries`.
-    pub retries: Option<u64>,
 }
 
 impl Config {
@@ -106,21 +90,14 @@ impl Config {
     }
 }
 
-fn health(check: &Value) -> Option<HealthCheck> {
-    let command = match texts(&check["Test"]).split_first()? {
-        (kind, words) if kind == "CMD" => words.to_vec(),
-        (kind, words) if kind == "CMD-SHELL" => vec!["/bin/sh".to_owned(), "-c".to_owned(), words.join(" ")],
-        _ => return None,
-    };
-    let number = |key: &str| check[key].as_u64().filter(|number| *number > 0);
-    let span = |key: &str| number(key).map(Duration::from_nanos);
-    Some(HealthCheck {
-        command,
-        interval: span("Interval"),
-        timeout: span("Timeout"),
-        start_period: span("StartPeriod"),
-        retries: number("Retries"),
-    })
+fn health(check: &Value) -> Option<Vec<String>> {
+    match texts(&check["Test"]).split_first()? {
+        (kind, words) if kind == "CMD" => Some(words.to_vec()),
+        (kind, words) if kind == "CMD-SHELL" => {
+            Some(vec!["/bin/sh".to_owned(), "-c".to_owned(), words.join(" ")])
+        }
+        _ => None,
+    }
 }
 
 fn text(value: &Value) -> String {

@@ -13,7 +13,7 @@ mod name;
 mod sources;
 
 pub use cache::Cache;
-pub use config::{Config, HealthCheck};
+pub use config::Config;
 pub use engine::{Build, Dockerfile, Engine};
 pub use error::Error;
 pub use name::{DOCKER_HUB, Digest, Hasher, Name};

@@ -23,13 +23,18 @@ pub enum Origin<'a> {
     Host,
 }
 
+/// Whether a role runs from an image, where `key` returns the value of one of its keys.
+pub(crate) fn has_image<'a>(key: impl Fn(&str) -> &'a str) -> bool {
+    is_image_path(key(IMAGE)) || !key(DIGEST).is_empty()
+}
+
 /// The origin of each role that runs a program, by a plan's `settings`.
 pub fn origins(settings: &BTreeMap<String, String>) -> Vec<(&str, Origin<'_>)> {
     let origin = |role| {
         let key = |key: &str| settings.get(&format!("{role}.{key}")).map_or("", String::as_str);
         let origin = match key(IMAGE) {
             _ if key(outside::KEY) == "true" => return None,
-            image if is_image_path(image) || !key(DIGEST).is_empty() => Origin::Image(image),
+            image if has_image(key) => Origin::Image(image),
             "" => Origin::Host,
             image => Origin::HostFor(image),
         };

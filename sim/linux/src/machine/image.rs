@@ -37,7 +37,7 @@ pub fn open(path: &Path) -> Result<Arc<Image>, Refusal> {
 pub fn enter(image: &Image, user: &str, program: &mut Program) -> Result<(), Refusal> {
     let config = &image.config;
     program.root = Some(image.root.clone());
-    program.stop_signal = signal(&config.stop_signal);
+    program.stop_signal = crate::signal_number(&config.stop_signal);
     if program.folder.is_none() && !config.folder.is_empty() {
         program.folder = Some(config.folder.clone());
     }
@@ -71,20 +71,4 @@ pub fn enter(image: &Image, user: &str, program: &mut Program) -> Result<(), Ref
 pub(crate) fn has_one_user() -> bool {
     // SAFETY: a system call on nothing.
     unsafe { libc::geteuid() != 0 }
-}
-
-/// The number of a signal such as `SIGQUIT`, `QUIT` or `3`.
-fn signal(name: &str) -> Option<i32> {
-    let names = [
-        ("HUP", libc::SIGHUP),
-        ("INT", libc::SIGINT),
-        ("QUIT", libc::SIGQUIT),
-        ("KILL", libc::SIGKILL),
-        ("USR1", libc::SIGUSR1),
-        ("USR2", libc::SIGUSR2),
-        ("WINCH", libc::SIGWINCH),
-        ("PWR", libc::SIGPWR),
-    ];
-    let known = names.iter().find(|(known, _)| known.eq_ignore_ascii_case(name.trim_start_matches("SIG")));
-    known.map(|(_, number)| *number).or(name.parse().ok().filter(|number| (1..=64).contains(number)))
 }

@@ -1,6 +1,6 @@
 //! Turns the keys of a role into the program of one of its nodes, and checks that it can run.
 
-use super::stand_in;
+use super::{container, stand_in};
 use crate::catalog::{PRODUCTS, Product};
 use crate::command::{self, Target};
 use crate::keys::{DIGEST, ENTRYPOINT, PRODUCT};
@@ -36,7 +36,7 @@ impl Keys<'_> {
 
     /// Whether it runs from an image, and not the host's programs.
     fn has_image(&self) -> bool {
-        is_image_path(self.get(IMAGE)) || !self.get(DIGEST).is_empty()
+        crate::images::has_image(|key| self.get(key))
     }
 
     /// The node's program, if it runs one.
@@ -47,6 +47,8 @@ impl Keys<'_> {
         let run = rollout::command(self.deployment, self.target.role)?;
         let program =
             if self.has_image() { self.in_image(run, extent) } else { self.on_machine(run, extent) };
+        let program =
+            program.and_then(|program| container::apply(program, self.deployment, self.target.role));
         Some(program.map(|program| stand_in::trust(program, self.deployment)))
     }
 

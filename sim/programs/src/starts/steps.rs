@@ -5,7 +5,7 @@ use super::rehearsal::{Job, Kind};
 use crate::Program;
 use crate::catalog::Product;
 use sim::plan::NodePlan;
-use sim::stack::{Deployment, IMAGE, is_image_path};
+use sim::stack::Deployment;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The job of preparing the disk of `node`; none if there is nothing to prepare.
@@ -87,11 +87,12 @@ impl<'a> Role<'a> {
     }
 
     fn has_image(self) -> bool {
-        is_image_path(self.option(IMAGE)) || !self.option(crate::keys::DIGEST).is_empty()
+        crate::images::has_image(|key| self.option(key))
     }
 
     fn is_remembered(self) -> bool {
-        self.option("remember") != "false"
+        // Other nodes must see what it writes to a shared volume.
+        self.option("remember") != "false" && self.option("shared").is_empty()
     }
 
     /// Whether others wait for its end, and not for its port.
