@@ -13,7 +13,6 @@ use crate::survive::{Survey, forms, markdown, page, text};
 use crate::terminal::coloured;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use import::Project;
 use render::terminal::Paint;
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
@@ -172,9 +171,7 @@ fn run(
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
     let journal = Journal::of(&program.common.store, &system.plan, &asked);
-    if arguments.fresh {
-        journal.close();
-    }
+    let journal = resumed(program, arguments, &system.plan, journal);
     let mut answers = Vec::from_iter(start.answer());
     let questions = answers.len() + asked.len();
     answers.extend(ask(program, &system, &asked, &start, &journal)?);
@@ -200,6 +197,20 @@ fn run(
         say(program, "the time limit is reached: the same command continues");
     }
     Ok(judge(&survey))
+}
+
+/// `journal` without the answers that no longer count.
+fn resumed(program: &Program, arguments: &SurviveArgs, plan: &Plan, journal: Journal) -> Journal {
+    let outputs = [&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html];
+    let written = outputs.into_iter().flatten().chain([&program.common.store]).map(PathBuf::as_path);
+    let (journal, has_changed) = journal.for_files(plan, &Vec::from_iter(written));
+    if arguments.fresh {
+        journal.close();
+    } else if has_changed {
+        say(program, "files have changed since the interrupted survey, so all is asked again");
+    }
+    program.store().sweep();
+    journal
 }
 
 fn list(program: &Program, questions: Vec<Question>) {
@@ -262,7 +273,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
     let scenario = if import::is_compose(path) {
-        let mut project = Project::read(path, &arguments.compose.selection())?;
+        let mut project = arguments.compose.project(path, &program.images, !arguments.list)?;
         project.notes.iter().for_each(|note| say(program, &format!("note: {note}")));
         if !arguments.list {
             project.missing().map_or(Ok(()), |missing| Err(anyhow::Error::msg(missing)))?;
@@ -294,6 +305,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
         settings.extend(limit_ns.map(|limit_ns| (key.to_owned(), format!("{limit_ns}ns"))));
     }
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
+    notes.extend(crate::survive::origins::notes(&plan, import::is_compose(path)));
     Ok(Described { plan: system::prepared(plan), notes, unbuilt, missing_application })
 }
 
@@ -395,9 +407,10 @@ fn not_served(program: &Program, failure: &Failure, unbuilt: &[String]) -> Exit 
 
 fn read_baseline(path: &Path) -> Result<Vec<Answer>> {
     let file = path.display();
-    let text = std::fs::read_to_string(path)
+    let bytes = std::fs::read(path)
         .with_context(|| format!("the baseline `{file}` can't be read; `survive --json {file}` writes it"))?;
-    baseline::read(&text).with_context(|| format!("`{file}` isn't a file that `survive --json` wrote"))
+    baseline::read(&sim::encoding::lines(&bytes))
+        .with_context(|| format!("`{file}` isn't a file that `survive --json` wrote"))
 }
 
 /// Writes a survey as text.

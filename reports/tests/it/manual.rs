@@ -23,19 +23,22 @@ const WITHOUT_SESSION: [(&str, &[&str]); 4] = [
     ("`.ci/live` sends such requests", &["run-the-image-service", "image-service-api"]),
     ("it describes no command", &["comparison-with-other-tools", "glossary", "install"]),
     (
-        "its example needs the reader's own system",
+        "its example is about the reader's own system",
         &[
             "compose-support",
             "effects",
             "import-compose",
+            "images",
             "judge-your-application",
             "keep-a-rules-file",
+            "keep-secrets-out",
             "linux-support",
             "stand-in-for-outside-services",
             "survive",
             "unmodified-programs",
             "use-container-images",
             "use-your-own-traffic",
+            "what-the-simulation-protects",
         ],
     ),
 ];

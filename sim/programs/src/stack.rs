@@ -1,5 +1,6 @@
 //! Adds unedited programs to any stack: they run on the nodes of the roles that have a command in the scenario.
 
+mod container;
 mod life;
 mod program;
 mod stand_in;
@@ -11,25 +12,14 @@ use crate::lessons;
 use crate::starts::{Extent, Preparation, Starts};
 use program::Keys;
 use sim::fs::FileSystem;
-use sim::node::{self, Restart};
+use sim::node;
 use sim::plan::{NodePlan, Plan};
 use sim::stack::{
-    CannotRun, Client, Deployment, FILE_SYSTEM, PROGRAMS, Prepared, Process, RESTART, RUN, Role, Setting,
-    Stack, Task,
+    CannotRun, Client, Deployment, FILE_SYSTEM, PROGRAMS, Prepared, Process, RUN, Role, Setting, Stack, Task,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
-
-/// Docker's supervisor: after 100 ms, 200 ms … 1 min. A run of 10 s resets it.
-const DOCKER: Restart = Restart {
-    first: Duration::from_millis(100),
-    next: Duration::from_millis(200),
-    most: Duration::from_secs(60),
-    forgives_after: Duration::from_secs(10),
-    gives_up_after: None,
-};
 
 /// A stack whose nodes all run programs.
 pub struct Alone;
@@ -61,6 +51,7 @@ pub struct Hosting<S> {
     own: S,
     settings: &'static [Setting],
     folders: Vec<PathBuf>,
+    sources: Option<Arc<images::Sources>>,
 }
 
 impl<S: Stack> Hosting<S> {
@@ -69,7 +60,13 @@ impl<S: Stack> Hosting<S> {
         let settings: Vec<Setting> =
             own.settings().iter().chain(clients::SETTINGS).chain(effects::SETTINGS).copied().collect();
         // Leaked once per stack, and a process has one stack.
-        Self { own, settings: settings.leak(), folders }
+        Self { own, settings: settings.leak(), folders, sources: None }
+    }
+
+    /// Lets it get pinned images that aren't in the cache from `sources`.
+    #[must_use]
+    pub fn with_images(self, sources: Arc<images::Sources>) -> Self {
+        Self { sources: Some(sources), ..self }
     }
 
     fn keys<'a>(&'a self, deployment: &'a Deployment, node: &'a NodePlan) -> Keys<'a> {
@@ -119,7 +116,10 @@ impl<S: Stack> Stack for Hosting<S> {
         if lessons::has_users(deployment) {
             effects::check(deployment)?;
         }
-        deployment.nodes.iter().try_for_each(|node| self.keys(deployment, node).check())
+        deployment
+            .nodes
+            .iter()
+            .try_for_each(|node| self.keys(deployment, node).check(self.sources.as_deref()))
     }
 
     fn prepare(
@@ -139,10 +139,7 @@ impl<S: Stack> Stack for Hosting<S> {
 
     fn boot(&self, process: Process) -> Task {
         let role = &process.node.role;
-        let restart = process.deployment.program(role, RESTART).and_then(|name| match name {
-            "docker" => Some(DOCKER),
-            name => Restart::named(name),
-        });
+        let restart = container::restart(&process.deployment, role);
         let file_system = process.deployment.program(role, FILE_SYSTEM).and_then(FileSystem::named);
         let program = self.keys(&process.deployment, &process.node).program(Extent::Whole);
         let process: Task = match program {

@@ -18,6 +18,7 @@ mod locks;
 pub(crate) mod lower;
 pub(crate) mod maps;
 mod modes;
+mod mounts;
 pub(crate) mod names;
 mod opening;
 pub(crate) mod paths;
@@ -78,12 +79,15 @@ pub(crate) struct Disk {
     /// The owner of new files, unless that is the user of hogwash.
     ids: Option<[u32; 2]>,
     pub(crate) lower: Lower,
+    trusted: bytecode::Trusted,
     /// What makes its image the root of its processes, if it has one.
     pub(crate) namespace: Option<Namespace>,
     /// What is visible of the machine's hidden directories: what the program's command names.
     named: Vec<String>,
     /// Files with writable shared maps, by inode.
     pub(crate) mapped: RefCell<BTreeMap<u64, Mapped>>,
+    /// The volumes that it shares with other disks, from its first start on: the name of each, and its folder here.
+    shared: std::cell::OnceCell<Vec<(String, String)>>,
 }
 
 impl Disk {
@@ -128,9 +132,11 @@ impl Disk {
             first_start: now(true),
             ids: program.ids(),
             lower: Lower::of(program),
+            trusted: bytecode::Trusted::of(program),
             namespace: None,
             named,
             mapped,
+            shared: std::cell::OnceCell::new(),
         };
         allow_open_files();
         for folder in [&disk.base, &disk.root] {
