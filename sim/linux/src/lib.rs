@@ -32,6 +32,9 @@ pub use sim::fs::FileSystem;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+/// The default of [`Program::processes`].
+pub const PROCESSES: u32 = 1024;
+
 /// A program and its environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Program {
@@ -45,6 +48,8 @@ pub struct Program {
     pub volumes: Vec<(PathBuf, String)>,
     /// Further files on the node's disk: their content by path.
     pub texts: BTreeMap<String, String>,
+    /// The most processes that it may have at a time; by default [`PROCESSES`]. One more ends the run with an error.
+    pub processes: Option<u32>,
     /// The user that it runs as; by default that of hogwash.
     pub user: Option<u32>,
     /// The group of that user; by default the user's number.

@@ -40,6 +40,12 @@ pub(crate) const PROGRAM: &[Setting] = &[
         kind: SettingKind::Number { least: 0, most: 65_535 },
     },
     Setting {
+        name: "processes",
+        why: "the most processes of a node; one more ends the run, so that a fork storm spares the host",
+        default: "1024",
+        kind: SettingKind::Number { least: 1, most: 16_384 },
+    },
+    Setting {
         name: "once",
         why: "whether it stays down once it has ended well, as a client's program does",
         default: "false",

@@ -50,6 +50,18 @@ gate_thread: // (flags, stack, parent's word, child's word, thread-local memory)
     pop rsi
     call begin_thread
     ud2
+.hidden gate_park
+.globl gate_park
+gate_park: // (word): clears it, wakes the world, and waits forever without a stack
+    mov dword ptr [rdi], 0
+    mov esi, 1
+    mov edx, 1
+    mov eax, 202
+    syscall
+4:
+    mov eax, 34
+    syscall
+    jmp 4b
 .hidden answer
 .hidden gate_guard
 .globl gate_guard
@@ -98,6 +110,7 @@ unsafe extern "C" {
     pub fn gate_restore();
     pub fn gate_resume(context: *const Context) -> !;
     pub fn gate_guard(number: i64, a: *const [u64; 6], word: *mut u64) -> isize;
+    pub fn gate_park(word: *mut u32) -> !;
     pub fn gate_failed();
     pub fn gate_thread(flags: u64, stack: u64, parent: u64, child: u64, local: u64) -> isize;
 }

@@ -41,6 +41,18 @@ pub struct Stack {
     pub length: u64,
 }
 
+impl Stack {
+    pub const NONE: Self = Self { at: 0, flags: SS_DISABLE, length: 0 };
+
+    /// Whether a stack pointer is on it.
+    pub fn holds(&self, pointer: u64) -> bool {
+        pointer > self.at && pointer - self.at <= self.length
+    }
+}
+
+/// A `siginfo_t`.
+pub type Info = [u64; 16];
+
 /// The context to which a signal handler returns.
 #[repr(C)]
 #[derive(Clone, Copy)]
@@ -66,8 +78,10 @@ pub mod register {
     pub const RCX: usize = 14;
     pub const RSP: usize = 15;
     pub const RIP: usize = 16;
+    pub const FLAGS: usize = 17;
 }
 
+pub const EPERM: isize = -1;
 pub const EBADF: isize = -9;
 pub const EAGAIN: isize = -11;
 pub const ENOMEM: isize = -12;
@@ -88,6 +102,7 @@ pub const SA_NODEFER: u64 = 0x4000_0000;
 pub const SA_RESETHAND: u64 = 0x8000_0000;
 pub const SS_ONSTACK: i32 = 1;
 pub const SS_DISABLE: i32 = 2;
+pub const SS_AUTODISARM: i32 = i32::MIN;
 
 pub const CLONE_VM: u64 = 0x100;
 pub const CLONE_PARENT: u64 = 0x8000;
@@ -106,6 +121,8 @@ pub const FUTEX_WAKE_BITSET: u64 = 10;
 /// Flags of a futex operation: private, and wall clock.
 pub const FUTEX_FLAGS: u64 = 128 | 256;
 
+pub const PROT_EXEC: u64 = 4;
+pub const MAP_PRIVATE: u64 = 2;
 pub const MAP_ANONYMOUS: u64 = 0x20;
 pub const MAP_SHARED_FIXED_NOREPLACE: u64 = 0x01 | 0x10_0000;
 pub const MAP_PRIVATE_ANONYMOUS: u64 = 0x22;
@@ -114,6 +131,7 @@ pub const AT_EMPTY_PATH: u64 = 0x1000;
 pub const O_APPEND: u64 = 0o2000;
 pub const O_NONBLOCK: u64 = 0o4000;
 pub const O_ASYNC: u64 = 0o20_000;
+pub const O_DIRECT: u64 = 0o40_000;
 pub const SEEK_CUR: u64 = 1;
 pub const F_GETFL: u64 = 3;
 pub const F_SETFL: u64 = 4;

@@ -20,6 +20,10 @@ pub const SLOTS: usize = 16_384;
 pub const DATA: usize = 32 * 1024;
 /// Size of the memory for calls that a thread executes for the world: room for two paths.
 pub const SCRATCH: usize = 8 * 1024;
+/// Size of the library's stack for a thread: room for two of the kernel's signal frames.
+pub const STACK: usize = 32 * 1024;
+/// The second byte of `CLTS`, which programs may not execute. It replaces that of `RDRAND` and `RDSEED`.
+pub const RANDOM_TRAP: u8 = 0x06;
 /// Number of descriptors whose streams can be in the page.
 pub const STREAMS: usize = 256;
 /// Maximum data of a stream in the page, in each direction.
@@ -86,8 +90,14 @@ pub struct Slot {
     pub alive: AtomicU32,
     /// One of [`order`].
     pub order: u32,
-    /// Whether the program is written in Go, whose stacks are too small for signal handlers.
+    /// Whether the program that is being loaded may have stacks that are too small for the library.
     pub small_stacks: u32,
+    /// Whether the running one has. It takes one signal at a time.
+    pub has_own_stack: u32,
+    /// The alternate stack that such a program has set, as a `stack_t`.
+    pub alternate: [u64; 3],
+    /// The descriptor, offset, address and length of code that it has just mapped; else zeros. The turn goes on after that.
+    pub mapped_code: [u64; 4],
     /// The call's number.
     pub number: i64,
     pub args: [u64; 6],
@@ -234,6 +244,8 @@ pub struct Page {
     /// Directories below `/` that the world simulates, by [`answered_bit`]; the machine answers reads in all
     /// others.
     pub answered: [u64; 4],
+    /// The state of the numbers that `RDRAND` and `RDSEED` return.
+    pub random: u64,
     /// Deferred calls of `epoll_ctl`: epoll, operation, descriptor, events and data.
     pub posted: [[u64; 5]; POSTED],
     pub posted_count: u32,
@@ -241,6 +253,8 @@ pub struct Page {
     pub slots: [Slot; SLOTS],
     /// By descriptor.
     pub streams: [Stream; STREAMS],
+    /// By slot.
+    pub stacks: [[u8; STACK]; SLOTS],
 }
 
 /// The bit of a directory below `/` in [`Page::answered`].

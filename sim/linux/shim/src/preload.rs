@@ -21,11 +21,13 @@ mod bare;
 mod call;
 mod epoll;
 mod exec;
+mod frames;
 mod gate;
 mod linux;
 mod page;
 mod paths;
 mod posting;
+mod random;
 mod signals;
 mod start;
 mod stat;
@@ -41,6 +43,8 @@ use turn::{ask, page};
 /// The state of one process. A child gets a copy.
 struct Own {
     attached: bool,
+    /// Whether the library has [stacks of its own](frames).
+    has_own_stacks: bool,
     /// Descriptors of files that only the machine has, one bit each: calls on them don't need the world.
     machines: [u64; 64],
     handled: u64,
@@ -60,8 +64,11 @@ struct Own {
     heap_end: u64,
 }
 
+// Not in anonymous memory, which a child of `vfork` passes back to its parent.
+#[unsafe(link_section = ".data")]
 static mut OWN: Own = Own {
     attached: false,
+    has_own_stacks: false,
     machines: [0; 64],
     handled: 0,
     ignored: 0,
@@ -158,7 +165,7 @@ unsafe extern "C" fn answer(number: i64, a: *const [u64; 6]) -> isize {
                 stat::level(number, &a, raw(number, a))
             }
             call::ioctl if a[1] == TCGETS && own.is_machines(a[0]) => ENOTTY,
-            call::mmap if own.is_machines(a[4]) => raw(number, a),
+            call::mmap => map_file(a),
             _ => {
                 let known = turn::at_hand(number, &a).or_else(|| posting::answer(number, &a));
                 if let Some(result) = known.or_else(|| paths::answer(number, &a)) {
@@ -169,6 +176,7 @@ unsafe extern "C" fn answer(number: i64, a: *const [u64; 6]) -> isize {
                         own.watched.forget(a[1]);
                         own.promised.set(a[1], 0);
                     }
+                    call::fcntl if a[1] == F_SETFL && a[2] & O_DIRECT != 0 => own.promised.set(a[0], 0),
                     call::close_range => {
                         for descriptor in a[0]..=a[1].min(own.machines.len() as u64 * 64) {
                             own.set_machines(descriptor, false);
@@ -215,6 +223,18 @@ unsafe fn close(a: [u64; 6]) -> isize {
             return result;
         }
         if posting::closed(a[0]) { 0 } else { ask(call::close, a) }
+    }
+}
+
+/// Maps a file, and lets the world look at it if it is code.
+unsafe fn map_file(a: [u64; 6]) -> isize {
+    unsafe {
+        let result = if (*own()).is_machines(a[4]) { raw(call::mmap, a) } else { ask(call::mmap, a) };
+        if result > 0 && a[2] & PROT_EXEC != 0 && a[3] & 3 == MAP_PRIVATE {
+            (*turn::slot()).mapped_code = [a[4], a[5], result as u64, a[1]];
+            turn::switch(turn::slot());
+        }
+        result
     }
 }
 

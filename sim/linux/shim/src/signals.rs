@@ -1,14 +1,14 @@
 //! Signal handling. SIGSYS intercepts system calls, SIGSEGV reads of the cycle counter. The kernel runs the
-//! program's own handlers.
+//! program's own handlers, unless the library has [stacks of its own](frames).
 
 use crate::gate::{gate_failed, gate_restore, gate_resume};
 use crate::linux::*;
 use crate::page::{Raised, Slot, notice};
 use crate::turn::{ask, slot};
-use crate::{call, own, raw, start, time};
+use crate::{call, frames, own, random, raw, start, time};
 
 /// Signals that no program may block, since they intercept its calls.
-const OURS: u64 = 1 << (SIGSYS - 1) | 1 << (SIGSEGV - 1);
+pub const OURS: u64 = 1 << (SIGSYS - 1) | 1 << (SIGSEGV - 1);
 /// SIGKILL and SIGSTOP, which can't be blocked.
 const NEVER: u64 = 1 << 8 | 1 << 18;
 const IGNORE: usize = 1;
@@ -26,9 +26,8 @@ pub struct Cause {
 
 /// What the program has asked for, and the kernel doesn't know.
 pub struct Actions {
-    /// For SIGSEGV and SIGSYS.
-    faults: Action,
-    calls: Action,
+    /// By signal, from 1.
+    all: [Action; 64],
     /// Signals whose handler runs only once, one bit each.
     once: u64,
     /// Whether the next SIGSYS is one that a program has sent.
@@ -38,10 +37,10 @@ pub struct Actions {
 const NO_ACTION: Action = Action { handler: 0, flags: 0, restorer: 0, mask: 0 };
 
 impl Actions {
-    pub const DEFAULT: Self = Self { faults: NO_ACTION, calls: NO_ACTION, once: 0, is_sent: false };
+    pub const DEFAULT: Self = Self { all: [NO_ACTION; 64], once: 0, is_sent: false };
 }
 
-/// Installs the signal handlers. `small_stacks`: on separate stacks, as for Go.
+/// Installs the signal handlers. `small_stacks`: on the library's own stacks.
 pub fn catch(small_stacks: bool) {
     let flags = SA_SIGINFO | SA_NODEFER | SA_RESTORER;
     let on_stack = if small_stacks { SA_ONSTACK } else { 0 };
@@ -66,21 +65,21 @@ pub unsafe fn action(a: [u64; 6]) -> isize {
         let own = &mut *own();
         let (signal, old) = (a[0] & 0xFFFF_FFFF, a[2] as *mut Action);
         let new = (a[1] as *const Action).as_ref().copied();
-        if let SIGSEGV | SIGSYS = signal {
-            let kept = if signal == SIGSEGV { &mut own.actions.faults } else { &mut own.actions.calls };
-            if !old.is_null() {
-                *old = *kept;
-            }
-            *kept = new.unwrap_or(*kept);
-        } else {
-            let wanted = new.map(|new| Action { mask: new.mask & !OURS, ..new });
+        let Some(kept) = own.actions.all.get_mut((signal as usize).wrapping_sub(1)) else { return EINVAL };
+        let mut before = *kept;
+        if !matches!(signal, SIGSEGV | SIGSYS) {
+            let wanted = new.map(|new| for_kernel(new, own.has_own_stacks));
             let at = wanted.as_ref().map_or(0, |wanted| &raw const *wanted as u64);
-            let result = raw(call::rt_sigaction, [signal, at, a[2], a[3], 0, 0]);
+            let result = raw(call::rt_sigaction, [signal, at, &raw mut before as u64, a[3], 0, 0]);
             if result < 0 {
                 return result;
             }
         }
+        if !old.is_null() {
+            *old = if before.handler == on_signal as *const () as usize { *kept } else { before };
+        }
         let Some(new) = new else { return 0 };
+        *kept = new;
         let bit = 1 << (signal - 1);
         let note = |word: &mut u64, is: bool| *word = if is { *word | bit } else { *word & !bit };
         note(&mut own.handled, new.handler > IGNORE);
@@ -95,14 +94,42 @@ pub unsafe fn action(a: [u64; 6]) -> isize {
     }
 }
 
-/// Raises a signal in this thread.
-pub unsafe fn deliver(raised: &Raised) {
-    let (own, signal) = (own(), raised.signal as u64);
-    let mut info = [0_u64; 16];
-    info[0] = signal;
+/// The action that the kernel gets for one of the program's.
+fn for_kernel(action: Action, has_own_stacks: bool) -> Action {
+    if !has_own_stacks || action.handler <= IGNORE {
+        return Action { mask: action.mask & !OURS, ..action };
+    }
+    let (handler, restorer) = (on_signal as *const () as usize, gate_restore as *const () as usize);
+    Action { handler, flags: SA_SIGINFO | SA_ONSTACK | SA_RESTORER, restorer, mask: u64::MAX }
+}
+
+/// The program's action for a signal whose handler is about to run.
+pub unsafe fn take_action(signal: u64) -> Action {
+    let own = unsafe { &mut *own() };
+    let kept = &mut own.actions.all[signal as usize - 1];
+    let action = *kept;
+    if action.flags & SA_RESETHAND != 0 {
+        kept.handler = 0;
+        own.handled &= !(1 << (signal - 1));
+        if OURS & 1 << (signal - 1) == 0 {
+            set(signal, kept);
+        }
+    }
+    action
+}
+
+pub fn info(raised: &Raised) -> Info {
+    let mut info = [0; 16];
+    info[0] = raised.signal as u64;
     info[1] = u64::from(raised.code as u32);
     info[2] = u64::from(raised.ids[0] as u32) | u64::from(raised.ids[1] as u32) << 32;
     info[3] = raised.value;
+    info
+}
+
+/// Raises a signal in this thread.
+pub unsafe fn deliver(raised: &Raised) {
+    let (own, signal, info) = (own(), raised.signal as u64, info(raised));
     unsafe {
         (*own).handled &= !((*own).actions.once & 1 << (signal - 1));
         (*own).actions.is_sent = signal == SIGSYS;
@@ -111,42 +138,48 @@ pub unsafe fn deliver(raised: &Raised) {
     raw(call::rt_tgsigqueueinfo, [process, thread, signal, &raw const info as u64, 0, 0]);
 }
 
-/// Does what the program's `action` says for one of the library's signals.
-unsafe fn act(action: *mut Action, signal: u64, cause: *mut Cause, context: *mut Context) {
+/// Does what the program's action says for a signal that the library has caught.
+unsafe fn act(signal: u64, cause: *mut Cause, context: *mut Context) {
     unsafe {
-        let (wanted, was_sent) = (*action, (*cause).code <= 0 || signal == SIGSYS);
-        if wanted.handler > IGNORE {
-            if wanted.flags & SA_RESETHAND != 0 {
-                (*action).handler = 0;
-            }
+        let handler = (*own()).actions.all[signal as usize - 1].handler;
+        let was_sent = (*cause).code <= 0 || signal == SIGSYS;
+        if handler == IGNORE && was_sent {
+            return;
+        }
+        if handler <= IGNORE || frames::is_own((*context).registers[register::RSP]) {
+            die(signal);
+        } else if (*own()).has_own_stacks {
+            frames::enter(&mut *context, &*cause.cast(), (*context).mask);
+        } else {
             let handler: unsafe extern "C" fn(i32, *mut Cause, *mut Context) =
-                core::mem::transmute(wanted.handler);
+                core::mem::transmute(take_action(signal).handler);
             handler(signal as i32, cause, context);
-        } else if wanted.handler != IGNORE || !was_sent {
-            set(signal, &NO_ACTION);
-            raw(
-                call::tgkill,
-                [raw(call::getpid, [0; 6]) as u64, raw(call::gettid, [0; 6]) as u64, signal, 0, 0, 0],
-            );
         }
     }
 }
 
-/// Answers `sigaltstack`. The kernel takes the stack from `context` when the handler returns.
-unsafe fn other_stack(context: &mut Context, new: *const Stack, old: *mut Stack) -> isize {
+/// Ends the process by `signal`, at the latest when the running handler returns.
+pub fn die(signal: u64) {
+    set(signal, &NO_ACTION);
+    raw(call::tgkill, [raw(call::getpid, [0; 6]) as u64, raw(call::gettid, [0; 6]) as u64, signal, 0, 0, 0]);
+}
+
+/// Answers `sigaltstack` for a thread whose alternate stack is `kept`, and whose stack pointer is `pointer`.
+unsafe fn other_stack(kept: *mut Stack, pointer: u64, new: *const Stack, old: *mut Stack) -> isize {
     const LEAST: u64 = 2048;
-    let mut before = context.stack;
-    let is_used = context.registers[register::RSP].wrapping_sub(before.at) < before.length;
-    if before.length == 0 {
-        before.flags = SS_DISABLE;
-    } else if is_used {
-        before.flags |= SS_ONSTACK;
-    }
     unsafe {
+        let mut before = *kept;
+        if before.length == 0 {
+            before.flags = SS_DISABLE;
+        } else if before.holds(pointer) && before.flags & SS_AUTODISARM == 0 {
+            before.flags |= SS_ONSTACK;
+        }
         if let Some(new) = new.as_ref() {
-            match new.flags & i32::MAX {
+            match new.flags & !SS_AUTODISARM {
+                _ if before.flags & SS_ONSTACK != 0 => return EPERM,
                 0 | SS_ONSTACK if new.length < LEAST => return ENOMEM,
-                0..=SS_DISABLE => context.stack = *new,
+                0 | SS_ONSTACK => *kept = Stack { flags: new.flags & SS_AUTODISARM, ..*new },
+                SS_DISABLE => *kept = Stack::NONE,
                 _ => return EINVAL,
             }
         }
@@ -157,12 +190,17 @@ unsafe fn other_stack(context: &mut Context, new: *const Stack, old: *mut Stack)
     0
 }
 
-/// The signals that this thread blocks. The kernel has the mask, which also changes while handlers run.
-fn mask_now(slot: *mut Slot) -> u64 {
+/// The signals that the kernel blocks for this thread, which also change while handlers run.
+pub fn kernels_mask() -> u64 {
     let mut mask = 0_u64;
     raw(call::rt_sigprocmask, [0, 0, &raw mut mask as u64, 8, 0, 0]);
+    mask
+}
+
+/// The signals that this thread blocks.
+fn mask_now(slot: *mut Slot) -> u64 {
     // SAFETY: the thread's own slot.
-    mask & !OURS | unsafe { (*slot).blocked } & OURS
+    kernels_mask() & !OURS | unsafe { (*slot).blocked } & OURS
 }
 
 /// Tells the world which signals this thread blocks.
@@ -191,14 +229,21 @@ pub unsafe fn mask(a: [u64; 6]) -> isize {
         if a[2] != 0 {
             *(a[2] as *mut u64) = before;
         }
-        while (*slot()).pending & !(*slot()).blocked != 0 {
-            ask(notice::UNBLOCKED, [0; 6]);
-        }
+        take_unblocked();
     }
     0
 }
 
-unsafe fn set_mask(blocked: u64) {
+/// Takes the pending signals that are no longer blocked, until one has to wait for the end of the call.
+unsafe fn take_unblocked() {
+    unsafe {
+        while (*slot()).pending & !(*slot()).blocked != 0 && (*slot()).raised_count == 0 {
+            ask(notice::UNBLOCKED, [0; 6]);
+        }
+    }
+}
+
+pub unsafe fn set_mask(blocked: u64) {
     let kernels = blocked & !OURS;
     unsafe { (*slot()).blocked = blocked };
     raw(call::rt_sigprocmask, [2, &raw const kernels as u64, 0, 8, 0, 0]);
@@ -220,10 +265,13 @@ pub unsafe fn with_mask(number: i64, a: [u64; 6]) -> isize {
         let before = mask_now(slot());
         set_mask(*mask & !NEVER);
         let result = ask(number, a);
-        set_mask(before);
-        while (*slot()).pending & !(*slot()).blocked != 0 {
-            ask(notice::UNBLOCKED, [0; 6]);
+        if (*slot()).raised_count > 0 {
+            // Its handler starts with this mask, and returns to the earlier one.
+            (*slot()).blocked = before;
+            return result;
         }
+        set_mask(before);
+        take_unblocked();
         result
     }
 }
@@ -232,62 +280,91 @@ pub unsafe fn with_mask(number: i64, a: [u64; 6]) -> isize {
 unsafe extern "C" fn on_call(_: i32, cause: *mut Cause, context: *mut Context) {
     unsafe {
         if core::mem::take(&mut (*own()).actions.is_sent) {
-            return act(&raw mut (*own()).actions.calls, SIGSYS, cause, context);
-        }
-        if (*cause).code != USER_DISPATCH {
-            ask(notice::SPINS, [0; 6]);
-            return;
+            return act(SIGSYS, cause, context);
         }
         let context = &mut *context;
-        let of = |register: usize| context.registers[register];
-        let number = of(register::RAX) as i64;
-        let a =
-            [register::RDI, register::RSI, register::RDX, register::R10, register::R8, register::R9].map(of);
-        let result = match number {
-            call::rt_sigreturn => gate_resume(of(register::RSP) as *const Context),
+        if (*cause).code != USER_DISPATCH {
+            ask(notice::SPINS, [0; 6]);
+        } else if context.registers[register::RAX] as i64 != call::rt_sigreturn {
+            match answer(context) {
+                // Back to the instruction, whose number is still in its register.
+                frames::RESTART => context.registers[register::RIP] -= 2,
+                result => context.registers[register::RAX] = result as u64,
+            }
+        } else if (*own()).has_own_stacks {
+            frames::leave(context);
+        } else {
+            gate_resume(context.registers[register::RSP] as *const Context);
+        }
+        frames::finish(context);
+    }
+}
+
+/// The result of the system call at which `context` was intercepted.
+unsafe fn answer(context: &mut Context) -> isize {
+    let (number, pointer) = (context.registers[register::RAX] as i64, context.registers[register::RSP]);
+    let a = [register::RDI, register::RSI, register::RDX, register::R10, register::R8, register::R9]
+        .map(|register| context.registers[register]);
+    unsafe {
+        match number {
             call::rt_sigprocmask => {
                 let result = crate::call(number, a);
                 // The thread continues with the mask to which this handler returns.
-                raw(call::rt_sigprocmask, [0, 0, &raw mut context.mask as u64, 8, 0, 0]);
+                context.mask = kernels_mask();
                 result
             }
-            call::sigaltstack => other_stack(context, a[0] as *const Stack, a[1] as *mut Stack),
+            call::sigaltstack => {
+                // The kernel takes its stack from the context when the handler returns.
+                let kept = if (*own()).has_own_stacks { frames::alternate() } else { &raw mut context.stack };
+                other_stack(kept, pointer, a[0] as *const Stack, a[1] as *mut Stack)
+            }
             call::clone => start::begin(context, a[0], &a),
             call::fork => start::begin(context, SIGCHLD, &[0; 6]),
             call::vfork => start::begin(context, CLONE_VFORK | CLONE_VM | SIGCHLD, &[0; 6]),
             call::exit => start::end(a[0]),
             call::exit_group => start::end_process(a[0]),
             _ => crate::call(number, a),
-        };
-        context.registers[register::RAX] = result as u64;
+        }
     }
 }
 
-/// Handles a read of the cycle counter, or a real fault of the program.
+/// Handles a signal for which the program has a handler, if the library has stacks of its own.
+unsafe extern "C" fn on_signal(signal: i32, cause: *mut Cause, context: *mut Context) {
+    unsafe { act(signal as u64, cause, context) }
+}
+
+/// Handles a read of the cycle counter or of a random number, or a real fault of the program.
 unsafe extern "C" fn on_fault(_: i32, cause: *mut Cause, context: *mut Context) {
     unsafe {
-        let registers = &mut (*context).registers;
-        let code = registers[register::RIP] as *const u8;
-        let byte = |index: usize| *code.add(index);
-        let length = match (*cause).code {
-            FROM_KERNEL if byte(0) == 0x0F && byte(1) == 0x31 => 2,
-            FROM_KERNEL if byte(0) == 0x0F && byte(1) == 0x01 && byte(2) == 0xF9 => 3,
-            _ => 0,
-        };
         let guarded = if (*cause).code > 0 { core::mem::take(&mut (*slot()).guarded) } else { 0 };
-        if length > 0 {
-            let ticks = time::ticks();
-            (registers[register::RAX], registers[register::RDX]) = (ticks & 0xFFFF_FFFF, ticks >> 32);
-            if length == 3 {
-                registers[register::RCX] = 0;
-            }
-            registers[register::RIP] += length;
+        if (*cause).code == FROM_KERNEL && (read_ticks(&mut *context) || random::emulate(&mut *context)) {
             (*slot()).guarded = guarded;
+            frames::finish(&mut *context);
         } else if guarded != 0 {
             // The library met a bad address in a call's arguments.
+            let registers = &mut (*context).registers;
             (registers[register::RSP], registers[register::RIP]) = (guarded, gate_failed as *const () as u64);
         } else {
-            act(&raw mut (*own()).actions.faults, SIGSEGV, cause, context);
+            act(SIGSEGV, cause, context);
         }
     }
+}
+
+/// Executes the instruction at which `context` has faulted, if it is `RDTSC` or `RDTSCP`.
+unsafe fn read_ticks(context: &mut Context) -> bool {
+    let registers = &mut context.registers;
+    let code = registers[register::RIP] as *const u8;
+    let byte = |index: usize| unsafe { *code.add(index) };
+    let length = match byte(0) {
+        0x0F if byte(1) == 0x31 => 2,
+        0x0F if byte(1) == 0x01 && byte(2) == 0xF9 => 3,
+        _ => return false,
+    };
+    let ticks = unsafe { time::ticks() };
+    (registers[register::RAX], registers[register::RDX]) = (ticks & 0xFFFF_FFFF, ticks >> 32);
+    if length == 3 {
+        registers[register::RCX] = 0;
+    }
+    registers[register::RIP] += length;
+    true
 }

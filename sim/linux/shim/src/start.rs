@@ -1,10 +1,10 @@
 //! Starts processes, threads and newly loaded programs. Each waits until the world lets it run.
 
-use crate::gate::{dispatch, gate_resume, gate_thread};
+use crate::gate::{dispatch, gate_park, gate_resume, gate_thread};
 use crate::linux::*;
 use crate::page::{PAGE_AT, PAGE_FD, Page, Slot, notice};
 use crate::turn::{ask, hand_over, page, raise, slot};
-use crate::{call, epoll, exec, own, raw, signals, time};
+use crate::{call, epoll, exec, frames, own, raw, signals, time};
 use core::ffi::c_int;
 use core::sync::atomic::Ordering::Relaxed;
 
@@ -26,7 +26,12 @@ pub unsafe extern "C" fn load(_: c_int, _: *mut *mut u8, environment: *mut *mut 
         (*own()).ignored = (*slot).ignored;
         (*slot).guarded = 0;
         (*own()).attached = true;
-        signals::catch((*slot).small_stacks != 0);
+        (*own()).has_own_stacks = (*slot).small_stacks != 0;
+        if (*own()).has_own_stacks {
+            (*slot).alternate = [0; 3];
+            frames::install((*page()).loading as usize);
+        }
+        signals::catch((*own()).has_own_stacks);
         time::replace_vdso(value(auxiliary, AT_SYSINFO_EHDR) as usize);
         print_by_lines();
         await_first_turn(slot);
@@ -37,6 +42,8 @@ pub unsafe extern "C" fn load(_: c_int, _: *mut *mut u8, environment: *mut *mut 
             *(word as *mut i32) = (*slot).thread;
         }
         ask(call::getrandom, [value(auxiliary, AT_RANDOM), 16, 0, 0, 0, 0]);
+        #[cfg(not(bare))]
+        crate::random::replace_guards(value(auxiliary, AT_RANDOM) as *const _);
         arm();
     }
 }
@@ -102,22 +109,23 @@ pub unsafe fn begin(context: &mut Context, flags: u64, a: &[u64; 6]) -> isize {
             // Before the child runs: at its end, it may clear the same word.
             *(a[2] as *mut i32) = (*child).thread;
         }
-        let started = if flags & CLONE_THREAD != 0 {
+        let is_thread = flags & CLONE_THREAD != 0;
+        (*child).alternate = if is_thread { [0; 3] } else { (*slot()).alternate };
+        // For `settle`.
+        (*child).args = [flags, a[3], 0, 0, 0, 0];
+        // A sibling on the machine, so that the world's process can wait for it.
+        let forks = CLONE_PARENT | SIGCHLD;
+        let started = if is_thread {
             let alive = &raw const (*child).alive as u64;
-            let stack = thread_stack(context, a[1], reserved as u64);
             let flags = THREAD | flags & CLONE_SETTLS | CLONE_CHILD_SETTID | CLONE_CHILD_CLEARTID;
-            gate_thread(flags, stack, 0, alive, a[4])
+            gate_thread(flags, first_stack(context, a[1], reserved as usize), 0, alive, a[4])
+        } else if (*own()).has_own_stacks {
+            gate_thread(forks, first_stack(context, a[1], reserved as usize), 0, 0, 0)
         } else {
-            // A sibling on the machine, so that the world's process can wait for it.
-            raw(call::clone, [CLONE_PARENT | SIGCHLD, 0, 0, 0, 0, 0])
+            raw(call::clone, [forks, 0, 0, 0, 0, 0])
         };
         if started == 0 {
-            raw(call::prctl, [PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0, 0]);
-            await_first_turn(child);
-            arm();
-            if flags & CLONE_CHILD_SETTID != 0 {
-                *(a[3] as *mut i32) = (*child).thread;
-            }
+            settle(child);
             if a[1] != 0 {
                 context.registers[register::RSP] = a[1];
             }
@@ -127,28 +135,50 @@ pub unsafe fn begin(context: &mut Context, flags: u64, a: &[u64; 6]) -> isize {
     }
 }
 
-/// Prepares a new thread's stack below `top`.
-unsafe fn thread_stack(context: &Context, top: u64, slot: u64) -> u64 {
-    let at = (top - 512 - size_of::<Context>() as u64) & !63;
-    let mut copy = *context;
-    copy.registers[register::RAX] = 0;
-    copy.registers[register::RSP] = top;
-    copy.floating_point = 0;
-    copy.stack = Stack { at: 0, flags: SS_DISABLE, length: 0 };
-    // SAFETY: memory that the program reserved for the thread.
+/// Prepares the stack on which the child in the slot `index` begins. It goes on with the stack pointer `top`, unless that is 0.
+unsafe fn first_stack(context: &Context, top: u64, index: usize) -> u64 {
     unsafe {
-        *(at as *mut Context) = copy;
-        *((at - 16) as *mut [u64; 2]) = [at, slot];
+        let copy = if (*own()).has_own_stacks {
+            frames::inherit(context, index)
+        } else {
+            let copy = ((top - 512 - size_of::<Context>() as u64) & !63) as *mut Context;
+            *copy = Context { floating_point: 0, stack: Stack::NONE, ..*context };
+            copy
+        };
+        (*copy).registers[register::RAX] = 0;
+        if top != 0 {
+            (*copy).registers[register::RSP] = top;
+        }
+        let at = copy as u64 - 16;
+        *(at as *mut [u64; 2]) = [copy as u64, index as u64];
+        at
     }
-    at - 16
 }
 
-/// The entry point of a new thread, called by `gate_thread`.
-#[unsafe(no_mangle)]
-unsafe extern "C" fn begin_thread(context: *const Context, index: usize) -> ! {
+/// The first steps of a new thread or process.
+unsafe fn settle(slot: *mut Slot) {
     unsafe {
-        await_first_turn(&raw mut (*page()).slots[index]);
+        let [flags, word, ..] = (*slot).args;
+        if flags & CLONE_THREAD == 0 {
+            raw(call::prctl, [PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0, 0]);
+        }
+        await_first_turn(slot);
+        if flags & CLONE_CHILD_SETTID != 0 {
+            *(word as *mut i32) = (*slot).thread;
+        }
         arm();
+    }
+}
+
+/// The entry point of a child of `gate_thread`.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn begin_thread(context: *mut Context, index: usize) -> ! {
+    unsafe {
+        if (*own()).has_own_stacks {
+            frames::install(index);
+        }
+        settle(&raw mut (*page()).slots[index]);
+        frames::finish(&mut *context);
         gate_resume(context)
     }
 }
@@ -178,13 +208,9 @@ unsafe fn leave(slot: *mut Slot, number: i64, code: u64) -> ! {
     let number = unsafe { (*slot).number };
     if number == call::exit && raw(call::gettid, [0; 6]) == raw(call::getpid, [0; 6]) {
         // The first thread stays, because the world reaches memory and descriptors by the process's id.
-        let alive = unsafe { &(*slot).alive };
-        alive.store(0, Relaxed);
         raw(call::set_tid_address, [0; 6]);
-        raw(call::futex, [alive.as_ptr() as u64, FUTEX_WAKE, 1, 0, 0, 0]);
-        loop {
-            raw(call::pause, [0; 6]);
-        }
+        // SAFETY: the slot and its stack are free from then on, and aren't used any more.
+        unsafe { gate_park((*slot).alive.as_ptr()) }
     }
     loop {
         raw(number, [code, 0, 0, 0, 0, 0]);

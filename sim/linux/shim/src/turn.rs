@@ -2,7 +2,7 @@
 
 use crate::linux::*;
 use crate::page::{DATA, PAGE_AT, PAGE_FD, Page, ROOM, STAND_IN_FD, Slot, Stream, notice, order};
-use crate::{call, exec, own, raw, signals};
+use crate::{call, exec, frames, own, raw, signals};
 use core::sync::atomic::Ordering::{Acquire, Release};
 
 /// The shared page.
@@ -23,6 +23,15 @@ pub unsafe fn hand_over(slot: *mut Slot) {
         (own.looks, own.calls, own.calls_in_vain) = (0, 0, 0);
         ((*slot).handled, (*slot).ignored, (*slot).restarted) = (own.handled, own.ignored, own.restarted);
         signals::note_mask(slot);
+        (*slot).has_own_stack = own.has_own_stacks.into();
+        switch(slot);
+        crate::posting::learn();
+    }
+}
+
+/// Waits while the world runs.
+pub unsafe fn switch(slot: *mut Slot) {
+    unsafe {
         let turn = &(*slot).turn;
         let word = turn.as_ptr() as u64;
         turn.store(0, Release);
@@ -35,7 +44,6 @@ pub unsafe fn hand_over(slot: *mut Slot) {
                 raw(call::exit_group, [1, 0, 0, 0, 0, 0]);
             }
         }
-        crate::posting::learn();
     }
 }
 
@@ -56,8 +64,9 @@ pub unsafe fn count_call(result: isize) {
 /// Lets the world answer a call, and executes its orders until then.
 pub unsafe fn ask(number: i64, a: [u64; 6]) -> isize {
     unsafe {
-        let slot = slot();
         loop {
+            // Again after a handler, which may have forked.
+            let slot = slot();
             lend(slot, number, &a);
             let reserved = match reserve(number, &a) {
                 Ok(reserved) => reserved,
@@ -85,6 +94,9 @@ pub unsafe fn ask(number: i64, a: [u64; 6]) -> isize {
             raise(slot);
             if !again {
                 return result;
+            }
+            if (*self::slot()).raised_count > 0 {
+                return frames::RESTART;
             }
         }
     }
@@ -140,12 +152,14 @@ fn gives_descriptor(number: i64, a: &[u64; 6]) -> bool {
 /// Raises the turn's signals in the thread itself: the kernel runs their handlers, or ends the process.
 pub unsafe fn raise(mut own_slot: *mut Slot) {
     unsafe {
-        while (*own_slot).raised_count > 0 {
+        while (*own_slot).raised_count > 0 && !frames::are_deferred() {
             let count = core::mem::take(&mut (*own_slot).raised_count) as usize;
             // Handlers make calls of their own, whose turns bring other signals, and their faults are the program's.
             let (raised, guarded) = ((*own_slot).raised, core::mem::take(&mut (*own_slot).guarded));
-            raised[..count].iter().for_each(|raised| signals::deliver(raised));
-            // A handler may have forked.
+            // A handler may fork, and a child has no pending signals.
+            let process = (*own_slot).process;
+            let are_own = |_: &_| (*slot()).process == process;
+            raised[..count].iter().take_while(are_own).for_each(|raised| signals::deliver(raised));
             own_slot = slot();
             (*own_slot).guarded = guarded;
             signals::note_mask(own_slot);

@@ -34,7 +34,9 @@ impl Thread {
         self.process.count_cpu();
         let args = self.limit_size(number, args)?;
         let is_local = self.sends_locally(number, args);
+        self.is_waiting.set(!matches!(number, call::sched_yield | notice::LOOKED | notice::SPINS));
         let answer = self.dispatch(number, args).await;
+        self.is_waiting.set(false);
         self.check_addresses()?;
         if is_local && answer.is_ok() {
             sim::time::sleep(super::net::sockets::LOCAL_ROUND).await;
@@ -49,7 +51,11 @@ impl Thread {
 
     /// Reports that the world doesn't model what the program asks for, and the `effect` of that.
     pub(crate) fn lacks(&self, number: i64, effect: &str) {
-        self.process.host.refuse(&self.process.name(None), number, effect);
+        self.process.host.report_gap(
+            &self.process.name(None),
+            call::name(number).unwrap_or_default(),
+            effect,
+        );
     }
 
     async fn dispatch(self: &Rc<Self>, number: i64, args: [u64; 6]) -> Answer<Reply> {

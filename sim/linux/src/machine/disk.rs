@@ -10,6 +10,7 @@ mod beneath;
 mod bytecode;
 mod certain;
 mod data;
+mod direct;
 pub(crate) mod files;
 mod folders;
 pub(crate) mod leftovers;

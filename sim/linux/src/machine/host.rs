@@ -7,7 +7,7 @@ use super::io::fifos::Ends;
 use super::ipc::Ipc;
 use super::net::ports::Ports;
 use super::net::unix::Listeners;
-use super::page::{SLOTS, Shared, answered_bit, call};
+use super::page::{SLOTS, Shared, answered_bit};
 use super::process::futex::Sleepers;
 use super::process::spin;
 use super::process::thread::{self, Thread};
@@ -60,9 +60,12 @@ pub(crate) struct Host {
     pub(crate) fifos: RefCell<BTreeMap<u64, Ends>>,
     /// Instances of inotify.
     pub(crate) watches: RefCell<Vec<std::rc::Weak<Queue>>>,
+    /// Number of times that each file is open, by inode.
+    pub(crate) open_counts: RefCell<BTreeMap<u64, u32>>,
     /// How the first process ended, or why the programs can't continue.
     pub(crate) outcome: Cell<Option<Result<End, Refusal>>>,
     pub(crate) ids: Option<[u32; 2]>,
+    pub(crate) processes_max: u32,
     /// Whether modes and a process's ids may not tell what it can open: threads may have ids of their own, or a file that is being
     /// executed may lack the bits for that.
     pub(crate) has_hidden_rights: Cell<bool>,
@@ -116,8 +119,10 @@ impl Host {
             ipc: Ipc::default(),
             fifos: RefCell::default(),
             watches: RefCell::default(),
+            open_counts: RefCell::default(),
             outcome: Cell::new(None),
             ids: program.ids(),
+            processes_max: program.processes.unwrap_or(crate::PROCESSES),
             figures: super::process::usage::Figures::new(),
             terminals: super::io::terminals::Terminals::default(),
             over: Cell::new(false),
@@ -129,6 +134,7 @@ impl Host {
             refused: RefCell::default(),
             unreachable: RefCell::default(),
         };
+        host.shared.with(|page| page.random = sim::node::stream("rdrand").next_u64());
         ANSWERED.into_iter().for_each(|name| host.answer_for(name));
         host.disk.roots().iter().for_each(|name| host.answer_for(name));
         if crate::inputs::are_noted() {
@@ -162,9 +168,8 @@ impl Host {
         (self.say)(line);
     }
 
-    /// Logs once that a system call isn't modelled, and what that means for `program`.
-    pub(crate) fn refuse(&self, program: &str, number: i64, effect: &str) {
-        let name = call::name(number).unwrap_or_default();
+    /// Logs once that the system call or instruction `name` isn't modelled, and what that means for `program`.
+    pub(crate) fn report_gap(&self, program: &str, name: &str, effect: &str) {
         let [caller, call, program, effect] = [self.name(), name, program, effect].map(str::to_owned);
         let fact = sim::history::Fact::Unsupported { caller, call, program, effect };
         // Callers of `run` get it as a line; a history has it as the fact again.

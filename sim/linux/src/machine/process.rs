@@ -14,6 +14,7 @@ pub(crate) mod limits;
 pub(crate) mod mappings;
 pub(crate) mod namespace;
 pub(crate) mod obstacles;
+mod rdrand;
 mod robust;
 pub(crate) mod scheduling;
 pub(crate) mod signals;
@@ -23,6 +24,7 @@ pub(crate) mod timers;
 pub(crate) mod turn;
 pub(crate) mod usage;
 pub(crate) mod used;
+mod vfork;
 
 use super::host::Host;
 use super::io::descriptors::Descriptor;
@@ -95,8 +97,8 @@ pub(crate) struct Process {
     pub(crate) last_wish: Cell<i32>,
     /// `oom_score_adj`: how soon it is killed when memory runs out.
     pub(crate) sacrifice: Cell<i32>,
-    /// After `vfork`: the waiting parent's stack.
-    pub(crate) borrowed: Cell<Option<u64>>,
+    /// After `vfork`: the waiting parent.
+    borrowed: Cell<Option<vfork::Lender>>,
     /// Its exit status, until the parent reads it.
     pub(crate) end: Cell<Option<End>>,
 }

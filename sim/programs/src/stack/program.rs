@@ -98,6 +98,7 @@ impl Keys<'_> {
             environment: command::assignments(&rollout::environment(deployment, target.role), target),
             files: Some(self.get(FILES)).filter(|path| !path.is_empty()).map(PathBuf::from),
             file_system: FileSystem::named(self.get(FILE_SYSTEM)),
+            processes: self.get("processes").parse().ok(),
             user: self.get("user").parse().ok(),
             ..Program::default()
         }

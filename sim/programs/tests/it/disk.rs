@@ -398,3 +398,14 @@ fn writes_through_maps_that_were_read_only_or_are_gone_reach_the_disk() {
     let world = World::new(4).python("a", script).fault("2s..3s", r#"{"power-loss": {"nodes": ["a"]}}"#);
     assert_eq!(world.run(1).output("a")[0], "late gone");
 }
+
+#[test]
+fn direct_writes_reach_the_disk_without_a_sync() {
+    let script = "if [ -e f ]; then tr -d y < f | wc -c; wc -c < f; else head -c 8192 /dev/zero > f; sync\n\
+        y() { tr '\\0' y < /dev/zero | dd of=f bs=4096 iflag=fullblock conv=notrunc status=none \"$@\"; }\n\
+        y count=2 seek=2 oflag=direct; sleep 7; y count=2 oflag=direct; fi; sleep 100";
+    let world = World::new(10).script("a", script).fault("8s..9s", r#"{"power-loss": {"nodes": ["a"]}}"#);
+    for seed in 0..4 {
+        assert_eq!(world.run(seed).output("a"), ["0", "16384"]);
+    }
+}

@@ -462,3 +462,16 @@ except PermissionError: s.setsockopt(SOL_SOCKET, SO_BROADCAST, 1); time.sleep(.1
     assert_eq!(run.output("member"), ["b'group' ('10.0.0.1', 1)", "b'all' ('10.0.0.1', 1)"]);
     assert_eq!(run.output("other"), ["b'all' ('10.0.0.1', 1)"]);
 }
+
+#[test]
+fn datagrams_between_nodes_keep_their_order_unless_a_fault_reorders_them() {
+    let receiver = "import socket\ns = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', 9))\n\
+        got = [s.recv(1) for _ in range(50)]; print(got == sorted(got))";
+    let sender = "import socket, time\ns = socket.socket(type=socket.SOCK_DGRAM); time.sleep(1)\n\
+        for i in range(50): s.sendto(bytes([i]), ('10.0.0.1', 9))";
+    let world = World::new(3).python("a", receiver).python("b", sender);
+    assert_eq!(world.run(1).output("a")[0], "True");
+    let reorder =
+        r#"{"reorder": {"from": ["b"], "to": ["a"], "both-ways": true, "probability": 0.5, "by": "1ms"}}"#;
+    assert_eq!(world.fault("0.5s..2s", reorder).run(1).output("a")[0], "False");
+}

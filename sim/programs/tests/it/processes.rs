@@ -113,3 +113,55 @@ fn a_script_on_the_path_is_told_where_it_is() {
         assert!(run.output("a")[0].starts_with("gunzip (gzip)"), "{:?}", run.lines);
     }
 }
+
+#[test]
+fn more_processes_than_its_limit_end_the_run() {
+    let output = |children: u32| {
+        let script = format!("for i in $(seq {children}); do sleep 1 & done; wait; echo all ran");
+        let program =
+            hogwash_programs::Program { processes: Some(8), ..World::program_of(&["sh", "-c", &script]) };
+        World::new(3).program("a", program).run(1).output("a").join("\n")
+    };
+    assert_eq!(output(7), "all ran\n= exited 0");
+    assert!(output(20).starts_with("= `sh` starts another process while a has 8, which is its limit"));
+}
+
+#[test]
+fn an_entrypoint_can_switch_user_in_the_usual_ways() {
+    let Ok(ids) = std::process::Command::new("id").arg("-u").output() else { return };
+    if ids.stdout != b"0\n" {
+        println!("left out: only root can switch user");
+        return;
+    }
+    let ways = [
+        "setpriv --reuid nobody --regid nogroup --clear-groups --nnp --inh-caps=-all --bounding-set=-all",
+        "chroot --userspec=nobody:nogroup /",
+        "runuser -u nobody --",
+        "gosu nobody",
+        "busybox start-stop-daemon -S -c nobody:nogroup -n none -a /usr/bin/env --",
+    ];
+    let is_installed =
+        |way: &&str| hogwash_programs::check(&[way.split(' ').next().unwrap().to_owned()]).is_ok();
+    let prepare = "set -e; mkdir -p /data/in; touch /data/in/f; chown -R nobody /data; chmod 700 /data\n\
+        chown --dereference nobody /proc/$$/fd/1 /dev/stderr";
+    let work = "id -u; id -G; echo x > /data/in/f; touch /data/new; stat -c %u:%g /data/new; grep CapEff /proc/self/status\n\
+        touch /etc/new 2> /dev/null || echo refused > /dev/stdout; echo logged > /proc/1/fd/1; date +%Y";
+    let expected = [
+        "65534",
+        "65534",
+        "65534:65534",
+        "CapEff:\t0000000000000000",
+        "refused",
+        "logged",
+        "2026",
+        "= exited 0",
+    ];
+    let commands = ways.into_iter().filter(is_installed).map(|way| format!("{way} sh -c"));
+    for command in commands.chain(["su -s /bin/sh nobody -c".to_owned()]) {
+        let run = World::new(3).script("a", &format!("{prepare}; exec {command} '{work}'")).run(1);
+        assert_eq!(run.output("a"), expected, "{command}");
+    }
+    // The loader treats such a program as setuid.
+    let script = "import os; os.seteuid(65534); os.execv('/bin/date', ['date', '+%F'])";
+    assert_eq!(World::new(1).python("a", script).run(1).output("a"), ["2026-01-01", "= exited 0"]);
+}

@@ -229,6 +229,11 @@ pub fn start_write(file: &File) {
     with(|disk, now_ns| disk.start_write_of(file.handle, now_ns));
 }
 
+/// Like [`start_write`], also if earlier data of the file is on its way. The next commit makes all of it durable.
+pub fn write_through(file: &File) {
+    with(|disk, now_ns| disk.write_through(file.handle, now_ns));
+}
+
 /// Parts of files in which the medium has other data than was written, since the last call: by inode.
 pub fn altered() -> Vec<(u64, Range<u64>)> {
     with(|disk, _| disk.take_altered())

@@ -15,6 +15,10 @@ use std::task::Waker;
 /// Linux's hop limit and traffic class.
 pub(super) const MARKS: [u8; 2] = [64, 0];
 
+/// Bytes of a refused datagram that ICMP returns, and the number of refusals that a socket keeps.
+const QUOTED_BYTES: usize = 520;
+const ERRORS_MAX: usize = 256;
+
 /// A datagram in flight.
 #[derive(Clone)]
 pub(crate) struct Datagram {
@@ -26,6 +30,8 @@ pub(crate) struct Datagram {
     pub(super) bytes: Bytes,
     /// Whether it is an ICMP message: no socket receives datagrams at that port.
     pub(super) refuses: bool,
+    /// Whether it overtakes no earlier one of this kind, unless a fault reorders packets.
+    pub(super) is_in_order: bool,
 }
 
 /// A bound port with its received datagrams.
@@ -39,6 +45,8 @@ pub(super) struct Socket {
     pub(super) peer: Option<(Address, SocketAddr)>,
     /// Whether the peer's host refused a datagram, until that is reported.
     pub(super) refused: bool,
+    /// The refusals, if it keeps them. It gets them also if it isn't connected then.
+    pub(super) errors: Option<VecDeque<Datagram>>,
     /// Number of datagrams and refusals that have arrived.
     pub(super) arrivals: u64,
     pub(super) waker: Option<Waker>,
@@ -73,7 +81,10 @@ impl Network {
             if let Some(bit) = self.links.get(from, to).damages(length) {
                 copy.bytes = damaged(&copy.bytes, bit);
             }
-            let arrives_ns = self.arrival_ns(event_queue.now_ns(), from, to, length);
+            let mut arrives_ns = self.arrival_ns(event_queue.now_ns(), from, to, length);
+            if datagram.is_in_order {
+                arrives_ns = self.links.get(from, to).in_order_ns(arrives_ns);
+            }
             event_queue.push(arrives_ns, event_queue::QueuedEvent::Net(super::NetEvent::Datagram(copy)));
         }
     }
@@ -98,6 +109,9 @@ impl Network {
         let length = datagram.bytes.len();
         if datagram.refuses {
             socket.refused = true;
+            if let Some(errors) = socket.errors.as_mut().filter(|errors| errors.len() < ERRORS_MAX) {
+                errors.push_back(datagram);
+            }
         } else if socket.received_bytes + length <= socket.receive_most.unwrap_or(buffer_bytes) {
             socket.received_bytes += length;
             socket.received.push_back(datagram);
@@ -108,7 +122,7 @@ impl Network {
         socket.waker.take().into_iter().for_each(Waker::wake);
     }
 
-    /// No socket is bound to the target. Only a connected sender gets an error.
+    /// No socket is bound to the target. Only a sender that is connected or keeps errors gets one.
     fn refuse_datagram(&mut self, event_queue: &mut EventQueue, datagram: &Datagram) {
         let ([from, to], [source, target]) = (datagram.nodes, datagram.addresses);
         let is_connected = self
@@ -116,13 +130,16 @@ impl Network {
             .sockets
             .at(source.port())
             .any(|socket| socket.peer == Some((Address::Node(to), target)));
-        if is_connected {
+        let keeps_errors = self.host(from).sockets.at(source.port()).any(|socket| socket.errors.is_some());
+        if is_connected || keeps_errors {
+            let quoted_bytes = if keeps_errors { datagram.bytes.len().min(QUOTED_BYTES) } else { 0 };
             let refusal = Datagram {
                 nodes: [to, from],
                 addresses: [target, source],
                 marks: MARKS,
-                bytes: Bytes::new(),
+                bytes: datagram.bytes.slice(..quoted_bytes),
                 refuses: true,
+                is_in_order: false,
             };
             self.send_datagram(event_queue, &refusal);
         }

@@ -57,6 +57,8 @@ pub(super) struct Link {
     /// Packets are held back until this time.
     pub(super) clogged_until_ns: u64,
     delay_ns: u64,
+    /// When the last datagram that keeps its order arrives.
+    ordered_ns: u64,
     /// Made by the first fault, and kept.
     harm: Option<Box<Harm>>,
 }
@@ -163,6 +165,7 @@ impl Links {
             cut: false,
             clogged_until_ns: 0,
             delay_ns: 0,
+            ordered_ns: 0,
             harm: None,
         }
     }
@@ -185,6 +188,15 @@ impl Link {
         let latency_ns = self.latency_ns * if slow { SLOW_TAIL_FACTOR } else { 1 };
         let total_ns = latency_ns.saturating_add(jitter_ns).saturating_add(self.delay_ns);
         self.harm.as_mut().map_or(total_ns, |harm| total_ns.saturating_add(harm.delay_ns()))
+    }
+
+    /// When a datagram arrives that would at `arrives_ns`, if it overtakes no earlier one.
+    pub(super) fn in_order_ns(&mut self, arrives_ns: u64) -> u64 {
+        if self.harm.as_ref().is_some_and(|harm| harm.delay_jitter_ns > 0 || !harm.reordering.is_empty()) {
+            return arrives_ns;
+        }
+        self.ordered_ns = arrives_ns.max(self.ordered_ns.saturating_add(1));
+        self.ordered_ns
     }
 
     /// Jitter of a packet sent now, and whether it is slow.
@@ -243,7 +255,7 @@ impl Link {
         effects: impl Iterator<Item = &'a (u32, NodeIndex, NodeIndex, LinkEffect)>,
         rng: impl FnOnce() -> Stream,
     ) {
-        (self.cut, self.clogged_until_ns, self.delay_ns) = (false, 0, 0);
+        (self.cut, self.clogged_until_ns, self.delay_ns, self.ordered_ns) = (false, 0, 0, 0);
         let mut effects = effects.peekable();
         if effects.peek().is_none() && self.harm.is_none() {
             return;

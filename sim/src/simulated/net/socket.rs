@@ -397,10 +397,33 @@ impl Datagrams {
     /// # Errors
     /// `InvalidInput` if the bytes don't fit into a datagram.
     pub fn send(&self, bytes: Bytes, marks: [u8; 2], from: Option<IpAddr>, to: SocketAddr) -> io::Result<()> {
+        self.transmit((bytes, marks, false), from, to)
+    }
+
+    /// Like [`Datagrams::send`], but the datagram overtakes no earlier one that was sent in this way, unless a fault reorders them.
+    ///
+    /// # Errors
+    /// As for [`Datagrams::send`].
+    pub fn send_in_order(
+        &self,
+        bytes: Bytes,
+        marks: [u8; 2],
+        from: Option<IpAddr>,
+        to: SocketAddr,
+    ) -> io::Result<()> {
+        self.transmit((bytes, marks, true), from, to)
+    }
+
+    fn transmit(
+        &self,
+        content: (Bytes, [u8; 2], bool),
+        from: Option<IpAddr>,
+        to: SocketAddr,
+    ) -> io::Result<()> {
         let target = self.locate(to);
         let from = from.unwrap_or_else(|| address::source(self.0.node, to.ip()));
         let from = SocketAddr::new(from, self.0.place.port);
-        kernel::with(|kernel| self.0.send_through(kernel, (bytes, marks), from, target))
+        kernel::with(|kernel| self.0.send_through(kernel, content, from, target))
     }
 
     /// Takes the next datagram, or leaves it there if `peek`.
@@ -423,6 +446,28 @@ impl Datagrams {
             socket.received.front().map(|datagram| datagram.bytes.len())
         });
         status.ok().flatten()
+    }
+
+    /// Sets whether it keeps the datagrams that others refuse, as with `IP_RECVERR`.
+    pub fn keep_errors(&self, keeps: bool) {
+        let _ = self.0.with(|socket| socket.errors = keeps.then(|| socket.errors.take().unwrap_or_default()));
+    }
+
+    /// Whether it has kept any.
+    pub fn has_errors(&self) -> bool {
+        self.0.with(|socket| socket.errors.as_ref().is_some_and(|errors| !errors.is_empty())).unwrap_or(false)
+    }
+
+    /// Takes the first of them, as coming from the address that has refused it.
+    pub fn take_error(&self) -> Option<Received> {
+        let taken = self.0.with(|socket| {
+            let errors = socket.errors.as_mut()?;
+            let refusal = errors.pop_front()?;
+            socket.refused = !errors.is_empty();
+            let [from, to] = refusal.addresses;
+            Some(Received { bytes: refusal.bytes, from, to, marks: refusal.marks })
+        });
+        taken.ok().flatten()
     }
 
     /// Number of datagrams and refusals so far.

@@ -57,7 +57,7 @@ impl UdpSocket {
     pub async fn send_to(&self, bytes: Bytes, node: &str, port: u16) -> io::Result<()> {
         let to = names::lookup(node).await?;
         kernel::with(|kernel| {
-            self.send_through(kernel, (bytes, MARKS), self.local_addr()?, (to, address::to(to, port)))
+            self.send_through(kernel, (bytes, MARKS, false), self.local_addr()?, (to, address::to(to, port)))
         })
     }
 
@@ -90,13 +90,13 @@ impl UdpSocket {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
         let peer = peer.ok_or(io::ErrorKind::NotConnected)?;
-        kernel::with(|kernel| self.send_through(kernel, (bytes, MARKS), self.local_addr()?, peer))
+        kernel::with(|kernel| self.send_through(kernel, (bytes, MARKS, false), self.local_addr()?, peer))
     }
 
     pub(super) fn send_through(
         &self,
         kernel: &mut Kernel,
-        (bytes, marks): (Bytes, [u8; 2]),
+        (bytes, marks, is_in_order): (Bytes, [u8; 2], bool),
         from: SocketAddr,
         (to, target): (Address, SocketAddr),
     ) -> io::Result<()> {
@@ -105,8 +105,14 @@ impl UdpSocket {
         }
         kernel.alive(self.node)?;
         let Address::Node(to) = to else { return Ok(()) };
-        let datagram =
-            Datagram { nodes: [self.node, to], addresses: [from, target], marks, bytes, refuses: false };
+        let datagram = Datagram {
+            nodes: [self.node, to],
+            addresses: [from, target],
+            marks,
+            bytes,
+            refuses: false,
+            is_in_order,
+        };
         kernel.net.send_datagram(&mut kernel.event_queue, &datagram);
         Ok(())
     }

@@ -25,8 +25,8 @@ impl Thread {
     /// Executes a call on `paths` with the program's rights; `args` gets their addresses. The world does it itself
     /// if it has the same rights, which is faster.
     pub(super) fn act(&self, number: i64, paths: &[&Path], args: impl Fn(&[u64]) -> [u64; 6]) -> Answer {
-        // SAFETY: a system call on nothing.
-        let is_same = self.ids()[0] == unsafe { libc::geteuid() };
+        // SAFETY: system calls on nothing.
+        let is_same = self.ids() == unsafe { [libc::geteuid(), libc::getegid()] };
         if is_same {
             let names: Result<Vec<_>, _> =
                 paths.iter().map(|path| CString::new(path.as_os_str().as_bytes())).collect();

@@ -1,6 +1,7 @@
 //! Reads, writes and seeks, on any descriptor.
 
 use super::Disk;
+use super::files::File;
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::io::open::FileKind;
 use crate::machine::page::call;
@@ -8,10 +9,24 @@ use crate::machine::process::thread::{Reply, Thread};
 use sim::fs::volume;
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 
 /// Linux's maximum length of one write.
 const WRITE_MAX: u64 = 0x7FFF_F000;
+
+/// The `RWF_` flags of a call.
+fn options(number: i64, args: [u64; 6]) -> Answer<i32> {
+    const KNOWN: i32 =
+        libc::RWF_HIPRI | libc::RWF_DSYNC | libc::RWF_SYNC | libc::RWF_NOWAIT | libc::RWF_APPEND;
+    let flags = if matches!(number, call::preadv2 | call::pwritev2) { args[5] as i32 } else { 0 };
+    if flags & !KNOWN == 0 { Ok(flags) } else { Err(Errno(libc::EOPNOTSUPP)) }
+}
+
+/// The same as flags of a socket's calls.
+fn for_streams(options: i32) -> i32 {
+    if options & libc::RWF_NOWAIT == 0 { 0 } else { libc::MSG_DONTWAIT }
+}
 
 impl Thread {
     /// `read`, `readv`, `pread64` and `preadv`, on any descriptor.
@@ -29,9 +44,12 @@ impl Thread {
         if let FileKind::File(file) = &open.kind {
             if file.may_read() {
                 let from = given.unwrap_or_else(|| file.position());
+                if file.is_direct() && from < file.length() {
+                    file.check_alignment(&pieces, from)?;
+                }
                 volume::read(&file.handle, from, most).await?;
                 self.process.host.disk.read_damage();
-                self.tell_watches(&file.path.borrow(), libc::IN_ACCESS);
+                file.tell(libc::IN_ACCESS);
             }
             return Ok(asked);
         }
@@ -43,7 +61,7 @@ impl Thread {
             }));
         }
         self.process.use_stream(args[0] as i32);
-        let bytes = self.receive(&open, most, 0).await?;
+        let bytes = self.receive(&open, most, for_streams(options(number, args)?)).await?;
         self.scatter(&pieces, &bytes);
         Ok(Reply::Answer(bytes.len() as isize))
     }
@@ -59,9 +77,15 @@ impl Thread {
         {
             return Err(Errno(libc::EBADF));
         }
-        let bytes = match number {
-            call::write | call::pwrite64 => self.peek(args[1], args[2].min(WRITE_MAX) as usize)?,
-            _ => self.gather(&self.pieces(args[1], args[2])?)?,
+        let (options, single) = (options(number, args)?, [(args[1], args[2].min(WRITE_MAX) as usize)]);
+        let (pieces, bytes);
+        let pieces = if let call::write | call::pwrite64 = number {
+            bytes = self.peek(args[1], single[0].1)?;
+            &single[..]
+        } else {
+            pieces = self.pieces(args[1], args[2])?;
+            bytes = self.gather(&pieces)?;
+            &pieces
         };
         let FileKind::File(file) = &open.kind else {
             if given.is_some() {
@@ -72,15 +96,9 @@ impl Thread {
                 }));
             }
             self.process.use_stream(args[0] as i32);
-            return self.transmit(&open, bytes, 0).await.map(Reply::Answer);
+            return self.transmit(&open, bytes, for_streams(options)).await.map(Reply::Answer);
         };
-        let written = file.write(bytes, given)?;
-        self.tell_watches(&file.path.borrow(), libc::IN_MODIFY);
-        let asks = |flag: i32| number == call::pwritev2 && args[5] as i32 & flag != 0;
-        let is_whole = file.flags & libc::O_SYNC == libc::O_SYNC || asks(libc::RWF_SYNC);
-        if is_whole || file.flags & libc::O_DSYNC != 0 || asks(libc::RWF_DSYNC) {
-            volume::sync_file(&file.handle, !is_whole).await?;
-        }
+        let written = file.write_as_asked(bytes, pieces, given, options).await?;
         Ok(Reply::Answer(written as isize))
     }
 
@@ -100,6 +118,40 @@ impl Thread {
             FileKind::Random => Ok(Reply::Answer(0)),
             _ => Err(Errno(libc::ESPIPE)),
         }
+    }
+}
+
+impl File {
+    /// Writes `bytes`, which are `pieces` of the program's memory, at the offset `given` or at its own.
+    async fn write_as_asked(
+        &self,
+        bytes: Vec<u8>,
+        pieces: &[(u64, usize)],
+        mut given: Option<u64>,
+        options: i32,
+    ) -> Answer<usize> {
+        if options & libc::RWF_APPEND != 0 {
+            given = given.map(|_| self.length());
+            if given.is_none() {
+                self.kernel().seek(SeekFrom::End(0))?;
+            }
+        }
+        let direct_before = self.is_direct().then(|| self.length());
+        if let Some(length) = direct_before {
+            let appends = self.flags() & libc::O_APPEND != 0;
+            self.check_alignment(
+                pieces,
+                if appends { length } else { given.unwrap_or_else(|| self.position()) },
+            )?;
+        }
+        let written = self.write(bytes, given)?;
+        self.tell(libc::IN_MODIFY);
+        if !self.sync_write(options).await?
+            && let Some(length) = direct_before
+        {
+            self.write_through(self.length() > length).await?;
+        }
+        Ok(written)
     }
 }
 

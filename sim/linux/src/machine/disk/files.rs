@@ -35,7 +35,7 @@ pub(crate) struct File {
     /// Its `O_ACCMODE`.
     pub(super) access: i32,
     /// Those of [`OURS`], and `O_PATH`.
-    pub(super) flags: i32,
+    pub(super) flags: Cell<i32>,
     pub(super) host: Weak<Host>,
 }
 
@@ -43,7 +43,8 @@ impl Drop for File {
     fn drop(&mut self) {
         if let Some(host) = self.host.upgrade().filter(|host| !host.is_over()) {
             let event = if self.may_write() { libc::IN_CLOSE_WRITE } else { libc::IN_CLOSE_NOWRITE };
-            host.tell_watches(&self.path.borrow(), event);
+            self.tell(event);
+            host.has_closed(self.inode);
         }
     }
 }
@@ -69,7 +70,7 @@ impl File {
     pub(crate) fn flags(&self) -> i32 {
         // SAFETY: a system call on numbers.
         let kernels = unsafe { libc::fcntl(self.kernel().as_raw_fd(), libc::F_GETFL) };
-        kernels | self.flags | LARGE_FILE
+        kernels | self.flags.get() | LARGE_FILE
     }
 
     pub(crate) fn set_appends(&self, appends: bool) {
@@ -80,11 +81,11 @@ impl File {
     }
 
     pub(super) fn may_read(&self) -> bool {
-        self.flags & libc::O_PATH == 0 && self.access != libc::O_WRONLY
+        self.flags.get() & libc::O_PATH == 0 && self.access != libc::O_WRONLY
     }
 
     pub(super) fn may_write(&self) -> bool {
-        self.flags & libc::O_PATH == 0 && self.access != libc::O_RDONLY
+        self.flags.get() & libc::O_PATH == 0 && self.access != libc::O_RDONLY
     }
 
     /// Whether its data is on no disk.
@@ -103,6 +104,24 @@ impl File {
         self.kernel().metadata().map_or(0, |file| file.len())
     }
 
+    /// Reports an event to those who watch it or its directory.
+    pub(crate) fn tell(&self, event: u32) {
+        if let Some(host) = self.host.upgrade() {
+            host.tell_watches(&self.path.borrow(), self.inode, event);
+        }
+    }
+
+    /// Waits until a write is durable, if its flags ask for that, or the `RWF_` flags in `asked`. Returns whether they do.
+    pub(crate) async fn sync_write(&self, asked: i32) -> Answer<bool> {
+        let flags = self.flags.get();
+        let is_whole = flags & libc::O_SYNC == libc::O_SYNC || asked & libc::RWF_SYNC != 0;
+        let syncs = is_whole || flags & libc::O_DSYNC != 0 || asked & libc::RWF_DSYNC != 0;
+        if syncs {
+            volume::sync_file(&self.handle, !is_whole).await?;
+        }
+        Ok(syncs)
+    }
+
     /// Its content changed now.
     pub(super) fn is_written(&self) {
         let now = now(true);
@@ -111,7 +130,7 @@ impl File {
 
     /// What a program may do with it [without a hand-over](may).
     pub(crate) fn promises(&self) -> u8 {
-        let when = |is: bool, what: u8| if is && self.flags == 0 { what } else { 0 };
+        let when = |is: bool, what: u8| if is && self.flags.get() == 0 { what } else { 0 };
         let is_on_disk = !self.is_in_memory();
         when(true, may::SEEK)
             | when(volume::is_cached(&self.handle), may::READ)

@@ -35,7 +35,7 @@ impl Thread {
         } else {
             self.allocate(file, args[1] as i32, args[2] as i64, args[3] as i64, before)?;
         }
-        self.tell_watches(&file.path.borrow(), libc::IN_MODIFY);
+        file.tell(libc::IN_MODIFY);
         Ok(Reply::Answer(0))
     }
 
@@ -127,7 +127,9 @@ impl Thread {
         kernel.set_len(args[1])?;
         volume::set_length(&volume::open(&path)?, args[1])?;
         let now = now(true);
-        volume::change(volume::status(&path)?.inode, |file| (file.written, file.changed) = (now, now));
+        let inode = volume::status(&path)?.inode;
+        volume::change(inode, |file| (file.written, file.changed) = (now, now));
+        self.process.host.tell_watches(&path, inode, libc::IN_MODIFY);
         Ok(0)
     }
 }

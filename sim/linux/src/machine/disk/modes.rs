@@ -1,11 +1,12 @@
 //! Changes modes, owners and times.
 
 use super::names::HERE;
-use super::paths::text_of;
+use super::paths::{Resolved, text_of};
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::io::open::FileKind;
 use crate::machine::page::call;
 use crate::machine::process::thread::Thread;
+use crate::machine::pseudo::contents::Made;
 use crate::machine::time::now;
 use sim::fs::volume;
 use std::fs::{self, Metadata};
@@ -17,7 +18,14 @@ use std::time::Duration;
 impl Thread {
     /// A file on the disk: where the machine has it, and its inode.
     pub(super) fn file_named(&self, name: [u64; 2], follow: bool) -> Answer<(PathBuf, u64)> {
-        let path = self.on_disk(&self.named(name[0], name[1])?, follow)?;
+        let path = match self.find(&self.named(name[0], name[1])?, follow)? {
+            Resolved::Disk(path) => path,
+            // A pipe or socket, such as `/dev/stdout`, which entrypoints pass on to another user.
+            Resolved::Nothing(path) if follow && matches!(self.system_file(&path), Some(Made::Link(_))) => {
+                return Ok((PathBuf::from("/dev/null"), u64::MAX));
+            }
+            _ => self.on_disk(&self.named(name[0], name[1])?, follow)?,
+        };
         Ok((self.process.host.disk.real(&path), volume::status(&path)?.inode))
     }
 
@@ -57,7 +65,7 @@ impl Thread {
             self.process.host.has_hidden_rights.set(true);
         }
         self.note(inode, &fs::metadata(real)?);
-        self.tell_watches_of(inode, libc::IN_ATTRIB);
+        self.process.host.tell_attributes(inode);
         Ok(0)
     }
 
@@ -72,7 +80,7 @@ impl Thread {
         self.act(call::fchownat, &[&real], |at| [HERE, at[0], user, group, follow, 0])?;
         let file = if follow == 0 { fs::metadata(real)? } else { fs::symlink_metadata(real)? };
         self.note(inode, &file);
-        self.tell_watches_of(inode, libc::IN_ATTRIB);
+        self.process.host.tell_attributes(inode);
         Ok(0)
     }
 
@@ -116,7 +124,7 @@ impl Thread {
             file.written = times[1].unwrap_or(file.written);
             file.changed = now;
         });
-        self.tell_watches_of(inode, libc::IN_ATTRIB);
+        self.process.host.tell_attributes(inode);
         Ok(0)
     }
 }

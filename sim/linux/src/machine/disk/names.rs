@@ -72,7 +72,9 @@ impl Thread {
     fn change_names(&self, number: i64, args: [u64; 6]) -> Option<Answer> {
         let [a, b, c, d, e, _] = args;
         let follows = |flags: u64| flags as i32 & libc::AT_SYMLINK_NOFOLLOW == 0;
-        let is_empty = |flags: u64| flags as i32 & libc::AT_EMPTY_PATH != 0;
+        let is_empty = |flags: u64| {
+            flags as i32 & libc::AT_EMPTY_PATH != 0 && self.text(b).ok().is_none_or(|path| path.is_empty())
+        };
         Some(match number {
             call::mkdir => self.make_directory(HERE, a, b),
             call::mkdirat => self.make_directory(a, b, c),
@@ -140,7 +142,7 @@ impl Thread {
         }
         volume::create(path, attributes, content, false)?;
         self.changed_names(path);
-        self.tell_watches(path, libc::IN_CREATE);
+        self.process.host.tell_creation(path);
         Ok(0)
     }
 
@@ -242,13 +244,13 @@ impl Thread {
             let now = now(true);
             volume::change(volume::status(&path)?.inode, |file| file.changed = now);
         }
-        let returns = self.machine_has(&path);
+        let (returns, removed) = (self.machine_has(&path), volume::status(&path)?);
         volume::remove(&path)?;
         if returns {
             host.disk.hide(&path)?;
         }
         self.changed_names(&path);
-        self.tell_watches(&path, libc::IN_DELETE);
+        host.tell_removal(&path, &removed);
         Ok(0)
     }
 
@@ -294,6 +296,7 @@ impl Thread {
         let (returns, hides) = (self.machine_has(&from), disk.uncover(&to));
         let paths = [&*disk.real(&from), &*disk.real(&to)];
         self.act(call::renameat2, &paths, |at| [HERE, at[0], HERE, at[1], flags.into(), 0])?;
+        let replaced = volume::status(&to).ok();
         volume::rename(&from, &to, exchanges)?;
         let moved = volume::status(&to)?;
         let now = now(true);
@@ -309,7 +312,7 @@ impl Thread {
         self.follow(&from, &to, exchanges);
         self.changed_names(&from);
         self.changed_names(&to);
-        self.tell_watches_of_rename(&from, &to);
+        self.process.host.tell_rename([&from, &to], &moved, replaced.as_ref(), exchanges);
         Ok(0)
     }
 
@@ -376,7 +379,7 @@ impl Thread {
             file.path.borrow_mut().clone_from(&to);
         }
         self.changed_names(&to);
-        self.tell_watches(&to, libc::IN_CREATE);
+        self.process.host.tell_link(&to);
         Ok(0)
     }
 

@@ -93,6 +93,9 @@ impl Thread {
             return self.open_folder(path, &real, flags);
         }
         if status.attributes.mode & libc::S_IFMT == libc::S_IFIFO && flags & libc::O_PATH == 0 {
+            if flags & libc::O_DIRECTORY != 0 {
+                return Err(Errno(libc::ENOTDIR));
+            }
             return self.open_pipe(&path, flags).await.map(Reply::Answer);
         }
         self.open_on_disk(path, flags, mode, false)
@@ -173,20 +176,22 @@ impl Thread {
             None => volume::open(&path)?,
         };
         let inode = volume::status_of(&handle).map_or(0, |status| status.inode);
-        let (access, flags) = (flags & libc::O_ACCMODE, flags & (OURS | libc::O_PATH));
+        let (access, flags) = (flags & libc::O_ACCMODE, Cell::new(flags & (OURS | libc::O_PATH)));
+        *self.process.host.open_counts.borrow_mut().entry(inode).or_default() += 1;
         let host = Rc::downgrade(&self.process.host);
         Ok(File { handle, inode, path: RefCell::new(path), kernel, access, flags, host })
     }
 
     fn insert_file(&self, descriptor: i32, file: File, flags: i32, is_new: bool) -> Answer<()> {
+        if is_new {
+            file.tell(libc::IN_CREATE);
+        }
+        file.tell(libc::IN_OPEN);
         if flags & libc::O_TRUNC != 0 && !is_new {
             volume::set_length(&file.handle, 0)?;
             file.is_written();
+            file.tell(libc::IN_MODIFY);
         }
-        if is_new {
-            self.tell_watches(&file.path.borrow(), libc::IN_CREATE);
-        }
-        self.tell_watches(&file.path.borrow(), libc::IN_OPEN);
         let open = Open::new(FileKind::File(file), flags & libc::O_NONBLOCK != 0);
         self.insert(descriptor, open, flags & libc::O_CLOEXEC != 0);
         Ok(())

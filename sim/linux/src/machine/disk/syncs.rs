@@ -18,7 +18,7 @@ impl Thread {
             };
         };
         match &open.kind {
-            FileKind::File(file) if file.flags & libc::O_PATH != 0 => return Err(Errno(libc::EBADF)),
+            FileKind::File(file) if file.flags.get() & libc::O_PATH != 0 => return Err(Errno(libc::EBADF)),
             FileKind::File(file) => {
                 self.process.host.report_maps(Some(file.inode));
                 volume::sync_file(&file.handle, data_only).await?;

@@ -7,7 +7,7 @@ use crate::machine::io::open::{FileKind, Open, event};
 use crate::machine::page::call;
 use crate::machine::process::thread::Thread;
 use bytes::Bytes;
-use sim::fs::volume;
+use sim::fs::volume::{self, Status};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::{Rc, Weak};
@@ -17,6 +17,8 @@ use std::task::Poll;
 const QUEUE_MAX: usize = 16_384;
 const OVERFLOW: u32 = 0x4000;
 const IGNORED: u32 = 0x8000;
+/// In place of the inode of a file that isn't on the disk yet.
+const OF_MACHINE: u64 = u64::MAX;
 
 /// An inotify instance.
 #[derive(Default)]
@@ -36,6 +38,15 @@ struct Watch {
     inode: u64,
     path: String,
     mask: u32,
+    /// Whether its file has no name any more, but is still open.
+    is_removed: bool,
+}
+
+impl Watch {
+    /// Whether it is on the file `inode` at `path`.
+    fn is_on(&self, path: &str, inode: u64) -> bool {
+        self.inode == inode || self.inode == OF_MACHINE && self.path == path
+    }
 }
 
 impl Queue {
@@ -59,36 +70,52 @@ impl Queue {
         }
     }
 
-    /// Something happened to `inode`, called `path`.
-    fn tell(&self, path: &str, inode: Option<u64>, mask: u32, cookie: u32) {
-        let is_directory = volume::status(path).is_ok_and(|status| status.is_directory);
-        let kind = if is_directory { libc::IN_ISDIR } else { 0 };
-        let mut gone = Vec::new();
-        for (number, watch) in &*self.watches.borrow() {
-            if watch.path == parent(path) && watch.mask & mask != 0 {
-                self.push(*number, mask | kind, cookie, path.rsplit('/').next().unwrap_or_default());
+    /// Reports `event` to the watches that are meant and ask for it, and ends those that end with it.
+    fn tell(&self, is_meant: impl Fn(&Watch) -> bool, event: u32, cookie: u32, name: &str) {
+        self.watches.borrow_mut().retain(|number, watch| {
+            if !is_meant(watch) {
+                return true;
             }
-            let is_it = inode.map_or(watch.path == path, |inode| inode == watch.inode);
-            let own = match mask {
-                libc::IN_DELETE => libc::IN_DELETE_SELF,
-                libc::IN_MOVED_FROM => libc::IN_MOVE_SELF,
-                libc::IN_CREATE | libc::IN_MOVED_TO => 0,
-                other => other,
-            };
-            if is_it && own != 0 {
-                if watch.mask & own != 0 {
-                    self.push(*number, own | if own == mask { kind } else { 0 }, 0, "");
-                }
-                if own == libc::IN_DELETE_SELF {
-                    gone.push(*number);
-                }
+            let asks = watch.mask & event & libc::IN_ALL_EVENTS != 0;
+            if asks {
+                self.push(*number, event, cookie, name);
             }
+            let ends = event == libc::IN_DELETE_SELF || asks && watch.mask & libc::IN_ONESHOT != 0;
+            if ends {
+                self.push(*number, IGNORED, 0, "");
+            }
+            !ends
+        });
+    }
+
+    /// Reports `event` to the watch on the directory of `path`.
+    fn tell_above(&self, path: &str, event: u32, cookie: u32) {
+        let name = path.rsplit('/').next().unwrap_or_default();
+        self.tell(|watch| watch.path == parent(path) && !watch.is_removed, event, cookie, name);
+    }
+
+    /// Reports `event` to the watch on the file itself.
+    fn tell_itself(&self, path: &str, inode: u64, event: u32) {
+        self.tell(|watch| watch.is_on(path, inode), event, 0, "");
+    }
+
+    /// `file` has lost the name `path`. Without any, it ends now, or when it is closed if it `is_open`.
+    fn tell_unlinked(&self, path: &str, file: &Status, is_open: bool) {
+        if !file.is_directory && file.links > 1 {
+            return;
         }
-        for number in gone {
-            self.watches.borrow_mut().remove(&number);
-            self.push(number, IGNORED, 0, "");
+        if !is_open {
+            return self.tell_itself(path, file.inode, libc::IN_DELETE_SELF);
+        }
+        for watch in self.watches.borrow_mut().values_mut().filter(|watch| watch.is_on(path, file.inode)) {
+            (watch.inode, watch.is_removed) = (file.inode, true);
         }
     }
+}
+
+/// The bit that events have for a directory.
+fn kind(file: &Status) -> u32 {
+    if file.is_directory { libc::IN_ISDIR } else { 0 }
 }
 
 impl Watches {
@@ -155,8 +182,8 @@ impl Thread {
                 (path, status.inode, status.is_directory)
             }
             // It can change once it is on the disk.
-            Resolved::Machine(real) => (self.lower().path(&real), u64::MAX, real.is_dir()),
-            Resolved::Nothing(path) if self.is_made(&path) => (path, u64::MAX, false),
+            Resolved::Machine(real) => (self.lower().path(&real), OF_MACHINE, real.is_dir()),
+            Resolved::Nothing(path) if self.is_made(&path) => (path, OF_MACHINE, false),
             Resolved::Nothing(_) => return Err(Errno(libc::ENOENT)),
         };
         if mask & libc::IN_ONLYDIR != 0 && !is_directory {
@@ -165,9 +192,11 @@ impl Thread {
         if mask & libc::IN_ALL_EVENTS == 0 {
             return Err(Errno(libc::EINVAL));
         }
+        let is_same =
+            |watch: &Watch| if inode == OF_MACHINE { watch.path == path } else { watch.is_on(&path, inode) };
         self.with_queue(descriptor, |queue| {
             let mut watches = queue.watches.borrow_mut();
-            if let Some((number, watch)) = watches.iter_mut().find(|(_, watch)| watch.path == path) {
+            if let Some((number, watch)) = watches.iter_mut().find(|(_, watch)| is_same(watch)) {
                 if mask & libc::IN_MASK_CREATE != 0 {
                     return Err(Errno(libc::EEXIST));
                 }
@@ -176,39 +205,9 @@ impl Thread {
             }
             let number = queue.last.get() + 1;
             queue.last.set(number);
-            watches.insert(number, Watch { inode, path, mask });
+            watches.insert(number, Watch { inode, path: path.clone(), mask, is_removed: false });
             Ok(number as isize)
         })
-    }
-
-    /// Reports an event to all who watch `path` or its directory.
-    pub(crate) fn tell_watches(&self, path: &str, mask: u32) {
-        self.process.host.tell_watches(path, mask);
-    }
-
-    /// Like [`Thread::tell_watches`], for a file that may have several names.
-    pub(crate) fn tell_watches_of(&self, inode: u64, mask: u32) {
-        self.process.host.each_queue(|queue| {
-            let paths = volume::all().into_iter().filter(|(_, status, _)| status.inode == inode);
-            paths.for_each(|(path, ..)| queue.tell(&path, Some(inode), mask, 0));
-        });
-    }
-
-    pub(crate) fn tell_watches_of_rename(&self, from: &str, to: &str) {
-        let host = &self.process.host;
-        let cookie = host.watches.borrow().first().map_or(0, |_| host.next_cookie());
-        host.each_queue(|queue| {
-            let inode = volume::status(to).ok().map(|status| status.inode);
-            queue.tell(from, inode, libc::IN_MOVED_FROM, cookie);
-            queue.tell(to, Some(u64::MAX - 1), libc::IN_MOVED_TO, cookie);
-            for watch in queue.watches.borrow_mut().values_mut() {
-                if let Some(rest) = watch.path.strip_prefix(from)
-                    && (rest.is_empty() || rest.starts_with('/'))
-                {
-                    watch.path = format!("{to}{rest}");
-                }
-            }
-        });
     }
 }
 
@@ -226,8 +225,108 @@ impl Host {
         self.waker.wake_by_ref();
     }
 
-    /// See [`Thread::tell_watches`].
-    pub(crate) fn tell_watches(&self, path: &str, mask: u32) {
-        self.each_queue(|queue| queue.tell(path, None, mask, 0));
+    /// Something happened to the plain file `inode`, which was opened as `path`.
+    pub(super) fn tell_watches(&self, path: &str, inode: u64, event: u32) {
+        self.each_queue(|queue| {
+            queue.tell_above(path, event, 0);
+            if event != libc::IN_CREATE {
+                queue.tell_itself(path, inode, event);
+            }
+        });
+    }
+
+    /// The attributes of `inode` have changed.
+    pub(super) fn tell_attributes(&self, inode: u64) {
+        self.each_queue(|queue| {
+            let watched: Vec<String> =
+                queue.watches.borrow().values().map(|watch| watch.path.clone()).collect();
+            for folder in &watched {
+                let files = volume::list(folder).unwrap_or_default();
+                for (name, file) in files.iter().filter(|(_, file)| file.inode == inode) {
+                    let path = format!("{}/{name}", folder.trim_end_matches('/'));
+                    queue.tell_above(&path, libc::IN_ATTRIB | kind(file), 0);
+                }
+            }
+            let mut named = watched.iter().filter_map(|path| Some((path, volume::status(path).ok()?)));
+            match named.find(|(_, file)| file.inode == inode) {
+                Some((path, file)) => queue.tell_itself(path, inode, libc::IN_ATTRIB | kind(&file)),
+                None => queue.tell_itself("", inode, libc::IN_ATTRIB),
+            }
+        });
+    }
+
+    pub(super) fn tell_creation(&self, path: &str) {
+        self.each_queue(|queue| {
+            queue.tell_above(path, libc::IN_CREATE | volume::status(path).map_or(0, |file| kind(&file)), 0);
+        });
+    }
+
+    /// A file has got the further name `path`.
+    pub(super) fn tell_link(&self, path: &str) {
+        if let Ok(file) = volume::status(path) {
+            self.each_queue(|queue| queue.tell_itself(path, file.inode, libc::IN_ATTRIB));
+        }
+        self.tell_creation(path);
+    }
+
+    /// `path` was removed, which was `file`.
+    pub(super) fn tell_removal(&self, path: &str, file: &Status) {
+        self.each_queue(|queue| {
+            if !file.is_directory {
+                queue.tell_itself(path, file.inode, libc::IN_ATTRIB);
+            }
+            queue.tell_unlinked(path, file, self.open_counts.borrow().contains_key(&file.inode));
+            queue.tell_above(path, libc::IN_DELETE | kind(file), 0);
+        });
+    }
+
+    /// `moved` was renamed to where `other` was, which is gone unless it `exchanges` both.
+    pub(super) fn tell_rename(
+        &self,
+        [from, to]: [&str; 2],
+        moved: &Status,
+        other: Option<&Status>,
+        exchanges: bool,
+    ) {
+        if self.watches.borrow().is_empty() || other.is_some_and(|other| other.inode == moved.inode) {
+            return;
+        }
+        let (back, replaced) = if exchanges { (other, None) } else { (None, other) };
+        let moves = [Some((from, to, moved)), back.map(|file| (to, from, file))];
+        for (from, to, file) in moves.into_iter().flatten() {
+            let cookie = self.next_cookie();
+            self.each_queue(|queue| {
+                queue.tell_above(from, libc::IN_MOVED_FROM | kind(file), cookie);
+                queue.tell_above(to, libc::IN_MOVED_TO | kind(file), cookie);
+                replaced.inspect(|old| queue.tell_itself(to, old.inode, libc::IN_ATTRIB | kind(old)));
+                queue.tell_itself(from, file.inode, libc::IN_MOVE_SELF);
+                replaced.inspect(|old| {
+                    queue.tell_unlinked(to, old, self.open_counts.borrow().contains_key(&old.inode))
+                });
+            });
+        }
+        self.each_queue(|queue| {
+            for watch in queue.watches.borrow_mut().values_mut() {
+                let renamed = moves.into_iter().flatten().find_map(|(from, to, _)| {
+                    let rest = watch.path.strip_prefix(from)?;
+                    (rest.is_empty() || rest.starts_with('/')).then(|| format!("{to}{rest}"))
+                });
+                if let Some(path) = renamed {
+                    watch.path = path;
+                }
+            }
+        });
+    }
+
+    /// A description of the file `inode` was closed.
+    pub(super) fn has_closed(&self, inode: u64) {
+        let mut counts = self.open_counts.borrow_mut();
+        if let Some(count) = counts.get_mut(&inode).filter(|count| **count > 1) {
+            *count -= 1;
+            return;
+        }
+        counts.remove(&inode);
+        let is_gone = |watch: &Watch| watch.inode == inode && watch.is_removed;
+        self.each_queue(|queue| queue.tell(is_gone, libc::IN_DELETE_SELF, 0, ""));
     }
 }

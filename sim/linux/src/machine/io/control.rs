@@ -69,7 +69,10 @@ impl Thread {
             (libc::F_SETFL, kind) => {
                 open.nonblocking.set(value & libc::O_NONBLOCK != 0);
                 match kind {
-                    FileKind::File(file) => file.set_appends(value & libc::O_APPEND != 0),
+                    FileKind::File(file) => {
+                        file.set_appends(value & libc::O_APPEND != 0);
+                        file.set_direct(value & libc::O_DIRECT != 0);
+                    }
                     _ => self.set_flags(open, value),
                 }
                 Ok(0)

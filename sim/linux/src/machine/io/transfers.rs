@@ -100,6 +100,9 @@ impl Thread {
             Some(source) => self.move_stream(source, &mut to, most, dont_wait, number == call::tee).await?,
             None => self.move_file(&mut from, &mut to, most, dont_wait).await?,
         };
+        if let Some(FileKind::File(file)) = to.open.as_ref().map(|open| &open.kind) {
+            file.sync_write(0).await?;
+        }
         for side in [from, to] {
             self.put_longs(side.offset_at, side.offset.as_slice());
         }
@@ -161,7 +164,7 @@ impl Thread {
         let written = match (to.open.as_ref().map(|open| &open.kind), to.file.as_ref(), to.offset) {
             (Some(FileKind::File(file)), _, offset) => {
                 let written = file.write(bytes, offset)?;
-                self.tell_watches(&file.path.borrow(), libc::IN_MODIFY);
+                file.tell(libc::IN_MODIFY);
                 written
             }
             (None, Some(file), Some(offset)) => file.write_at(&bytes, offset)?,

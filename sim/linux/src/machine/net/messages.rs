@@ -1,6 +1,7 @@
 //! Sending and receiving messages: data, addresses and control data.
 
 use super::address::{Address, encode, encode_unix};
+use super::options::UDP_SEGMENT;
 use super::rights::Passed;
 use super::udp::How;
 use super::unix::{Credentials, Sent};
@@ -37,6 +38,21 @@ struct Control {
     /// The address that a datagram is sent from, its hop limit and its traffic class.
     from: Option<IpAddr>,
     marks: [Option<u8>; 2],
+    segment: Option<usize>,
+}
+
+impl Control {
+    /// How a datagram with it is sent from `open`.
+    fn how(&self, open: &Open, flags: i32) -> How {
+        let options = if open.is_v6() {
+            [(libc::IPPROTO_IPV6, libc::IPV6_UNICAST_HOPS), (libc::IPPROTO_IPV6, libc::IPV6_TCLASS)]
+        } else {
+            [(libc::IPPROTO_IP, libc::IP_TTL), (libc::IPPROTO_IP, libc::IP_TOS)]
+        };
+        let marks = [0, 1]
+            .map(|index| self.marks[index].unwrap_or_else(|| open.number_or_default(options[index]) as u8));
+        How { from: self.from, marks, more: flags & libc::MSG_MORE != 0, segment: self.segment }
+    }
 }
 
 /// A received message.
@@ -105,14 +121,7 @@ impl Thread {
                     Some(Address::Nobody) | None => None,
                     Some(_) => return Err(Errno(libc::EAFNOSUPPORT)),
                 };
-                let options = [(libc::IPPROTO_IP, libc::IP_TTL), (libc::IPPROTO_IP, libc::IP_TOS)];
-                let options_v6 =
-                    [(libc::IPPROTO_IPV6, libc::IPV6_UNICAST_HOPS), (libc::IPPROTO_IPV6, libc::IPV6_TCLASS)];
-                let options = if socket.is_v6 { options_v6 } else { options };
-                let marks = [0, 1].map(|index| {
-                    control.marks[index].unwrap_or_else(|| open.number_or_default(options[index]) as u8)
-                });
-                let how = How { from: control.from, marks, more: flags & libc::MSG_MORE != 0 };
+                let how = control.how(open, flags);
                 socket.send(self, &mut bytes.into(), &how, to)?;
                 Ok(length as isize)
             }
@@ -211,6 +220,10 @@ impl Thread {
                 (libc::IPPROTO_IP, libc::IP_TOS) | (libc::IPPROTO_IPV6, libc::IPV6_TCLASS) => {
                     control.marks[1] = content.first().copied();
                 }
+                (libc::IPPROTO_UDP, UDP_SEGMENT) => {
+                    let bytes = content.try_into().map_err(|_| Errno(libc::EINVAL))?;
+                    control.segment = Some(u16::from_le_bytes(bytes).into());
+                }
                 _ => {}
             }
             rest = &rest[length.next_multiple_of(8).min(rest.len())..];
@@ -255,13 +268,14 @@ impl Thread {
 
     async fn receive_into(&self, open: &Rc<Open>, buffers: &Buffers, flags: i32) -> Answer {
         let most = buffers.pieces.iter().map(|(_, length)| *length).sum::<usize>().min(i32::MAX as usize);
-        if flags & libc::MSG_ERRQUEUE != 0 {
-            return Err(Errno(libc::EAGAIN));
-        }
         if flags & libc::MSG_OOB != 0 && !matches!(open.kind, FileKind::Tcp(_)) {
             return Err(Errno(libc::EOPNOTSUPP));
         }
-        let message = self.next_message(open, most, flags).await?;
+        let message = if flags & libc::MSG_ERRQUEUE == 0 {
+            self.next_message(open, most, flags).await?
+        } else {
+            next_error(open, most).ok_or(Errno(libc::EAGAIN))?
+        };
         let is_dropped = matches!(open.kind, FileKind::Tcp(_)) && flags & libc::MSG_TRUNC != 0;
         if !is_dropped {
             self.scatter(&buffers.pieces, &message.bytes);
@@ -276,7 +290,7 @@ impl Thread {
             let flag = |is: bool, flag: i32| if is { flag } else { 0 };
             let flags = flag(was_cut, libc::MSG_TRUNC)
                 | flag(lacks_room, libc::MSG_CTRUNC)
-                | flags & libc::MSG_CMSG_CLOEXEC;
+                | flags & (libc::MSG_CMSG_CLOEXEC | libc::MSG_ERRQUEUE);
             self.put_int(header + 48, flags);
         }
         let length = if flags & libc::MSG_TRUNC != 0 { message.length } else { message.bytes.len() };
@@ -376,6 +390,28 @@ impl Thread {
         self.put_longs(header + 40, &[bytes.len() as u64]);
         Ok(lacks_room)
     }
+}
+
+/// The next datagram that a socket has sent to a closed port, with a `sock_extended_err` and the host that has said so.
+fn next_error(open: &Open, most: usize) -> Option<Message> {
+    let FileKind::Udp(socket) = &open.kind else { return None };
+    let refused = socket.take_error()?;
+    // Origin, type and code of "port unreachable" in ICMP and ICMPv6.
+    let cause: [u8; 4] = if refused.from.is_ipv4() { [2, 3, 3, 0] } else { [3, 1, 4, 0] };
+    let host = encode(SocketAddr::new(refused.from.ip(), 0), socket.is_v6);
+    let error = [&libc::ECONNREFUSED.to_le_bytes()[..], &cause, &[0; 8], &host].concat();
+    let (level, name) = if socket.is_v6 {
+        (libc::IPPROTO_IPV6, libc::IPV6_RECVERR)
+    } else {
+        (libc::IPPROTO_IP, libc::IP_RECVERR)
+    };
+    Some(Message {
+        bytes: refused.bytes.slice(..refused.bytes.len().min(most)),
+        length: refused.bytes.len(),
+        from: encode(refused.from, socket.is_v6),
+        control: vec![(level, name, error)],
+        passed: Vec::new(),
+    })
 }
 
 /// The time of a datagram, if the program asked for it: that of its reading.

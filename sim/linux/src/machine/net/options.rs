@@ -78,6 +78,7 @@ const FIXED: [i32; 7] = [
     libc::SO_MEMINFO,
 ];
 const SOL_NETLINK: i32 = 270;
+pub(super) const UDP_SEGMENT: i32 = 103;
 /// Options that are on or off, whatever number a program passes.
 const SWITCHES: [(i32, i32); 12] = [
     (SOL_SOCKET, libc::SO_DEBUG),
@@ -352,6 +353,17 @@ impl Thread {
                         socket.shares.set(shares);
                     }
                     _ => {}
+                }
+            }
+            (IPPROTO_IP, libc::IP_RECVERR) | (IPPROTO_IPV6, libc::IPV6_RECVERR) => {
+                if let FileKind::Udp(socket) = &open.kind {
+                    socket.keep_errors(is_on);
+                }
+            }
+            (IPPROTO_UDP, UDP_SEGMENT) => {
+                let bytes = u16::try_from(open.number_or_default(option)).map_err(|_| Errno(libc::EINVAL))?;
+                if let FileKind::Udp(socket) = &open.kind {
+                    socket.segment.set(bytes.into());
                 }
             }
             (IPPROTO_IPV6, libc::IPV6_V6ONLY) => match &open.kind {

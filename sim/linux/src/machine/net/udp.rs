@@ -23,16 +23,20 @@ pub(crate) struct How {
     pub(crate) marks: [u8; 2],
     /// Whether more of it follows (`MSG_MORE`).
     pub(crate) more: bool,
+    /// The size of the datagrams into which it is split, in place of the socket's (`UDP_SEGMENT`).
+    pub(crate) segment: Option<usize>,
 }
 
 impl Default for How {
     fn default() -> Self {
-        Self { from: None, marks: MARKS, more: false }
+        Self { from: None, marks: MARKS, more: false, segment: None }
     }
 }
 
 /// Maximum content of a datagram.
 const MOST: usize = 65_507;
+/// Maximum number of datagrams into which a call is split.
+const SEGMENTS_MOST: usize = 128;
 
 pub(crate) struct Udp {
     /// `None` until it is bound or sends.
@@ -46,6 +50,10 @@ pub(crate) struct Udp {
     buffer: Cell<Option<usize>>,
     /// The beginning of a datagram that was sent with `MSG_MORE`.
     begun: RefCell<Vec<u8>>,
+    /// The size of the datagrams into which each call is split; 0 for one datagram.
+    pub(crate) segment: Cell<usize>,
+    /// Whether it has a queue of errors (`IP_RECVERR`).
+    keeps_errors: Cell<bool>,
     /// Whether reading was shut down.
     shut: Cell<bool>,
     pub(crate) member: Rc<Member>,
@@ -61,6 +69,8 @@ impl Udp {
             shares: Cell::default(),
             buffer: Cell::new(None),
             begun: RefCell::default(),
+            segment: Cell::new(0),
+            keeps_errors: Cell::new(false),
             shut: Cell::new(false),
             member: Rc::default(),
         }
@@ -83,6 +93,7 @@ impl Udp {
         if let Some(bytes) = self.buffer.get() {
             socket.set_buffer(bytes);
         }
+        socket.keep_errors(self.keeps_errors.get());
         *self.socket.borrow_mut() = Some((socket, binding));
         Ok(0)
     }
@@ -134,7 +145,9 @@ impl Udp {
     pub(crate) fn ready(&self, context: &mut Context<'_>) -> u32 {
         let socket = self.socket.borrow();
         let (length, refused) = match &*socket {
-            Some((socket, _)) => (socket.status(context.waker()), socket.is_refused(false)),
+            Some((socket, _)) => {
+                (socket.status(context.waker()), socket.is_refused(false) || socket.has_errors())
+            }
             None => (None, false),
         };
         event::OUT
@@ -219,14 +232,38 @@ impl Udp {
         let socket = self.socket.borrow();
         let (socket, binding) = socket.as_ref().expect("bound above");
         let own = Some(binding.address.ip()).filter(|ip| !ip.is_unspecified() && !is_for_many(*ip));
-        if is_for_many(to.ip()) {
-            for to in self.member.receivers(thread, to)? {
-                // A node that can't be reached keeps it from no other.
-                let _ = socket.send(bytes.clone(), how.marks, None, to);
-            }
-            return Ok(());
+        let segment = Some(how.segment.unwrap_or(self.segment.get())).filter(|segment| *segment > 0);
+        let segment = segment.unwrap_or(MOST);
+        if bytes.len() > segment * SEGMENTS_MOST {
+            return Err(Errno(libc::EINVAL));
         }
-        Ok(socket.send(bytes, how.marks, how.from.or(own), to)?)
+        for start in (0..bytes.len().max(1)).step_by(segment) {
+            let bytes = bytes.slice(start..bytes.len().min(start + segment));
+            if is_for_many(to.ip()) {
+                for to in self.member.receivers(thread, to)? {
+                    // A node that can't be reached keeps it from no other.
+                    let _ = socket.send_in_order(bytes.clone(), how.marks, None, to);
+                }
+            } else if to.ip() == dns::SERVER {
+                // A resolver answers in any order.
+                socket.send(bytes, how.marks, how.from.or(own), to)?;
+            } else {
+                socket.send_in_order(bytes, how.marks, how.from.or(own), to)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn keep_errors(&self, keeps: bool) {
+        self.keeps_errors.set(keeps);
+        if let Some((socket, _)) = &*self.socket.borrow() {
+            socket.keep_errors(keeps);
+        }
+    }
+
+    /// The next datagram in its queue of errors, from the address that has refused it.
+    pub(crate) fn take_error(&self) -> Option<Received> {
+        self.socket.borrow().as_ref()?.0.take_error()
     }
 
     pub(crate) fn shut(&self, thread: &Thread, how: i32) -> Answer {

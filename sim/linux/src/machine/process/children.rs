@@ -2,18 +2,16 @@
 
 use super::Process;
 use super::thread::{CALL_NS, Thread};
-use crate::End;
+use super::vfork::Lender;
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::io::open::{FileKind, Open};
 use crate::machine::page::{call, notice};
+use crate::{End, Refusal};
 use std::cell::Cell;
 use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
-/// Bytes of its parent's stack that a child of `vfork` may have changed: libc's `posix_spawn` returns errors
-/// there.
-const BORROWED_BYTES: usize = 2048;
 /// Flags of `clone` for new namespaces.
 const NAMESPACES: i32 = libc::CLONE_NEWNS
     | libc::CLONE_NEWCGROUP
@@ -107,8 +105,8 @@ impl Thread {
         } else {
             let child = self.process.fork();
             if flags & libc::CLONE_VFORK != 0 {
-                // A child with its own stack only writes to the parent's memory where the call says so.
-                child.borrowed.set(Some(if stack == 0 { 0 } else { stack_pointer }));
+                let (number, is_alone) = (self.process.number, self.process.threads.borrow().len() == 1);
+                child.borrowed.set(Some(Lender { number, stack_pointer, keeps_stack: stack != 0, is_alone }));
             }
             if flags & libc::CLONE_PIDFD != 0 {
                 child.family.descriptor_at.set(args[2]);
@@ -141,6 +139,9 @@ impl Thread {
         if has(libc::CLONE_VM | libc::CLONE_FILES) && !has(libc::CLONE_THREAD | libc::CLONE_VFORK) {
             self.lacks(call::clone, "the new process shares neither memory nor descriptors with its parent");
         }
+        if !has(libc::CLONE_THREAD) {
+            self.check_process_count()?;
+        }
         let (user, most) = (self.process.ids.get()[0][0], self.process.limit(libc::RLIMIT_NPROC));
         if user == 0 || most == u64::MAX {
             return Ok(());
@@ -149,6 +150,21 @@ impl Thread {
         let own = processes.values().filter(|process| process.ids.get()[0][0] == user);
         let count: usize = own.map(|process| process.threads.borrow().len().max(1)).sum();
         if count as u64 >= most { Err(Errno(libc::EAGAIN)) } else { Ok(()) }
+    }
+
+    /// Ends the run before a node's processes harm the machine. `EAGAIN` alone would be tried again.
+    fn check_process_count(&self) -> Answer<()> {
+        let host = &self.process.host;
+        let count = host.processes.borrow().values().filter(|process| process.end.get().is_none()).count();
+        if count < host.processes_max as usize {
+            return Ok(());
+        }
+        host.finish(Err(Refusal::new(format!(
+            "`{}` starts another process while {} has {count}, which is its limit: if that is no fork storm, raise the role's `processes`",
+            self.process.name(None),
+            host.name(),
+        ))));
+        Err(Errno(libc::EAGAIN))
     }
 
     /// The machine has started it, or failed to.
@@ -189,17 +205,6 @@ impl Thread {
         })
         .await;
         Ok(number as isize)
-    }
-
-    /// Copies a `vfork` child's changes of the stack to its parent.
-    pub(crate) fn return_borrowed_stack(&self) {
-        let Some(at) = self.process.borrowed.take().filter(|at| *at != 0) else { return };
-        let parent = self.process.host.process(self.process.parent.get());
-        let thread = parent.and_then(|parent| parent.threads.borrow().values().next().cloned());
-        if let (Some(thread), Ok(bytes)) = (thread, self.peek(at, BORROWED_BYTES)) {
-            thread.poke(at, &bytes);
-        }
-        self.process.host.waker.wake_by_ref();
     }
 
     /// The child that changed first as `options` ask, and how: `CLD_EXITED` and so on, with its status. An error if no child is

@@ -44,10 +44,12 @@ impl Thread {
                 .and_then(|path| self.locate(&path, true))
                 .unwrap_or_default()
         };
-        let executable = look_at(&real, &name, &locate).map_err(|refusal| {
+        let mut executable = look_at(&real, &name, &locate).map_err(|refusal| {
             host.say(Line::Error(&refusal.to_string()));
             Errno(libc::ENOEXEC)
         })?;
+        // The loader preloads nothing for a process whose effective user or group isn't its real one.
+        executable.is_bare |= self.process.ids.get().iter().any(|[real, effective, ..]| real != effective);
         let mut order_text = [
             self.lower().seen(&executable.real).as_os_str().as_bytes(),
             b"\0",
@@ -69,6 +71,7 @@ impl Thread {
             return Ok(Reply::Answer(result));
         }
         self.is_new();
+        self.process.trap_random_numbers();
         super::used::note(self.process.pid.get(), &host.disk);
         self.is_called(&name)?;
         Ok(Reply::Answer(0))

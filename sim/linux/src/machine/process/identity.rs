@@ -48,6 +48,7 @@ impl Thread {
                 self.robust_list.set(args[0]);
                 Ok(0)
             }
+            call::get_robust_list => self.tell_robust_list(args),
             // The world creates new files.
             call::umask => Ok(process.umask.replace(args[0] as u32 & 0o777) as isize),
             call::getgroups | call::getresuid | call::getresgid | call::setgroups => {
@@ -155,11 +156,23 @@ impl Process {
         self.listed(self.pid.get(), "Groups:")
     }
 
+    /// The lines of `/proc/PID/status` on its capabilities and privileges.
+    pub(crate) fn capability_lines(&self, thread: Option<i32>) -> String {
+        let thread = thread.and_then(|number| self.thread(number));
+        let status = self.machines_status(thread.map_or(self.pid.get(), |thread| thread.machine_id()));
+        let lines = status.split_inclusive('\n').filter(|line| line.starts_with("Cap"));
+        let is_limited = u8::from(self.settings.get().has_no_new_privileges);
+        format!("{}NoNewPrivs:\t{is_limited}\n", lines.collect::<String>())
+    }
+
+    fn machines_status(&self, thread: i32) -> String {
+        let path = format!("/proc/{}/task/{thread}/status", self.pid.get());
+        String::from_utf8_lossy(&crate::machine::disk::read(path.as_ref()).unwrap_or_default()).into_owned()
+    }
+
     /// The numbers of a line in the status that the machine has of a thread.
     fn listed(&self, thread: i32, name: &str) -> Vec<u32> {
-        let path = format!("/proc/{}/task/{thread}/status", self.pid.get());
-        let text = crate::machine::disk::read(path.as_ref()).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
+        let text = self.machines_status(thread);
         let line = text.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
         line.split_whitespace().filter_map(|id| id.parse().ok()).collect()
     }

@@ -170,6 +170,7 @@ pub(crate) fn launch(
             executable.real.display()
         )));
     }
+    process.trap_random_numbers();
     super::used::note(process.pid.get(), &host.disk);
     thread.is_called(name).map_err(|error| failed(io::Error::from_raw_os_error(error.0)))?;
     Ok(thread)

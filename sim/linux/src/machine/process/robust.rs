@@ -1,6 +1,7 @@
 //! Robust mutexes, which their owner's end releases.
 
 use super::thread::Thread;
+use crate::machine::errno::{Answer, Errno};
 use crate::machine::memory::{bytes_at, put_bytes_at};
 
 /// The parts of a mutex's word that names its owner: others wait, the last owner has died, and the owner's thread id.
@@ -21,6 +22,16 @@ impl Thread {
             unsafe { libc::syscall(libc::SYS_get_robust_list, pid, &raw mut head, &raw mut length) };
         }
         head
+    }
+
+    /// `get_robust_list`, by which musl asks whether there are robust mutexes.
+    pub(super) fn tell_robust_list(&self, args: [u64; 6]) -> Answer {
+        const HEAD_BYTES: u64 = 24;
+        let number = if args[0] as i32 == 0 { self.number } else { args[0] as i32 };
+        let thread = self.other(args[0])?.thread(number).ok_or(Errno(libc::ESRCH))?;
+        self.fill(args[1], &thread.robust_head().to_le_bytes());
+        self.fill(args[2], &HEAD_BYTES.to_le_bytes());
+        Ok(0)
     }
 
     /// `at`, if this thread is about to wait there for a robust mutex, whose word is `value`.

@@ -14,7 +14,7 @@ pub(crate) struct Settings {
     timer_slack_ns: u64,
     is_dumpable: bool,
     has_no_huge_pages: bool,
-    has_no_new_privileges: bool,
+    pub(super) has_no_new_privileges: bool,
 }
 
 const TIMER_SLACK_NS: u64 = 50_000;
@@ -56,10 +56,7 @@ impl Thread {
     pub(crate) fn answer_scheduling(&self, number: i64, args: [u64; 6]) -> Option<Answer> {
         Some(match number {
             call::prctl => self.control_process(args),
-            call::ioprio_set => {
-                Ok(self.process.set(|settings| settings.disk_priority = args[2] as i32 & 0xFFFF))
-            }
-            call::ioprio_get => Ok(self.process.settings.get().disk_priority as isize),
+            call::ioprio_set | call::ioprio_get => self.disk_priority(number, args),
             call::getpriority | call::setpriority => self.priority(number, args),
             call::sched_get_priority_max | call::sched_get_priority_min => match args[0] as i32 {
                 policy if !is_policy(policy) => Err(Errno(libc::EINVAL)),
@@ -81,6 +78,19 @@ impl Thread {
             }
             _ => return None,
         })
+    }
+
+    /// `ioprio_set` and `ioprio_get`. This process stands for a group or a user.
+    fn disk_priority(&self, number: i64, args: [u64; 6]) -> Answer {
+        let process = match args[0] as i32 {
+            1 => self.other(args[1])?,
+            2 | 3 => self.process.clone(),
+            _ => return Err(Errno(libc::EINVAL)),
+        };
+        if number == call::ioprio_get {
+            return Ok(process.settings.get().disk_priority as isize);
+        }
+        Ok(process.set(|settings| settings.disk_priority = args[2] as i32 & 0xFFFF))
     }
 
     /// Calls on a process's scheduling policy.

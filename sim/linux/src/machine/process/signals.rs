@@ -234,9 +234,11 @@ impl Thread {
 
     /// Passes the signals to deliver to the thread when it runs next, and the set of the others.
     pub(crate) fn pass_signals(&self) {
-        let mut taken = [from_kernel(0); RAISED];
-        let mut count = 0;
-        while count < RAISED
+        // A thread with a stack of the library's keeps its signal until the end of a call that takes several turns.
+        let (mut taken, mut count, most) = self.process.host.shared.slot(self.slot, |slot| {
+            (slot.raised, slot.raised_count as usize, if slot.has_own_stack == 0 { RAISED } else { 1 })
+        });
+        while count < most
             && let Some(raised) = self.process.take(!self.blocked(), self.number)
         {
             let Dispositions { handled, ignored, .. } = self.process.dispositions.get();

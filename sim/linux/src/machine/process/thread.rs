@@ -47,6 +47,8 @@ pub(crate) struct Thread {
     /// Wakes it from a wait that doesn't depend on its host.
     pub(crate) waker: RefCell<Option<Waker>>,
     gone: Cell<bool>,
+    /// Whether it is in a call that may wait.
+    pub(crate) is_waiting: Cell<bool>,
     pub(crate) last_call: Cell<Call>,
     /// CPU time since the last call with an effect.
     spun_ns: Cell<u64>,
@@ -104,6 +106,7 @@ impl Thread {
             stop: RefCell::default(),
             waker: RefCell::default(),
             gone: Cell::new(false),
+            is_waiting: Cell::new(false),
             last_call: Cell::new(Call { number: notice::ATTACHED, args: [0; 6] }),
             spun_ns: Cell::new(0),
             yields: Cell::new((0, 0)),
@@ -314,8 +317,7 @@ impl Thread {
 
     /// Ends its process, and waits for that on the machine.
     fn end_process(&self, code: u64) {
-        self.return_borrowed_stack();
-
+        self.process.return_memory();
         self.process.prepare_end();
         // Also if it only ends itself, since the first thread never ends on the machine.
         self.process.host.shared.slot(self.slot, |slot| slot.number = call::exit_group);

@@ -137,14 +137,17 @@ impl Thread {
         let pid = self.process.pid.get();
         let (mut begun, mut interval, mut stops) = (None, first, false);
         loop {
-            if turn.load(Acquire) == 0 {
-                return true;
+            if turn.load(Acquire) != 0 {
+                wait_at(turn, 1, interval);
             }
-            wait_at(turn, 1, interval);
+            if turn.load(Acquire) == 0 {
+                if !self.has_mapped_code() {
+                    return true;
+                }
+                give(turn);
+                continue;
+            }
             interval = (interval * 2).min(LOOK);
-            if turn.load(Acquire) == 0 {
-                return true;
-            }
             if ended(pid) {
                 // What it wrote before it crashed.
                 self.process.take_streams(self);

@@ -3,6 +3,7 @@
 
 use crate::machine::disk::paths::Resolved;
 use crate::machine::errno::{Answer, Errno};
+use crate::machine::io::lines::Lines;
 use crate::machine::io::open::{FileKind, Open};
 use crate::machine::page::call;
 use crate::machine::process::thread::{Reply, Thread};
@@ -129,6 +130,10 @@ impl Thread {
         }
         if let Some(answer) = self.descriptor_in(path).and_then(|number| self.open_again(number, flags)) {
             return Some(answer);
+        }
+        // Scripts of images write there to reach the container's log.
+        if let Some(number @ ("1" | "2")) = path.strip_prefix("/proc/1/fd/") {
+            return open(FileKind::Lines(Lines::new(number == "2")));
         }
         // Links lead within these directories, and out of them.
         let found;

@@ -3,8 +3,8 @@
 use super::contents::Made;
 use crate::machine::host::Host;
 use crate::machine::io::open::{FileKind, Open};
-use crate::machine::process::Process;
 use crate::machine::process::thread::Thread;
+use crate::machine::process::{FIRST, Process};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::net::{IpAddr, SocketAddr};
@@ -93,6 +93,11 @@ impl Thread {
                 let all: usize = processes.values().map(|process| process.threads.borrow().len()).sum();
                 let last = processes.keys().last().copied().unwrap_or(1);
                 Some(Made::Text(format!("0.00 0.00 0.00 1/{all} {last}\n")))
+            }
+            // It passed these on to the first process.
+            ["1", "cwd" | "environ" | "fd" | "limits" | "mountinfo" | "mounts" | "net" | "root", ..] => {
+                let first = self.process.host.process(FIRST)?;
+                self.of_process(&first, None, &names[1..])
             }
             ["1", ref rest @ ..] => init(rest),
             [number, ref rest @ ..] => {
@@ -293,9 +298,9 @@ impl Process {
     /// `R`, `S`, `T` or `Z`.
     fn state(&self, thread: Option<i32>) -> (char, &'static str) {
         let running = self.host.shared.with(|page| page.running as usize);
-        let threads = self.threads.borrow();
-        let is_running =
-            threads.get(&running).is_some_and(|other| thread.is_none_or(|thread| other.number == thread));
+        // A process has the state of its first thread.
+        let thread = self.thread(thread.unwrap_or(self.number));
+        let is_running = thread.is_some_and(|thread| thread.slot == running || !thread.is_waiting.get());
         match () {
             () if self.end.get().is_some() => ('Z', "zombie"),
             () if self.is_stopped() => ('T', "stopped"),
@@ -328,14 +333,13 @@ impl Process {
         let signals = self.dispositions.get();
         let threads = self.threads.borrow();
         let blocked = threads.values().next().map_or(0, |thread| thread.blocked());
-        let capabilities = if self.user() == 0 { 0x1FF_FFFF_FFFF_u64 } else { 0 };
+        let capabilities = self.capability_lines(thread);
         format!(
             "Name:\t{name}\nUmask:\t{:04o}\nState:\t{letter} ({state})\nTgid:\t{}\nNgid:\t0\nPid:\t{}\nPPid:\t{}\nTracerPid:\t0\n\
              Uid:\t{users}\nGid:\t{groups}\nFDSize:\t64\nGroups:\t{others}\nVmPeak:\t{all:>8} kB\nVmSize:\t{all:>8} kB\nVmLck:\t       0 kB\nVmHWM:\t{resident:>8} kB\n\
              VmRSS:\t{resident:>8} kB\nRssAnon:\t{resident:>8} kB\nRssFile:\t       0 kB\nRssShmem:\t       0 kB\nVmData:\t{resident:>8} kB\n\
              VmStk:\t     132 kB\nVmSwap:\t       0 kB\nThreads:\t{}\nSigQ:\t0/4096\nSigPnd:\t{:016x}\nShdPnd:\t{:016x}\nSigBlk:\t{blocked:016x}\n\
-             SigIgn:\t{:016x}\nSigCgt:\t{:016x}\nCapInh:\t0000000000000000\nCapPrm:\t{capabilities:016x}\nCapEff:\t{capabilities:016x}\n\
-             CapBnd:\t000001ffffffffff\nCapAmb:\t0000000000000000\nNoNewPrivs:\t0\nSeccomp:\t0\nCpus_allowed:\t{:x}\n\
+             SigIgn:\t{:016x}\nSigCgt:\t{:016x}\n{capabilities}Seccomp:\t0\nCpus_allowed:\t{:x}\n\
              Cpus_allowed_list:\t{}\nvoluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n",
             self.umask.get(),
             self.number,
