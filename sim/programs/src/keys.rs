@@ -52,6 +52,12 @@ pub(crate) const PROGRAM: &[Setting] = &[
         "the number of the user that it runs as; 0 is root. In an image also a name, and a group after a colon",
     ),
     Setting {
+        name: "processes",
+        why: "the most processes of a node; one more ends the run, so that a fork storm spares the host",
+        default: "1024",
+        kind: SettingKind::Number { least: 1, most: 16_384 },
+    },
+    Setting {
         name: "once",
         why: "whether it stays down once it has ended well, as a client's program does",
         default: "false",
