@@ -10,23 +10,26 @@ mod compose;
 mod dockerfile;
 mod files;
 mod model;
+mod notes;
 mod outside;
 mod routes;
+mod secrets;
 mod select;
 mod service;
 mod shell;
+mod shipped;
 mod variables;
 mod workload;
 mod write;
 
+pub use shipped::Images;
+
 use anyhow::{Context, Result, bail};
+use compose::USUAL;
 use model::System;
 use service::Service;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-
-/// The names that `docker compose` looks for.
-const USUAL: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 /// Which files and services of a project to read.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +45,9 @@ pub struct Selection {
 /// The services of a compose file that can run here.
 pub struct Project {
     title: String,
+    /// What the names of its containers begin with.
+    prefix: String,
+    hidden: secrets::Hidden,
     /// The compose file.
     pub path: PathBuf,
     services: Vec<Service>,
@@ -57,7 +63,7 @@ pub struct Project {
 
 /// Whether `path` is a compose file, or a folder with one.
 pub fn is_compose(path: &Path) -> bool {
-    let has_one = path.is_dir() && USUAL.iter().any(|name| path.join(name).is_file());
+    let has_one = path.is_dir() && !compose::files(path, &[]).is_empty();
     has_one || path.extension().is_some_and(|extension| extension == "yml" || extension == "yaml")
 }
 
@@ -75,23 +81,39 @@ pub fn no_compose_file(folder: &Path) -> String {
 }
 
 impl Project {
-    /// Reads the compose file at `path`, or in that folder.
+    /// Reads the compose file at `path`, or in that folder. All its services run the host's programs.
     pub fn read(path: &Path, arguments: &Selection) -> Result<Self> {
-        let path =
-            USUAL.iter().map(|name| path.join(name)).find(|file| file.is_file()).unwrap_or(path.to_owned());
-        if path.is_dir() {
-            bail!(no_compose_file(&path));
-        }
+        Self::read_with(path, arguments, None)
+    }
+
+    /// Like [`Self::read`]. The services whose images `images` has run from those.
+    pub fn read_with(path: &Path, arguments: &Selection, images: Option<Images<'_>>) -> Result<Self> {
+        let files = compose::files(path, &arguments.files);
+        let Some(first) = files.first().cloned() else { bail!(no_compose_file(path)) };
         let mut notes = Vec::new();
-        let System { name, containers, profiles, workload } =
-            compose::read(&path, &arguments.files, &mut notes)?;
+        let System { name, project, containers, profiles, workload, ignored, outside } =
+            compose::read(path, &files, &mut notes)?;
+        let path = first;
         let profiles = if arguments.profile.is_empty() { &profiles } else { &arguments.profile };
-        let services: Vec<_> =
-            containers.into_iter().map(|container| Service::new(container, &mut notes)).collect();
+        let finder = images.map(|images| shipped::Finder::new(images, &project));
+        let (mut finder, count) = (finder.transpose()?, containers.len());
+        let is_wanted = |service: &Service| select::is_wanted(service, profiles, &arguments.without, count);
+        let service = |container| match &mut finder {
+            Some(finder) => finder.service(container, is_wanted, &mut notes),
+            None => Ok(Service::new(container, &mut notes)),
+        };
+        let services = containers.into_iter().map(service).collect::<Result<Vec<_>>>()?;
         let mut known = BTreeSet::new();
         notes.retain(|note| known.insert(note.clone()));
         let missing_application = select::missing_application(&services, profiles, &arguments.without);
         let (services, absent) = select::select(services, profiles, &arguments.without, &mut notes)?;
+        service::check_roles(&services)?;
+        notes.extend(notes::differences(&services, &ignored));
+        services.iter().for_each(|service| service.note_env_file(&outside));
+        let hidden = outside.hidden();
+        notes
+            .iter_mut()
+            .for_each(|note| *note = sim::text::harmless(&hidden.conceal(note).replace('\n', " ")));
         let folder = std::path::absolute(&path)?
             .parent()
             .and_then(Path::file_name)
@@ -99,6 +121,8 @@ impl Project {
         let title = name.or(folder).as_deref().and_then(role_name);
         Ok(Self {
             title: title.unwrap_or_else(|| "system".to_owned()),
+            prefix: project,
+            hidden,
             path,
             services,
             absent,
@@ -115,7 +139,7 @@ impl Project {
 
     /// What must be installed on this machine, with the command; `None` if nothing is missing.
     pub fn missing(&self) -> Option<String> {
-        let of_machine = self.services.iter().filter(|service| service.archive.is_none());
+        let of_machine = self.services.iter().filter(|service| !service.is_shipped());
         let products = of_machine.filter_map(Service::known).filter(|product| !product.is_installed());
         let missing: BTreeMap<_, _> =
             products.map(|product| (product.package, product.package_source)).collect();
@@ -123,35 +147,39 @@ impl Project {
         let sources =
             missing.values().flatten().map(|source| format!(" ({source})")).collect::<Vec<_>>().concat();
         (!packages.is_empty()).then(|| {
-            format!("images run from this machine's packages, and some are missing: `apt-get install {packages}`{sources}")
+            format!("some images aren't on this host, nor are their packages: add `--pull`, or `apt-get install {packages}`{sources}")
         })
     }
 
-    /// Builds the services below `store`: all if `is_asked`, otherwise those that were built there before. Returns the names of
-    /// the others.
+    /// Builds the services without an image below `store`. Unless `is_asked`, no command runs: only earlier builds are used,
+    /// with fresh copies of their sources. Returns the names of the services that have none.
     pub fn build(&mut self, store: &Path, is_asked: bool, say: &dyn Fn(&str)) -> Result<Vec<String>> {
-        let mut unbuilt = Vec::new();
+        let (mut unbuilt, say) = (Vec::new(), &|text: &str| say(&self.hidden.conceal(text)));
         for service in &mut self.services {
-            let Some(recipe) = service.to_build() else { continue };
-            let build = build::Build::new(recipe, store, &service.name, say)?;
-            if is_asked || build.exists() {
-                let built = build.run().with_context(|| format!("`{}` can't be built", service.name))?;
-                service.use_build(built);
-            } else {
-                unbuilt.push(service.name.clone());
+            if let Some(recipe) = service.to_build() {
+                let built = build::Build::new(recipe, store, &service.name, say)?.run(is_asked);
+                match built.with_context(|| format!("`{}` can't be built", service.name))? {
+                    Some(built) => service.use_build(built),
+                    None => unbuilt.push(service.name.clone()),
+                }
+            }
+            for step in service.skipped_steps().iter().filter(|_| is_asked) {
+                say(&format!("building {}: skipping {}", service.name, step.replace(char::is_control, " ")));
             }
         }
         Ok(unbuilt)
     }
 
-    /// By service, the commands of its Dockerfile that no build runs here.
+    /// The steps of Dockerfiles that no build on the host runs, and that a program may miss: by service, the last first.
     pub fn skipped_steps(&self) -> BTreeMap<String, Vec<String>> {
         let of = |service: &Service| {
-            let recipe = service.recipe.as_ref().filter(|_| service.archive.is_none())?;
-            let commands = recipe.skipped(recipe.stages.len() - 1);
-            (!commands.is_empty()).then(|| (service.name.clone(), commands))
+            let steps = service.skipped_steps().into_iter().rev();
+            (
+                service.name.clone(),
+                steps.filter(|step| !dockerfile::steps::is_chore(step)).collect::<Vec<_>>(),
+            )
         };
-        self.services.iter().filter_map(of).collect()
+        self.services.iter().map(of).filter(|(_, steps)| !steps.is_empty()).collect()
     }
 
     /// The scenario file, for a place in `folder`.

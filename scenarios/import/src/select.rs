@@ -3,7 +3,7 @@
 use super::build::tools;
 use super::dockerfile::image_name;
 use super::files::{matching, name, read_text};
-use super::model::{Condition, Deployment};
+use super::model::{Condition, Deployment, Restart, Rules};
 use super::service::Service;
 use super::shell;
 use anyhow::{Result, bail};
@@ -66,15 +66,6 @@ pub(super) fn select(
     if kept.is_empty() {
         bail!("no service can run here:\n  {}", notes.join("\n  "));
     }
-    for index in 0..kept.len() {
-        let shared = kept[index]
-            .named_volumes
-            .iter()
-            .filter(|name| kept.iter().filter(|other| other.named_volumes.contains(name)).count() > 1);
-        let shared: Vec<String> =
-            shared.map(|name| format!("sharing the volume `{name}`: each node has its own disk")).collect();
-        kept[index].left_out.extend(shared);
-    }
     add_migration(&mut kept, notes);
     if absent.is_empty() && kept.iter().all(|service| !service.may_serve_http()) {
         notes.push(
@@ -119,6 +110,11 @@ pub(super) fn missing_application(
     )
 }
 
+/// Whether `service`, one of `count`, is to run if it can.
+pub(super) fn is_wanted(service: &Service, profiles: &[String], without: &[String], count: usize) -> bool {
+    !matches!(excluded(service, profiles, without, count), Some(Excluded::Unwanted(_)))
+}
+
 enum Excluded {
     Unwanted(String),
     CannotRun(String),
@@ -146,7 +142,7 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
             Excluded::Unwanted(format!("`--profile {}` adds it", service.deployment.profiles[0]))
         }
         () if service.deployment.replicas == 0 => Excluded::Unwanted("it has no replicas".to_owned()),
-        () if service.archive.is_some() => return None,
+        () if service.is_shipped() => return None,
         () if is(TOOLS)
             || service.recipe.is_none() && TOOLS.split_whitespace().any(|tool| tool == service.name)
             || ["test", "tests", "e2e"].contains(&service.name.as_str())
@@ -161,11 +157,10 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
         }
         () if service.command.first().is_some_and(can_start) => return None,
         () if service.recipe.is_some() => Excluded::CannotRun(format!(
-            "neither it nor its Dockerfile has a command, and hogwash doesn't know that of `{image}`"
+            "neither it nor its Dockerfile has a command: with Docker or Podman, `--build --pull` runs that of `{image}`"
         )),
         () => Excluded::CannotRun(format!(
-            "hogwash doesn't know what the image `{image}` runs. To add it, `docker save -o {image}.tar {}`, and give it \
-             `x-hogwash: {{ image: {image}.tar }}`",
+            "its image {:?} isn't on this host: `--pull` fetches it",
             service.image
         )),
     })
@@ -204,7 +199,9 @@ fn add_migration(services: &mut Vec<Service>, notes: &mut Vec<String>) {
         // Flask's applications may have a `manage.py`, too.
         let is_django = |path: &Path| read_text(path).is_ok_and(|text| text.contains("django"));
         let has = |file: &str| service.find(file).is_some_and(|path| file != "manage.py" || is_django(&path));
-        let found = MIGRATIONS.iter().find(|(file, _)| service.known().is_none() && has(file));
+        // A published image migrates in its own way.
+        let is_own = service.known().is_none() && (service.pin.is_none() || service.recipe.is_some());
+        let found = MIGRATIONS.iter().find(|(file, _)| is_own && has(file));
         found.map(|(_, command)| (index, *command))
     };
     let Some((index, command)) = services.iter().enumerate().find_map(of) else { return };
@@ -219,21 +216,25 @@ fn add_migration(services: &mut Vec<Service>, notes: &mut Vec<String>) {
         service.setup.push(own.map_or(script.clone(), |own| script.replace("manage.py", own)));
         return;
     }
+    let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
     let migration = Service {
         name: format!("{}-migrate", service.name),
         aliases: Vec::new(),
-        command: ["sh", "-c", &script].map(str::to_owned).to_vec(),
+        entrypoint: service.pin.as_ref().map(|_| words(&["sh"])),
+        command: words(&["sh", "-c", &script][usize::from(service.pin.is_some())..]),
         health: None,
         ports: Vec::new(),
         is_published: false,
         deployment: Deployment {
             after: databases,
-            is_restarted: false,
+            rules: Rules { restart: Restart::Never, ..service.deployment.rules.clone() },
+            ignored: Vec::new(),
             replicas: 1,
             own: Vec::new(),
             ..service.deployment.clone()
         },
         left_out: Vec::new(),
+        named_volumes: Vec::new(),
         ..service.clone()
     };
     service.deployment.after.push((migration.name.clone(), Condition::Completed));
@@ -256,7 +257,7 @@ fn uses_sqlite(service: &Service) -> bool {
 
 /// Whether the command of `service`, or a script that it names, runs migrations.
 fn migrates(service: &Service) -> bool {
-    let line = service.command.join(" ");
+    let line = service.whole_command().join(" ");
     let scripts = line.split_whitespace().filter_map(|word| {
         service.find(word).or_else(|| service.find(&format!("/usr/local/bin/{}", name(word))))
     });

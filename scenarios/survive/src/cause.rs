@@ -156,7 +156,7 @@ impl Case<'_> {
     }
 
     fn losses(&self) -> Vec<Symptom> {
-        let Self { question, answer, .. } = self;
+        let Self { question, answer, seen, .. } = self;
         if let (Effect::LosesDisk, Some(role)) = (question.kind.effect(), question.subject()) {
             let evidence =
                 format!("no other copy replaces the disk of {role}: that takes a replica or a backup");
@@ -174,6 +174,10 @@ impl Case<'_> {
             let nodes: Vec<&String> =
                 self.roles.iter().filter(is_suspect).flat_map(|role| &role.nodes).collect();
             evidence.extend(self.lost_files(|node| nodes.contains(&node)));
+            evidence.extend(seen.overstayed.iter().filter(|(node, _)| nodes.contains(&node)).map(|(node, grace_ns)| {
+                let grace = sim::duration_text::format(*grace_ns);
+                format!("{node} is killed {grace} after its stop signal, which it ignores or needs more time for")
+            }));
             if evidence.is_empty() {
                 evidence.extend(self.quotes());
             }

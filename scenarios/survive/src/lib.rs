@@ -12,6 +12,7 @@ mod caches;
 pub mod cause;
 mod certificates;
 pub mod finding;
+mod inputs;
 pub mod journal;
 mod logs;
 pub mod question;

@@ -50,6 +50,8 @@ pub(crate) struct Seen {
     pub(crate) lost_files: Vec<(String, Vec<LostFile>)>,
     /// The nodes that hold more handles than before, which may be a leak.
     pub(crate) growing: BTreeSet<String>,
+    /// The nodes whose process was killed after its grace period, with that period.
+    pub(crate) overstayed: Vec<(String, u64)>,
     /// The processes that ended by themselves, and all that are down at the end.
     pub(crate) endings: Vec<Ending>,
     pub(crate) down: Vec<Ending>,
@@ -158,6 +160,7 @@ impl Watching {
         match &event.fact {
             Fact::FaultEffect { times: 0, .. }
             | Fact::Gauge { .. }
+            | Fact::Overstay { .. }
             | Fact::Uses { .. }
             | Fact::Discover { .. }
             | Fact::Lesson { .. }
@@ -288,6 +291,9 @@ impl Watching {
             match &event.fact {
                 Fact::RunError { reason } => drop(seen.error.get_or_insert_with(|| reason.clone())),
                 _ if event.at_ns < window.from_ns => {}
+                Fact::Overstay { grace_ns } => {
+                    seen.overstayed.push((self.logs.node_of(event).to_owned(), *grace_ns))
+                }
                 Fact::LoggedOut { .. } => seen.is_logged_out = true,
                 Fact::Unanswered { request } => drop(seen.poison.get_or_insert_with(|| request.clone())),
                 _ => {}

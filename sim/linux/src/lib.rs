@@ -23,14 +23,19 @@ mod signal;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 use elsewhere as machine;
 #[cfg(not(live))]
-pub use machine::{check_in_image, check_start, command_in_image, complete_in_image, rehearse};
+pub use machine::{
+    check_in_image, check_start, command_in_image, complete_in_image, enter_image, open_image, rehearse,
+};
 pub use refusal::Refusal;
-pub use signal::signal_name;
+pub use signal::{signal_name, signal_number};
 
 #[cfg(not(live))]
 pub use sim::fs::FileSystem;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+
+/// The default of [`Program::processes`].
+pub const PROCESSES: u32 = 1024;
 
 /// A program and its environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,8 +48,14 @@ pub struct Program {
     pub files: Option<PathBuf>,
     /// Files and folders of the machine, each with its path on the node's disk, where they are before the first start.
     pub volumes: Vec<(PathBuf, String)>,
+    /// Whether a folder among its volumes hides what its image has there, as a bind mount does.
+    pub do_volumes_cover: bool,
+    /// Folders that are made if missing. Within a volume that covers, they keep the image's files, as Docker's volumes do.
+    pub folders: Vec<String>,
     /// Further files on the node's disk: their content by path.
     pub texts: BTreeMap<String, String>,
+    /// The most processes that it may have at a time; by default [`PROCESSES`]. One more ends the run with an error.
+    pub processes: Option<u32>,
     /// The user that it runs as; by default that of hogwash.
     pub user: Option<u32>,
     /// The group of that user; by default the user's number.
@@ -55,6 +66,12 @@ pub struct Program {
     pub folder: Option<String>,
     /// The number of the signal that asks it to stop; by default SIGTERM.
     pub stop_signal: Option<i32>,
+    /// Whether it ignores that signal unless it handles it, as the first process of a container does.
+    pub is_init: bool,
+    /// Folders that are empty at each start.
+    pub tmpfs: Vec<String>,
+    /// Volumes that it shares with other nodes: the name of each, and its folder here.
+    pub shared: Vec<(String, String)>,
     /// What its disk keeps at a power loss; by default as ext4.
     #[cfg(not(live))]
     pub file_system: Option<FileSystem>,

@@ -21,7 +21,10 @@ mod system;
 mod time;
 mod wait;
 
-pub use image::{check as check_in_image, command as command_in_image, complete as complete_in_image};
+pub use image::{
+    check as check_in_image, command as command_in_image, complete as complete_in_image,
+    enter as enter_image, open as open_image,
+};
 pub(crate) use process::elf::check;
 pub(crate) use process::launch::supported;
 pub use process::obstacles::check_start;
@@ -75,6 +78,7 @@ async fn live(
     supported()?;
     cores::settle();
     let disk = disk::Disk::of_this_node(&program).await?;
+    disk.mount(&program)?;
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     let running = Running(host.clone());
@@ -90,7 +94,7 @@ async fn live(
         }
         if !asked && stopping.as_mut().poll(context).is_ready() {
             asked = true;
-            host.ask_to_stop(program.stop_signal.unwrap_or(libc::SIGTERM));
+            host.ask_to_stop(program.stop_signal.unwrap_or(libc::SIGTERM), program.is_init);
         }
         host.changes.add(context.waker());
         Poll::Pending

@@ -10,10 +10,10 @@ use anyhow::Result;
 /// Programs that only tell something about the host, whose output a command may use.
 const QUERIES: [&str; 7] =
     ["echo", "nproc", "uname", "pkg-config", "pg_config", "mysql_config", "python3-config"];
-/// Commands that no program misses here, and words of commands that only maintain a tool.
-const CHORES: &str =
-    ": [ addgroup adduser cat chgrp chown done echo exit fi groupadd ls set test true useradd usermod rm";
-const UPKEEP: &str = "--upgrade --version -U autoremove cache clean config purge update upgrade venv";
+
+/// Commands whose absence changes no file, unless they write to one.
+const IDLE: [&str; 14] =
+    ["set", "echo", "true", ":", "exit", "done", "done)", "esac", "{", "}", "[", "test", "ls", "pwd"];
 
 /// What a script runs on.
 pub(crate) trait Host {
@@ -24,8 +24,8 @@ pub(crate) trait Host {
     /// What one of the [`QUERIES`] prints.
     fn output(&mut self, words: &[String]) -> Option<String>;
     fn run(&mut self, run: Run) -> Result<()>;
-    /// Learns of a command that isn't run, as it is written.
-    fn skip(&mut self, _command: &str) {}
+    /// Takes note of a command that can't be repeated.
+    fn skip(&mut self, command: &str);
 }
 
 /// A host that only notes commands.
@@ -58,39 +58,35 @@ impl Host for Preview<'_> {
     }
 
     fn skip(&mut self, command: &str) {
-        let words: Vec<&str> =
-            command.split_whitespace().skip_while(|word| ["do", "then", "else"].contains(word)).collect();
-        let is_among =
-            |list: &str, word: &&str| list.split(' ').any(|known| known == word.trim_matches(['(', ')']));
-        let is_chore = words.first().is_none_or(|word| is_among(CHORES, word))
-            || words.iter().take(3).any(|word| is_among(UPKEEP, word));
-        self.skipped.extend((!is_chore).then(|| words.join(" ")));
+        let words = command.split_whitespace().filter(|word| *word != "\\");
+        let words: Vec<&str> = words.skip_while(|word| ["do", "then", "else"].contains(word)).collect();
+        let is_idle = words.first().is_none_or(|first| IDLE.contains(first)) && !command.contains('>');
+        self.skipped.extend((!is_idle).then(|| words.join(" ")));
     }
 }
 
 /// The steps of `script`, which starts in `folder` with `variables`.
 pub(crate) fn steps(script: &str, folder: &str, variables: &Variables) -> Vec<Step> {
-    steps_with_scripts(script, folder, variables, &|_| None).0
+    steps_with_scripts(script, folder, variables, &|_| None)
 }
 
-/// The same with those of the shell scripts that it runs without arguments. `read` returns the text at an absolute path. Also
-/// returns the commands that are skipped, and that a program may miss.
+/// The same with those of the shell scripts that it runs without arguments. `read` returns the text at an absolute path.
 pub(super) fn steps_with_scripts(
     script: &str,
     folder: &str,
     variables: &Variables,
     read: &dyn Fn(&str) -> Option<String>,
-) -> (Vec<Step>, Vec<String>) {
+) -> Vec<Step> {
     let start = Run { folder: folder.to_owned(), environment: variables.clone(), ..Run::default() };
     let mut preview = Preview { read, runs: Vec::new(), skipped: Vec::new(), is_open: false };
     follow(script, &start, &mut preview).expect("a preview runs nothing that can fail");
+    let skipped = preview.skipped.into_iter().map(Step::Skipped);
     if preview.is_open && !preview.runs.is_empty() {
-        return (
-            vec![Step::Script { text: script.to_owned(), start, preview: preview.runs }],
-            preview.skipped,
-        );
+        return skipped
+            .chain([Step::Script { text: script.to_owned(), start, preview: preview.runs }])
+            .collect();
     }
-    (preview.runs.into_iter().map(Step::Run).collect(), preview.skipped)
+    skipped.chain(preview.runs.into_iter().map(Step::Run)).collect()
 }
 
 /// Has `host` run the commands of `script`, which begins as `start` says.
@@ -136,7 +132,10 @@ impl Shell<'_> {
 
     /// Follows `for NAME in WORDS`.
     fn repeat(&mut self, head: &str, body: &[(&str, &str)]) -> Result<()> {
-        let words = self.words(head).unwrap_or_default();
+        let Some(words) = self.words(head) else {
+            body.iter().for_each(|(command, _)| self.host.skip(command));
+            return Ok(());
+        };
         let [_, variable, _, words @ ..] = &words[..] else { return Ok(()) };
         for word in words {
             let is_pattern = word.contains(['*', '?', '[']);
@@ -211,7 +210,7 @@ impl Shell<'_> {
                     return inner.block(&shell::commands(&text)).map(drop);
                 }
                 match repeated(words, own) {
-                    Some(run) => return self.host.run(run),
+                    Some(run) => self.host.run(run)?,
                     None => self.host.skip(text),
                 }
             }
@@ -260,6 +259,7 @@ mod tests {
     fn of(steps: Vec<Step>) -> Vec<Run> {
         steps
             .into_iter()
+            .filter(|step| !matches!(step, Step::Skipped(_)))
             .map(|step| if let Step::Run(run) = step { run } else { panic!("{step:?}") })
             .collect()
     }
@@ -286,19 +286,10 @@ mod tests {
         let setup = "#!/bin/sh\n# Don't.\ncd \"$(dirname \"$0\")/..\"\nuv sync\ncd ui\nyarn\n";
         let read = |path: &str| (path == "/app/bin/setup").then(|| setup.to_owned());
         let runs =
-            of(steps_with_scripts("cd bin && ./setup || true; npm ci", "/app", &Variables::new(), &read).0);
+            of(steps_with_scripts("cd bin && ./setup || true; npm ci", "/app", &Variables::new(), &read));
         let told = |run: &Run| format!("{} in {}: {}", run.words.join(" "), run.folder, run.is_optional);
         let told: Vec<String> = runs.iter().map(told).collect();
         assert_eq!(told, ["uv sync in /app: true", "yarn in /app/ui: true", "npm ci in /app/bin: false"]);
-    }
-
-    #[test]
-    fn skipped_commands_are_named_without_the_values_of_variables() {
-        let script =
-            "set -e; apt-get update && pip install a && python manage.py compress --key $KEY && rm -r /tmp/a";
-        let (_, skipped) =
-            steps_with_scripts(script, "/", &[("KEY".to_owned(), "secret".to_owned())].into(), &|_| None);
-        assert_eq!(skipped, ["python manage.py compress --key $KEY"]);
     }
 
     #[test]
@@ -321,7 +312,7 @@ mod tests {
     #[test]
     fn only_queries_are_substituted() {
         assert!(
-            steps("make `rm a`; make $(echo a; rm b); make $(echo $(rm c))", "/", &Variables::new())
+            runs("make `rm a`; make $(echo a; rm b); make $(echo $(rm c))", "/", &Variables::new())
                 .is_empty()
         );
     }

@@ -144,7 +144,7 @@ impl System<'_> {
         if line.severity == Severity::Error || is_idle && is_alone {
             start.warnings.push(format!("without faults, {}", quote(line)));
             if is_idle {
-                self.blame(start, ("errors", name), "keeps logging an error and does no work", quote(line));
+                self.blame(start, ("errors", name), "keeps logging an error", quote(line));
             }
         }
     }
