@@ -137,7 +137,7 @@ fn a_value_that_nobody_wrote_is_shown_as_text_and_an_empty_result_is_none() {
         );
         format!(
             "duration = '1s'\nnodes.db = {{ run = ['python3', '-c', '''{server}'''], ready = 8080 }}\n\
-             workload = {{ client = 'http', reads = 1.0, rate = '10/s' }}"
+             workload = {{ client = 'http', reads = 100, rate = '10/s' }}"
         )
     };
     let (code, text, _) = hogwash(&scenario("OK"), &["run", "x.toml"]);

@@ -75,7 +75,7 @@ fn a_leak_of_connections_is_explained_by_the_log() {
 
 #[test]
 fn sockets_that_pile_up_with_each_fault_are_a_finding() {
-    let leaky = ask("leaks-sockets", "db", &["db"], &["--only", "down:db", "--set", "workload.rate=3/s"]);
+    let leaky = ask("leaks-sockets", "db", &["db"], &["--only", "down:db"]);
     leaky.has(1, &["leaks:more descriptors after each fault"]);
     assert_eq!(leaky.findings[0]["class"], "no-recovery");
 }
