@@ -12,6 +12,8 @@ __attribute__((target("rdrnd"))) static void print_processors() {
     unsigned long long whole;
     unsigned short part;
     if (_rdrand64_step(&whole) && _rdrand16_step(&part)) std::printf("rdrand %llx %x\n", whole, part);
+    __asm__ volatile("rdrand %%r9; mov %%r9, %0" : "=r"(whole) : : "r9", "cc");
+    std::printf("unchecked %llx\n", whole);
 }
 
 int main() {

@@ -21,8 +21,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 const RUN_UPS: Range<usize> = 128..136;
 /// Bytes after such a beginning that may be decoded wrongly.
 const UNSURE_BYTES: usize = 32;
-/// Number of instructions after it, one of which must read whether it has succeeded.
+/// Number of instructions after it, one of which usually reads whether it has succeeded. If none does, more must look like code.
 const CHECKED_WITHIN: usize = 6;
+const ORDINARY_AFTER: usize = 32;
 /// The message of code that compares itself in memory with a checksum: the FIPS modules of BoringSSL and AWS-LC.
 const CHECKS_ITSELF: &[u8] = b"FIPS integrity test failed";
 
@@ -139,7 +140,9 @@ impl Found {
             if agreeing * 2 < RUN_UPS.len() {
                 continue;
             }
-            if reads_carry(&code[at + 1..]) {
+            let mut following =
+                Decoder::new(64, &code[at + 1..], DecoderOptions::NONE).into_iter().take(ORDINARY_AFTER);
+            if reads_carry(&code[at + 1..]) || following.all(|one| is_ordinary(&one)) {
                 self.sites.push(offset + at as u64 - 1);
             } else {
                 self.is_incomplete = true;
@@ -148,13 +151,16 @@ impl Found {
     }
 }
 
+/// Whether a program may execute it. Data soon decodes to one that it may not.
+fn is_ordinary(instruction: &Instruction) -> bool {
+    !instruction.is_invalid() && !instruction.is_privileged()
+}
+
 /// Whether there are only ordinary instructions from soon after `start`, and one of the two ends at `end`.
 fn leads_to(code: &[u8], start: usize, end: usize) -> bool {
-    let is_ordinary = |one: &Instruction| {
-        one.ip() < (start + UNSURE_BYTES) as u64 || !one.is_invalid() && !one.is_privileged()
-    };
+    let may_be_code = |one: &Instruction| one.ip() < (start + UNSURE_BYTES) as u64 || is_ordinary(one);
     let decoded = Decoder::with_ip(64, &code[start..end], start as u64, DecoderOptions::NONE);
-    decoded.into_iter().take_while(is_ordinary).last().is_some_and(|last| {
+    decoded.into_iter().take_while(may_be_code).last().is_some_and(|last| {
         last.next_ip() == end as u64 && matches!(last.mnemonic(), Mnemonic::Rdrand | Mnemonic::Rdseed)
     })
 }
