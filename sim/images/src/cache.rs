@@ -214,6 +214,7 @@ mod tests {
         let mut header = tar::Header::new_gnu();
         header.set_size(content.len() as u64);
         header.set_mode(0o644);
+        header.set_mtime(7);
         let mut archive = tar::Builder::new(Vec::new());
         archive.append_data(&mut header, "etc/version", content.as_bytes()).unwrap();
         archive.into_inner().unwrap()
@@ -242,6 +243,7 @@ mod tests {
         fs::create_dir_all(folder.path().join("pulled/unfinished/files/left")).unwrap();
         let image = add(&cache, &good, &good).unwrap();
         assert_eq!(image.file("/left"), None);
+        assert_eq!(image.file("/etc/version").unwrap().metadata().unwrap().mtime(), 7);
         fs::write(image.file("/etc/version").unwrap(), "").unwrap();
         assert!(cache.image(&Digest::of(&good)).is_none());
         assert_eq!(

@@ -11,6 +11,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 use tar::{Archive, Entry, EntryType};
 
 /// Prefix of a name that removes the rest of the name from lower layers.
@@ -116,9 +117,14 @@ impl Layer<'_> {
         let own_rights = match kind {
             EntryType::Directory => make_directory(self.root, &path).map(|()| Some(0o700))?,
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-                if io::copy(entry, &mut File::create_new(&path)?)? < entry.size() {
+                let mut file = File::create_new(&path)?;
+                if io::copy(entry, &mut file)? < entry.size() {
                     return Err(invalid("the archive is cut short"));
                 }
+                // Python's compiled files are valid only with the dates of their sources.
+                let date = entry.header().mtime().ok().map(Duration::from_secs);
+                date.and_then(|date| UNIX_EPOCH.checked_add(date))
+                    .map_or(Ok(()), |date| file.set_modified(date))?;
                 Some(0o400)
             }
             EntryType::Symlink => std::os::unix::fs::symlink(target, &path).map(|()| None)?,
