@@ -21,6 +21,7 @@ use crate::http::{HttpClient, HttpError};
 use crate::resize::Codec;
 use crate::{auth, balancer};
 use account::Holder;
+use answers::Answers;
 use budget::Budget;
 use bytes::Bytes;
 use draw::{UserKind, Wish};
@@ -44,6 +45,7 @@ struct User {
     http: HttpClient,
     servers: Vec<String>,
     codec: Codec,
+    answers: Answers,
     deadline: Duration,
     attempts: u64,
     budget: Budget,
@@ -166,6 +168,7 @@ impl User {
             .probing(deployment.setting("client.wishes") == "everything"),
             servers: doors(deployment),
             codec: Codec::of(deployment),
+            answers: Answers::of(deployment),
             deadline: deployment.duration("client.deadline"),
             attempts: deployment.number("client.attempts"),
             budget: Budget::new(deployment.number("client.retry-budget")),
@@ -266,7 +269,7 @@ impl User {
     async fn operate(&self, operation: Operation) {
         let (id, mut rng) = (operation.id, operation.chance());
         let wish = Wish::draw(&mut rng, self.kind, self.pictures);
-        let expected = wish.expected(self.codec);
+        let expected = wish.expected(self.codec, self.answers);
         sim::node::record(Fact::Expect { id, output: expected });
         let begun = Instant::now();
         let mut want = Want::new(self, id, &wish, rng);

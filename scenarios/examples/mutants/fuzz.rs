@@ -55,7 +55,8 @@ pub(crate) fn fuzz(cpu_s_max: f64, names: &[String]) -> Result<(), Box<dyn std::
         shard: Shard::default(),
         #[expect(deprecated, reason = "the field must be given")]
         guide: false,
-        overrides: Vec::new(),
+        // Otherwise clients would convert pictures with the planted bug too.
+        overrides: vec![("client.expects".to_owned(), "recorded".to_owned())],
         jobs: 1,
         time_limit: None,
         budget: Budget::default(),

@@ -10,7 +10,7 @@
 //! cargo run -p hogwash-scenarios --example mutants -- --check      only check that every patch can be planted
 //! ```
 //!
-//! One release build, in `target/mutants`, has all bugs; `HOGWASH_PLANTED` chooses one. So a patch may change only the
+//! One optimised build, in `target/mutants`, has all bugs; `HOGWASH_PLANTED` chooses one. So a patch may change only the
 //! bodies of functions. Its first line says what it plants.
 #![expect(clippy::disallowed_methods, reason = "it works with the machine's files")]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it prints a table")]

@@ -1,6 +1,6 @@
 //! Draws what users request, and knows the right answers.
 
-use super::answers;
+use super::answers::{self, Answers};
 use super::saved::SAVED;
 use crate::poison::poisoned;
 use crate::resize::{Codec, Converter, Limits, Request, SampleKind, sample_image, transparent_sample};
@@ -142,16 +142,21 @@ impl Wish {
         Self { query, ..self }
     }
 
-    /// The digest of the right answer; `None` for a refusal. Nothing of the service's has a part in it, but for the
-    /// modelled codec, whose made-up answers are right by definition.
-    pub(super) fn expected(&self, codec: Codec) -> Option<Digest> {
+    /// The digest of the right answer; `None` for a refusal.
+    pub(super) fn expected(&self, codec: Codec, answers: Answers) -> Option<Digest> {
         if codec == Codec::Real {
-            return answers::find(self.name.as_ref()?, self.query);
+            let name = self.name.as_ref()?;
+            if answers == Answers::Recorded {
+                return answers::recorded(name, self.query);
+            }
         }
-        let pairs = self.query.split('&').filter_map(|pair| pair.split_once('='));
+        let request = Request::parse(self.query.split('&').filter_map(|pair| pair.split_once('='))).ok()?;
         let converter = Converter::new(codec, Limits::default());
-        let output = converter.convert_anew(&self.body, &Request::parse(pairs).ok()?).ok()?;
-        Some(Digest::of(&output.bytes))
+        let output = match codec {
+            Codec::Real => converter.convert(&self.body, &request),
+            Codec::Modelled => converter.convert_anew(&self.body, &request),
+        };
+        Some(Digest::of(&output.ok()?.bytes))
     }
 }
 
@@ -279,8 +284,18 @@ mod tests {
     fn most_wishes_have_a_picture_for_an_answer_and_some_have_none() {
         let wishes = (0..2000)
             .map(|number| Wish::draw(&mut Stream::named(number, "client-0/0"), UserKind::Ordinary, 12));
-        let refused = wishes.filter(|wish| wish.expected(Codec::Real).is_none()).count();
+        let refused = wishes.filter(|wish| wish.expected(Codec::Real, Answers::Recorded).is_none()).count();
         assert!((40..160).contains(&refused), "{refused} of 2000");
+    }
+
+    #[test]
+    fn converted_answers_are_the_recorded_ones() {
+        for number in 0..500 {
+            let wish = Wish::draw(&mut Stream::named(number, "client-0/0"), UserKind::Curious, 30);
+            let [converted, recorded] =
+                [Answers::Converted, Answers::Recorded].map(|answers| wish.expected(Codec::Real, answers));
+            assert_eq!(converted, recorded, "{:?}?{}", wish.name, wish.query);
+        }
     }
 
     #[test]

@@ -332,7 +332,7 @@ impl Want<'_> {
     /// account's keys are its own. If the job is forgotten, the new picture is converted.
     async fn another_picture(&mut self, key: &str, is_used: bool) -> End {
         let other = Wish::draw(&mut self.rng, UserKind::Plain, self.user.pictures).with(self.wish.query);
-        let right = other.expected(self.user.codec);
+        let right = other.expected(self.user.codec, self.user.answers);
         match (self.resize(key, other.body).await, right) {
             (Answer::No(409), _) if is_used => End::Well,
             (Answer::No(409), _) => self.wrong(format!("the key {key} of another account counts as used")),

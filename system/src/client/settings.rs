@@ -76,6 +76,12 @@ pub(crate) const SETTINGS: &[Setting] = &[
         kind: SettingKind::Duration,
     },
     Setting {
+        name: "client.expects",
+        why: "how clients know the right image: they convert it themselves, or look it up, which also finds bugs of the conversion but needs a build with `--locked`",
+        default: "converted",
+        kind: SettingKind::Choice(&["converted", "recorded"]),
+    },
+    Setting {
         name: "client.pictures",
         why: "the number of different images of each format",
         default: "12",

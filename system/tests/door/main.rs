@@ -7,7 +7,12 @@ mod doors;
 mod harness;
 mod http;
 mod identity;
+#[path = "../resize/malformed.rs"]
+mod malformed;
 mod outside;
+#[path = "../resize/pictures.rs"]
+#[expect(dead_code, reason = "the tests of conversions use the rest")]
+mod pictures;
 mod stack;
 mod tiers;
 mod tiers_and_faults;

@@ -1,6 +1,7 @@
 //! The whole stack: clients send images, and get the right images or clear refusals.
 
 use crate::harness::{Setup, assert_all_live, pick, run};
+use crate::malformed::malformed;
 use bytes::Bytes;
 use hyper::{Request, Response};
 use serde_json::Value;
@@ -424,24 +425,24 @@ fn vast_but_allowed() -> Bytes {
 }
 
 #[test]
-fn every_poisonous_picture_gets_a_picture_or_a_4xx_and_costs_no_process() {
-    let Some(corpus) = corpus() else { return };
-    let pictures = corpus.clone();
-    // The live build isn't optimised, so some of them take long.
-    let settings = with(&[("api.deadline", "5min")]);
-    let events = run(&Setup { duration_s: 600, settings, ..whole() }, move |_| {
-        let corpus = pictures.clone();
+fn every_malformed_picture_gets_a_picture_or_a_4xx_and_costs_no_process() {
+    let request = resize::Request::parse([("w", "16")]).unwrap();
+    // Those that declare millions of pixels take long, and tell nothing new about the door.
+    let is_quick = |bytes: &[u8]| !resize::inspect(bytes).is_ok_and(|header| header.working_bytes > 1 << 22);
+    let pictures = malformed(8).into_iter().filter(|(_, bytes)| is_quick(bytes));
+    let cases: Vec<_> = pictures
+        .map(|(name, bytes)| (name, resize::resize(&bytes, &request, &Limits::default()), bytes))
+        .collect();
+    let refused = cases.iter().filter(|(_, right, _)| right.is_err()).count();
+    assert!(refused >= 5 && cases.len() - refused >= 5, "{refused} of {} are refused", cases.len());
+    let events = run(&whole(), move |_| {
+        let cases = cases.clone();
         async move {
             ready("api-1").await;
-            for (number, (name, bytes)) in corpus.into_iter().enumerate() {
-                let right = resize::resize(
-                    &bytes,
-                    &resize::Request::parse([("w", "320")]).unwrap(),
-                    &Limits::default(),
-                );
+            for (number, (name, right, bytes)) in cases.into_iter().enumerate() {
                 let server = format!("api-{}", 1 + number % 2);
                 let answer =
-                    post("/v1/resize?w=320", bytes).key(&format!("poison-{number}")).of(&server).await;
+                    post("/v1/resize?w=16", bytes).key(&format!("malformed-{number}")).of(&server).await;
                 match right {
                     Ok(output) => {
                         assert_eq!(answer.status(), 200, "{name}");
@@ -456,30 +457,6 @@ fn every_poisonous_picture_gets_a_picture_or_a_4xx_and_costs_no_process() {
         }
     });
     assert_all_live(&events);
-    let contained = pick(&events, |_, fact| match fact {
-        Fact::Note { text } if text.starts_with("a codec panicked") => Some(text.clone()),
-        _ => None,
-    });
-    assert_eq!(contained.len(), 1, "the one file on which the codec panics is counted: {contained:?}");
-    assert!(corpus.len() > 60);
-}
-
-/// The corpus isn't in the repository but next to it; without it, this test prints a message and does
-/// nothing.
-#[expect(clippy::disallowed_methods, reason = "reads a corpus of real files")]
-#[expect(clippy::print_stderr, reason = "says why it skips when the corpus is not there")]
-fn corpus() -> Option<Vec<(String, Bytes)>> {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/poison_images");
-    let Ok(manifest) = std::fs::read_to_string(format!("{folder}/MANIFEST.tsv")) else {
-        eprintln!("skipped: no corpus of poisonous pictures at {folder}");
-        return None;
-    };
-    let names = manifest.lines().skip(1).filter_map(|line| line.split('\t').next());
-    Some(
-        names
-            .map(|name| (name.to_owned(), std::fs::read(format!("{folder}/{name}")).unwrap().into()))
-            .collect(),
-    )
 }
 
 #[cfg(not(live))]

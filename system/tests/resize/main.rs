@@ -1,6 +1,7 @@
 //! Image conversions: results, refusals and costs.
 mod calibration;
 mod corpus;
+mod malformed;
 mod memory;
 mod people;
 mod pictures;

@@ -6,8 +6,8 @@ use std::cell::Cell;
 
 use hogwash_system::resize::{Limits, Output, Request, ResizeError, inspect, resize, working_bytes};
 
+use crate::malformed::malformed;
 use crate::pictures::{bmp, gif, tiff, webp, webp_of_groups};
-use crate::poison::{Poison, corpus};
 
 /// Counts the memory of each thread, so that concurrent tests don't interfere.
 struct Counting;
@@ -267,8 +267,8 @@ fn a_small_picture_that_is_much_enlarged_takes_what_was_reserved_for_it() {
 }
 
 #[test]
-fn poisonous_pictures_stay_within_the_memory_limit() {
-    for Poison { name, bytes, .. } in corpus().unwrap_or_default() {
+fn malformed_pictures_stay_within_the_memory_limit() {
+    for (name, bytes) in malformed(30) {
         let (result, peak) = measured(&bytes, &thumbnail());
         if matches!(result, Err(ResizeError::Panicked { .. })) {
             continue; // the peak includes the backtrace of this test's panic hook
