@@ -9,6 +9,8 @@ mod compare;
 #[cfg(not(live))]
 mod demo;
 #[cfg(not(live))]
+mod doctor;
+#[cfg(not(live))]
 pub(crate) mod events;
 mod evidence;
 #[cfg(not(live))]
@@ -51,6 +53,8 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
         None if program.stack.name() == scenarios::library::BUILT_IN_FOR => demo::demo(program),
         None => {
             Cli::command().print_long_help()?;
+            #[cfg(not(live))]
+            scenarios::library::require_service(program.stack.as_ref(), "the example")?;
             Ok(Exit::Usage)
         }
         #[cfg(not(live))]
@@ -79,6 +83,8 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
         Some(Verb::List(arguments)) => list::list(program, &arguments),
         #[cfg(not(live))]
         Some(Verb::Check(arguments)) => check::check(program, &arguments),
+        #[cfg(not(live))]
+        Some(Verb::Doctor) => Ok(doctor::doctor(program)),
         #[cfg(not(live))]
         Some(Verb::Review(arguments)) => review::review(program, &arguments),
         Some(Verb::Calc(arguments)) => calc::calc(program, &arguments),

@@ -1,12 +1,20 @@
-//! The `hogwash` binary: the command line for the image-resizing service.
+//! The `hogwash` binary: the command line for unmodified programs and, with the default features, the image-resizing service.
 
+#[cfg(feature = "image-service")]
 mod allocator;
 
 use std::process::ExitCode;
 
+#[cfg(feature = "image-service")]
 #[global_allocator]
 static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
 
+#[cfg(not(feature = "image-service"))]
+fn main() -> ExitCode {
+    hogwash::main(programs::Alone)
+}
+
+#[cfg(feature = "image-service")]
 fn main() -> ExitCode {
     #[cfg(not(live))]
     allocator::keep_memory();
@@ -17,6 +25,7 @@ fn main() -> ExitCode {
 }
 
 /// Panics of a codec on malformed images are caught, answered and counted, so their messages are suppressed.
+#[cfg(feature = "image-service")]
 fn silence_contained_panics() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {

@@ -51,7 +51,11 @@ fn call(path: &Path, here: &Path, search: &[PathBuf]) -> String {
         && here.ancestors().find(|above| above.join("Cargo.toml").is_file()) == Some(folder)
     {
         let within = |folder: &str| built.components().any(|part| part.as_os_str() == folder);
-        let release = if within("debug") && name != "hogwash" { "" } else { " --release" };
+        let release = match () {
+            () if within("dist") => " --profile dist",
+            () if within("debug") && name != "hogwash" => "",
+            () => " --release",
+        };
         return match (within("examples"), name.as_str()) {
             (true, _) => format!("cargo run{release} --example {name} --"),
             (false, "hogwash") => format!("cargo run{release} --"),
@@ -101,6 +105,7 @@ mod tests {
         let call = |path: &str, here: &str| super::call(&program(path), &root.join(here), &search);
         for (path, command) in [
             ("shop/target/release/hogwash", "cargo run --release --"),
+            ("shop/target/dist/hogwash", "cargo run --profile dist --"),
             ("shop/target/debug/shop", "cargo run --bin shop --"),
             ("shop/target/release/stock", "cargo run --release --bin stock --"),
             ("shop/target/debug/examples/both", "cargo run --example both --"),

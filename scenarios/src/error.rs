@@ -29,6 +29,14 @@ pub enum ScenarioError {
         /// A suggestion that begins with a colon, or empty.
         hint: String,
     },
+    /// The program is built without the image service.
+    #[error(
+        "{what} needs the image service, which this hogwash lacks: build it without `--no-default-features`"
+    )]
+    NoImageService {
+        /// What needs it.
+        what: String,
+    },
     /// A plan has a setting that the service doesn't have.
     #[error(transparent)]
     Setting(#[from] sim::stack::SettingError),

@@ -232,7 +232,21 @@ pub fn find(name: &str, stack: &dyn Stack) -> Result<Scenario, ScenarioError> {
         };
         return Err(ScenarioError::Unknown { sort: "scenario", name: name.to_owned(), hint });
     };
+    if !name.starts_with(PROGRAMS) {
+        require_service(stack, &format!("the built-in scenario `{name}`"))?;
+    }
     Scenario::parse(BUILT_IN[index].1.as_bytes(), &format!("scenarios/{}.toml", FILES[index]), stack)
+}
+
+/// Checks that `stack` isn't that of a hogwash without the image service, which `what` needs.
+///
+/// # Errors
+/// How to get one that has it.
+pub fn require_service(stack: &dyn Stack, what: &str) -> Result<(), ScenarioError> {
+    if stack.name() == sim::stack::PROGRAMS {
+        return Err(ScenarioError::NoImageService { what: what.to_owned() });
+    }
+    Ok(())
 }
 
 /// All built-in scenarios, sorted by name. Empty for a service that they aren't written for.

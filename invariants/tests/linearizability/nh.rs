@@ -1,6 +1,8 @@
 //! Reads public histories in the format of the folder `histories`: a header `#nh1 <model> <initial>`, then
 //! one operation per line, separated by tabs: process, call, return (`-` if none), operation, arguments.
-#![expect(clippy::print_stderr, reason = "whoever runs this must learn that histories are missing")]
+
+#[path = "../../../sim/tests/common/skip.rs"]
+mod skip;
 
 use std::path::{Path, PathBuf};
 
@@ -41,10 +43,10 @@ pub(crate) fn folder() -> Option<PathBuf> {
     if folder.join("MANIFEST.tsv").is_file() {
         return Some(folder);
     }
-    eprintln!(
-        "skipped: there are no histories at `{}`; set HOGWASH_HISTORIES to a folder with a MANIFEST.tsv to check them",
+    skip::skip(format_args!(
+        "there are no histories at `{}`; set HOGWASH_HISTORIES to a folder with a MANIFEST.tsv to check them",
         folder.display()
-    );
+    ));
     None
 }
 

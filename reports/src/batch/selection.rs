@@ -37,6 +37,9 @@ pub(crate) fn select(stack: &dyn Stack, wanted: &[String], excluded: &[String]) 
         selection.scenarios.retain(|scenario| !is_out(&scenario.name));
     }
     let mut plans = toml_files(Path::new(library::REGRESSIONS))?;
+    if wanted.is_empty() && plans.is_empty() {
+        library::require_service(stack, "`fuzz` without scenario files")?;
+    }
     let mut taken = BTreeSet::new();
     for word in wanted {
         let (names, files) = found(word)?;

@@ -170,6 +170,9 @@ Examples:
     /// Check scenario, plan and review files
     #[cfg(not(live))]
     Check(CheckArgs),
+    /// Check what this host can run, and say what to do about the rest; exit 4 if it can't run programs
+    #[cfg(not(live))]
+    Doctor,
     /// Run the service for real, on loopback
     #[cfg(live)]
     #[command(after_help = "\

@@ -22,6 +22,9 @@ use std::sync::atomic::Ordering;
 pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> {
     let stack = program.stack.as_ref();
     let source = library::find(&arguments.file)?;
+    if !arguments.file.exists() {
+        scenarios::library::require_service(stack, "a built-in review")?;
+    }
     let mut review = Review::parse(&source, &arguments.file.display().to_string(), stack)?;
     if let Some(seeds) = arguments.seeds {
         review.set_seeds(seeds);

@@ -291,7 +291,8 @@ fn shrinking_that_is_interrupted_keeps_the_smallest_so_far() {
         command
     };
     hogwash(&["run", scenario().to_str().unwrap(), "--variant", "unsafe", "--seed", "1"]).output().unwrap();
-    let mut child = hogwash(&["shrink", "latest", "--message-format", "json"]).spawn().unwrap();
+    let mut child =
+        hogwash(&["shrink", "latest", "--message-format", "json", crate::NO_LIMIT]).spawn().unwrap();
     let mut errors = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
     assert!(errors.next().unwrap().starts_with("shrinking 1 fault, "));
     signal(&child, "INT");

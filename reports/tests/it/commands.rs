@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "tests run programs of the machine")]
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 
+use crate::NO_LIMIT;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -90,15 +91,16 @@ fn a_run_and_a_batch_are_repeated_on_another_machine() {
     }
     assert!(tried >= 3, "{run}{batch}{merged}");
     let [minimize] = &commands(&run, "Minimize:")[..] else { panic!("{run}") };
-    let (code, shrunk) = project.paste(&format!("{minimize} --time-limit 5s"));
+    let (code, shrunk) = project.paste(&format!("{minimize} --no-explain {NO_LIMIT}"));
     assert!(code == Some(0) && shrunk.contains(" is broken:"), "{minimize}\n{shrunk}");
 }
 
 #[test]
 fn a_regression_is_repeated_from_its_committed_file() {
     let project = Project::new();
-    let shrunk =
-        project.hogwash("shrink scenarios/feed.toml --variant unsafe --seed 1 --save --time-limit 10s");
+    let shrunk = project.hogwash(&format!(
+        "shrink scenarios/feed.toml --variant unsafe --seed 1 --save --no-explain {NO_LIMIT}"
+    ));
     std::fs::remove_dir_all(project.path("work/target")).unwrap();
     let unreadable = project.path("work/scenarios/regressions/old.toml");
     std::fs::write(unreadable, "version = 0\nnode = []\n").unwrap();
@@ -123,9 +125,10 @@ fn a_regression_is_repeated_from_its_committed_file() {
 #[test]
 fn a_smallest_plan_that_was_not_saved_can_be_found_again_without_its_store() {
     let project = Project::new();
-    let shrunk = project.hogwash("shrink scenarios/feed.toml --variant unsafe --seed 1 --no-explain");
+    let shrunk = project
+        .hogwash(&format!("shrink scenarios/feed.toml --variant unsafe --seed 1 --no-explain {NO_LIMIT}"));
     std::fs::remove_dir_all(project.path("work/target")).unwrap();
-    let (code, again) = project.paste(&commands(&shrunk, "Without this store:")[0]);
+    let (code, again) = project.paste(&format!("{} {NO_LIMIT}", commands(&shrunk, "Without this store:")[0]));
     assert!(code == Some(0) && again.contains("saved as scenarios/regressions/"), "{again}");
 }
 
@@ -142,7 +145,7 @@ fn a_store_that_cannot_be_written_costs_no_verdict_and_no_command() {
     for (verb, answer) in [
         ("run scenarios/feed.toml --variant unsafe --seed 1", "VIOLATED"),
         ("replay scenarios/plan.toml", "VIOLATED"),
-        ("shrink scenarios/plan.toml --no-explain --time-limit 5s", "fault: "),
+        (&format!("shrink scenarios/plan.toml --no-explain {NO_LIMIT}"), "fault: "),
     ] {
         let printed = project.hogwash(&format!("{verb} --store file/store"));
         assert!(printed.contains(answer), "{printed}");

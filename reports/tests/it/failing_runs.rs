@@ -75,7 +75,7 @@ fn last_line(text: &str) -> Value {
 fn shrinking_says_why_what_is_left_fails_and_keeps_it() {
     let workdir = Workdir::new();
     let run = workdir.failing();
-    let text = workdir.says(&["shrink", run.to_str().unwrap(), "--jobs", "1"], 0);
+    let text = workdir.says(&["shrink", run.to_str().unwrap(), "--jobs", "1", crate::NO_LIMIT], 0);
     insta::assert_snapshot!("shrink", without_numbers(&text.replace(env!("CARGO_MANIFEST_DIR"), "reports")));
     let kept = text.lines().last().unwrap().rsplit(' ').next().unwrap();
     let stored = workdir.store().find(workdir.0.path().join(kept).to_str().unwrap()).unwrap();
@@ -85,7 +85,7 @@ fn shrinking_says_why_what_is_left_fails_and_keeps_it() {
     // The original run isn't explained, only the smaller one.
     assert_eq!(scenarios::store::StoredRun { folder: run }.explanation().unwrap(), None);
 
-    let quiet = workdir.says(&["shrink", kept, "--no-explain"], 0);
+    let quiet = workdir.says(&["shrink", kept, "--no-explain", crate::NO_LIMIT], 0);
     insta::assert_snapshot!("shrink-without-explanation", without_numbers(&quiet));
 }
 
@@ -192,7 +192,8 @@ fn a_plan_of_another_version_and_one_that_was_edited_are_not_replayed_as_what_th
 fn what_was_shrunk_and_saved_is_what_fuzz_runs_first() {
     let workdir = Workdir::new();
     let run = workdir.failing();
-    let printed = workdir.says(&["shrink", run.to_str().unwrap(), "--save", "--no-explain"], 0);
+    let printed =
+        workdir.says(&["shrink", run.to_str().unwrap(), "--save", "--no-explain", crate::NO_LIMIT], 0);
     let saved = printed.lines().find_map(|line| line.trim().strip_prefix("saved as ")).unwrap();
     assert!(saved.starts_with("scenarios/regressions/tests-feed-agreement-"), "{printed}");
     let text = std::fs::read_to_string(workdir.0.path().join(saved)).unwrap();

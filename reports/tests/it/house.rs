@@ -83,6 +83,19 @@ fn crates_import_only_what_the_design_lets_them() {
     }
 }
 
+#[test]
+fn the_profile_of_packages_inherits_no_cheap_setting_of_the_first_build() {
+    let profiles = &manifest("")["profile"];
+    let listed = |profile: &str| profiles[profile]["package"].as_table().unwrap();
+    for (name, settings) in listed("release") {
+        let is_optimised = settings["opt-level"].as_integer() == Some(3);
+        assert!(
+            is_optimised || listed("dist").contains_key(name),
+            "list {name} in [profile.dist.package] too"
+        );
+    }
+}
+
 /// The modules of a crate's top level that `text` names, which is the file of a module `depth` levels below that.
 fn imported_modules(text: &str, depth: usize) -> BTreeSet<String> {
     let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap().lines();

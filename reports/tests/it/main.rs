@@ -9,6 +9,8 @@ mod check;
 mod commands;
 mod compare;
 mod coverage;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod doctor;
 mod effects;
 mod events;
 mod evidence;
@@ -41,11 +43,16 @@ mod review_claims;
 mod review_faults;
 mod review_runs;
 mod seeds;
+#[path = "../../../sim/tests/common/skip.rs"]
+mod skip;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod survive;
 mod templates;
 mod verdicts;
 mod watching;
+
+/// For `shrink`, whose usual limit would end it earlier on a busy host.
+const NO_LIMIT: &str = "--time-limit=24h";
 
 /// As in the program, whose runs many of these tests make themselves.
 #[global_allocator]

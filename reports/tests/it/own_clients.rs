@@ -63,10 +63,11 @@ fn each_bug_of_the_example_breaks_its_law_alone() {
 
 #[test]
 fn the_library_for_node_shows_a_lost_update() {
-    if Command::new("node").arg("--version").output().is_ok() {
-        assert_eq!(run("", &[EXAMPLE, "--variant", "node"]).1["verdicts"]["updates"], "held");
-        assert_eq!(run("", &[EXAMPLE, "--variant", "node-lost-update"]).1["verdicts"]["updates"], "violated");
+    if Command::new("node").arg("--version").output().is_err() {
+        return crate::skip::skip("there is no node");
     }
+    assert_eq!(run("", &[EXAMPLE, "--variant", "node"]).1["verdicts"]["updates"], "held");
+    assert_eq!(run("", &[EXAMPLE, "--variant", "node-lost-update"]).1["verdicts"]["updates"], "violated");
 }
 
 #[test]

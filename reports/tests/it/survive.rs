@@ -112,11 +112,10 @@ fn a_lost_write_fails_unless_a_baseline_has_it_by_id_or_sentence() {
     ask(&["--baseline", "old.jsonl"]).has(0, &["lost:/notes"]);
 }
 
-#[expect(clippy::print_stdout, reason = "says why a test is left out")]
 fn is_missing(image: &str) -> bool {
     let is_missing = !programs::images::Image::find(image).unwrap().is_installed();
     if is_missing {
-        println!("left out: there is no {image}");
+        crate::skip::skip(format_args!("there is no {image}"));
     }
     is_missing
 }

@@ -293,7 +293,7 @@ fn a_violation_whose_run_cannot_be_repeated_stands_for_nothing() {
 
 #[test]
 fn one_run_that_spins_loops_or_breaks_hogwash_never_ends_the_batch() {
-    let budget = Budget { wall: Duration::from_secs(20), polls: 100_000, ..Budget::default() };
+    let budget = Budget { polls: 100_000, ..Budget::default() };
     let mut batch = Batch { budget, ..batch(&[None], 2) };
     batch.overrides.push(("journal.spin".to_owned(), "true".to_owned()));
     let summary = run(&batch, &Heard::default());

@@ -1,14 +1,25 @@
 //! Stands in for [`machine`](crate::machine) where programs can't run.
 
 use crate::{End, Line, Program, Refusal};
+use std::env::consts::{ARCH, OS};
 
 fn refusal() -> Refusal {
-    Refusal::new(if cfg!(live) {
-        "programs run in the simulated world only: this hogwash is built for the live one (`--cfg live`); build it without that flag"
-    } else {
-        "programs run on Linux on x86_64 only: run hogwash there, in a virtual machine or a container; stacks written in Rust run \
-         here too"
-    })
+    if cfg!(live) {
+        return Refusal::new(
+            "programs run in the simulated world only: this hogwash is built for the live one (`--cfg live`); build it without that flag",
+        );
+    }
+    let instead = match (OS, ARCH) {
+        ("windows", "x86_64") => "run hogwash in WSL 2",
+        (_, "x86_64") => "run hogwash in a Linux virtual machine or container",
+        _ => {
+            "run hogwash on an x86_64 host or in CI, since emulated containers lack system calls that it needs"
+        }
+    };
+    Refusal::new(format!(
+        "unmodified programs need Linux on x86_64, and this is {OS} on {ARCH}: {instead}; Rust services, reviews and reports of \
+         stored runs work here too"
+    ))
 }
 
 pub(crate) fn run(
@@ -35,6 +46,8 @@ pub fn rehearse(
 pub(crate) fn supported() -> Result<(), Refusal> {
     Err(refusal())
 }
+
+pub(crate) use supported as supports_images;
 
 pub(crate) fn check(_: &[String]) -> Result<(), Refusal> {
     Err(refusal())

@@ -102,6 +102,14 @@ pub fn supported() -> Result<(), Refusal> {
     machine::supported()
 }
 
+/// Whether this user may make the namespaces in which container images run.
+///
+/// # Errors
+/// Why not, with a solution.
+pub fn supports_images() -> Result<(), Refusal> {
+    machine::supports_images()
+}
+
 /// Checks whether `command` can run here, without starting it.
 ///
 /// # Errors

@@ -24,6 +24,7 @@ mod wait;
 pub use image::{check as check_in_image, command as command_in_image, complete as complete_in_image};
 pub(crate) use process::elf::check;
 pub(crate) use process::launch::supported;
+pub(crate) use process::namespace::supported as supports_images;
 pub use process::obstacles::check_start;
 
 use crate::{End, Line, Program, Refusal};

@@ -31,6 +31,6 @@ pub use command::words;
 pub use effects;
 #[cfg(not(live))]
 pub use linux::FileSystem;
-pub use linux::{End, Line, Program, Refusal, check, run, supported};
+pub use linux::{End, Line, Program, Refusal, check, run, supported, supports_images};
 #[cfg(not(live))]
 pub use stack::{Alone, Hosting};

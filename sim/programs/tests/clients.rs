@@ -4,6 +4,8 @@
 
 extern crate hogwash_programs as programs;
 
+#[path = "../../tests/common/skip.rs"]
+mod skip;
 mod toy;
 
 use invariants::{Finding, Verdict, Watch};
@@ -270,7 +272,7 @@ fn assert_program_held(settings: &[(&str, &str)], faults: Vec<Inject>) -> Vec<Ev
 #[test]
 fn memcached_keeps_values_of_any_length_and_starts_as_its_image_does() {
     if !programs::images::Image::find("memcached").unwrap().is_installed() {
-        println!("left out: there is no memcached");
+        skip::skip("there is no memcached");
         return;
     }
     let settings = [

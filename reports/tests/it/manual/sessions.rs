@@ -4,9 +4,9 @@
 //! The commands of a page share a folder. A `toml` or `yaml` block whose first line is a comment with a file name,
 //! such as `# redis.toml`, is saved there. Commands run the debug build, or the program in `HOGWASH`, which also
 //! runs the slow ones, as in CI. `HOGWASH_PAGE` selects the pages whose path contains it.
-#![expect(clippy::print_stderr, reason = "prints which commands are skipped")]
 
 use super::{Block, Page, assert_none, pages, root};
+use crate::skip::skip;
 use std::path::Path;
 use std::process::Command;
 
@@ -117,7 +117,7 @@ fn follow(page: &Page) -> Vec<String> {
         let name = file_name(&block);
         let is_run = name.is_some() || block.language == "console";
         if let Some(program) = missing_program(block.text).filter(|_| is_run) {
-            eprintln!("skipped without {program}: the rest of {}", page.name);
+            skip(format_args!("the rest of {}, since there is no {program}", page.name));
             break;
         }
         if let Some(name) = name {
@@ -138,7 +138,7 @@ impl Session {
         let named = std::env::var_os("HOGWASH").map(|path| root().join(path));
         let long = example.is_none() && arguments.first().is_some_and(|verb| LONG.contains(&verb.as_str()));
         if named.is_none() && long {
-            eprintln!("skipped without HOGWASH, which names a program: hogwash {}", arguments.join(" "));
+            skip(format_args!("`hogwash {}`, since HOGWASH names no program", arguments.join(" ")));
             return None;
         }
         let built = Path::new(env!("CARGO_BIN_EXE_hogwash"));
@@ -148,7 +148,8 @@ impl Session {
             None => named.unwrap_or_else(|| built.to_owned()),
         };
         assert!(program.is_file(), "{} is not there", program.display());
-        let ran = Command::new(&program).args(&arguments).current_dir(folder).output().unwrap();
+        let limit = arguments.first().filter(|verb| *verb == "shrink").map(|_| crate::NO_LIMIT);
+        let ran = Command::new(&program).args(&arguments).args(limit).current_dir(folder).output().unwrap();
         // Readers have the program on their `PATH`, and long commands fit into a line of the manual.
         let path = program.canonicalize().unwrap().display().to_string();
         let printed =

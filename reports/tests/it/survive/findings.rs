@@ -160,7 +160,7 @@ fn an_application_that_is_left_out_is_no_table() {
 
 #[test]
 fn a_time_limit_leaves_questions_for_the_same_command() {
-    let survey = ask("", "", &[], &["--time-limit", "1ms"]);
+    let survey = ask("", "", &[], &["--time-limit", "0s"]);
     assert!(survey.answers.is_empty() && survey.end["questions"].as_u64() > Some(5), "{}", survey.text);
     survey.says("the time limit is reached");
 }

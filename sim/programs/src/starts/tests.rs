@@ -1,5 +1,8 @@
 //! Remembered starts, as scenarios meet them.
 
+#[path = "../../../tests/common/skip.rs"]
+mod skip;
+
 use super::Preparation;
 use crate::{Alone, Hosting};
 use sim::history::{Event, Observer};
@@ -159,7 +162,7 @@ fn only_steps_that_others_wait_for_and_that_keep_to_themselves_are_remembered() 
 #[test]
 fn a_migration_is_remembered_with_its_database() {
     if !crate::catalog::Product::find("postgres").unwrap().is_installed() {
-        println!("skipped: PostgreSQL isn't installed");
+        skip::skip("PostgreSQL isn't installed");
         return;
     }
     let sql = |sql: &str| format!("sh -c '/usr/lib/postgresql/*/bin/psql -h db -U postgres -Atqc \"{sql}\"'");

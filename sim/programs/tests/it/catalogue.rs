@@ -19,7 +19,7 @@ fn seeds() -> std::ops::Range<u64> {
 fn has(programs: &[&str]) -> bool {
     let missing = programs.iter().find(|program| hogwash_programs::check(&[(**program).to_owned()]).is_err());
     if let Some(missing) = missing {
-        println!("left out: there is no {missing}");
+        crate::skip::skip(format_args!("there is no {missing}"));
     }
     missing.is_none()
 }
@@ -70,7 +70,7 @@ fn etcd_repeats_itself() {
 fn postgresql_repeats_itself() {
     let programs = Path::new("/usr/lib/postgresql/15/bin");
     if !programs.exists() {
-        println!("left out: there is no PostgreSQL 15");
+        crate::skip::skip("there is no PostgreSQL 15");
         return;
     }
     let folder = tempfile::tempdir().unwrap();

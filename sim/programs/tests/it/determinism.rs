@@ -43,7 +43,7 @@ fn where_runs_differ_the_trace_names_the_call() {
 #[test]
 fn redis_repeats_itself_through_a_loss_of_power() {
     if !Path::new("/usr/bin/redis-server").exists() {
-        println!("left out: there is no redis-server");
+        crate::skip::skip("there is no redis-server");
         return;
     }
     let server = "redis-server --bind 0.0.0.0 --protected-mode no --appendonly yes";

@@ -2,7 +2,6 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64", not(live)))]
 #![expect(
     clippy::unwrap_used,
-    clippy::print_stdout,
     clippy::disallowed_methods,
     clippy::disallowed_types,
     reason = "a test may panic, and look at the machine"
@@ -19,6 +18,8 @@ mod refusals;
 mod safety;
 mod shortcuts;
 mod signals;
+#[path = "../../../tests/common/skip.rs"]
+mod skip;
 mod static_programs;
 mod surroundings;
 mod terminals;

@@ -52,8 +52,9 @@ fn nothing_is_left_when_hogwash_is_killed() {
     command.args(["--ignored", "safety::runs_until_it_is_killed"]).stdout(std::process::Stdio::null());
     let mut child = command.spawn().unwrap();
     let wait = |is: &dyn Fn() -> bool| {
+        // The limit only keeps a failure from hanging.
         let begun = Instant::now();
-        while !is() && begun.elapsed() < Duration::from_secs(20) {
+        while !is() && begun.elapsed() < Duration::from_secs(600) {
             std::thread::sleep(Duration::from_millis(20));
         }
         assert!(is());

@@ -29,7 +29,7 @@ fn a_static_program_runs_as_any_other() {
             return count;
         }"#;
     let Some(program) = compile(folder.path(), source, &["-static", "-pthread"]) else {
-        println!("left out: there is no C compiler with a static libc");
+        crate::skip::skip("there is no C compiler with a static libc");
         return;
     };
     let run = World::new(4).node("a", &format!("{program} hello")).run(1);
@@ -56,6 +56,9 @@ fn any_thread_can_replace_a_static_program() {
             pthread_create(&thread, 0, replace, arguments[0]);
             pause();
         }"#;
-    let Some(program) = compile(folder.path(), source, &["-static", "-pthread"]) else { return };
+    let Some(program) = compile(folder.path(), source, &["-static", "-pthread"]) else {
+        crate::skip::skip("there is no C compiler with a static libc");
+        return;
+    };
     assert_eq!(World::new(1).node("a", &program).run(1).output("a"), ["again", "= exited 0"]);
 }

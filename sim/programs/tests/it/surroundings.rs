@@ -48,7 +48,7 @@ fn tools_list_the_nodes_own_processes_and_mounts() {
     let output: Vec<String> =
         run.output("a").iter().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
     if output.iter().any(|line| line.contains("not found")) {
-        println!("left out: there is no `ps` here");
+        crate::skip::skip("there is no `ps` here");
         return;
     }
     assert_eq!(output[..4], ["PID PPID STAT COMMAND", "1 0 Ss init", "100 1 Ss sh", "101 100 S sleep"]);

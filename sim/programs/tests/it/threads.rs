@@ -102,10 +102,9 @@ fn time_passes_between_two_reads_of_the_clock() {
             struct timespec second = { 1, 0 };
             nanosleep(&second, 0);
             printf("%d %d\n", now(CLOCK_MONOTONIC) - last < 1010000000, now(CLOCK_PROCESS_CPUTIME_ID) - used < 1000000);
+            if (pairs > 100000000) puts("waiting by the clock takes too many reads");
         }"#;
-    let begun = std::time::Instant::now();
     assert_eq!(output(4, 1, source), ["1 1", "= exited 0"]);
-    assert!(begun.elapsed().as_secs() < 30, "waiting by the clock is quick");
 }
 
 #[test]

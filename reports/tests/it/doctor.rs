@@ -1,0 +1,39 @@
+//! `hogwash doctor`, on a `PATH` with made-up engines.
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
+
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::process::Command;
+
+/// The state and text of each check. `programs` are names, each with the program that it links to.
+fn doctor(programs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, target) in programs {
+        std::os::unix::fs::symlink(target, folder.path().join(name)).unwrap();
+    }
+    let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    let output =
+        command.args(["doctor", "--message-format", "json"]).env("PATH", folder.path()).output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(output.status.code(), Some(0), "{text}");
+    let lines = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let field = |line: &Value, name: &str| line[name].as_str().unwrap().to_owned();
+    lines
+        .map(|line| (field(&line, "check"), [field(&line, "state"), field(&line, "text")].join(": ")))
+        .collect()
+}
+
+#[test]
+fn a_program_runs_and_what_only_some_systems_need_is_a_warning() {
+    let checks = doctor(&[("memcached", "/bin/true")]);
+    assert_eq!(checks["programs"], "ok: a shell ran in the simulation");
+    assert_eq!(checks["memcached"], "ok: installed");
+    assert!(checks["engine"].starts_with("warning: neither docker nor podman"), "{checks:?}");
+}
+
+#[test]
+fn an_engine_counts_only_if_it_answers() {
+    let stopped = ("docker", "/bin/false");
+    assert!(doctor(&[stopped])["engine"].starts_with("warning: `docker version` fails: start"));
+    assert!(doctor(&[stopped, ("podman", "/bin/true")])["engine"].starts_with("ok: podman"));
+}
