@@ -5,8 +5,8 @@
 name: hogwash
 on: pull_request
 env:
-  HOGWASH_BUILD: cargo build --release --locked
-  HOGWASH: target/release/hogwash
+  HOGWASH_BUILD: cargo build --profile dist --locked
+  HOGWASH: target/dist/hogwash
 jobs:
   build:
     runs-on: ubuntu-latest

@@ -2,8 +2,8 @@
 # For a stack of your own, set HOGWASH_BUILD and HOGWASH to what builds and what is your program.
 stages: [build, fuzz, merge]
 variables:
-  HOGWASH_BUILD: cargo build --release --locked
-  HOGWASH: target/release/hogwash
+  HOGWASH_BUILD: cargo build --profile dist --locked
+  HOGWASH: target/dist/hogwash
   CARGO_HOME: $CI_PROJECT_DIR/.cargo-home
 .hogwash:
   image: rust:1

@@ -9,7 +9,7 @@
 #SBATCH --cpus-per-task=2
 #SBATCH --requeue
 set -eu
-HOGWASH=${HOGWASH:-target/release/hogwash}
+HOGWASH=${HOGWASH:-target/dist/hogwash}
 STORE=${STORE:-$PWD/store}
 SEEDS=${SEEDS:-1000000}
 shard=$SLURM_ARRAY_TASK_ID

@@ -1,0 +1,50 @@
+name: hogwash
+description: Asks what your system survives, or fuzzes your scenarios, and comments on the pull request
+inputs:
+  command:
+    description: "`survive` or `fuzz`"
+    default: survive
+  arguments:
+    description: Its arguments, quoted as in a shell, such as `compose.yaml --time-limit 10min`
+    default: ""
+  baseline:
+    description: A file of `survive --json`, against which only what got worse fails
+    default: ""
+  comment:
+    description: Whether to comment on the pull request, which needs the permission `pull-requests` to write
+    default: "true"
+  token:
+    description: Downloads the release, and writes the comment
+    default: ${{ github.token }}
+outputs:
+  results:
+    description: A folder with the comment, a JUnit file, the stored runs and, of `survive`, `answers.jsonl`
+    value: ${{ steps.run.outputs.results }}
+runs:
+  using: composite
+  steps:
+    - name: Install hogwash
+      shell: bash
+      run: '"$GITHUB_ACTION_PATH/steps" install'
+      env:
+        GH_TOKEN: ${{ inputs.token }}
+        REPOSITORY: ${{ github.action_repository || github.repository }}
+        REFERENCE: ${{ github.action_ref || github.ref_name }}
+    # Without the token, since it runs the system under test.
+    - name: Run hogwash
+      id: run
+      shell: bash
+      run: '"$GITHUB_ACTION_PATH/steps" run'
+      env:
+        COMMAND: ${{ inputs.command }}
+        ARGUMENTS: ${{ inputs.arguments }}
+        BASELINE: ${{ inputs.baseline }}
+    - name: Comment
+      if: ${{ !cancelled() && steps.run.outputs.results && inputs.comment == 'true' && github.event.pull_request }}
+      shell: bash
+      run: '"$GITHUB_ACTION_PATH/steps" comment'
+      env:
+        GH_TOKEN: ${{ inputs.token }}
+        PULL_REQUEST: ${{ github.event.pull_request.number }}
+        COMMAND: ${{ inputs.command }}
+        RESULTS: ${{ steps.run.outputs.results }}
