@@ -2,6 +2,7 @@
 
 use crate::exit::Exit;
 use crate::program::Program;
+use images::Engine;
 use programs::catalog::{PRODUCTS, Product};
 use serde_json::json;
 use sim::text::harmless;
@@ -12,8 +13,6 @@ use std::time::Duration;
 
 /// The first Linux with syscall user dispatch.
 const KERNEL_MIN: (u32, u32) = (5, 11);
-/// Container engines, with the template that prints the version of what does their work.
-const ENGINES: [(&str, &str); 2] = [("docker", "{{.Server.Version}}"), ("podman", "{{.Client.Version}}")];
 /// An engine gets ten seconds to answer.
 const ENGINE_POLLS: u32 = 200;
 const ENGINE_POLL: Duration = Duration::from_millis(50);
@@ -113,25 +112,21 @@ fn trial() -> Result<String, String> {
 
 /// The first engine that answers.
 fn engine() -> Result<String, String> {
-    let mut silent = Vec::new();
-    for (name, template) in ENGINES {
-        match engine_version(name, template) {
-            Ok(Some(version)) => return Ok(format!("{name} {version}")),
-            Ok(None) => silent.push(format!("`{name} version` fails")),
-            Err(_) => {}
-        }
-    }
-    Err(if silent.is_empty() {
-        "neither docker nor podman is installed: install one to use the images that it builds".to_owned()
-    } else {
-        format!("{}: start the engine, and allow this user to use it", silent.join(", and "))
-    })
+    let engines = Engine::present().map_err(|error| error.to_string())?;
+    let Some(first) = engines.first() else {
+        return Err("none is set up: to use its images and builds, install podman or start Docker".to_owned());
+    };
+    let answer = |engine: &Engine| Some(format!("{} {}", engine.name(), engine_version(*engine).ok()??));
+    let failure =
+        || format!("`{} version` fails: start the engine, and allow this user to use it", first.name());
+    engines.iter().find_map(answer).ok_or_else(failure)
 }
 
-/// `None` if the engine fails or doesn't answer; an error if it isn't installed.
+/// The version of what does the engine's work; `None` if it fails or doesn't answer.
 #[expect(clippy::disallowed_methods, reason = "waits for a process of the host")]
-fn engine_version(name: &str, template: &str) -> std::io::Result<Option<String>> {
-    let mut command = Command::new(name);
+fn engine_version(engine: Engine) -> std::io::Result<Option<String>> {
+    let template = if engine == Engine::Docker { "{{.Server.Version}}" } else { "{{.Client.Version}}" };
+    let mut command = Command::new(engine.name());
     command.args(["version", "--format", template]).stdin(Stdio::null()).stderr(Stdio::null());
     let mut child = command.stdout(Stdio::piped()).spawn()?;
     for _ in 0..ENGINE_POLLS {

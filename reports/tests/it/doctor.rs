@@ -5,13 +5,14 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::process::Command;
 
-/// The state and text of each check. `programs` are names, each with the program that it links to.
-fn doctor(programs: &[(&str, &str)]) -> BTreeMap<String, String> {
+/// The state and text of each check, with this choice of `engine`. `programs` are names, each with the program that it links to.
+fn doctor(engine: &str, programs: &[(&str, &str)]) -> BTreeMap<String, String> {
     let folder = tempfile::tempdir().unwrap();
     for (name, target) in programs {
         std::os::unix::fs::symlink(target, folder.path().join(name)).unwrap();
     }
     let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    command.env("HOGWASH_ENGINE", engine);
     let output =
         command.args(["doctor", "--message-format", "json"]).env("PATH", folder.path()).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
@@ -25,15 +26,18 @@ fn doctor(programs: &[(&str, &str)]) -> BTreeMap<String, String> {
 
 #[test]
 fn a_program_runs_and_what_only_some_systems_need_is_a_warning() {
-    let checks = doctor(&[("memcached", "/bin/true")]);
+    let checks = doctor("", &[("memcached", "/bin/true")]);
     assert_eq!(checks["programs"], "ok: a shell ran in the simulation");
     assert_eq!(checks["memcached"], "ok: installed");
-    assert!(checks["engine"].starts_with("warning: neither docker nor podman"), "{checks:?}");
+    assert!(checks["engine"].starts_with("warning: none is set up"), "{checks:?}");
 }
 
 #[test]
 fn an_engine_counts_only_if_it_answers() {
-    let stopped = ("docker", "/bin/false");
-    assert!(doctor(&[stopped])["engine"].starts_with("warning: `docker version` fails: start"));
-    assert!(doctor(&[stopped, ("podman", "/bin/true")])["engine"].starts_with("ok: podman"));
+    assert!(
+        doctor("docker", &[("docker", "/bin/false")])["engine"]
+            .starts_with("warning: `docker version` fails: start")
+    );
+    assert!(doctor("", &[("podman", "/bin/true")])["engine"].starts_with("ok: podman"));
+    assert!(doctor("none", &[("podman", "/bin/true")])["engine"].starts_with("warning: none is set up"));
 }

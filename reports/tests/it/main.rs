@@ -12,6 +12,8 @@ mod coverage;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod doctor;
 mod effects;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod engine;
 mod events;
 mod evidence;
 mod evidence_coverage;
@@ -42,7 +44,11 @@ mod review_boards;
 mod review_claims;
 mod review_faults;
 mod review_runs;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod secrets;
 mod seeds;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod shipped;
 #[path = "../../../sim/tests/common/skip.rs"]
 mod skip;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -1,12 +1,12 @@
 #![expect(clippy::disallowed_methods, reason = "compose files are the machine's")]
 
-use super::variables::{self, interpolated};
+use super::variables::interpolated;
 use super::*;
 use scenarios::scenario::Scenario;
 use std::fs;
 
 /// A folder with the compose file `text` and these files.
-fn folder(text: &str, files: &[(&str, &str)]) -> tempfile::TempDir {
+pub(crate) fn folder(text: &str, files: &[(&str, &str)]) -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     for (name, content) in files.iter().chain(&[("compose.yaml", text)]) {
         let path = folder.path().join(name);
@@ -35,7 +35,7 @@ fn assert_has(text: &str, lines: &[&str]) {
 
 #[test]
 fn override_files_and_included_ones_are_merged_as_compose_does() {
-    let compose = "\u{feff}include: [other/more.yaml]\r\nx-a: &a { restart: always }\r\nx-b: &b { <<: *a, image: redis }\r\nservices:\r\n  one:\r\n    <<: *b\r\n    \
+    let compose = "\u{feff}name: shop\r\ninclude: [other/more.yaml]\r\nx-a: &a { restart: always }\r\nx-b: &b { <<: *a, image: redis }\r\nservices:\r\n  one:\r\n    <<: *b\r\n    \
                    container_name: First\r\n    environment: [A=1, B=$B]\r\n    cap_add: [X]\r\n    volumes: ['./a:/conf']\r\n";
     let overrides = "services:\n  one:\n    environment: { A: 2 }\n    cap_add: !reset []\n    volumes: [{ type: bind, source: b, target: /conf }]\n";
     let more = "services: { two: { image: nginx, volumes: ['./c:/c'], links: ['one:cache'] } }";
@@ -50,7 +50,13 @@ fn override_files_and_included_ones_are_merged_as_compose_does() {
     let text = imported(compose, &files);
     assert_has(
         &text,
-        &["A = \"2\"", "B = \"$x\"", "restart = \"docker\"", "aliases = \"First cache\"", "after = \"one\""],
+        &[
+            "A = \"2\"",
+            "B = \"$x\"",
+            "restart = \"docker\"",
+            "aliases = \"First cache shop-one-{number}\"",
+            "after = \"one\"",
+        ],
     );
     assert_has(&text, &["volumes = \"./b:/conf\"", "volumes = \"./other/c:/c\""]);
 }
@@ -75,7 +81,7 @@ fn a_build_changes_only_its_own_folder_and_repeats_only_what_has_changed() {
         (unbuilt, said.into_inner(), project.services.remove(0))
     };
     assert_eq!(build(false).0, ["app"]);
-    assert_eq!(build(true).1, ["building app: cc -o /out/app app.c"]);
+    assert_eq!(build(true).1, ["building app: cc -o /out/app app.c", "building app: skipping rm -rf /usr"]);
     fs::write(folder.path().join("page.html"), "second").unwrap();
     fs::remove_file(folder.path().join("old.html")).unwrap();
     let (unbuilt, said, service) = build(false);
@@ -83,6 +89,65 @@ fn a_build_changes_only_its_own_folder_and_repeats_only_what_has_changed() {
     assert!(service.find("/usr/local/bin/app").unwrap().is_file());
     assert_eq!(fs::read_to_string(service.find("/srv/page.html").unwrap()).unwrap(), "second");
     assert_eq!(service.find("/srv/old.html"), None);
+}
+
+#[test]
+fn no_command_of_a_build_runs_without_the_flag() {
+    let files =
+        [("Dockerfile", "FROM gcc\nCOPY Makefile .\nRUN make\nCMD app"), ("Makefile", "all:\n\ttrue")];
+    let folder = folder("services: { app: { build: . } }", &files);
+    let (store, marker) = (folder.path().join("store"), folder.path().join("marker"));
+    let build = |is_asked| {
+        Project::read(folder.path(), &Selection::default()).unwrap().build(&store, is_asked, &|_| {})
+    };
+    build(true).unwrap();
+    fs::write(folder.path().join("Makefile"), format!("all:\n\ttouch {}", marker.display())).unwrap();
+    assert!(format!("{:#}", build(false).unwrap_err()).contains("only `--build` runs its commands"));
+    // A checkout can bring the folder.
+    files::matching(&store, "build/*/*.steps").iter().for_each(|record| fs::remove_file(record).unwrap());
+    assert_eq!(build(false).unwrap(), ["app"]);
+    assert!(!marker.exists());
+    build(true).unwrap();
+    assert!(marker.exists());
+}
+
+#[test]
+fn a_build_mounts_other_stages_ignores_files_and_names_what_it_skips() {
+    let dockerfile = "FROM gcc AS first\nRUN mkdir /made && touch /made/a\nFROM debian\nWORKDIR /app\nCOPY . .\n\
+                      RUN --mount=from=first,source=/made,target=/m cp /m/a b && chmod +x start && curl x | sh\n\
+                      COPY --from=acme/tool /tool /bin\nCOPY <<END /c\nc\nEND\nCMD ./start";
+    let ignored = "*.db\n**/secret\nlogs\n!logs/keep";
+    let files = ["start", "local.db", "a/secret", "a/b.db", "logs/keep", "logs/old"].map(|name| (name, ""));
+    let folder = folder(
+        "services: { app: { build: . } }",
+        &[&files[..], &[("Dockerfile", dockerfile), (".dockerignore", ignored)]].concat(),
+    );
+    let mut project = Project::read(folder.path(), &Selection::default()).unwrap();
+    assert_eq!(project.skipped_steps()["app"][0], ".dockerignore (local.db, a/secret, logs/old)");
+    project.build(&folder.path().join("store"), true, &|_| {}).unwrap();
+    assert_eq!(
+        project.skipped_steps()["app"],
+        ["COPY <<… /c", "COPY --from=acme/tool /tool /bin", "sh", "curl x"]
+    );
+    let find = |name| project.services[0].find(name);
+    assert_eq!(files.map(|(name, _)| find(name).is_some()), [true, false, false, true, true, false]);
+    let mode = std::os::unix::fs::MetadataExt::mode(&find("start").unwrap().metadata().unwrap());
+    assert!(find("b").is_some() && mode & 0o100 != 0);
+}
+
+#[test]
+fn stages_have_their_own_arguments_and_shell_and_are_each_read_once() {
+    let mut dockerfile = "ARG A=1 B=2\nFROM python AS s0\nCOPY Dockerfile /a/\n".to_owned();
+    for number in 0..60 {
+        dockerfile += &format!(
+            "FROM python AS s{}\n{}",
+            number + 1,
+            format!("COPY --from=s{number} /a/Dockerfile /a/\n").repeat(2)
+        );
+    }
+    dockerfile += "ARG B\nENV C=${A:-none}$B D=a,\\\nb\nENV E two words\nSHELL [\"bash\", \"-ec\"]\nCMD app";
+    let text = imported("services: { app: { build: . } }", &[("Dockerfile", &dockerfile)]);
+    assert_has(&text, &["C = \"none2\"", "D = \"a,b\"", "E = \"two words\"", "run = \"bash -ec app\""]);
 }
 
 #[test]
@@ -116,13 +181,6 @@ fn others_wait_for_the_port_of_rabbitmq_and_not_for_its_tools() {
 }
 
 #[test]
-fn env_files_have_quotation_marks_comments_and_variables() {
-    let text = "export A=1 # one\nB=\"two\nlines $A\"\nC='$A'\nD=\n# E=5\nF=a#b=c";
-    let values: Vec<String> = variables::parse(text, &variables::Variables::new()).into_values().collect();
-    assert_eq!(values, ["1", "two\nlines 1", "$A", "", "a#b=c"]);
-}
-
-#[test]
 fn a_service_keeps_what_its_compose_file_and_dockerfile_say() {
     let compose = r#"
 name: shop
@@ -145,11 +203,11 @@ services:
     image: postgres:15
     restart: always
     healthcheck: { test: [CMD, pg_isready, -U, postgres] }
-    secrets: [password]
+    secrets: [{ source: db_login, target: password }]
     environment: { POSTGRES_PASSWORD_FILE: /run/secrets/password, POSTGRES_DB: shop }
   admin: { image: adminer }
   seed: { image: "redis", profiles: [seed] }
-secrets: { password: { file: password.txt } }
+secrets: { db_login: { file: password.txt } }
 "#;
     let dockerfile = "FROM python:3 AS base\nWORKDIR /code\nENV FLASK_APP=shop \\\n  MODE=\"a b\"\nCOPY req.txt .\nRUN pip install -r req.txt\nCOPY . .\nCMD flask run\nFROM base AS dev\nENV DEV 1\nFROM scratch\n";
     let files = [
@@ -174,7 +232,8 @@ secrets: { password: { file: password.txt } }
             "DEBUG = \"1\"",
             "DEV = \"1\"",
             "MODE = \"a b\"",
-            "MORE = \"x y\"",
+            "MORE = \"{secret:MORE}\"",
+            "MORE = { env-file = \"./more.env\" }",
             "URL = \"postgres://db/shop\"",
             "run = [\"flask\", \"db upgrade\"]",
             "once = true",
@@ -183,7 +242,7 @@ secrets: { password: { file: password.txt } }
             "# left out without `--build`: pip install -r req.txt",
             "target = \"web\"",
             "port = 8000",
-            "beside = \"postgres://postgres:s3%2Fcret@db:5432/shop\"",
+            "beside = \"postgres://postgres:{secret:db_login|url}@db:5432/shop\"",
             "health = \"pg_isready -U postgres\"",
         ],
     );

@@ -3,21 +3,35 @@
 use sim::fs::FileSystem;
 use sim::stack::{FILE_SYSTEM, FILES, IMAGE, RESTART, RUN, Setting, SettingKind};
 
+pub(crate) const DIGEST: &str = "digest";
+pub(crate) const PRODUCT: &str = "product";
+pub(crate) const ENTRYPOINT: &str = "entrypoint";
+
 /// Keys of a role under `[nodes]` that describe its program.
 pub(crate) const PROGRAM: &[Setting] = &[
     text(
         RUN,
-        "the command that each node runs; `{node}` is the node's name, `{number}` its number in its role",
+        "the command that each node runs; `{node}` is the node's name, `{number}` its number in its role; `{!node}` is the text `{node}`",
     ),
     text(
         IMAGE,
-        "its root file system: `app.tar` or `./app`, as `docker save`, `docker export` or an OCI layout gives it. Or common software that starts as its official image does, such as `postgres:15`. `run` then replaces its command",
+        "its root file system: `app.tar` or `./app`, as `docker save`, `docker export` or an OCI layout gives it. Or a name such as `postgres:15`: with `digest` that image runs, and without it the host's package of a known product. `run` replaces the image's command",
     ),
+    text(
+        DIGEST,
+        "`sha256:…`: pins the image that `image` names, which comes from Docker, Podman or `--pull`",
+    ),
+    text(PRODUCT, "the known product in its image, such as `postgres`, if the image's name doesn't say"),
+    text(ENTRYPOINT, "replaces the `ENTRYPOINT` and `CMD` of an image that runs; `run` has its arguments"),
     text("env", "its environment: `NAME=value`, as a shell has it"),
     text("folder", "the folder that it starts in, which is made if missing; `/` by default"),
     text(
         "volumes",
         "files and folders that it finds elsewhere: `SOURCE:TARGET`, separated by spaces, relative to the scenario's file",
+    ),
+    text(
+        "folders",
+        "folders that are made if missing, separated by spaces; within a volume, they keep the image's files",
     ),
     text(
         FILES,
@@ -33,11 +47,15 @@ pub(crate) const PROGRAM: &[Setting] = &[
         default: "true",
         kind: SettingKind::Flag,
     },
+    text(
+        "user",
+        "the number of the user that it runs as; 0 is root. In an image also a name, and a group after a colon",
+    ),
     Setting {
-        name: "user",
-        why: "the number of the user that it runs as; 0 is root",
-        default: "0",
-        kind: SettingKind::Number { least: 0, most: 65_535 },
+        name: "processes",
+        why: "the most processes of a node; one more ends the run, so that a fork storm spares the host",
+        default: "1024",
+        kind: SettingKind::Number { least: 1, most: 16_384 },
     },
     Setting {
         name: "once",
@@ -47,8 +65,45 @@ pub(crate) const PROGRAM: &[Setting] = &[
     },
     Setting::choice(
         RESTART,
-        "who starts a process again that ended by itself: `kubernetes` and `docker` wait ever longer, `systemd` gives up after 5 starts in 10 s",
-        &["kubernetes", "docker", "systemd", "never"],
+        "who starts a process again that ended by itself: `kubernetes` and `docker` wait ever longer, `systemd` gives up after 5 starts in 10 s, `on-failure` is `docker` unless the exit code is 0",
+        &["kubernetes", "docker", "on-failure", "systemd", "never"],
+    ),
+    Setting {
+        name: "restart-limit",
+        why: "how often `on-failure` starts it again; 0: without limit",
+        default: "0",
+        kind: SettingKind::Number { least: 0, most: 1_000_000 },
+    },
+    text(
+        "stop-signal",
+        "the signal that asks it to stop, such as `SIGQUIT`; by default that of its image, or `SIGTERM`",
+    ),
+    Setting {
+        name: "stop-grace",
+        why: "how long it may take to stop before it is killed; without it, 10 s for a container, and else the fault's `grace`",
+        default: "10s",
+        kind: SettingKind::Duration,
+    },
+    Setting {
+        name: "container",
+        why: "whether Docker's rules apply: its names resolve only while it runs, and it ignores a stop signal that it doesn't handle",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
+    Setting {
+        name: "init",
+        why: "whether a container has an init process, so that a stop signal ends a program that doesn't handle it",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
+    text(
+        "networks",
+        "the networks of a container, separated by spaces; it reaches only the containers in one of them",
+    ),
+    text("tmpfs", "folders that are empty at each start, separated by spaces"),
+    text(
+        "shared",
+        "folders whose files all nodes with the same volume see: `VOLUME:TARGET`, separated by spaces",
     ),
     Setting::choice(
         FILE_SYSTEM,
@@ -75,12 +130,27 @@ pub(crate) const PROGRAM: &[Setting] = &[
         "health",
         "a line for a shell that succeeds once the program is ready; roles with `after` wait for it",
     ),
+    Setting {
+        name: "health-timeout",
+        why: "after how long a run of `health` counts as failed; 0s: never",
+        default: "0s",
+        kind: SettingKind::Duration,
+    },
+    Setting {
+        name: "health-within",
+        why: "after how long without a success of `health` it is unhealthy, and roles that wait for it don't start; 0s: never",
+        default: "0s",
+        kind: SettingKind::Duration,
+    },
     text(
         "leader",
         "a line for a shell that succeeds only on the role's leader; it runs on each node every second, for `leader-of`",
     ),
     text("texts", "small files on its disk, such as secrets: a table of their content by path"),
-    text("aliases", "further host names of the role, separated by spaces"),
+    text(
+        "aliases",
+        "further host names of the role, separated by spaces; one with `{number}` names a single node",
+    ),
     Setting {
         name: outside::KEY,
         why: "whether it runs no program, and answers HTTP, HTTPS and SMTP for every host name outside the system",

@@ -1,9 +1,10 @@
 //! A node's process: it waits for other roles, runs its program, and records how that ended.
 
+use super::container;
 use crate::starts::Start;
 use crate::{End, Line, Program, facts, health};
-use sim::history::Fact;
-use sim::stack::{Deployment, Process};
+use sim::history::{Fact, ProgramEnd};
+use sim::stack::{Deployment, Process, RESTART};
 use sim::{node, time};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -22,6 +23,8 @@ pub(super) async fn run(program: Program, process: Process) {
     let (deployment, role) = (&process.deployment, &process.node.role);
     let option = |key| deployment.program(role, key).unwrap_or_default();
     let start = Start::of(&process);
+    container::stop_grace(deployment, role).into_iter().for_each(node::set_stop_grace);
+    let running = linux::aliases::Running::new(&process.node.name);
     if let Some(start) = &start {
         start.replay(&program).await;
     }
@@ -50,7 +53,11 @@ pub(super) async fn run(program: Program, process: Process) {
     });
     let at_work = (option("once") == "true").then(facts::AtWork::new);
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
-    let text = match end {
+    drop(running);
+    if end == Ok(End::Exited(0)) && option(RESTART) == container::ON_FAILURE {
+        node::set_restart(node::Restart::NEVER);
+    }
+    let end = match end {
         Ok(End::Exited(0)) if option("once") == "true" => {
             node::record(Fact::Complete {});
             drop(at_work);
@@ -58,8 +65,8 @@ pub(super) async fn run(program: Program, process: Process) {
             FINISHED.with_borrow_mut(|finished| finished.insert(process.node.name.clone()));
             return std::future::pending().await;
         }
-        Ok(End::Exited(code)) => format!("the program exited with code {code}"),
-        Ok(End::Signalled(signal)) => format!("the program was ended by {}", linux::signal_name(signal)),
+        Ok(End::Exited(code)) => ProgramEnd::Exited(code),
+        Ok(End::Signalled(signal)) => ProgramEnd::Signalled(linux::signal_name(signal)),
         Err(refusal) => {
             // A restart would fail in the same way.
             node::record(Fact::RunError { reason: refusal.to_string() });
@@ -68,10 +75,10 @@ pub(super) async fn run(program: Program, process: Process) {
     };
     if !has_null_device() {
         node::record(Fact::RunError {
-            reason: format!("{text}, and this host's `/dev/null` isn't a writable device"),
+            reason: format!("{end}, and this host's `/dev/null` isn't a writable device"),
         });
     }
-    node::record(Fact::Note { text });
+    node::record(end.into());
 }
 
 /// Whether `/dev/null` works, which programs share with the host.
