@@ -68,7 +68,10 @@ impl Lab {
         );
         let is_ready = lab.command("sh").args(["-ec", &needs]).output().unwrap().status.success();
         if !is_ready {
-            eprintln!("skipped: it needs root, busybox and {}; `.ci/programs install`", programs.join(", "));
+            crate::skip::skip(format_args!(
+                "it needs root, busybox and {}; `.ci/programs install`",
+                programs.join(", ")
+            ));
         }
         is_ready.then_some(lab)
     }
