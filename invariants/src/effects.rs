@@ -5,6 +5,7 @@
 
 mod breach;
 mod judge;
+mod orders;
 
 pub use breach::{Breach, Damage, signed};
 pub use judge::Judge;

@@ -1,5 +1,6 @@
 //! Compares what has changed in a round with what its requests must change.
 
+use super::orders::{Orders, Race};
 use super::{Breach, Damage, signed};
 use sim::history::{Fact, Id, Limit, Manner};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +13,7 @@ const STORM_PAUSE_NS: u64 = 250_000_000;
 const STORM_PAUSE_WHILE_WAITING_NS: u64 = 1_000_000_000;
 
 /// Changes by count.
-type Totals = BTreeMap<String, i64>;
+pub(super) type Totals = BTreeMap<String, i64>;
 
 /// Reads the facts of rounds, and judges the latest.
 #[derive(Clone, Debug, Default)]
@@ -20,8 +21,7 @@ pub struct Judge {
     /// By operation and count.
     rules: BTreeMap<String, BTreeMap<String, (Limit, i64)>>,
     round: Option<Round>,
-    /// After the latest rounds in turn: the totals after no accepted request, one, two …
-    in_turn: Vec<Totals>,
+    orders: Orders,
 }
 
 #[derive(Clone, Debug)]
@@ -75,21 +75,13 @@ impl Judge {
     }
 
     fn begin(&mut self, manner: Manner) {
-        match self.round.take().filter(|round| round.manner == Manner::InTurn) {
+        match self.round.take().filter(|round| is_order(round.manner)) {
             Some(round) => {
-                if self.in_turn.is_empty() {
-                    self.in_turn.push(Totals::new());
-                }
-                if round.acknowledged() > 0 {
-                    let mut totals = self.in_turn.last().cloned().unwrap_or_default();
-                    for (effect, amount) in round.totals {
-                        let total = totals.entry(effect).or_default();
-                        *total = total.saturating_add(amount);
-                    }
-                    self.in_turn.push(totals);
-                }
+                let accepted = round.operations(|request| request.is_acknowledged);
+                self.orders.add(round.manner == Manner::First, accepted, &round.totals);
             }
-            None => self.in_turn.clear(),
+            None if manner == Manner::AtOnce => {}
+            None => self.orders = Orders::default(),
         }
         let (requests, totals) = Default::default();
         self.round = Some(Round { manner, is_open: true, strike: None, requests, totals, tries: None });
@@ -102,12 +94,12 @@ impl Judge {
 
     /// The number of requests in the latest round that could have shown a violation.
     pub fn judged(&self) -> u64 {
-        let Some(round) = self.round.as_ref().filter(|round| round.manner != Manner::InTurn) else {
+        let Some(round) = self.round.as_ref().filter(|round| !is_order(round.manner)) else {
             return 0;
         };
         let can_fail = |request: &&Request| {
             request.is_acknowledged
-                && (!request.checks.is_empty() || self.promises(&request.operation).next().is_some())
+                && (!request.checks.is_empty() || self.counted(round, &request.operation).next().is_some())
         };
         round.requests.values().filter(can_fail).count() as u64
     }
@@ -116,8 +108,8 @@ impl Judge {
     pub fn breaches(&self) -> Vec<Breach> {
         let Some(round) = &self.round else { return Vec::new() };
         let mut found = match round.manner {
-            Manner::Struck | Manner::Served => self.of_requests(round),
-            Manner::InTurn => Vec::new(),
+            Manner::Struck | Manner::Served | Manner::Later => self.of_requests(round),
+            Manner::First | Manner::InTurn => Vec::new(),
             Manner::AtOnce => Vec::from_iter(self.race(round)),
             Manner::Start => Vec::from_iter(self.start(round)),
         };
@@ -143,16 +135,32 @@ impl Judge {
             .filter(|rule| rule.1 != Limit::Any && rule.2 != 0)
     }
 
+    /// The promises of `operation` by which `round` is judged.
+    fn counted<'a>(
+        &'a self,
+        round: &'a Round,
+        operation: &str,
+    ) -> impl Iterator<Item = (&'a String, Limit, i64)> {
+        let is_whole = !matches!(round.manner, Manner::Later | Manner::AtOnce);
+        self.promises(operation).filter(move |rule| is_whole || round.totals.contains_key(rule.0))
+    }
+
     fn of_requests(&self, round: &Round) -> Vec<Breach> {
         let is_alone = round.requests.len() == 1;
         let mut found = Vec::new();
         for (id, request) in &round.requests {
             // All that has changed is the work of a single request.
-            let counts = self.promises(&request.operation).filter(|_| is_alone);
+            let counts = self.counted(round, &request.operation).filter(|_| is_alone);
             let mut checks: Vec<Check> =
                 counts.filter_map(|rule| Check::of_count(rule, round.total(rule.0))).collect();
             checks.extend(request.checks.iter().cloned());
             if let Some(damage) = damage(request.is_acknowledged, &checks) {
+                // Only some of its effects are looked at, so it isn't lost as a whole.
+                let damage = match (round.manner, damage) {
+                    (Manner::Later, Damage::Lost) if request.checks.is_empty() => Damage::HalfDone,
+                    (Manner::Later, Damage::Lost) => Damage::Stale,
+                    _ => damage,
+                };
                 let is_evidence = |check: &Check| match damage {
                     Damage::DoneTwice => check.state == State::Extra,
                     _ => check.state != State::Done,
@@ -242,41 +250,27 @@ impl Judge {
         (range.least.is_some() || range.most.is_some()).then_some(range)
     }
 
-    /// Equal requests at once must end as some number of them in turn. More may be refused, as by a lock.
     fn race(&self, round: &Round) -> Option<Breach> {
-        let operation = &round.requests.values().next()?.operation;
-        let (accepted, most) = (round.acknowledged(), self.in_turn.len().checked_sub(1)?);
-        let differences = |totals: &Totals| -> Vec<String> {
-            let differ = |(effect, limit, _): (&String, Limit, i64)| {
-                let (found, expected) = (round.total(effect), totals.get(effect).copied().unwrap_or(0));
-                let is_allowed = match limit {
-                    Limit::AtLeast => found >= expected,
-                    Limit::AtMost => found <= expected,
-                    Limit::Exactly | Limit::Any => found == expected,
-                };
-                (!is_allowed).then(|| {
-                    format!("{effect}: {} at once, and {} one by one", signed(found), signed(expected))
-                })
+        let operations: BTreeSet<&str> = round.requests.values().map(|request| &*request.operation).collect();
+        let mut limits: BTreeMap<&String, Limit> = BTreeMap::new();
+        for (effect, (limit, _)) in operations.iter().filter_map(|name| self.rules.get(*name)).flatten() {
+            let known = limits.entry(effect).or_insert(*limit);
+            *known = match (*known, *limit) {
+                (one, other) if one == other => one,
+                (Limit::Exactly, other) | (other, Limit::Exactly) => other,
+                _ => Limit::Any,
             };
-            self.promises(operation).filter_map(differ).collect()
-        };
-        let done_most = round
-            .requests
-            .values()
-            .filter(|request| request.is_acknowledged || !request.is_refused)
-            .count()
-            .min(most);
-        let mut evidence =
-            self.in_turn[accepted.min(most)..=done_most].iter().map(differences).min_by_key(Vec::len)?;
-        // Two deletions may both succeed, so long as they delete once. Without counts, only a second creation is surely wrong.
-        let is_blind = self.promises(operation).next().is_none() && operation.starts_with("POST ");
-        if accepted > most && (is_blind || !evidence.is_empty()) {
-            evidence.insert(
-                0,
-                format!("{accepted} of {} are accepted at once, and {most} one by one", round.requests.len()),
-            );
         }
-        (!evidence.is_empty()).then(|| round.breach(Damage::Race, operation, None, evidence))
+        limits.retain(|effect, limit| *limit != Limit::Any && round.totals.contains_key(*effect));
+        let evidence = self.orders.differences(&Race {
+            accepted: round.operations(|request| request.is_acknowledged),
+            possible: round.operations(|request| request.is_acknowledged || !request.is_refused),
+            sent: round.operations(|_| true),
+            totals: &round.totals,
+            limits,
+        });
+        let operations = Vec::from_iter(operations).join(" and ");
+        (!evidence.is_empty()).then(|| round.breach(Damage::Race, &operations, None, evidence))
     }
 
     fn start(&self, round: &Round) -> Option<Breach> {
@@ -291,6 +285,10 @@ impl Judge {
         let evidence: Vec<String> = more.map(line).collect();
         (!evidence.is_empty()).then(|| round.breach(Damage::StartedTwice, "the start", None, evidence))
     }
+}
+
+fn is_order(manner: Manner) -> bool {
+    matches!(manner, Manner::First | Manner::InTurn)
 }
 
 /// The bounds of a total; `None` is no bound.
@@ -344,7 +342,7 @@ impl Round {
             |id: &Id, change: &dyn Fn(&mut Request)| self.requests.get_mut(id).into_iter().for_each(change);
         match fact {
             Fact::Acknowledge { id } => with(id, &|request| request.is_acknowledged = true),
-            Fact::Refuse { id, status } => with(id, &|request| request.is_refused = *status < 500),
+            Fact::Refuse { id, .. } => with(id, &|request| request.is_refused = true),
             Fact::Failure { id, detail, .. } => with(id, &|request| request.failure.clone_from(detail)),
             Fact::Trace { id, effect, found } => {
                 let (state, evidence) = match found {
@@ -379,8 +377,13 @@ impl Round {
         }
     }
 
-    fn acknowledged(&self) -> usize {
-        self.requests.values().filter(|request| request.is_acknowledged).count()
+    /// The operation of each request that `counts`.
+    fn operations(&self, counts: impl Fn(&Request) -> bool) -> Vec<String> {
+        self.requests
+            .values()
+            .filter(|request| counts(request))
+            .map(|request| request.operation.clone())
+            .collect()
     }
 
     fn total(&self, effect: &str) -> i64 {

@@ -10,8 +10,18 @@ use std::collections::VecDeque;
 const MAX_HEAD: usize = 128 << 10;
 const MAX_HEADERS: usize = 256;
 /// Headers that make a retry safe, besides those that end in `idempotency-key`.
-const KEYS: &[&str] =
-    &["paypal-request-id", "webhook-id", "svix-id", "repeatability-request-id", "x-github-delivery"];
+const KEYS: &[&str] = &[
+    "paypal-request-id",
+    "webhook-id",
+    "svix-id",
+    "repeatability-request-id",
+    "x-github-delivery",
+    "x-webhook-id",
+    "x-event-id",
+    "x-delivery-id",
+    "x-message-id",
+    "ce-id",
+];
 
 type Headers = Vec<(String, String)>;
 

@@ -137,7 +137,7 @@ fn thing(repeats: &Repeats) -> Option<&str> {
 }
 
 /// Whether a column or field holds an ID.
-fn is_reference(name: &str) -> bool {
+pub(crate) fn is_reference(name: &str) -> bool {
     ["_id", "Id", ".id", "_by"].iter().any(|end| name.ends_with(end)) || name == "id"
 }
 
@@ -170,6 +170,16 @@ pub(crate) fn rules(all: &[Repeats], noise: &Noise) -> Vec<Vec<Rule>> {
         rules
     };
     all.iter().map(of).collect()
+}
+
+/// The tables in which each repeat has changed or removed a row.
+pub(crate) fn changed_tables(repeats: &Repeats) -> BTreeSet<String> {
+    common(repeats.trials.iter().map(|trial| {
+        let all = changes(&trial.before, &trial.after).into_iter();
+        all.filter(|(_, change)| change.updated.len() + change.removed > 0)
+            .map(|(table, _)| table.to_owned())
+            .collect()
+    }))
 }
 
 /// What is in each of `sets`.

@@ -1,13 +1,13 @@
 //! The run without faults: finds the application's operations, and repeats each to see what it leads to.
 
-use crate::app::{App, START, TIMEOUT, brief, nanos, now_ns, persist};
+use crate::app::{App, Draft, START, TIMEOUT, brief, nanos, now_ns, persist};
 use crate::infer::{self, Noise, Repeats, Sight, Trial};
 use crate::learned::{Behaviour, Learned};
 use crate::rules::{Count, Rule};
 use crate::state::State;
 use crate::traffic::{Step, StepKind};
 use crate::views::{self, Fields, STATUS, View};
-use crate::{Unlearned, description, settings, things};
+use crate::{Unlearned, description, inputs, settings, things};
 use sim::history::{Limit, NodeIndex};
 use sim::stack::Task;
 use sim::time::sleep;
@@ -17,8 +17,10 @@ use users::{Numbers, Text, Thing};
 
 /// How often each operation is repeated. What is equal three times is taken for a rule.
 const REPEATS: usize = 3;
-/// For how long the system is watched idle: before any request, and after all.
-const IDLE: [Duration; 2] = [Duration::from_secs(12), Duration::from_secs(35)];
+/// For how long the system is watched idle, before any request and after all.
+const IDLE: Duration = Duration::from_secs(35);
+/// The longest that a job may work without a step. What happens as often without requests is seen while the system is idle.
+const SILENT_JOB: Duration = Duration::from_secs(25);
 /// The wait after a request's last step, in which short delays and the entries of caches end.
 const AFTERMATH: Duration = Duration::from_secs(7);
 /// A poll that is rarer than this is a sweep for what faults leave behind, and no request waits for it.
@@ -28,9 +30,11 @@ pub(crate) const WARM_UP: Duration = Duration::from_secs(12);
 
 /// One request without faults, with its steps.
 struct Traced {
+    draft: Draft,
     trial: Trial,
     path: Vec<Step>,
-    takes_ns: u64,
+    /// From the request to each step.
+    times_ns: Vec<u64>,
 }
 
 pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> {
@@ -41,7 +45,7 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
     app.prepare().await.map_err(Unlearned::Unusable)?;
     let api = description::api(app).await?;
     app.until_quiet(AFTERMATH).await;
-    app.quiet.set(watch_idle(app, IDLE[0], &mut noise).await.map_err(Unlearned::Down)?);
+    app.quiet.set(watch_idle(app, &mut noise).await.map_err(Unlearned::Down)?);
     let explored = api.explore(app, &app.settings.account, app.settings.unix_seconds).await;
     let explored = explored.map_err(|error| Unlearned::Unusable(error.to_string()))?;
     app.session.replace(explored.session);
@@ -63,12 +67,18 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
     let mut all = Vec::new();
     for operation in 0..learned.api.operations.len() {
         let name = learned.api.operations[operation].name.clone();
-        all.push(repeat(app, &mut learned, operation, &mut noise).await.unwrap_or_else(|why| {
+        let mut repeats = repeat(app, &mut learned, operation, &mut noise, false).await;
+        if repeats.is_err() && !learned.ancestors(operation).is_empty() {
+            repeats = repeat(app, &mut learned, operation, &mut noise, true).await;
+        }
+        all.push(repeats.unwrap_or_else(|why| {
             learned.notes.push(format!("{name} isn't judged: {why}"));
             Repeats { name, ..Repeats::default() }
         }));
     }
-    watch_idle(app, IDLE[1], &mut noise).await.map_err(Unlearned::Down)?;
+    inputs::learn(app, &mut learned).await;
+    app.until_quiet(AFTERMATH).await;
+    watch_idle(app, &mut noise).await.map_err(Unlearned::Down)?;
     conclude(app, &mut learned, &all, noise, &start);
     if let Some(text) = settings::file(&app.deployment, settings::RULES).map_err(Unlearned::Unusable)? {
         learned.obey(&text).map_err(Unlearned::Unusable)?;
@@ -99,10 +109,10 @@ async fn start_in_turn(app: &App, ready: Task, notes: &mut Vec<String>) -> Resul
 }
 
 /// Notes what happens without requests. Returns how long a job may wait for a poll.
-async fn watch_idle(app: &App, length: Duration, noise: &mut Noise) -> Result<Duration, String> {
+async fn watch_idle(app: &App, noise: &mut Noise) -> Result<Duration, String> {
     let before = app.state(true).await?;
     app.traffic.borrow_mut().notes.polled = Some(BTreeMap::new());
-    sleep(length).await;
+    sleep(IDLE).await;
     let polled = app.traffic.borrow_mut().end_idle();
     noise.add(&before, &app.state(true).await?);
     let pauses = polled.values().flat_map(|times| times.windows(2)).map(|pair| pair[1] - pair[0]);
@@ -110,19 +120,28 @@ async fn watch_idle(app: &App, length: Duration, noise: &mut Noise) -> Result<Du
         + Duration::from_millis(750))
 }
 
+/// Repeats `operation`. Its things are made in advance, unless it `is_exclusive`.
 async fn repeat(
     app: &App,
     learned: &mut Learned,
     operation: usize,
     noise: &mut Noise,
+    is_exclusive: bool,
 ) -> Result<Repeats, String> {
     let is_write = learned.api.operations[operation].is_write;
-    let sets =
-        things::parents(app, learned, operation, Numbers::Usual, if is_write { REPEATS } else { 1 }).await?;
-    app.traffic.borrow_mut().notes.updates.clear();
-    let mut all = Vec::new();
-    for parents in sets {
-        all.push(trial(app, learned, operation, parents, noise).await?);
+    let (count, mut all, mut sets) = (if is_write { REPEATS } else { 1 }, Vec::new(), Vec::new());
+    let mut updates = BTreeSet::new();
+    for _ in 0..count {
+        if sets.is_empty() {
+            let at_once = if is_exclusive { 1 } else { count };
+            sets = things::parents(app, learned, operation, Numbers::Usual, at_once).await?;
+        }
+        app.traffic.borrow_mut().notes.updates.clear();
+        let takes = all
+            .first()
+            .map(|first: &Traced| Duration::from_nanos(first.times_ns.last().copied().unwrap_or(0)));
+        all.push(trial(app, learned, operation, sets.remove(0), noise, takes).await?);
+        updates.append(&mut app.traffic.borrow_mut().notes.updates);
     }
     // Periodic work falls into some repeats only.
     let mut path =
@@ -131,22 +150,39 @@ async fn repeat(
     let keepers = path.iter().filter(|step| matches!(step.kind, StepKind::Sql | StepKind::Message));
     let keepers =
         keepers.filter(|step| learned.stores.contains(&step.to)).map(|step| step.from.clone()).collect();
-    let takes_ns = all.iter().map(|traced| traced.takes_ns).max().unwrap_or(0);
-    learned.behaviours[operation] = Behaviour { rules: Vec::new(), path, takes_ns };
+    let steps = all.iter().flat_map(|traced| traced.path.iter().zip(&traced.times_ns));
+    let usual = steps.filter(|(step, _)| path.iter().any(|other| other.key == step.key));
+    let takes_ns = usual.map(|(_, after_ns)| *after_ns).max().unwrap_or(0);
+    learned.behaviours[operation] = Behaviour { path, takes_ns, is_exclusive, ..Behaviour::default() };
+    if let Some(last) = all.last().filter(|_| is_write) {
+        learned.behaviours[operation].is_once = is_refused_again(app, learned, &last.draft).await;
+    }
     let mut trials: Vec<Trial> = all.into_iter().map(|traced| traced.trial).collect();
     if !is_write {
         trials.drain(..).for_each(|trial| noise.add(&trial.before, &trial.after));
     }
-    let updates = std::mem::take(&mut app.traffic.borrow_mut().notes.updates);
     Ok(Repeats { name: learned.api.operations[operation].name.clone(), trials, updates, keepers })
 }
 
+async fn is_refused_again(app: &App, learned: &Learned, first: &Draft) -> bool {
+    let values = (Text::Plain, Numbers::Usual);
+    let again = app.draft(&learned.api, first.operation, first.parents.clone(), first.mark.clone(), values);
+    let answer = app.ask(&learned.api, &again.request, TIMEOUT).await;
+    let is_refused = answer.is_ok_and(|response| (400..500).contains(&response.status));
+    if !is_refused {
+        things::settle(app, learned, first.operation).await;
+    }
+    is_refused
+}
+
+/// One request. `takes` is the time to the last step of the first repeat.
 async fn trial(
     app: &App,
     learned: &mut Learned,
     operation: usize,
     parents: Vec<Thing>,
     noise: &mut Noise,
+    takes: Option<Duration>,
 ) -> Result<Traced, String> {
     let is_write = learned.api.operations[operation].is_write;
     let draft = app.draft(&learned.api, operation, parents, app.new_mark(), (Text::Plain, Numbers::Usual));
@@ -163,13 +199,18 @@ async fn trial(
         return Err(format!("it worked once, and then got {}", brief(&response)));
     }
     app.until_quiet(if is_write { AFTERMATH.max(app.quiet.get()) } else { Duration::from_millis(100) }).await;
-    let log = app.traffic.borrow_mut().log.take().unwrap_or_default();
-    let takes_ns = log.last().map_or(0, |(at_ns, ..)| at_ns - sent_ns);
     let is_front = |role: &String| called.contains(role) || app.settings.front_roles.contains(role);
-    let step = |(at_ns, _, step): (u64, _, Step)| Step {
-        is_background: at_ns > answered_ns || !is_front(&step.from),
-        ..step
-    };
+    let is_background = |at_ns: u64, step: &Step| at_ns > answered_ns || !is_front(&step.from);
+    let has_job =
+        app.traffic.borrow().log.iter().flatten().any(|(at_ns, _, step)| is_background(*at_ns, step));
+    match takes {
+        None if has_job && is_write => app.until_quiet(SILENT_JOB.saturating_sub(AFTERMATH)).await,
+        Some(takes) if takes > AFTERMATH => app.until_quiet(takes - AFTERMATH / 2).await,
+        _ => {}
+    }
+    let log = app.traffic.borrow_mut().log.take().unwrap_or_default();
+    let times_ns = log.iter().map(|(at_ns, ..)| at_ns - sent_ns).collect();
+    let step = |(at_ns, _, step): (u64, _, Step)| Step { is_background: is_background(at_ns, &step), ..step };
     let (path, after) = (log.into_iter().map(step).collect(), app.state(true).await?);
     let answer = views::fields(&response, false, &draft.mark).unwrap_or_default();
     let mut sights = BTreeMap::new();
@@ -183,7 +224,8 @@ async fn trial(
         // Reads fill caches and count visits.
         noise.add(&after, &app.state(true).await?);
     }
-    Ok(Traced { trial: Trial { mark: draft.mark, before, after, answer, views: sights }, path, takes_ns })
+    let trial = Trial { mark: draft.mark.clone(), before, after, answer, views: sights };
+    Ok(Traced { draft, trial, path, times_ns })
 }
 
 /// What `view` shows at the replica that knows most of the request, without the fields that reading changes.
@@ -208,8 +250,9 @@ fn conclude(app: &App, learned: &mut Learned, all: &[Repeats], mut noise: Noise,
     let traffic = app.traffic.borrow();
     noise.queues.clone_from(&traffic.notes.queues);
     learned.idle = traffic.idle.clone();
-    for (behaviour, rules) in learned.behaviours.iter_mut().zip(infer::rules(all, &noise)) {
-        behaviour.rules = rules;
+    for ((behaviour, rules), repeats) in learned.behaviours.iter_mut().zip(infer::rules(all, &noise)).zip(all)
+    {
+        (behaviour.rules, behaviour.changes) = (rules, infer::changed_tables(repeats));
     }
     learned.notes.extend(learned.unjudged_calls());
     // What was a step of a request stays one, even if it also happens later.

@@ -40,9 +40,33 @@ pub(crate) struct Behaviour {
     pub(crate) path: Vec<Step>,
     /// From the request to its last step.
     pub(crate) takes_ns: u64,
+    /// The tables in which it changes or removes rows.
+    pub(crate) changes: BTreeSet<String>,
+    /// Whether an equal request is refused afterwards.
+    pub(crate) is_once: bool,
+    /// Whether it uses up all things of a kind, as a checkout empties a cart. Its effects are known only if it comes alone.
+    pub(crate) is_exclusive: bool,
+    /// The updates that change its answer.
+    pub(crate) inputs: Vec<Input>,
+}
+
+/// An operation that updates a thing, and so changes what a later request for that thing answers, as a new price does.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Input {
+    pub(crate) update: usize,
+    /// The fields of the answer, with their values without the update and after it.
+    pub(crate) fields: BTreeMap<String, (String, String)>,
 }
 
 impl Behaviour {
+    /// The counts that it moves by a known amount, with that amount.
+    pub(crate) fn counts(&self) -> impl Iterator<Item = (&Count, i64)> {
+        self.rules.iter().filter_map(|rule| match rule {
+            Rule::Moves { count, limit, amount } if *limit != Limit::Any => Some((count, *amount)),
+            _ => None,
+        })
+    }
+
     pub(crate) fn has_background(&self) -> bool {
         self.path.iter().any(|step| step.is_background)
     }
@@ -121,6 +145,28 @@ impl Learned {
         let all = self.api.operations.iter().zip(&self.behaviours).enumerate();
         all.filter(|(_, (operation, _))| operation.is_write)
             .map(|(index, (operation, behaviour))| (index, &*operation.name, behaviour))
+    }
+
+    /// The writes whose things `operation` needs, and theirs.
+    pub(crate) fn ancestors(&self, operation: usize) -> BTreeSet<usize> {
+        let parents = self.api.operations[operation].parents.iter();
+        let writes = parents.filter(|parent| self.api.operations[**parent].is_write);
+        writes.flat_map(|parent| self.ancestors(*parent).into_iter().chain([*parent])).collect()
+    }
+
+    /// Whether several requests of `operation`, each with things of its own, don't disturb each other.
+    pub(crate) fn can_overlap(&self, operation: usize) -> bool {
+        self.ancestors(operation)
+            .into_iter()
+            .chain([operation])
+            .all(|index| !self.behaviours[index].is_exclusive)
+    }
+
+    /// The roles for whose steps no user waits.
+    pub(crate) fn workers(&self) -> BTreeSet<&str> {
+        let steps = || self.behaviours.iter().flat_map(|behaviour| &behaviour.path);
+        let is_awaited = |role: &str| steps().any(|step| step.from == role && !step.is_background);
+        steps().map(|step| step.from.as_str()).filter(|role| !is_awaited(role)).collect()
     }
 
     /// How long no step must happen until a request of `operation` is over. A job may be delayed beyond a poll.

@@ -65,7 +65,7 @@ pub(crate) async fn run(users: Rc<Users>, operations: Vec<Operation>) {
         if operation.at_ns > now_ns() + nanos(PAUSE) - nanos(PAUSE) / 4
             && !load.progress.borrow().sent.is_empty()
         {
-            let mut round = Round { before, sent: Vec::new(), is_thorough: false };
+            let mut round = Round::sampled(before, Vec::new());
             let judged = load.judge(&mut round, Some(operation.at_ns)).await;
             before = judged.unwrap_or(round.before);
         }
@@ -80,7 +80,7 @@ pub(crate) async fn run(users: Rc<Users>, operations: Vec<Operation>) {
     while !sim::fault::are_over() {
         sleep(PAUSE / 8).await;
     }
-    load.judge(&mut Round { before, sent: Vec::new(), is_thorough: false }, None).await;
+    load.judge(&mut Round::sampled(before, Vec::new()), None).await;
 }
 
 impl Load {
@@ -126,7 +126,8 @@ impl Load {
         self.progress.borrow_mut().turns += 1;
         let of_kind = |is_write: bool| -> Vec<usize> {
             let all = learned.api.operations.iter().enumerate();
-            all.filter(|(_, operation)| operation.is_write == is_write).map(|(index, _)| index).collect()
+            let of_kind = all.filter(|(_, operation)| operation.is_write == is_write).map(|(index, _)| index);
+            of_kind.filter(|index| learned.can_overlap(*index)).collect()
         };
         let (writes, reads) = (of_kind(true), of_kind(false));
         let read =

@@ -3,6 +3,7 @@
 use crate::state::{Calls, marks};
 use decode::{Call, Reply};
 use serde_json::Value;
+use sim::history::Digest;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
@@ -21,8 +22,11 @@ impl Receipts {
             .into_iter()
             .filter(|identity| self.known.insert((kind.to_owned(), identity.clone())))
             .count();
+        let content = format!("content {}", Digest::of(call.text.as_bytes()));
+        let is_distinct = self.known.insert((kind.to_owned(), content));
         let calls = self.calls.entry(kind.to_owned()).or_default();
         calls.count += usize::from(new == count);
+        calls.distinct += usize::from(is_distinct);
         calls.marks.extend(marks(&call.text));
     }
 }
@@ -37,7 +41,10 @@ fn identities(call: &Call, reply: &Reply) -> Vec<String> {
     let fields =
         |body: &[u8]| serde_json::from_slice::<serde_json::Map<String, Value>>(body).unwrap_or_default();
     let sent = fields(&request.body);
-    let is_key = |name: &str| ["idempoten", "dedup"].iter().any(|word| name.to_lowercase().contains(word));
+    let is_key = |name: &str| {
+        let name = name.to_lowercase().replace(['_', '-'], "");
+        ["idempoten", "dedup", "messageid", "deliveryid"].iter().any(|word| name.contains(word))
+    };
     identities.extend(sent.iter().filter(|(name, _)| is_key(name)).map(|(_, key)| format!("key {key}")));
     // An ID that the receiver gives, and not an echo of the request.
     let answer = reply.http.as_ref().map(|response| fields(&response.body)).unwrap_or_default();

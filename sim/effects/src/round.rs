@@ -3,10 +3,11 @@
 use crate::app::{App, Draft, Failed, nanos, now_ns};
 use crate::learned::Learned;
 use crate::rules::{Count, Rule};
-use crate::state::State;
+use crate::state::{self, Row, State, changes};
 use crate::views::{self, ABSENT, Fields, STATUS, View};
 use invariants::effects::{Breach, Damage, Judge};
 use sim::history::{Digest, Fact, FailureKind, Id, Manner, Then};
+use sim::net::tap::Stream;
 use sim::time::sleep;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +28,8 @@ pub(crate) struct Users {
     judge: RefCell<Judge>,
     /// By role, the longest time that a job took to be done again after a crash.
     pub(crate) leases: RefCell<BTreeMap<String, Duration>>,
+    /// The connections that stay silent until their round is judged.
+    pub(crate) silent: RefCell<Vec<Stream>>,
 }
 
 /// A request of a round.
@@ -46,12 +49,33 @@ pub(crate) struct Round {
     pub(crate) sent: Vec<Sent>,
     /// Whether each request is read at all replicas, and not at one.
     pub(crate) is_thorough: bool,
+    /// The counts to record; `None` for those of the requests' rules.
+    pub(crate) counts: Option<BTreeSet<Count>>,
+}
+
+impl Round {
+    /// A round whose requests are read at all replicas.
+    pub(crate) fn thorough(before: State, sent: Vec<Sent>) -> Self {
+        Self { before, sent, is_thorough: true, counts: None }
+    }
+
+    /// A round of many requests.
+    pub(crate) fn sampled(before: State, sent: Vec<Sent>) -> Self {
+        Self { is_thorough: false, ..Self::thorough(before, sent) }
+    }
+
+    /// A round that only `counts` judge.
+    pub(crate) fn counting(before: State, sent: Vec<Sent>, counts: BTreeSet<Count>) -> Self {
+        let sent = sent.into_iter().map(|sent| Sent { is_only_counted: true, ..sent }).collect();
+        Self { counts: Some(counts), ..Self::thorough(before, sent) }
+    }
 }
 
 impl Users {
     pub(crate) fn new(app: App, learned: Learned) -> Self {
         app.quiet.set(Duration::from_nanos(learned.quiet_ns));
-        let users = Self { app, learned, judge: RefCell::default(), leases: RefCell::default() };
+        let (judge, leases, silent) = Default::default();
+        let users = Self { app, learned, judge, leases, silent };
         users.learned.facts().for_each(|fact| users.tell(fact));
         users
     }
@@ -212,9 +236,18 @@ impl Users {
     async fn observe(&self, round: &Round, is_last: bool) -> Result<(Vec<Fact>, State), String> {
         let state = self.app.state(self.lacks_tables(&round.before)).await?;
         let rules = |operation: usize| &self.learned.behaviours[operation].rules;
-        let operations: BTreeSet<usize> = round.sent.iter().map(|sent| sent.draft.operation).collect();
-        let mut facts = effects(operations.into_iter().flat_map(rules), &round.before, &state);
-        for sent in round.sent.iter().filter(|sent| !sent.is_only_counted) {
+        let given_up = self.given_up(round, &state);
+        let counts = round
+            .counts
+            .clone()
+            .unwrap_or_else(|| self.counts(round.sent.iter().map(|sent| sent.draft.operation)));
+        let mut facts = match given_up.len() == round.sent.len() && !given_up.is_empty() {
+            true => effects(&counts, &round.before, &state.without_new_rows(&round.before)),
+            false => effects(&counts, &round.before, &state),
+        };
+        let traced =
+            || round.sent.iter().filter(|sent| !sent.is_only_counted && !given_up.contains(&sent.id));
+        for sent in traced() {
             for rule in rules(sent.draft.operation) {
                 if let Rule::Reaches(place) = rule {
                     let found = state.places_of(&sent.draft.mark).any(|other| other == place);
@@ -223,11 +256,44 @@ impl Users {
             }
         }
         if is_last || self.breaches(&facts).is_empty() {
-            for sent in round.sent.iter().filter(|sent| !sent.is_only_counted) {
+            for sent in traced() {
                 facts.extend(self.read(sent, round.is_thorough).await?);
             }
         }
         Ok((facts, state))
+    }
+
+    /// The counts that `operations` move.
+    pub(crate) fn counts(&self, operations: impl Iterator<Item = usize>) -> BTreeSet<Count> {
+        counts(
+            BTreeSet::from_iter(operations)
+                .into_iter()
+                .flat_map(|index| &self.learned.behaviours[index].rules),
+        )
+    }
+
+    /// The requests that weren't acknowledged, and that the application has stored as failed. Such a record is no effect.
+    fn given_up(&self, round: &Round, state: &State) -> Vec<Id> {
+        if round.sent.iter().all(|sent| sent.thing.is_some()) {
+            return Vec::new();
+        }
+        let (changes, is_alone) = (changes(&round.before, state), round.sent.len() == 1);
+        // Several new rows of one request are a log, which may also note a failed attempt.
+        let added = changes
+            .values()
+            .filter(|change| !is_alone || change.added.len() == 1)
+            .flat_map(|change| &change.added);
+        let failed: Vec<&&Row> = added.filter(|row| state::failures(row).next().is_some()).collect();
+        let is_given_up = |sent: &&Sent| {
+            let rules = &self.learned.behaviours[sent.draft.operation].rules;
+            let is_unusual = |failure: &str| rules.iter().all(|rule| !rule.to_string().contains(failure));
+            let is_own = |row: &Row| {
+                is_alone || row.values().any(|value| value.to_string().contains(&sent.draft.mark))
+            };
+            sent.thing.is_none()
+                && failed.iter().any(|row| is_own(row) && state::failures(row).any(is_unusual))
+        };
+        round.sent.iter().filter(is_given_up).map(|sent| sent.id).collect()
     }
 
     /// Whether rules count a table that isn't in `state`. An application may make it at its first use.
@@ -280,13 +346,15 @@ impl Users {
     }
 }
 
-/// How the counts of `rules` have changed.
-pub(crate) fn effects<'a>(rules: impl Iterator<Item = &'a Rule>, before: &State, after: &State) -> Vec<Fact> {
-    let counts: BTreeSet<&Count> = rules
-        .filter_map(|rule| if let Rule::Moves { count, .. } = rule { Some(count) } else { None })
-        .collect();
-    counts
-        .into_iter()
-        .map(|count| Fact::Effect { effect: count.to_string(), amount: count.between(before, after) })
-        .collect()
+/// The counts that `rules` are about.
+pub(crate) fn counts<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> BTreeSet<Count> {
+    let count = |rule: &Rule| if let Rule::Moves { count, .. } = rule { Some(count.clone()) } else { None };
+    rules.into_iter().filter_map(count).collect()
+}
+
+/// How `counts` have changed.
+pub(crate) fn effects(counts: &BTreeSet<Count>, before: &State, after: &State) -> Vec<Fact> {
+    let fact =
+        |count: &Count| Fact::Effect { effect: count.to_string(), amount: count.between(before, after) };
+    counts.iter().map(fact).collect()
 }

@@ -5,33 +5,34 @@ use crate::app::{START, TIMEOUT, persist};
 use crate::learn::WARM_UP;
 use crate::round::{self, Round, Sent, Users};
 use crate::state::State;
-use crate::trap::Prey;
 use crate::{strike, things};
-use futures_util::future::{join, join_all, select};
-use sim::history::{Fact, Id, Manner, NodeIndex};
+use futures_util::future::join;
+use sim::history::{Fact, Id, Manner};
+use sim::net::tap;
 use sim::time::sleep;
-use std::cell::Cell;
-use std::pin::pin;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use users::{Numbers, Text, Thing};
 
-/// How many equal requests race.
-const EQUALS: usize = 3;
 /// The pauses before the retries of a request with an idempotency key. Together they outlast each aimed fault.
 const RETRIES: [u64; 6] = [1, 2, 4, 8, 16, 16];
-/// The delay of each write while equal requests race: for a role that users wait for, and for a worker, whose rivals poll.
-const OVERLAP: [Duration; 2] = [Duration::from_millis(40), Duration::from_millis(1100)];
 /// How long a store has been back before the request after its restart.
 const AFTER_RESTART: Duration = Duration::from_secs(8);
+/// The number of requests before a fault, so that each replica has connections, caches and counters that it can harm.
+const WARM: usize = 3;
+pub(crate) const USUAL: (Text, Numbers) = (Text::Plain, Numbers::Usual);
 
-struct Script<'a> {
-    users: &'a Users,
+pub(crate) struct Script<'a> {
+    pub(crate) users: &'a Users,
     requests: Cell<u32>,
+    /// The operations that have been sent before a fault.
+    warm: RefCell<BTreeSet<usize>>,
 }
 
 /// Tries `aims` until the system no longer works, or the load is over.
 pub(crate) async fn run(users: &Users, aims: &[Aim]) {
-    let script = Script { users, requests: Cell::new(0) };
+    let script = Script { users, requests: Cell::new(0), warm: RefCell::default() };
     if let Err(obstacle) = script.start(aims).await {
         return users.tell(Fact::Quiet { obstacle });
     }
@@ -58,7 +59,7 @@ impl Script<'_> {
         let state = persist(START, async || app.state(true).await).await?;
         if let Some(aim) = aims.iter().find(|aim| aim.trial == Trial::Start) {
             self.users.begin(Manner::Start, &aim.id);
-            round::effects(learned.start.iter(), &State::default(), &state)
+            round::effects(&round::counts(&learned.start), &State::default(), &state)
                 .into_iter()
                 .for_each(|fact| self.users.tell(fact));
             self.users.tell(Fact::Quiet { obstacle: String::new() });
@@ -75,31 +76,38 @@ impl Script<'_> {
 
     /// Whether all is right after `aim`.
     async fn attempt(&self, aim: &Aim) -> Result<bool, String> {
+        let Users { app, learned, .. } = self.users;
+        if aim.has_fault
+            && (self.warm.borrow_mut().insert(aim.index) || matches!(aim.trial, Trial::AfterRestart(_)))
+        {
+            let count = if learned.can_overlap(aim.index) { WARM } else { 1 };
+            persist(START, async || things::make(app, learned, aim.index, Numbers::Usual, count).await)
+                .await?;
+        }
+        match aim.trial {
+            Trial::AtOnce(numbers) => self.equals(aim, numbers).await,
+            Trial::Burst => self.burst(aim).await,
+            Trial::Rival(rival) => self.rivals(aim, rival).await,
+            Trial::During(at, action) => self.during(aim, at, action).await,
+            Trial::Late(at) => self.late(aim, at).await,
+            Trial::Again => self.again(aim).await,
+            Trial::Followed(user) => self.followed(aim, user).await,
+            Trial::AfterUpdate(update) => self.after_update(aim, update).await,
+            _ => self.single(aim).await,
+        }
+    }
+
+    async fn single(&self, aim: &Aim) -> Result<bool, String> {
         let users = self.users;
         let text = if let Trial::OddText(kind) = aim.trial { Text::Odd(kind) } else { Text::Plain };
-        if let Trial::AtOnce(numbers) = aim.trial {
-            return self.race(aim, numbers).await;
-        }
-        if matches!(aim.trial, Trial::AfterRestart(_)) {
-            // Each replica must have a connection that the restart breaks.
-            persist(START, async || {
-                things::make(&users.app, &users.learned, aim.index, Numbers::Usual, EQUALS).await
-            })
-            .await?;
-        }
+        let refused = if aim.trial == Trial::AfterRefusals { self.refusals().await? } else { Vec::new() };
         // What was hit last may still be starting.
-        let prepared = async || {
-            let sent = self
-                .request(
-                    aim,
-                    self.parents(aim, Numbers::Usual).await?,
-                    users.app.new_mark(),
-                    (text, Numbers::Usual),
-                )
-                .await?;
-            Ok((sent, users.app.state(true).await?))
-        };
-        let (mut sent, before) = persist(users.app.settings.within, prepared).await?;
+        let prepared =
+            async || Ok((self.fresh(aim.index, (text, Numbers::Usual)).await?, users.app.state(true).await?));
+        let (mut sent, mut before) = persist(users.app.settings.within, prepared).await?;
+        if !refused.is_empty() {
+            before = self.refuse(&refused).await?;
+        }
         let is_struck = matches!(aim.trial, Trial::Strike(_, strike) if strike != Strike::Stop)
             || aim.trial == Trial::SameKey;
         users.begin(if is_struck { Manner::Struck } else { Manner::Served }, &aim.id);
@@ -112,12 +120,7 @@ impl Script<'_> {
                 join(self.send(&mut sent, is_struck), users.strike(behaviour, *at, *strike)).await;
                 users.app.traffic.borrow_mut().log = None;
             }
-            Trial::SameKey => {
-                let request = sent.draft.request.clone();
-                let copies =
-                    join_all((1..EQUALS).map(|_| users.app.ask(&users.learned.api, &request, TIMEOUT)));
-                self.overlapping(aim, join(self.send(&mut sent, true), copies)).await;
-            }
+            Trial::SameKey => self.with_copies(&mut sent).await,
             Trial::AfterRestart(role) => {
                 strike::restart_all(&users.app.nodes(role)).await;
                 users.tell(Fact::Strike { what: format!("{role} has restarted") });
@@ -134,7 +137,9 @@ impl Script<'_> {
         {
             return Ok(self.give_up(obstacle));
         }
-        Ok(self.end(aim, Round { before, sent: vec![sent], is_thorough: true }).await)
+        let is_right = self.end(aim, Round::thorough(before, vec![sent])).await;
+        users.silent.take().into_iter().for_each(tap::reset);
+        Ok(is_right)
     }
 
     /// Ends a round after which the system doesn't come back.
@@ -143,24 +148,30 @@ impl Script<'_> {
         false
     }
 
-    async fn parents(&self, aim: &Aim, numbers: Numbers) -> Result<Vec<Thing>, String> {
-        Ok(things::parents(&self.users.app, &self.users.learned, aim.index, numbers, 1).await?.remove(0))
+    pub(crate) async fn parents(&self, operation: usize, numbers: Numbers) -> Result<Vec<Thing>, String> {
+        Ok(things::parents(&self.users.app, &self.users.learned, operation, numbers, 1).await?.remove(0))
     }
 
-    async fn request(
+    /// A request of `operation` for new things.
+    pub(crate) async fn fresh(&self, operation: usize, values: (Text, Numbers)) -> Result<Sent, String> {
+        self.request(operation, self.parents(operation, values.1).await?, self.users.app.new_mark(), values)
+            .await
+    }
+
+    pub(crate) async fn request(
         &self,
-        aim: &Aim,
+        operation: usize,
         parents: Vec<Thing>,
         mark: String,
         values: (Text, Numbers),
     ) -> Result<Sent, String> {
         self.requests.set(self.requests.get() + 1);
-        let draft = self.users.app.draft(&self.users.learned.api, aim.index, parents, mark, values);
+        let draft = self.users.app.draft(&self.users.learned.api, operation, parents, mark, values);
         Ok(self.users.prepare(Id::new(0, self.requests.get()), draft, true).await?)
     }
 
     /// Sends a request, and retries it if it `may_retry` and has an idempotency key.
-    async fn send(&self, sent: &mut Sent, may_retry: bool) {
+    pub(crate) async fn send(&self, sent: &mut Sent, may_retry: bool) {
         let (users, id) = (self.users, sent.id);
         let operation = &users.learned.api.operations[sent.draft.operation];
         let mut pauses = RETRIES.into_iter().filter(|_| may_retry && operation.takes_key);
@@ -175,58 +186,15 @@ impl Script<'_> {
         }
     }
 
-    async fn end(&self, aim: &Aim, round: Round) -> bool {
+    /// Waits for the jobs of `round`, and judges it.
+    pub(crate) async fn end(&self, aim: &Aim, round: Round) -> bool {
         let users = self.users;
-        if users.learned.behaviours[aim.index].has_background() || aim.has_fault {
-            users.app.until_quiet(users.learned.quiet_after(aim.index)).await;
+        let operations = round.sent.iter().map(|sent| sent.draft.operation);
+        let busy =
+            operations.filter(|index| aim.has_fault || users.learned.behaviours[*index].has_background());
+        if let Some(quiet) = busy.map(|index| users.learned.quiet_after(index)).max() {
+            users.app.until_quiet(quiet).await;
         }
         users.end(&round, users.app.settings.within, true).await.is_some_and(|(_, is_right)| is_right)
-    }
-
-    /// Runs `requests` while writes are slow, until their jobs are done too.
-    async fn overlapping<T>(&self, aim: &Aim, requests: impl Future<Output = T>) {
-        let users = self.users;
-        let behaviour = &users.learned.behaviours[aim.index];
-        let is_worker = |node: NodeIndex| {
-            let role = &users.app.deployment.nodes[node.0 as usize].role;
-            behaviour.path.iter().filter(|step| step.from == *role).all(|step| step.is_background)
-                && behaviour.has_background()
-        };
-        let work = async {
-            requests.await;
-            if behaviour.has_background() {
-                users.app.until_quiet(users.learned.quiet_after(aim.index) + OVERLAP[1] * 3).await;
-            }
-        };
-        users.set_trap(Some(Prey::Writes));
-        select(pin!(work), pin!(users.delay_writes(|node| OVERLAP[usize::from(is_worker(node))]))).await;
-        users.open_trap();
-    }
-
-    /// Sends equal requests one by one, and then at once, each time for new things.
-    async fn race(&self, aim: &Aim, numbers: Numbers) -> Result<bool, String> {
-        let users = self.users;
-        let equals = async || {
-            let (parents, mark) = (self.parents(aim, numbers).await?, users.app.new_mark());
-            let mut all = Vec::new();
-            for _ in 0..EQUALS {
-                let sent = self.request(aim, parents.clone(), mark.clone(), (Text::Plain, numbers)).await?;
-                all.push(Sent { is_only_counted: true, ..sent });
-            }
-            Ok::<_, String>(all)
-        };
-        let (in_turn, mut at_once) = (equals().await?, equals().await?);
-        for mut sent in in_turn {
-            let before = users.app.state(false).await?;
-            users.begin(Manner::InTurn, &aim.id);
-            users.perform(&sent);
-            self.send(&mut sent, false).await;
-            self.end(aim, Round { before, sent: vec![sent], is_thorough: true }).await;
-        }
-        let before = users.app.state(false).await?;
-        users.begin(Manner::AtOnce, &aim.id);
-        at_once.iter().for_each(|sent| users.perform(sent));
-        self.overlapping(aim, join_all(at_once.iter_mut().map(|sent| self.send(sent, false)))).await;
-        Ok(self.end(aim, Round { before, sent: at_once, is_thorough: true }).await)
     }
 }

@@ -28,6 +28,8 @@ pub(crate) struct Table {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Calls {
     pub(crate) count: usize,
+    /// The number of calls that differ in their content, whatever their receiver takes them for.
+    pub(crate) distinct: usize,
     pub(crate) marks: BTreeSet<String>,
 }
 
@@ -42,6 +44,28 @@ impl State {
     pub(crate) fn rows(&self, table: &str) -> &[Row] {
         self.tables.get(table).map_or(&[], |table| &table.rows)
     }
+
+    /// This state without the rows that are new since `before`.
+    pub(crate) fn without_new_rows(&self, before: &Self) -> Self {
+        let mut state = self.clone();
+        for (name, change) in changes(before, self) {
+            state
+                .tables
+                .get_mut(name)
+                .into_iter()
+                .for_each(|table| table.rows.retain(|row| !change.added.contains(&row)));
+        }
+        state
+    }
+}
+
+/// The texts in `row` that say that its request has failed, such as `declined`.
+pub(crate) fn failures(row: &Row) -> impl Iterator<Item = &str> {
+    const WORDS: [&str; 7] = ["fail", "declin", "reject", "cancel", "abort", "void", "error"];
+    let is_state =
+        |text: &&str| text.chars().all(|letter| letter.is_ascii_alphabetic() || "_-".contains(letter));
+    let states = row.values().filter_map(Value::as_str).filter(is_state);
+    states.filter(|state| WORDS.iter().any(|word| state.to_lowercase().contains(word)))
 }
 
 /// How a table differs between two states.

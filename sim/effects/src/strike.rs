@@ -8,7 +8,7 @@ use crate::traffic::Step;
 use crate::trap::{Caught, Prey};
 use sim::control;
 use sim::history::{Fact, NodeIndex};
-use sim::net::tap;
+use sim::net::tap::{self, Stream};
 use sim::time::{sleep, timeout};
 use std::task::Poll;
 use std::time::Duration;
@@ -23,6 +23,8 @@ const LATE: Duration = Duration::from_secs(35);
 const LEASE: Duration = Duration::from_secs(70);
 /// Docker's time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(10);
+/// How long an answer takes at most, and less than a store waits until it writes in the background.
+const ARRIVAL: Duration = Duration::from_millis(3);
 const POLL: Duration = Duration::from_millis(500);
 /// How many tries of a call are recorded.
 const TRIES_MAX: usize = 200;
@@ -31,7 +33,7 @@ const UNAVAILABLE: &[u8] =
 
 impl Users {
     /// The next connection that the trap holds; `None` if there is none `within` that time.
-    async fn caught(&self, within: Duration) -> Option<Caught> {
+    pub(crate) async fn caught(&self, within: Duration) -> Option<Caught> {
         let next = std::future::poll_fn(|context| {
             let trap = &mut self.app.traffic.borrow_mut().trap;
             trap.hunter = Some(context.waker().clone());
@@ -70,28 +72,43 @@ impl Users {
         held.iter().for_each(|caught| tap::release(caught.stream));
     }
 
+    /// Holds what the trap catches first, if it does `within` that time, for `length`. Returns at once, with its caller.
+    pub(crate) async fn hold_first(&self, within: Duration, length: Duration) -> Option<NodeIndex> {
+        let caught = self.caught(within).await;
+        self.set_trap(None);
+        let held = std::mem::take(&mut self.app.traffic.borrow_mut().trap.caught);
+        for Caught { stream, .. } in caught.into_iter().chain(held) {
+            control::after(length, move || tap::release(stream));
+        }
+        caught.map(|caught| caught.caller)
+    }
+
+    /// How long a request may take to come to a step of its path.
+    pub(crate) fn reach(&self, behaviour: &Behaviour) -> Duration {
+        Duration::from_nanos(behaviour.takes_ns) + self.app.quiet.get() + OUTAGE
+    }
+
     /// Sets the trap for `strike` at step `at`.
     pub(crate) fn aim_at(&self, behaviour: &Behaviour, at: usize, strike: Strike) {
-        let step = &behaviour.path[at];
-        let (key, earlier) =
-            (step.key.clone(), behaviour.path[..at].iter().filter(|other| other.key == step.key).count());
         self.set_trap(Some(match strike {
             Strike::CrashBefore
             | Strike::Unreachable
             | Strike::Unavailable
             | Strike::CalleeCrashes
-            | Strike::Stop => Prey::Call(key, earlier),
-            Strike::CrashAfter | Strike::AnswerLost | Strike::Slow | Strike::Pause => {
-                Prey::Answer(key, earlier)
-            }
+            | Strike::Stop => Prey::call(&behaviour.path, at),
+            Strike::CrashAfter
+            | Strike::AnswerLost
+            | Strike::Slow
+            | Strike::Silent
+            | Strike::Pause
+            | Strike::PowerLoss => Prey::answer(&behaviour.path, at),
         }));
     }
 
     /// Waits for the request to come to step `at`, and strikes. Ends when the fault is over.
     pub(crate) async fn strike(&self, behaviour: &Behaviour, at: usize, strike: Strike) {
         let step = &behaviour.path[at];
-        let within = Duration::from_nanos(behaviour.takes_ns) + self.app.quiet.get() + OUTAGE;
-        let Some(caught @ Caught { stream, caller, .. }) = self.caught(within).await else {
+        let Some(caught @ Caught { stream, caller, .. }) = self.caught(self.reach(behaviour)).await else {
             return self.open_trap();
         };
         self.tell(Fact::Strike { what: strike.describe(self.app.name(caller), step) });
@@ -124,6 +141,8 @@ impl Users {
                 refuse(caught);
                 self.trap_for(Prey::Calls(step.key.clone()), OUTAGE, refuse).await;
             }
+            Strike::Silent => self.silence(step, stream).await,
+            Strike::PowerLoss => cut_power(caught).await,
             Strike::Pause => self.pause(behaviour, caught).await,
             Strike::CalleeCrashes => self.crash_callee(behaviour, step, caught).await,
             Strike::Stop => {
@@ -150,6 +169,17 @@ impl Users {
             )
             .await;
         }
+    }
+
+    /// Each node of the caller may get one call that is never answered.
+    async fn silence(&self, step: &Step, first: Stream) {
+        self.silent.borrow_mut().push(first);
+        for _ in 1..self.app.nodes(&step.from).len() {
+            self.set_trap(Some(Prey::Answer(step.key.clone(), 0)));
+            let Some(Caught { stream, .. }) = self.caught(LATE).await else { break };
+            self.silent.borrow_mut().push(stream);
+        }
+        self.open_trap();
     }
 
     async fn pause(&self, behaviour: &Behaviour, Caught { stream, caller, .. }: Caught) {
@@ -218,6 +248,16 @@ impl Users {
 fn refuse(Caught { stream, .. }: Caught) {
     tap::answer(stream, UNAVAILABLE.into());
     control::after(POLL, move || tap::reset(stream));
+}
+
+/// The callee loses power as soon as its answer has arrived.
+async fn cut_power(Caught { stream, callee, .. }: Caught) {
+    tap::release(stream);
+    sleep(ARRIVAL).await;
+    control::crash(callee);
+    control::lose_unsynced(callee);
+    sleep(AWAY).await;
+    control::bring_up(callee);
 }
 
 /// Waits until a process that was asked to stop has ended, and starts it again.

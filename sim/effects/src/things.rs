@@ -28,19 +28,68 @@ pub(crate) async fn make(
     numbers: Numbers,
     count: usize,
 ) -> Result<Vec<Thing>, String> {
-    let (name, mut made) = (&learned.api.operations[operation].name, Vec::new());
+    let mut made = Vec::new();
     for parents in parents(app, learned, operation, numbers, count).await? {
-        let draft = app.draft(&learned.api, operation, parents, app.new_mark(), (Text::Plain, numbers));
-        match app.ask(&learned.api, &draft.request, TIMEOUT).await {
-            Ok(response) if learned.api.operations[operation].accepts(&response) => {
-                made.push(draft.thing(response))
-            }
-            Ok(response) => return Err(format!("{name} gets {}", brief(&response))),
-            Err(error) => return Err(format!("{name} fails: {error}")),
-        }
+        made.push(send(app, learned, operation, parents, numbers).await?);
     }
+    settle(app, learned, operation).await;
+    Ok(made)
+}
+
+/// Parents for `operation` that are taken from `given` where it has them, so that two requests are about the same things.
+pub(crate) async fn parents_among(
+    app: &App,
+    learned: &Learned,
+    operation: usize,
+    given: &mut Vec<Thing>,
+) -> Result<Vec<Thing>, String> {
+    let mut parents = Vec::new();
+    for parent in learned.api.operations[operation].parents.iter().copied() {
+        parents.push(match given.iter().position(|thing| thing.operation == parent) {
+            Some(index) => given.remove(index),
+            None => Box::pin(make_among(app, learned, parent, given)).await?,
+        });
+    }
+    Ok(parents)
+}
+
+/// A thing of `operation` with [`parents_among`] `given`.
+pub(crate) async fn make_among(
+    app: &App,
+    learned: &Learned,
+    operation: usize,
+    given: &mut Vec<Thing>,
+) -> Result<Thing, String> {
+    let parents = parents_among(app, learned, operation, given).await?;
+    let thing = send(app, learned, operation, parents, Numbers::Usual).await?;
+    settle(app, learned, operation).await;
+    Ok(thing)
+}
+
+/// `things`, each followed by its ancestors.
+pub(crate) fn with_ancestors(things: &[Thing]) -> Vec<Thing> {
+    things.iter().flat_map(|thing| [vec![thing.clone()], with_ancestors(&thing.parents)].concat()).collect()
+}
+
+async fn send(
+    app: &App,
+    learned: &Learned,
+    operation: usize,
+    parents: Vec<Thing>,
+    numbers: Numbers,
+) -> Result<Thing, String> {
+    let name = &learned.api.operations[operation].name;
+    let draft = app.draft(&learned.api, operation, parents, app.new_mark(), (Text::Plain, numbers));
+    match app.ask(&learned.api, &draft.request, TIMEOUT).await {
+        Ok(response) if learned.api.operations[operation].accepts(&response) => Ok(draft.thing(response)),
+        Ok(response) => Err(format!("{name} gets {}", brief(&response))),
+        Err(error) => Err(format!("{name} fails: {error}")),
+    }
+}
+
+/// Waits for the background work of `operation`.
+pub(crate) async fn settle(app: &App, learned: &Learned, operation: usize) {
     if learned.behaviours[operation].has_background() {
         app.until_quiet(learned.quiet_after(operation)).await;
     }
-    Ok(made)
 }

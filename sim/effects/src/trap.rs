@@ -1,5 +1,6 @@
 //! Holds back the messages at which a fault is aimed.
 
+use crate::traffic::Step;
 use sim::history::NodeIndex;
 use sim::net::tap::Stream;
 use std::collections::VecDeque;
@@ -20,6 +21,22 @@ pub(crate) enum Prey {
     Link(String, String),
     /// All calls that write.
     Writes,
+}
+
+impl Prey {
+    /// The call of step `at`.
+    pub(crate) fn call(path: &[Step], at: usize) -> Self {
+        Self::Call(path[at].key.clone(), earlier(path, at))
+    }
+
+    /// The answer to it.
+    pub(crate) fn answer(path: &[Step], at: usize) -> Self {
+        Self::Answer(path[at].key.clone(), earlier(path, at))
+    }
+}
+
+fn earlier(path: &[Step], at: usize) -> usize {
+    path[..at].iter().filter(|other| other.key == path[at].key).count()
 }
 
 /// A connection that is held.

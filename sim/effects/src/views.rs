@@ -60,17 +60,19 @@ pub(crate) fn of_parents(api: &Api, parents: &[Thing]) -> Vec<View> {
     views
 }
 
+/// The nodes of `server`, a role with its port, or else of the front; `None` stands for the front if there is no choice.
+pub(crate) fn replicas(app: &App, server: Option<&(String, u16)>) -> Vec<Option<Address>> {
+    let own = |(role, port): &(String, u16)| {
+        app.deployment.of_role(role).map(|node| Some((node.name.clone(), *port))).collect()
+    };
+    let all: Vec<_> = server.map_or_else(|| app.settings.fronts.iter().cloned().map(Some).collect(), own);
+    if all.len() > 1 { all } else { vec![None] }
+}
+
 impl View {
     /// The replicas that serve it; `None` stands for the front.
     pub(crate) fn replicas(&self, app: &App, learned: &Learned) -> Vec<Option<Address>> {
-        let own = |(role, port): &(String, u16)| {
-            app.deployment.of_role(role).map(|node| Some((node.name.clone(), *port))).collect()
-        };
-        let all: Vec<_> = learned
-            .servers
-            .get(&self.name)
-            .map_or_else(|| app.settings.fronts.iter().cloned().map(Some).collect(), own);
-        if all.len() > 1 { all } else { vec![None] }
+        replicas(app, learned.servers.get(&self.name))
     }
 
     /// Reads it through the front, and notes which role answers.

@@ -55,12 +55,16 @@ words! {
         Struck = 0 "struck",
         /// The same, but nothing excuses a failure.
         Served = 1 "served",
-        /// One of several equal requests, each in a round of its own. They show what the next round may lead to.
+        /// The next requests of an order that [`Manner::First`] began. Orders show what requests at once may lead to.
         InTurn = 2 "in-turn",
-        /// Equal requests at the same time.
+        /// Requests for the same thing overlap. They must end as in one of the orders before.
         AtOnce = 3 "at-once",
         /// No request: all replicas start at the same time.
         Start = 4 "start",
+        /// The first requests of an order, for new things.
+        First = 5 "first",
+        /// A request whose effects depend on earlier ones, so that only the counts that are recorded are judged.
+        Later = 6 "later",
     }
 }
 

@@ -81,12 +81,13 @@ pub struct Inputs<'a> {
 pub enum Text {
     /// Nothing.
     Plain,
-    /// Unusual but valid text, numbered from 0 up to [`ODD_TEXTS`]: non-ASCII, special characters, maximal length.
+    /// Unusual but valid text, numbered from 0 up to [`ODD_TEXTS`]: non-ASCII, special characters, and maximal length
+    /// with short and with long characters.
     Odd(usize),
 }
 
 /// The number of variants of [`Text::Odd`].
-pub const ODD_TEXTS: usize = 3;
+pub const ODD_TEXTS: usize = 4;
 
 /// How large free numbers are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -143,7 +143,9 @@ impl Wording {
         let tail = match variant % ODD_TEXTS {
             0 => NON_ASCII.to_owned(),
             1 => SPECIAL.to_owned(),
-            _ => format!(" {}", "w".repeat(room.saturating_sub(1))),
+            2 => format!(" {}", "w".repeat(room.saturating_sub(1))),
+            // A cut after an even number of bytes splits one of these.
+            _ => format!(" {}", "🐷".repeat(room / 2)),
         };
         // JavaScript and Java count UTF-16 units.
         let mut used = 0;

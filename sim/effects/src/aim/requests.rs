@@ -1,0 +1,156 @@
+//! Experiments without a fault.
+
+use super::{Aim, Trial};
+use crate::learned::{Behaviour, Learned};
+use crate::rules::Count;
+use crate::traffic::StepKind;
+use std::collections::BTreeSet;
+use users::{Numbers, ODD_TEXTS};
+
+/// The number of requests in a burst: more than two usual pools have connections.
+pub(crate) const BURST: usize = 24;
+/// The most operations that race with one.
+const RIVALS_MAX: usize = 4;
+
+impl Learned {
+    pub(super) fn of_requests(&self, index: usize, behaviour: &Behaviour) -> Vec<Aim> {
+        let mut aims = vec![self.aim(index, Trial::Plain, "plain", "it is read back at each replica")];
+        if behaviour.has_text() {
+            aims.extend((0..ODD_TEXTS).map(|kind| {
+                let question = format!("it has unusual text ({})", kind + 1);
+                self.aim(index, Trial::OddText(kind), &format!("odd-text:{kind}"), &question)
+            }));
+        }
+        aims.extend(self.of_races(index, behaviour));
+        aims.extend(self.of_sequences(index, behaviour));
+        aims
+    }
+
+    fn of_races(&self, index: usize, behaviour: &Behaviour) -> Vec<Aim> {
+        let (operation, name) =
+            (&self.api.operations[index], |other: usize| &self.api.operations[other].name);
+        let mut aims =
+            vec![self.aim(index, Trial::AtOnce(Numbers::Usual), "at-once", "equal requests come at once")];
+        if !operation.parents.is_empty() {
+            let question = "equal requests come at once, with enough for one";
+            aims.push(self.aim(index, Trial::AtOnce(Numbers::Scarce), "scarce", question));
+        }
+        if operation.takes_key {
+            let question = "it is retried with its idempotency key while it runs";
+            aims.push(self.aim(index, Trial::SameKey, "same-key", question));
+        }
+        if let Some(first) =
+            behaviour.path.first().filter(|_| self.can_overlap(index) && self.is_additive(index))
+        {
+            let aim = self.aim(index, Trial::Burst, "burst", &format!("{BURST} requests come at once"));
+            let failure = Some(format!("Requests hang or fail if {BURST} come at once"));
+            aims.push(Aim { roles: vec![first.from.clone()], failure, ..aim });
+        }
+        for rival in
+            (index + 1..self.behaviours.len()).filter(|other| self.are_rivals(index, *other)).take(RIVALS_MAX)
+        {
+            let question = format!("{} comes for the same thing at once", name(rival));
+            aims.push(self.aim(index, Trial::Rival(rival), &format!("with:{}", name(rival)), &question));
+        }
+        let is_call = |kind| matches!(kind, StepKind::HttpWrite | StepKind::Mail);
+        if let Some(at) = behaviour.path.iter().position(|step| step.is_background && is_call(step.kind)) {
+            let step = &behaviour.path[at];
+            let is_action = |other: &usize| {
+                let changes = &self.behaviours[*other].changes;
+                self.api.operations[*other].parents == [index]
+                    && (!changes.is_empty() || !self.behaviours[*other].is_seen())
+            };
+            for action in self.writes().map(|(other, ..)| other).filter(is_action).take(RIVALS_MAX) {
+                let question = format!("{} comes while {} waits for {}", name(action), step.from, step.to);
+                aims.push(self.aim(
+                    index,
+                    Trial::During(at, action),
+                    &format!("during:{}", name(action)),
+                    &question,
+                ));
+            }
+        }
+        aims
+    }
+
+    /// Whether each request of `operation` has something of its own. Others replace one shared thing, such as a profile.
+    fn is_additive(&self, operation: usize) -> bool {
+        !self.ancestors(operation).is_empty() || self.api.operations[operation].name.starts_with("POST ")
+    }
+
+    /// Whether two operations change rows of one table for a thing that both need.
+    fn are_rivals(&self, one: usize, other: usize) -> bool {
+        let ([ones, others], [first, second]) = (
+            [one, other].map(|index| self.ancestors(index)),
+            [one, other].map(|index| &self.behaviours[index]),
+        );
+        let is_deletion = |index: usize| self.api.operations[index].name.starts_with("DELETE ");
+        // A job whose thing is gone may or may not do its work.
+        let is_open =
+            (is_deletion(one) && second.has_background()) || (is_deletion(other) && first.has_background());
+        !ones.is_disjoint(&others)
+            && !others.contains(&one)
+            && !first.changes.is_disjoint(&second.changes)
+            && first.counts().chain(second.counts()).next().is_some()
+            && self.can_overlap(one)
+            && self.can_overlap(other)
+            && !is_open
+    }
+
+    fn of_sequences(&self, index: usize, behaviour: &Behaviour) -> Vec<Aim> {
+        let (name, mut aims) = (|other: usize| &self.api.operations[other].name, Vec::new());
+        if !behaviour.is_once && behaviour.counts().any(|(count, _)| matches!(count, Count::Calls(_))) {
+            aims.push(self.aim(
+                index,
+                Trial::Again,
+                "again",
+                "the same user sends another for the same things",
+            ));
+        }
+        for (user, ..) in
+            self.writes().filter(|(.., user)| user.inputs.iter().any(|input| input.update == index))
+        {
+            let question = format!("{} follows at each replica", name(user));
+            aims.push(self.aim(index, Trial::Followed(user), &format!("before:{}", name(user)), &question));
+        }
+        if let [parent] = self.api.operations[index].parents[..]
+            && !self.undone(index, parent).is_empty()
+        {
+            aims.extend(self.behaviours[parent].inputs.iter().map(|input| {
+                let (update, id) = (name(input.update), format!("after:{}", name(input.update)));
+                self.aim(
+                    index,
+                    Trial::AfterUpdate(input.update),
+                    &id,
+                    &format!("it undoes {} after {update}", name(parent)),
+                )
+            }));
+        }
+        let is_in_sql = behaviour.path.iter().any(|step| step.kind == StepKind::Sql && !step.is_background);
+        if is_in_sql && self.refusable().next().is_some() {
+            aims.push(self.aim(
+                index,
+                Trial::AfterRefusals,
+                "after-refusals",
+                "it comes after refused requests",
+            ));
+        }
+        aims
+    }
+
+    /// The sums that `operation` moves back by what `parent` has moved them.
+    pub(crate) fn undone(&self, operation: usize, parent: usize) -> BTreeSet<Count> {
+        let is_undone = |(count, amount): &(&Count, i64)| {
+            matches!(count, Count::Sum { .. })
+                && self.behaviours[parent].counts().any(|done| done == (*count, -amount))
+        };
+        self.behaviours[operation].counts().filter(is_undone).map(|(count, _)| count.clone()).collect()
+    }
+
+    /// Some operations that refuse an equal request.
+    pub(crate) fn refusable(&self) -> impl Iterator<Item = usize> {
+        let once =
+            self.writes().filter(|(index, _, behaviour)| behaviour.is_once && self.can_overlap(*index));
+        once.map(|(index, ..)| index).take(RIVALS_MAX)
+    }
+}

@@ -1,0 +1,190 @@
+//! Experiments with a fault at one step of a request.
+
+use super::{Aim, Trial};
+use crate::learned::{Behaviour, Learned};
+use crate::traffic::{Step, StepKind};
+use std::collections::BTreeSet;
+
+/// A fault at one step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Strike {
+    CrashBefore,
+    CrashAfter,
+    Unreachable,
+    AnswerLost,
+    Slow,
+    /// The callee takes the call, and neither answers nor closes the connection.
+    Silent,
+    Unavailable,
+    /// The caller is paused until another node has taken over its job.
+    Pause,
+    /// The callee crashes while the message waits in it.
+    CalleeCrashes,
+    /// The callee loses power just after its answer.
+    PowerLoss,
+    /// The caller is asked to stop, as in a deployment.
+    Stop,
+}
+
+impl Strike {
+    fn word(self) -> &'static str {
+        match self {
+            Self::CrashBefore => "crash-before",
+            Self::CrashAfter => "crash-after",
+            Self::Unreachable => "unreachable",
+            Self::AnswerLost => "answer-lost",
+            Self::Slow => "slow",
+            Self::Silent => "silent",
+            Self::PowerLoss => "power-loss",
+            Self::Unavailable => "unavailable",
+            Self::Pause => "pause",
+            Self::CalleeCrashes => "callee-crashes",
+            Self::Stop => "stop",
+        }
+    }
+
+    /// What happens at `step`, whose caller is called `caller`.
+    pub(crate) fn describe(self, caller: &str, step: &Step) -> String {
+        let Step { to, words, .. } = step;
+        match self {
+            Self::CrashBefore => format!("{caller} crashes before its {words} to {to}"),
+            Self::CrashAfter => format!("{caller} crashes after its {words} to {to}"),
+            Self::Unreachable => format!("{caller} can't reach {to} for its {words}"),
+            Self::AnswerLost => format!("the answer of {to} to {words} of {caller} is lost"),
+            Self::Slow => format!("{to} answers {words} of {caller} late"),
+            Self::Silent => format!("{to} never answers {words} of {caller}"),
+            Self::PowerLoss => format!("{to} loses power just after {words} of {caller}"),
+            Self::Unavailable => format!("{to} answers {words} of {caller} with 503"),
+            Self::Pause => format!("{caller} is paused beyond its lease after its {words} to {to}"),
+            Self::CalleeCrashes => format!("{to} crashes after {words} of {caller}"),
+            Self::Stop => format!("{caller} is asked to stop during its {words} to {to}"),
+        }
+    }
+}
+
+impl Learned {
+    /// The faults for the `judged` writes, and for the calls that reads make.
+    pub(super) fn of_faults(&self, judged: &[(usize, &Behaviour)]) -> Vec<Aim> {
+        let steps = || {
+            judged
+                .iter()
+                .flat_map(|(index, behaviour)| behaviour.path.iter().enumerate().map(|step| (*index, step)))
+        };
+        // For these, the longest path of a role stands for its others.
+        let (mut callers, mut links, mut callees) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        let mut aims = Vec::new();
+        for (index, (at, step)) in
+            steps().filter(|(_, (_, step))| step.kind == StepKind::Sql && !step.is_background)
+        {
+            aims.extend(callers.insert(&step.from).then(|| self.strike(index, at, Strike::Stop)));
+            aims.extend(
+                links.insert((&step.from, &step.to)).then(|| self.strike(index, at, Strike::PowerLoss)),
+            );
+        }
+        aims.extend(judged.iter().filter_map(|(index, behaviour)| self.late(*index, behaviour)));
+        let others = self
+            .behaviours
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| judged.iter().all(|(other, _)| other != index));
+        let mut asked = BTreeSet::new();
+        for (index, behaviour) in judged.iter().copied().chain(others) {
+            let key = |at: Option<usize>| {
+                behaviour.path.get(at?).filter(|step| step.is_background).map(|step| &step.key)
+            };
+            for (at, step) in behaviour.path.iter().enumerate() {
+                // Operations that share a worker's code share its faults.
+                let is_new =
+                    !step.is_background || asked.insert([at.checked_sub(1), Some(at), Some(at + 1)].map(key));
+                if is_new && (behaviour.is_seen() || step.kind == StepKind::HttpRead) {
+                    aims.extend(
+                        self.strikes(behaviour, at).into_iter().map(|strike| self.strike(index, at, strike)),
+                    );
+                }
+            }
+        }
+        for (index, (_, step)) in
+            steps().filter(|(_, (_, step))| !step.kind.is_http() && step.kind != StepKind::Mail)
+        {
+            aims.extend(callees.insert(&step.to).then(|| self.after_restart(index, &step.to)));
+        }
+        aims
+    }
+
+    fn after_restart(&self, index: usize, role: &String) -> Aim {
+        let question = format!("{role} has restarted while all was idle");
+        let aim =
+            self.aim(index, Trial::AfterRestart(role.clone()), &format!("after-restart:{role}"), &question);
+        let failure = Some(format!("Requests fail on old connections, long after {role} has restarted"));
+        Aim { roles: vec![role.clone()], has_fault: true, failure, ..aim }
+    }
+
+    /// A late commit matters if a worker or a cache may see the request before it.
+    fn late(&self, index: usize, behaviour: &Behaviour) -> Option<Aim> {
+        let at = behaviour.path.iter().rposition(|step| step.kind == StepKind::Sql && !step.is_background)?;
+        let Step { from, to, words, .. } = behaviour.path.get(at).filter(|_| behaviour.path.len() > 1)?;
+        let question = format!("{words} of {from} reaches {to} late, while others read and write");
+        let aim = self.aim(index, Trial::Late(at), &format!("late:{from}>{to}:{words}"), &question);
+        Some(Aim { roles: vec![from.clone(), to.clone()], has_fault: true, ..aim })
+    }
+
+    fn strike(&self, index: usize, at: usize, strike: Strike) -> Aim {
+        let path = &self.behaviours[index].path;
+        let step = &path[at];
+        let is_alike =
+            |other: &&Step| (&other.from, &other.to, &other.words) == (&step.from, &step.to, &step.words);
+        let again = match path[..at].iter().filter(is_alike).count() {
+            0 => String::new(),
+            earlier => format!(" ({})", earlier + 1),
+        };
+        let id = format!("{}:{}>{}:{}{again}", strike.word(), step.from, step.to, step.words);
+        let aim = self.aim(
+            index,
+            Trial::Strike(at, strike),
+            &id,
+            &format!("{}{again}", strike.describe(&step.from, step)),
+        );
+        let failure =
+            Some(format!("Each deployment drops requests: {} doesn't finish them after SIGTERM", step.from));
+        Aim { roles: vec![step.from.clone(), step.to.clone()], has_fault: true, failure, ..aim }
+    }
+
+    /// The faults that make a difference at the step with index `at`.
+    fn strikes(&self, behaviour: &Behaviour, at: usize) -> Vec<Strike> {
+        let step = &behaviour.path[at];
+        let is_last = behaviour.path[at + 1..].iter().all(|later| later.from != step.from);
+        let mut strikes = match step.kind {
+            StepKind::HttpRead => return vec![Strike::Unreachable, Strike::Slow, Strike::Unavailable],
+            StepKind::Take => vec![Strike::CrashAfter, Strike::AnswerLost],
+            StepKind::HttpWrite => vec![
+                Strike::CrashBefore,
+                Strike::Unreachable,
+                Strike::AnswerLost,
+                Strike::Slow,
+                Strike::Unavailable,
+            ],
+            StepKind::Sql | StepKind::Message | StepKind::Mail => {
+                vec![Strike::CrashBefore, Strike::Unreachable, Strike::AnswerLost]
+            }
+        };
+        if step.is_background && step.kind == StepKind::HttpWrite {
+            strikes.push(Strike::Silent);
+        }
+        // Elsewhere this is the crash before the next step.
+        if is_last && step.kind != StepKind::Take {
+            strikes.push(Strike::CrashAfter);
+        }
+        if step.is_background && !is_last && self.nodes.get(&step.from) > Some(&1) {
+            strikes.push(Strike::Pause);
+        }
+        let is_taken =
+            behaviour.path[at + 1..].iter().any(|later| later.to == step.to && later.is_background);
+        if step.kind == StepKind::Message
+            && is_taken
+            && behaviour.path[..at].iter().all(|earlier| earlier.to != step.to)
+        {
+            strikes.push(Strike::CalleeCrashes);
+        }
+        strikes
+    }
+}
