@@ -22,7 +22,7 @@ fn expect(verb: &str, arguments: &[&str], code: i32, words: &[&str]) {
 #[test]
 fn a_correct_system_has_no_finding() {
     let learned = ["+1 POST /reports to receiver", "finished by worker", "exactly once", "all or nothing"];
-    expect("survive", &["--only", "POST /tasks"], 0, &learned);
+    expect("survive", &["--only", " /tasks"], 0, &learned);
 }
 
 #[test]
@@ -40,6 +40,30 @@ fn a_job_that_is_queued_apart_from_its_data_is_lost() {
 fn a_lost_update_shows_without_a_fault() {
     let only = ["--set", "api.env=BUG=lost-update", "--only", "vote: equal requests come at once"];
     expect("survive", &only, 1, &["end as no order of them would", "+1 at once, and +3 one by one"]);
+}
+
+#[test]
+fn an_update_that_writes_back_what_it_read_loses_a_vote() {
+    let only = ["--set", "api.env=BUG=whole-row", "--only", "for the same thing at once"];
+    expect("survive", &only, 1, &["end as no order of them would", "votes: 0 at once"]);
+}
+
+#[test]
+fn a_value_that_is_kept_after_its_update_is_stale() {
+    let only = ["--set", "api.env=BUG=old-weight", "--only", "follows at each replica"];
+    expect("survive", &only, 1, &["stay stale after PUT /tasks/{id}", "added is 1 at api, instead of 7"]);
+}
+
+#[test]
+fn two_requests_that_share_an_idempotency_key_have_one_effect() {
+    let only = ["--set", "api.env=BUG=shared-key", "--only", "remind: the same user sends another"];
+    expect("survive", &only, 1, &["POST /reminders to receiver: 0 instead of +1"]);
+}
+
+#[test]
+fn a_call_without_a_timeout_stops_its_job() {
+    let only = ["--set", "worker.env=BUG=no-timeout", "--only", "receiver never answers"];
+    expect("survive", &only, 1, &["POST /tasks stays half done"]);
 }
 
 #[test]

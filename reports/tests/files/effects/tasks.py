@@ -12,20 +12,29 @@ from typing import Any, BinaryIO
 BUG = os.environ.get("BUG", "")
 ADD = """
 local id = redis.call('incr', 'last')
-redis.call('hset', 'task:' .. id, 'title', ARGV[1], 'state', 'open', 'votes', 0)
+redis.call('hset', 'task:' .. id, 'title', ARGV[1], 'state', 'open', 'votes', 0, 'weight', 1)
 if ARGV[2] == 'queue' then redis.call('rpush', 'jobs', id) end
 return id"""
 TITLE = {"type": "object", "required": ["title"], "properties": {"title": {"type": "string", "maxLength": 60}}}
+WEIGHT = {"type": "object", "required": ["weight"], "properties": {"weight": {"type": "integer", "minimum": 1}}}
 ID = [{"name": "id", "in": "path", "required": True, "schema": {"type": "integer"}}]
 OK = {"responses": {"200": {"description": "ok"}}}
+
+
+def taking(schema: object) -> object:
+    return {"requestBody": {"content": {"application/json": {"schema": schema}}}, **OK}
+
+
 DESCRIPTION = {
     "openapi": "3.0.0",
     "paths": {
-        "/tasks": {"post": {"requestBody": {"content": {"application/json": {"schema": TITLE}}}, **OK}},
-        "/tasks/{id}": {"get": {"parameters": ID, **OK}},
-        "/tasks/{id}/vote": {"post": {"parameters": ID, **OK}},
+        "/tasks": {"post": taking(TITLE)},
+        "/tasks/{id}": {"parameters": ID, "get": OK, "put": taking(WEIGHT)},
+        "/tasks/{id}/vote": {"parameters": ID, "post": OK},
+        "/tasks/{id}/remind": {"parameters": ID, "post": taking(TITLE)},
     },
 }
+weights: dict[str, int] = {}
 
 
 def redis(*words: object) -> Any:
@@ -44,6 +53,12 @@ def reply(lines: BinaryIO) -> Any:
     if line.startswith(b"$"):
         return None if line == b"$-1" else lines.read(int(line[1:]) + 2)[:-2].decode()
     return line[1:].decode()
+
+
+def tell(path: str, value: object, key: str) -> None:
+    headers = {"Idempotency-Key": key.encode().hex()} if key else {}
+    request = urllib.request.Request("http://receiver:8000" + path, json.dumps(value).encode(), headers)
+    urllib.request.urlopen(request, timeout=None if BUG == "no-timeout" else 2).read()
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -77,10 +92,22 @@ class Api(Handler):
                     print("ERROR no job:", error, flush=True)
             return self.answer(201, {"id": int(number), "title": body["title"], "state": "open"})
         key = "task:" + self.path.split("/")[2]
+        if self.path.endswith("/remind"):
+            tell("/reminders", body, key if BUG == "shared-key" else key + body["title"])
+            return self.answer(200, {})
+        weight = int(redis("hget", key, "weight"))
+        if BUG == "old-weight":
+            weight = weights.setdefault(key, weight)
         if BUG == "lost-update":
-            redis("hset", key, "votes", int(redis("hget", key, "votes")) + 1)
+            redis("hset", key, "votes", int(redis("hget", key, "votes")) + weight)
         else:
-            redis("hincrby", key, "votes", 1)
+            redis("hincrby", key, "votes", weight)
+        self.answer(200, {"added": weight})
+
+    def do_PUT(self) -> None:
+        key = "task:" + self.path[7:]
+        unchanged = ["votes", redis("hget", key, "votes")] if BUG == "whole-row" else []
+        redis("hset", key, "weight", self.body()["weight"], *unchanged)
         self.answer(200, {})
 
 
@@ -93,9 +120,7 @@ def work() -> None:
     while True:
         try:
             if number := redis("lindex", "jobs", 0):
-                key = {} if BUG == "no-key" else {"Idempotency-Key": number}
-                request = urllib.request.Request("http://receiver:8000/reports", b'{"task": %d}' % int(number), key)
-                urllib.request.urlopen(request, timeout=2).read()
+                tell("/reports", {"task": int(number)}, "" if BUG == "no-key" else number)
                 redis("hset", "task:" + number, "state", "done")
                 redis("lrem", "jobs", 1, number)
                 continue
