@@ -31,7 +31,7 @@ fn succeeds(folder: &Path, script: &str) -> bool {
 fn folder() -> Option<TempDir> {
     let folder = tempfile::tempdir().unwrap();
     if !succeeds(folder.path(), &format!("cp '{FILES}'/* .; {IMAGE}")) {
-        eprintln!("skipped: it needs Debian's busybox-static");
+        crate::skip::skip("it needs Debian's busybox-static");
         return None;
     }
     Some(folder)
@@ -109,7 +109,7 @@ fn real_containers_print_the_same() {
         folder.path(),
         &format!("command -v podman; command -v runc; test -x /usr/bin/docker-compose; {NAMESPACES} true"),
     ) {
-        eprintln!("skipped: it needs root, and the packages of `.ci/programs install`");
+        crate::skip::skip("it needs root, and the packages of `.ci/programs install`");
         return;
     }
     let mut command = Command::new("timeout");

@@ -27,6 +27,7 @@ pub use image::{
 };
 pub(crate) use process::elf::check;
 pub(crate) use process::launch::supported;
+pub(crate) use process::namespace::supported as supports_images;
 pub use process::obstacles::check_start;
 
 use crate::{End, Line, Program, Refusal};

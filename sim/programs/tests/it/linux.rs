@@ -18,7 +18,7 @@ fn compile(compiler: &str, source: &str) -> Option<(TempDir, PathBuf)> {
         .arg(&program)
         .status();
     let Ok(status) = compiled else {
-        println!("left out: there is no {compiler}");
+        crate::skip::skip(format_args!("there is no {compiler}"));
         return None;
     };
     assert!(status.success(), "{compiler} {source}");

@@ -130,7 +130,7 @@ fn more_processes_than_its_limit_end_the_run() {
 fn an_entrypoint_can_switch_user_in_the_usual_ways() {
     let Ok(ids) = std::process::Command::new("id").arg("-u").output() else { return };
     if ids.stdout != b"0\n" {
-        println!("left out: only root can switch user");
+        crate::skip::skip("only root can switch user");
         return;
     }
     let ways = [
