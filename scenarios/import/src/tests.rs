@@ -399,7 +399,7 @@ fn users_reach_the_port_that_speaks_http() {
 
 #[test]
 fn a_dockerfile_is_split_as_docker_does() {
-    let dockerfile = "# escape=`\nARG A=1 B=2\nFROM python\nRUN echo $((1<<2)) && `\n  # why\n  pip install a$B\n\
+    let dockerfile = "# escape=`\nARG A=1 B=2\nFROM python\nARG B\nRUN echo $((1<<2)) && `\n  # why\n  pip install a$B\n\
                       RUN <<END\npip install \\\n  b\nEND\nRUN cat <<END >c\npip install c\nEND\nCOPY <<END /d\nCMD d\nEND\n\
                       ENV E=\"1 2\" `\n  F=3\nCMD [\"app\"]\n";
     let text = imported("services: { app: { build: . } }", &[("Dockerfile", dockerfile)]);
