@@ -171,14 +171,14 @@ fn entrypoints_that_switch_user_work_with_and_without_root() {
     let Some((lab, _registry, _front, digest)) = lab(&["gosu", "setpriv"]) else { return };
     let work = "sh -c 'touch /data/$0 && echo $0 as $(id -un)'";
     let script = format!(
-        "chown -R redis:redis /data && gosu redis {work} gosu && exec setpriv --reuid redis --regid redis --clear-groups {work} setpriv"
+        "chown -R redis:redis /data && gosu redis {work} gosu && exec /bin/setpriv --reuid redis --regid redis --clear-groups {work} setpriv"
     );
     let role = format!("[nodes.app]\nonce = true\nimage = 'app:1'\nrun = ['sh', '-c', {script:?}]");
     lab.write("s.toml", &format!("name = 's'\nduration = '1s'\n{role}"));
     lab.hogwash(&["run", "s.toml", "--pull"]).is(2, &[&format!("add `digest = \"{digest}\"`")]);
     lab.write("s.toml", &format!("{}\ndigest = '{digest}'", lab.read("s.toml")));
     let run = "sh -ec './hogwash run s.toml --pull; ./hogwash events latest --kind note'";
-    lab.shell(&format!("cp {} .", env!("CARGO_BIN_EXE_hogwash")));
+    lab.shell(&format!("cp {} hogwash", env!("CARGO_BIN_EXE_hogwash")));
     lab.run("sh", &["-c", run]).is(0, &["gosu as redis", "setpriv as redis"]);
     let as_nobody = |line: &str| {
         lab.run("sh", &["-c", &format!("setpriv --reuid nobody --regid nogroup --clear-groups {line}")])
