@@ -3,10 +3,12 @@
 pub(crate) mod causality;
 pub mod compare;
 pub(crate) mod conclusion;
+pub(crate) mod costs;
 pub(crate) mod happened;
 pub mod ledger;
 pub mod measures;
 pub(crate) mod moment;
+pub(crate) mod pace;
 pub mod past;
 pub(crate) mod reproduce;
 pub(crate) mod requests;

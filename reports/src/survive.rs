@@ -11,6 +11,7 @@ use sim::plan::Plan;
 use sim::text::{counted, quoted};
 use survive::answer::{Answer, Outcome};
 use survive::finding::{self, Finding};
+use survive::shards::About;
 use survive::start::Start;
 use survive::{baseline, roles};
 
@@ -41,6 +42,19 @@ struct Group<'a> {
 }
 
 impl<'a> Survey<'a> {
+    pub(crate) fn of(
+        plan: &'a Plan,
+        start: &'a Start,
+        answers: &'a [Answer],
+        questions: usize,
+        about: &'a About,
+        call: String,
+    ) -> Self {
+        let About { before, notes, rare, seconds, again } = about;
+        let (before, notes, again) = (before.as_deref(), notes.clone(), again.clone());
+        Self { plan, start, answers, before, notes, questions, rare: *rare, seconds: *seconds, call, again }
+    }
+
     fn findings(&self) -> Vec<Finding<'a>> {
         finding::findings(self.answers)
     }
@@ -127,7 +141,7 @@ impl<'a> Survey<'a> {
     /// The command that shows an answer's run, or asks the question again.
     fn command(&self, answer: &Answer) -> String {
         match &answer.run {
-            Some(run) => format!("{} report {run}", self.call),
+            Some(run) => format!("{} report {}", self.call, quoted(run)),
             None if answer.id == Start::ID => self.again.clone(),
             None => format!("{} --only {}", self.again, quoted(&answer.id)),
         }

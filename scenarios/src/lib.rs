@@ -68,6 +68,7 @@
 //! This crate prints nothing and knows no particular service.
 #![cfg_attr(live, expect(dead_code, reason = "the live build runs no plans, so nothing keeps runs"))]
 
+pub mod costs;
 pub mod describe;
 pub mod diagnostics;
 #[cfg(not(live))]

@@ -62,7 +62,9 @@ pub fn plan(
     }
     let drawn = |settings: &BTreeMap<_, _>| setting::drawn(settings, stack, &scenario.name, seed);
     settings = drawn(&settings);
-    let usual = usual::of(&drawn(&scenario.settings), &settings, stack);
+    let mut usual = usual::of(&drawn(&scenario.settings), &settings, stack);
+    usual.remove(crate::costs::COSTS);
+    crate::costs::expand(&mut settings)?;
     let nodes = crate::scenario::expand(&scenario.nodes_of(variant), seed);
     let prey = Prey::of(&nodes, &settings, &stack.store_programs());
     let from = Draw { stack, nodes: &nodes, prey: &prey, duration_ns: scenario.duration_ns, seed };

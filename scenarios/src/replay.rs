@@ -175,6 +175,10 @@ pub fn replay_with(
     // If a history is missing or damaged, the digests can still be compared.
     let histories = run.history().ok().zip(report.stored.as_ref().and_then(|again| again.history().ok()));
     let first = histories.and_then(|(before, again)| first_difference(&before, &again).ok()?).map(Box::new);
+    if first.as_ref().is_some_and(|difference| difference.first.is_none()) {
+        // The recorded run was stopped early, and is equal as far as it went.
+        return Ok(Replay { report, comparison: Comparison::Nothing, changed, parting: None });
+    }
     let comparison = Comparison::Different { recorded: summary.digest.clone(), first };
     Ok(Replay { report, comparison, changed, parting })
 }

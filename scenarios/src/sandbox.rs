@@ -127,6 +127,7 @@ pub(crate) fn run_until(
         polls: Some(sandbox.budget.polls),
         fresh_chance: sandbox.fresh_chance.into_iter().collect(),
         trace: sandbox.trace,
+        progress: None,
     };
     let (sender, receiver) = mpsc::channel();
     let (plan, stack, owned) = (plan.clone(), stack.clone(), sandbox.clone());

@@ -2,20 +2,13 @@
 #![expect(clippy::disallowed_types, reason = "people wait in real time")]
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use sim::history::{Event, Observer};
 use sim::text::counted;
-use sim::text::length;
 use std::io::IsTerminal;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Minimum time between lines.
 const LINE_EVERY: Duration = Duration::from_secs(10);
-/// Time before the first progress message of a run.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
-/// Interval of progress messages of a run.
-const STEP_EVERY: Duration = Duration::from_millis(500);
 /// Batches with more runs are limited by time, so their number of runs isn't shown.
 const RUNS_SHOWN_MAX: u64 = 1_000_000_000;
 
@@ -136,61 +129,6 @@ impl Steps {
         if let Some((Some(bar), _)) = &self.0 {
             bar.finish_and_clear();
         }
-    }
-}
-
-/// Shows the progress of a long run on stderr, until it is dropped.
-pub(crate) struct Pace {
-    over: Arc<(Mutex<bool>, Condvar)>,
-    thread: Option<std::thread::JoinHandle<()>>,
-}
-
-/// Reads the time of the run.
-pub(crate) struct PaceObserver(Arc<AtomicU64>);
-
-impl Pace {
-    /// For a run whose load and faults end at `end_ns`. Shows nothing if `quiet`.
-    pub(crate) fn new(quiet: bool, end_ns: u64) -> (Self, PaceObserver) {
-        let (now_ns, over) = (Arc::new(AtomicU64::new(0)), Arc::new((Mutex::new(false), Condvar::new())));
-        let (seen_ns, ended) = (now_ns.clone(), over.clone());
-        let tell = move || {
-            let (steps, mut wait) = (Steps::new(false), SILENCE_MAX);
-            loop {
-                let over = ended.0.lock().unwrap_or_else(PoisonError::into_inner);
-                let waited = ended.1.wait_timeout_while(over, wait, |over| !*over);
-                if *waited.unwrap_or_else(PoisonError::into_inner).0 {
-                    return steps.clear();
-                }
-                let (now, end) = (length(seen_ns.load(Ordering::Relaxed)), length(end_ns));
-                steps.step(&format!("{now} of {end} simulated"));
-                wait = STEP_EVERY;
-            }
-        };
-        let thread = std::thread::Builder::new().name("pace".to_owned());
-        let thread = (!quiet).then(|| thread.spawn(tell).ok()).flatten();
-        (Self { over, thread }, PaceObserver(now_ns))
-    }
-}
-
-impl Drop for Pace {
-    fn drop(&mut self) {
-        *self.over.0.lock().unwrap_or_else(PoisonError::into_inner) = true;
-        self.over.1.notify_all();
-        let _ = self.thread.take().map(std::thread::JoinHandle::join);
-    }
-}
-
-impl Observer for PaceObserver {
-    fn observe(&mut self, event: &Event) {
-        self.0.store(event.at_ns, Ordering::Relaxed);
-    }
-
-    fn observe_all(&mut self, events: &[Event]) {
-        events.last().into_iter().for_each(|event| self.observe(event));
-    }
-
-    fn is_patient(&self) -> bool {
-        true
     }
 }
 

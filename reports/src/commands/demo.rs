@@ -31,7 +31,7 @@ pub(crate) fn demo(program: &Program) -> Result<Exit> {
     let mut exit = Exit::Success;
     let mut last = None;
     for plan in plans {
-        let watched = Watched::run(program, &plan, false, Until::Ended)?;
+        let watched = Watched::run(program, &plan, false, Until::Ended, None)?;
         let reproduce = Reproduce::of(program, &plan, None, watched.report.stored.as_ref());
         if program.json() || program.common.verbose > 0 {
             show::run(program, &watched.shown(&reproduce));

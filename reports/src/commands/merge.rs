@@ -1,4 +1,4 @@
-//! `hogwash merge`: merges the shards of a batch.
+//! `hogwash merge`: merges the shards of a batch or a survey.
 
 use super::fuzz;
 use crate::batch::remote;
@@ -6,14 +6,23 @@ use crate::cli::MergeArgs;
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::run::reproduce::Started;
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use scenarios::fuzz::merge as shards;
 use scenarios::store::Store;
 use sim::text::counted;
+use survive::shards::Part;
 
 pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
     let stores = (1..).zip(&arguments.stores).map(|(number, store)| at_hand(program, number, store));
     let stores = stores.collect::<Result<Vec<Store>>>()?;
+    let parts = if arguments.batch.is_some() { Vec::new() } else { Part::find(&stores)? };
+    if !parts.is_empty() {
+        return super::survive::merge(program, arguments, parts);
+    }
+    ensure!(
+        [&arguments.json, &arguments.markdown, &arguments.html].iter().all(|path| path.is_none()),
+        "`--json`, `--markdown` and `--html` are for the shards of a survey, and these stores have none"
+    );
     let merged = shards(&stores, arguments.batch.as_deref(), arguments.partial)?;
     if merged.builds_differ {
         eprintln!("note: different builds of this version ran these shards");

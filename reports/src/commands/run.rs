@@ -1,18 +1,21 @@
 //! `hogwash run`: runs one scenario once.
 
 use super::show::{self, Shown};
-use crate::batch::progress::Pace;
 use crate::cli::RunArgs;
 use crate::exit::Exit;
 use crate::forms::ledger;
+use crate::interrupt;
 use crate::program::Program;
+use crate::run::costs;
 use crate::run::happened::{Happened, HappenedObserver};
 use crate::run::ledger::Ledger;
 use crate::run::measures::{Figures, FiguresObserver};
+use crate::run::pace::Pace;
 use crate::run::past::PastRun;
 use crate::run::reproduce::{self, Reproduce};
 use crate::run::sharing::{Sharing, SharingObserver};
 use anyhow::{Result, bail};
+use programs::costs::Meter;
 use scenarios::runner::{Options, RunReport, Until};
 use scenarios::{ScenarioError, library, planner, runner, sandbox};
 use serde_json::json;
@@ -21,7 +24,7 @@ use sim::history::Observer;
 use sim::plan::Plan;
 use sim::world::Limits;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
     if let Some(note) = arguments.commit.as_deref().and_then(reproduce::other_commit) {
@@ -29,16 +32,19 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
     }
     let scenario = library::find(&arguments.scenario, program.stack.as_ref())?;
     let variant = arguments.variant.as_deref();
-    let plan = planner::plan(
-        &scenario,
-        program.stack.as_ref(),
-        variant,
-        arguments.seed,
-        &crate::cli::runs::overrides(&arguments.set, arguments.errors_for),
-    )?;
+    let mut overrides = crate::cli::runs::overrides(&arguments.set, arguments.errors_for);
+    overrides.extend(arguments.costs.iter().map(|path| (scenarios::costs::COSTS.to_owned(), path.clone())));
+    let stop = interrupt::flag("the run so far is stored")?;
+    if let Some(exit) = costs::measure_if_missing(program, &scenario, variant, &overrides, &stop)? {
+        return Ok(exit);
+    }
+    let plan = planner::plan(&scenario, program.stack.as_ref(), variant, arguments.seed, &overrides)?;
     let until = if arguments.until_broken { Until::AnyBroken } else { Until::Ended };
-    let watched = Watched::run(program, &plan, arguments.check_determinism, until)?;
+    let watched = Watched::run(program, &plan, arguments.check_determinism, until, Some(&stop))?;
     let report = &watched.report;
+    if stop.load(Ordering::Relaxed) && report.cut_off.is_some() {
+        return Ok(watched.interrupted(program));
+    }
     let reproduce = Reproduce::of(program, &plan, Some(&arguments.scenario), report.stored.as_ref());
     // In JSON the run's line comes last; as text, verdicts come first.
     if arguments.ledger && program.json() {
@@ -54,6 +60,7 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
             return Ok(again);
         }
     }
+    watched.free_computing.iter().filter(|_| !program.common.quiet).for_each(|note| eprintln!("{note}"));
     show::ways_out(program, report, &reproduce);
     Ok(show::exit(report, &watched.happened, arguments.strict))
 }
@@ -77,34 +84,66 @@ pub(crate) struct Watched {
     pub(crate) happened: Happened,
     pub(crate) sharing: Vec<Sharing>,
     pub(crate) figures: Figures,
+    /// The node that kept the run busy at its end, in words.
+    busy: Option<String>,
+    /// A warning if a program has computed much, and for free.
+    free_computing: Option<String>,
 }
 
 impl Watched {
-    /// Runs `plan` and stores the run, with all random draws if `trace` is set.
-    pub(crate) fn run(program: &Program, plan: &Plan, trace: bool, until: Until<'_>) -> Result<Self> {
+    /// Runs `plan` and stores the run, with all random draws if `trace` is set. It ends early once it is `interrupted`.
+    pub(crate) fn run(
+        program: &Program,
+        plan: &Plan,
+        trace: bool,
+        until: Until<'_>,
+        interrupted: Option<&Arc<AtomicBool>>,
+    ) -> Result<Self> {
         let (sharing, measured) = SharingObserver::new(plan);
         let (figures, seen) = FiguresObserver::new(plan);
         let (happened, recorded) = HappenedObserver::new();
-        let (pace, clock) = Pace::new(program.common.quiet, plan.duration_ns);
-        let observers: Vec<Box<dyn Observer>> =
-            vec![Box::new(sharing), Box::new(figures), Box::new(happened), Box::new(clock)];
-        let store = program.store().optional();
-        let run = |limits| {
-            let options =
-                Options { store: Some(&store), observers, limits: Limits { trace, ..limits }, until };
-            runner::run(plan, &program.stack, options)
+        let mut observers: Vec<Box<dyn Observer>> =
+            vec![Box::new(sharing), Box::new(figures), Box::new(happened)];
+        let meter = Meter::coarse();
+        if sim::stack::program_roles(&plan.settings).next().is_some() {
+            observers.push(Box::new(meter.clone()));
+        }
+        let (store, mut busy) = (program.store().optional(), None);
+        let run = |limits: Limits| {
+            let pace = Pace::new(program.common.quiet, plan, interrupted.cloned().zip(limits.stop.clone()));
+            let limits = Limits { trace, progress: Some(pace.progress.clone()), ..limits };
+            let report =
+                runner::run(plan, &program.stack, Options { store: Some(&store), observers, limits, until });
+            busy = pace.finish();
+            report
         };
         let report = within_memory(run, |report| report);
-        drop(pace);
         let report = report?;
         let sharing = measured.lock().expect("no observer panics").clone();
         let figures = seen.lock().expect("no observer panics").figures(plan, &report.busy_ns);
         let happened = recorded.lock().expect("no observer panics").clone();
-        Ok(Self { report, happened, sharing, figures })
+        Ok(Self { report, happened, sharing, figures, busy, free_computing: costs::warning(plan, &meter) })
+    }
+
+    /// Says how far the run got. It has no verdict, since laws judge whole runs.
+    fn interrupted(&self, program: &Program) -> Exit {
+        let folder = self.report.stored.as_ref().map(|stored| stored.folder.display().to_string());
+        if program.json() {
+            println!(
+                "{}",
+                json!({"v": 1, "type": "interrupted", "sim-ns": self.report.simulated_ns, "run": folder})
+            );
+        }
+        let busy = self.busy.as_ref().map(|busy| format!("; {busy}")).unwrap_or_default();
+        eprintln!("stopped after {} of simulated time{busy}", readable(self.report.simulated_ns));
+        if let Some(folder) = folder {
+            eprintln!("what happened until then: {} events {}", program.call(), reproduce::quoted(&folder));
+        }
+        Exit::Interrupted
     }
 
     pub(crate) fn shown<'a>(&'a self, reproduce: &'a Reproduce) -> Shown<'a> {
-        let Self { report, happened, sharing, figures } = self;
+        let Self { report, happened, sharing, figures, .. } = self;
         Shown { report, happened, sharing, figures: Some(figures), reproduce }
     }
 }

@@ -5,7 +5,9 @@
     reason = "people wait in real time, and get files"
 )]
 
-use crate::cli::ComposeArgs;
+mod costs;
+
+use crate::cli::{ComposeArgs, MergeArgs};
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
@@ -15,6 +17,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use import::Project;
 use render::terminal::Paint;
+use scenarios::fuzz::Shard;
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
@@ -26,9 +29,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use survive::answer::{Answer, Outcome};
 use survive::baseline;
+use survive::costs::Source;
 use survive::journal::Journal;
 use survive::question::Question;
 use survive::questions;
+use survive::shards::{self, About, Part};
 use survive::start::{Failure, Start};
 use survive::system::{self, System};
 
@@ -77,6 +82,12 @@ pub struct SurviveArgs {
     /// Judge by the rules in this file; if it doesn't exist, write what is learned there
     #[arg(long, value_name = "FILE")]
     pub rules: Option<PathBuf>,
+    /// Charge the CPU time in this profile, which is measured if it doesn't exist; `none`: computing is free [default: measured]
+    #[arg(long, value_name = "FILE")]
+    pub costs: Option<String>,
+    /// Ask part K of N of the questions; `merge` joins the stores of all parts
+    #[arg(long, value_name = "K/N")]
+    pub shard: Option<Shard>,
     /// The seed of all randomness
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
@@ -103,6 +114,8 @@ struct Described {
     unbuilt: Vec<String>,
     /// Why its application can't run, if only what serves it is left.
     missing_application: Option<String>,
+    /// Where its costs come from, and whether its load is only a guess.
+    costs: (Source, bool),
 }
 
 fn say(program: &Program, text: &str) {
@@ -126,7 +139,7 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
         );
         return Ok(Exit::NothingRan);
     }
-    make_folders(arguments)?;
+    make_folders(&files_of(arguments))?;
     run(program, arguments, described, before.as_deref())
 }
 
@@ -136,7 +149,7 @@ fn run(
     described: Described,
     before: Option<&[Answer]>,
 ) -> Result<Exit> {
-    let Described { plan, notes, unbuilt, .. } = described;
+    let Described { plan, notes, unbuilt, costs: (costs, is_guessed), .. } = described;
     let begun = Instant::now();
     let mut system = System {
         stack: &program.stack,
@@ -156,19 +169,16 @@ fn run(
     start.warnings.extend(
         unbuilt.iter().map(|name| format!("the build steps of {name} are skipped: `--build` runs them")),
     );
-    if let Some(path) = arguments.rules.as_ref().filter(|path| !path.exists()) {
-        let rules = start.rules.as_ref().context(
-            "`--rules` needs an OpenAPI description or a HAR file, and an operation with an effect",
-        )?;
-        std::fs::write(path, rules).with_context(|| format!("`{}` can't be written", path.display()))?;
-    }
+    write_rules(arguments, &start)?;
+    system.charge(&mut start, costs, is_guessed)?;
     let all = questions::questions(&system.plan, &system.idle, &start);
     let known = all.len();
-    let asked = chosen(all, questions::possible(&system.plan, Some(&start)), arguments, before);
+    let all = chosen(all, questions::possible(&system.plan, Some(&start)), arguments, before);
     ensure!(
-        !asked.is_empty() || arguments.only.is_empty(),
+        !all.is_empty() || arguments.only.is_empty(),
         "no question has these words; `--list --all` shows those that need no run"
     );
+    let asked = shards::share(&all, arguments.shard.unwrap_or_default());
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
     let journal = Journal::of(&program.common.store, &system.plan, &asked);
@@ -178,19 +188,19 @@ fn run(
     let mut answers = Vec::from_iter(start.answer());
     let questions = answers.len() + asked.len();
     answers.extend(ask(program, &system, &asked, &start, &journal)?);
-    let survey = Survey {
-        plan: &system.plan,
-        start: &start,
-        answers: &answers,
-        before,
+    let about = About {
+        before: before.map(<[Answer]>::to_vec),
         notes,
-        questions,
-        rare: if arguments.only.is_empty() { known - asked.len() } else { 0 },
+        rare: if arguments.only.is_empty() { known - all.len() } else { 0 },
         seconds: begun.elapsed().as_secs(),
-        call: call(program),
         again: again(program, arguments),
     };
-    show(program, arguments, &survey)?;
+    if let Some(shard) = arguments.shard {
+        Part::new(shard, &all, system.plan.clone(), start.clone(), answers.clone(), about.clone())
+            .keep(&system.store)?;
+    }
+    let survey = Survey::of(&system.plan, &start, &answers, questions, &about, call(program));
+    show(program, &files_of(arguments), &survey)?;
     if answers.len() == questions {
         journal.close();
     } else if system.stop.load(Ordering::Relaxed) {
@@ -199,7 +209,37 @@ fn run(
     } else {
         say(program, "the time limit is reached: the same command continues");
     }
-    Ok(judge(&survey))
+    // Other shards may have tested something.
+    Ok(judge(&survey, arguments.shard.is_none()))
+}
+
+fn write_rules(arguments: &SurviveArgs, start: &Start) -> Result<()> {
+    let Some(path) = arguments.rules.as_ref().filter(|path| !path.exists()) else { return Ok(()) };
+    let rules = start
+        .rules
+        .as_ref()
+        .context("`--rules` needs an OpenAPI description or a HAR file, and an operation with an effect")?;
+    std::fs::write(path, rules).with_context(|| format!("`{}` can't be written", path.display()))
+}
+
+/// `hogwash merge`, for the shards of a survey.
+pub(crate) fn merge(program: &Program, arguments: &MergeArgs, parts: Vec<Part>) -> Result<Exit> {
+    let whole = Part::join(parts, arguments.partial)?;
+    let files = files([&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html]);
+    make_folders(&files)?;
+    let survey = Survey::of(
+        &whole.plan,
+        &whole.start,
+        &whole.answers,
+        whole.questions(),
+        &whole.about,
+        program.call(),
+    );
+    show(program, &files, &survey)?;
+    let exit = judge(&survey, true);
+    let is_weak = whole.answers.len() < whole.questions()
+        || whole.answers.iter().any(|answer| answer.outcome == Outcome::Undecided);
+    Ok(if exit == Exit::Success && arguments.strict && is_weak { Exit::Undecided } else { exit })
 }
 
 fn list(program: &Program, questions: Vec<Question>) {
@@ -209,7 +249,7 @@ fn list(program: &Program, questions: Vec<Question>) {
     }
 }
 
-fn show(program: &Program, arguments: &SurviveArgs, survey: &Survey<'_>) -> Result<()> {
+fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Result<()> {
     if program.json() {
         forms::findings(survey).into_iter().chain([forms::end(survey)]).for_each(|line| println!("{line}"));
     } else {
@@ -222,7 +262,7 @@ fn show(program: &Program, arguments: &SurviveArgs, survey: &Survey<'_>) -> Resu
             )
         );
     }
-    write_files(arguments, survey)
+    write_files(files, survey)
 }
 
 /// Asks what the journal doesn't have yet, and shows each answer when it comes.
@@ -261,6 +301,7 @@ fn ask(
 fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
+    let mut is_guessed = false;
     let scenario = if import::is_compose(path) {
         let mut project = Project::read(path, &arguments.compose.selection())?;
         project.notes.iter().for_each(|note| say(program, &format!("note: {note}")));
@@ -271,6 +312,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
         }
         let origin = project.scenario_path();
         let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
+        is_guessed = !project.has_rate();
         (notes, missing_application) = (project.notes, project.missing_application);
         Scenario::parse(text.as_bytes(), &origin.display().to_string(), stack)?
     } else if path.is_dir() && arguments.system.starts_with(['.', '/']) {
@@ -293,8 +335,9 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     {
         settings.extend(limit_ns.map(|limit_ns| (key.to_owned(), format!("{limit_ns}ns"))));
     }
+    let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
-    Ok(Described { plan: system::prepared(plan), notes, unbuilt, missing_application })
+    Ok(Described { plan: system::prepared(plan), notes, unbuilt, missing_application, costs })
 }
 
 /// The command that runs hogwash with this store.
@@ -319,6 +362,7 @@ fn again(program: &Program, arguments: &SurviveArgs) -> String {
     flags.extend(arguments.back_after.map(|back_ns| ("--back-after", sim::duration_text::format(back_ns))));
     flags.extend(arguments.errors_for.map(|most_ns| ("--errors-for", sim::duration_text::format(most_ns))));
     flags.extend(arguments.rules.iter().map(|path| ("--rules", path.display().to_string())));
+    flags.extend(arguments.costs.iter().map(|path| ("--costs", path.clone())));
     flags.extend((arguments.seed != 0).then(|| ("--seed", arguments.seed.to_string())));
     let flags: String = flags.iter().map(|(flag, value)| format!(" {flag} {}", quoted(value))).collect();
     format!("{} survive {}{flags}", call(program), quoted(&arguments.system))
@@ -404,39 +448,42 @@ fn read_baseline(path: &Path) -> Result<Vec<Answer>> {
 type Form = fn(&Survey<'_>) -> String;
 
 /// The files to write.
-fn files(arguments: &SurviveArgs) -> impl Iterator<Item = (&Path, Form)> {
-    let files: [(&Option<PathBuf>, Form); 4] = [
-        (&arguments.json, forms::json_lines),
-        (&arguments.markdown, markdown::markdown),
-        (&arguments.junit, forms::junit),
-        (&arguments.html, page::html),
-    ];
-    files.into_iter().filter_map(|(path, form)| Some((path.as_deref()?, form)))
+type Files<'a> = Vec<(&'a Path, Form)>;
+
+/// Those of the flags for JSON, Markdown, JUnit and HTML.
+fn files(paths: [&Option<PathBuf>; 4]) -> Files<'_> {
+    let forms: [Form; 4] = [forms::json_lines, markdown::markdown, forms::junit, page::html];
+    paths.into_iter().zip(forms).filter_map(|(path, form)| Some((path.as_deref()?, form))).collect()
+}
+
+fn files_of(arguments: &SurviveArgs) -> Files<'_> {
+    files([&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html])
 }
 
 /// Makes the folders of the files now, since an error after the survey would waste it.
-fn make_folders(arguments: &SurviveArgs) -> Result<()> {
-    files(arguments).try_for_each(|(path, _)| {
+fn make_folders(files: &Files<'_>) -> Result<()> {
+    files.iter().try_for_each(|(path, _)| {
         ensure!(!path.is_dir(), "`{}` is a folder: name a file", path.display());
         let made = path.parent().map_or(Ok(()), std::fs::create_dir_all);
         made.with_context(|| format!("`{}` can't be written", path.display()))
     })
 }
 
-fn write_files(arguments: &SurviveArgs, survey: &Survey<'_>) -> Result<()> {
-    files(arguments).try_for_each(|(path, form)| {
+fn write_files(files: &Files<'_>, survey: &Survey<'_>) -> Result<()> {
+    files.iter().try_for_each(|(path, form)| {
         std::fs::write(path, form(survey)).with_context(|| format!("`{}` can't be written", path.display()))
     })
 }
 
-fn judge(survey: &Survey<'_>) -> Exit {
+fn judge(survey: &Survey<'_>, is_whole: bool) -> Exit {
     survey.changes().iter().for_each(|line| eprintln!("{line}"));
     if survey.answers.iter().any(|answer| survey.fails(answer)) {
         Exit::Violation
-    } else if survey
-        .answers
-        .iter()
-        .all(|answer| answer.outcome.is_untested() || answer.outcome == Outcome::Undecided)
+    } else if is_whole
+        && survey
+            .answers
+            .iter()
+            .all(|answer| answer.outcome.is_untested() || answer.outcome == Outcome::Undecided)
     {
         eprintln!("error: no question was tested");
         Exit::NothingRan

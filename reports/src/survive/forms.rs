@@ -38,6 +38,7 @@ pub(crate) fn end(survey: &Survey<'_>) -> Value {
         "answers": survey.answers.len(), "survived": count(|outcome| outcome == Outcome::Survived),
         "failed": count(|outcome| outcome == Outcome::Failed), "not-tested": count(Outcome::is_untested),
         "findings": survey.findings().len(), "warnings": warnings, "seconds": survey.seconds,
+        "costs": survey.start.costs.profile.as_ref().map(|(profile, _)| profile),
         "notes": ([survey.changes(), warnings.clone(), survey.traffic(), survey.caveats()].concat())})
 }
 

@@ -69,6 +69,10 @@ pub(super) fn tried(tried: &Tried) -> String {
 
 /// The cells for [`COLUMNS`].
 pub(super) fn cells(answer: &Answer) -> [String; 4] {
+    if answer.capacity.is_some() {
+        let back = answer.waited_ns.map_or_else(|| "–".to_owned(), |_| back(answer));
+        return ["–".to_owned(), back, "–".to_owned(), saw(answer)];
+    }
     if answer.is_aimed {
         return [answer.data(), "–".to_owned(), "–".to_owned(), "–".to_owned()];
     }
@@ -92,6 +96,9 @@ fn outage(answer: &Answer) -> String {
 
 /// The errors that users saw during the longest outage.
 pub(super) fn saw(answer: &Answer) -> String {
+    if let Some(capacity) = &answer.capacity {
+        return capacity.to_string();
+    }
     let mut reasons: Vec<_> = answer.failed.iter().collect();
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
     let reasons: Vec<&str> = reasons.iter().take(2).map(|(why, _)| why.as_str()).collect();
@@ -143,7 +150,8 @@ pub(super) fn caveats(plan: &Plan, start: &Start, answers: &[Answer]) -> Vec<Str
             .map(|names| format!("nothing restarts {names}: after a stop or power loss, `back after` counts from a start by hand")),
         names(&|role| entrances.contains(&role.name) && role.nodes.len() > 1 && !role.is_store())
             .map(|names| format!("users ask each {names} in turn, without a load balancer that avoids a failed one")),
-        roles.iter().all(|role| role.is_program && role.start_ns.is_none()).then(|| {
+        start.costs.profile.as_ref().map(|(_, path)| format!("requests and restarts take the CPU time in {}", path.display())),
+        (!survive::costs::are_charged(plan) && roles.iter().all(|role| role.is_program && role.start_ns.is_none())).then(|| {
             "computing takes almost no simulated time: load can't exhaust a CPU, and programs start at once unless `--set ROLE.start=4s`"
                 .to_owned()
         }),

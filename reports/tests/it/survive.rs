@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 #![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
 
+mod capacity;
 mod findings;
 
 use serde_json::{Value, json};
@@ -42,6 +43,8 @@ fn survive(system: &str, folder: &Path, variables: &[(&str, &str)], arguments: &
         .args(["survive", system, "--jobs", "1", "--json", "answers.jsonl"])
         .args(arguments)
         .current_dir(folder);
+    // Measured costs differ between hosts, and these tests are about other things.
+    command.args(["--costs", "none"].into_iter().filter(|_| !arguments.contains(&"--costs")));
     // The system's Python starts faster than a version manager's.
     let path = format!("/usr/bin:{}", std::env::var("PATH").unwrap());
     let output = command.envs(variables.iter().copied()).env("PATH", path).output().unwrap();

@@ -34,6 +34,7 @@ fn calls(script: &str) -> Vec<Vec<String>> {
         ("$SLURM_ARRAY_TASK_COUNT", "64"),
         ("${SLURM_CPUS_PER_TASK:-1}", "2"),
         ("${SCENARIOS:-scenarios/}", "scenarios/"),
+        ("$SURVIVE", "compose.yaml"),
         ("$SEEDS", "1000000"),
         ("$STORE", "store"),
         ("$shard", "2"),
@@ -53,8 +54,8 @@ fn the_templates_are_yaml_and_their_commands_are_ours() {
     for (name, verbs) in [
         ("github.yml", ["fuzz", "merge"].as_slice()),
         ("gitlab.yml", &["fuzz", "merge"]),
-        ("kubernetes.yaml", &["fuzz"]),
-        ("slurm.sh", &["fuzz"]),
+        ("kubernetes.yaml", &["survive", "fuzz"]),
+        ("slurm.sh", &["survive", "fuzz"]),
     ] {
         let text = std::fs::read_to_string(templates().join(name)).unwrap();
         let scripts = if name.ends_with(".sh") {

@@ -52,6 +52,8 @@ pub(super) struct Deployment {
     pub(super) is_restarted: bool,
     pub(super) replicas: u64,
     pub(super) cores: Option<u64>,
+    /// Its CPU limit, if that isn't a whole number of cores.
+    pub(super) cpus: Option<f64>,
     /// As a scenario writes it.
     pub(super) memory: Option<String>,
     /// It runs only with one of these profiles; with any if there are none.

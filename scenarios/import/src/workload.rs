@@ -12,6 +12,13 @@ const FRONTS: [&str; 7] = ["proxy", "gateway", "api", "backend", "web", "app", "
 /// Requests per second to each store.
 const RATE: usize = 10;
 
+impl Project {
+    /// Whether the file says how many requests its users send. Otherwise that is a guess.
+    pub fn has_rate(&self) -> bool {
+        self.workload.iter().any(|(key, _)| key == "rate")
+    }
+}
+
 /// The keys of `[workload]`, each with its value in TOML and a comment.
 pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     let mut keys = Vec::new();

@@ -43,6 +43,7 @@ fn write_service(text: &mut String, service: &Service, all: &[Service], folder: 
         (service.deployment.replicas != 1).then(|| ("count", service.deployment.replicas.to_string())),
     );
     keys.extend(service.deployment.cores.map(|cores| ("cores", cores.to_string())));
+    keys.extend(service.deployment.cpus.map(|cpus| ("cpus", format!("{cpus}"))));
     keys.extend(service.deployment.memory.as_deref().map(|memory| ("memory", quoted(memory))));
     let aliases: Vec<&String> =
         service.aliases.iter().filter(|alias| all.iter().all(|other| other.role() != **alias)).collect();

@@ -24,6 +24,11 @@ impl Default for Shard {
 }
 
 impl Shard {
+    /// Its number, and the number of all shards.
+    pub fn numbers(self) -> (u64, u64) {
+        (self.part, self.of)
+    }
+
     /// Its number of runs.
     pub(super) fn runs(self, of_all: u64) -> u64 {
         of_all / self.of + u64::from(of_all % self.of >= self.part)

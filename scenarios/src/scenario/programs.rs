@@ -89,6 +89,7 @@ pub(super) fn checked(section: &Section<'_>, key: &str, setting: &Setting) -> Op
 pub(super) fn of_file(setting: &Setting, text: String, log: &Log) -> String {
     match setting.name {
         FILES | ANSWERS => log.path_of(&text),
+        crate::costs::COSTS if text != crate::costs::NONE => log.path_of(&text),
         name if OF_FILES.contains(&name) && !text.is_empty() => log.path_of(&text),
         IMAGE => {
             // Not any folder: sources are often in one that is called like their image.
@@ -119,6 +120,7 @@ fn plain(value: &DeValue<'_>) -> Result<String, Wrong> {
     match value {
         DeValue::Boolean(flag) => Ok(flag.to_string()),
         DeValue::Integer(number) if number.radix() == 10 => Ok(number.as_str().to_owned()),
+        DeValue::Float(number) => Ok(number.as_str().to_owned()),
         other => value::text(other),
     }
 }
@@ -132,7 +134,7 @@ fn word(value: &DeValue<'_>) -> Result<String, Wrong> {
 fn assignments(table: &toml::de::DeTable<'_>) -> Result<String, Wrong> {
     let one = |(name, value): (&Spanned<_>, &Spanned<DeValue<'_>>)| {
         let name: &std::borrow::Cow<'_, str> = name.get_ref();
-        Ok(format!("{name}={}", quoted(&word(value.get_ref())?)))
+        Ok(format!("{}={}", quoted(name), quoted(&word(value.get_ref())?)))
     };
     Ok(table.iter().map(one).collect::<Result<Vec<_>, Wrong>>()?.join(" "))
 }

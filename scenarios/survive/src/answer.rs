@@ -124,6 +124,9 @@ pub struct Answer {
     pub failed: BTreeMap<String, usize>,
     /// Whether users had to log in again.
     pub is_logged_out: bool,
+    /// The loads that the system bears, if the question is about that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub capacity: Option<crate::capacity::Capacity>,
     /// The targets that it missed, each with its cause.
     pub symptoms: Vec<Symptom>,
     /// All that explains the outcome, in sentences.
@@ -281,6 +284,9 @@ impl Answer {
 
     /// The answer in one sentence.
     pub fn brief(&self) -> String {
+        if let Some(capacity) = &self.capacity {
+            return capacity.to_string();
+        }
         let back = self.recovery();
         let outage = self.outage.filter(|_| self.is_out_too_long).map(|outage| {
             format!(", {} % of requests fail for {}", outage.failed_percent(), seconds(outage.length_ns))

@@ -4,6 +4,7 @@ mod aimed;
 mod alone;
 
 use super::answer::{Answer, Outcome};
+use super::capacity::Study;
 use super::cause::Case;
 use super::question::{Kind, Question, Spare};
 use super::roles::{self, Role};
@@ -44,6 +45,7 @@ struct Work<'a> {
     start: &'a Start,
     roles: Vec<Role>,
     targets: Targets,
+    study: Study<'a>,
     questions: &'a [Question],
     on: &'a (dyn Fn(&Answer) + Sync),
     state: Mutex<State>,
@@ -68,6 +70,7 @@ impl System<'_> {
             start,
             roles: roles::serving(&self.plan, &self.idle),
             targets: Targets::of(&self.plan),
+            study: Study::new(self, start),
             questions,
             on,
             state: Mutex::new(State { jobs: jobs(questions, open), open: 0, answers: known, error: None }),
@@ -114,7 +117,7 @@ fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
 }
 
 /// Marks failures whose parts are survived alone. A loss that one part causes doesn't hide an outage that needs all.
-fn together(questions: &[Question], answers: &mut [Answer]) {
+pub(crate) fn together(questions: &[Question], answers: &mut [Answer]) {
     let alone = answers.to_vec();
     for answer in answers.iter_mut().filter(|answer| answer.has_failed()) {
         let question = questions.iter().find(|question| question.id == answer.id);
@@ -256,6 +259,10 @@ impl Work<'_> {
 
     /// Asks one question in a run of its own. `before` is its answer in a shared run.
     fn alone(&self, index: usize, before: Option<&Answer>) -> Result<()> {
+        if let Some(answer) = self.study.answer(&self.questions[index])? {
+            self.answered(answer);
+            return Ok(());
+        }
         let (seen, answer) = self.examine(&self.questions[index], before)?;
         match answer.outcome {
             Outcome::Failed | Outcome::Undecided => self.answered(answer),

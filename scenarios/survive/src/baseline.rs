@@ -16,6 +16,12 @@ pub fn read(text: &str) -> Result<Vec<Answer>> {
     Ok(answers)
 }
 
+/// The cost profile of the survey that wrote `text`, if it had one.
+pub fn costs(text: &str) -> Option<scenarios::costs::Profile> {
+    let mut values = text.lines().rev().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    serde_json::from_value(values.find(|value| value["type"] == "survive-finished")?["costs"].take()).ok()
+}
+
 /// Whether `answer` is a failure that is new, breaks a law in a new way, loses data of another store, has a new outage, or no
 /// longer recovers.
 pub fn is_worse(before: &[Answer], answer: &Answer) -> bool {

@@ -48,6 +48,11 @@ pub enum Cause {
         /// What it logs, without numbers.
         pattern: String,
     },
+    /// An overload sustains itself, at a load that the system serves otherwise.
+    Overload {
+        /// What sustains it.
+        by: crate::capacity::Loop,
+    },
     /// Users aren't served without a part that they should do without.
     Outage {
         /// The part's role.
@@ -86,6 +91,7 @@ impl Cause {
             Self::Stuck { role, .. } if role.is_empty() => "stuck".to_owned(),
             Self::Stuck { role, pattern } => format!("stuck:{role}:{pattern}"),
             Self::Outage { role, .. } => format!("outage:{role}"),
+            Self::Overload { by } => format!("overload:{}", by.key()),
             Self::LongOutage => "long-outage".to_owned(),
             Self::NoRestart { .. } => "no-restart".to_owned(),
             Self::NotDurable { role } => format!("not-durable:{role}"),

@@ -121,6 +121,7 @@ fn describe(sign: &Sign<'_>, roles: &str) -> (Class, String) {
         Cause::Stuck { .. } => {
             (Class::NoRecovery, "Requests keep failing after the fault is over".to_owned())
         }
+        Cause::Overload { by } => (Class::NoRecovery, by.headline()),
         Cause::Outage { role, spare } => {
             let without = match spare {
                 Spare::Cache => format!("without {role}, which is only a cache"),
@@ -143,6 +144,7 @@ fn extent(Sign { answer, broken, symptom }: &Sign<'_>) -> String {
     match (&symptom.cause, broken) {
         (_, Some(Broken { count, of: of @ 1.., .. })) => format!("{count} of {of}"),
         (Cause::Law { .. }, _) => String::new(),
+        (Cause::Overload { .. }, _) => answer.brief(),
         (Cause::Lost { .. } | Cause::NotDurable { .. } | Cause::OneDisk { .. }, _) => answer.data(),
         (Cause::Outage { .. } | Cause::LongOutage, _) => answer.outage.map_or_else(String::new, |outage| {
             format!("{} % of requests for {}", outage.failed_percent(), seconds(outage.length_ns))

@@ -23,6 +23,13 @@ impl Journal {
         Self { path: store.join("survive").join(format!("{name}.jsonl")) }
     }
 
+    /// Whether a survey of `plan` was interrupted.
+    pub(crate) fn is_open(store: &Path, plan: &Plan) -> bool {
+        let start = plan_digest(plan);
+        let mut files = store.join("survive").read_dir().into_iter().flatten().flatten();
+        files.any(|file| file.file_name().to_string_lossy().starts_with(&start[..16]))
+    }
+
     /// The answers so far.
     pub fn answers(&self) -> Vec<Answer> {
         let text = fs::read_to_string(&self.path).unwrap_or_default();

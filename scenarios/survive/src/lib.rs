@@ -8,8 +8,10 @@
 pub mod answer;
 mod ask;
 pub mod baseline;
+pub mod capacity;
 pub mod cause;
 mod certificates;
+pub mod costs;
 pub mod finding;
 pub mod journal;
 mod logs;
@@ -19,6 +21,7 @@ pub mod roles;
 mod rounds;
 mod safeguards;
 mod seen;
+pub mod shards;
 pub mod start;
 pub mod stores;
 pub mod system;

@@ -83,6 +83,14 @@ kinds! {
     BadConfig "bad-config" Other,
     /// A certificate has expired.
     ExpiredCertificate "expired-certificate" Other,
+    /// The load rises until the system is saturated.
+    Capacity "capacity" Other,
+    /// Under a high load, the busiest role stalls.
+    LoadedStall "loaded-stall" Other,
+    /// Under a high load, the application and its caches restart.
+    LoadedRestart "loaded-restart" Other,
+    /// Under a high load, a replica is gone.
+    LoadedLoss "loaded-replica-loss" Other,
     /// A link is slow.
     Delay "delay" Other,
     /// A role restarts while names can't be resolved.

@@ -14,6 +14,7 @@ use anyhow::Result;
 use learn::Learning;
 use programs::clients::{FAILING_PAGES, LANDING_PAGE};
 use programs::effects::Aim;
+use serde::{Deserialize, Serialize};
 use sim::history::{Fact, FailureKind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +26,8 @@ const START_NS: u64 = 90 * SECOND_NS;
 const GUESSES: [&str; 2] = ["workload.fields", "workload.paths"];
 
 /// A system that serves.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
 pub struct Start {
     /// When it is ready for users.
     pub ready_ns: u64,
@@ -36,6 +38,7 @@ pub struct Start {
     /// The same as a file that a team can keep.
     pub rules: Option<String>,
     /// What users can try with single requests.
+    #[serde(skip)]
     pub(crate) aims: Vec<Aim>,
     /// What doesn't work without faults.
     pub warnings: Vec<String>,
@@ -47,6 +50,8 @@ pub struct Start {
     pub usage: Usage,
     /// The application's roles that nobody connects to: they fetch their work.
     pub workers: BTreeSet<String>,
+    /// What computing costs.
+    pub costs: crate::costs::Costs,
 }
 
 impl Start {

@@ -141,6 +141,7 @@ impl System<'_> {
         plan: &Plan,
         slots: Vec<Slot>,
         traffic: Traffic,
+        meter: programs::costs::Meter,
     ) -> Result<(Watching, Traffic)> {
         let watching = Arc::new(Mutex::new(Watching::new(plan, slots, &self.idle, Arc::default())));
         let traffic = Arc::new(Mutex::new(traffic));
@@ -148,14 +149,15 @@ impl System<'_> {
         let listener =
             move |at_ns, activity| heard.lock().unwrap_or_else(PoisonError::into_inner).hear(at_ns, activity);
         self.limited(&Arc::default(), |limits| {
-            let watcher = Box::new(Watcher(watching.clone()));
-            world::run_heard(plan, self.stack.clone(), None, vec![watcher], limits, Some(Box::new(listener)))
+            let observers: Vec<Box<dyn sim::history::Observer>> =
+                vec![Box::new(Watcher(watching.clone())), Box::new(meter)];
+            world::run_heard(plan, self.stack.clone(), None, observers, limits, Some(Box::new(listener)))
         })??;
         Ok((unshared(watching), unshared(traffic)))
     }
 
     /// Calls `run` with the limits of a run, which also ends when `stop` is set.
-    fn limited<T>(&self, stop: &Arc<AtomicBool>, run: impl FnOnce(Limits) -> T) -> Result<T> {
+    pub(crate) fn limited<T>(&self, stop: &Arc<AtomicBool>, run: impl FnOnce(Limits) -> T) -> Result<T> {
         let limits = Limits { stop: Some(stop.clone()), polls: Some(POLLS), ..Limits::default() };
         let over = AtomicBool::new(false);
         let result = std::thread::scope(|scope| {
@@ -181,7 +183,7 @@ impl System<'_> {
 }
 
 /// The value that a run has filled.
-fn unshared<T>(shared: Arc<Mutex<T>>) -> T {
+pub(crate) fn unshared<T>(shared: Arc<Mutex<T>>) -> T {
     Arc::into_inner(shared).expect("the run is over").into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -17,7 +17,7 @@ const BUSIER_LEAST: usize = 4;
 const SETTLE_NS: u64 = 2 * SECOND_NS;
 
 /// The roles and links that the application's requests depend on.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Usage {
     /// The names of the roles.
     pub roles: BTreeSet<String>,

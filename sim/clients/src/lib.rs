@@ -23,6 +23,7 @@ mod pool;
 mod postgres;
 pub mod query;
 mod redis;
+pub mod restraint;
 mod session;
 mod settings;
 mod trouble;

@@ -13,8 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The delay before the first retry, which doubles each time.
-const PAUSE: Duration = Duration::from_millis(50);
+/// The delay before a retry doubles up to this.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// One of this many writes is a deletion, where the service has them.
 const DELETES_ONE_IN: u32 = 5;
@@ -166,7 +165,8 @@ impl Caller {
 
     /// Retries until there is an answer, and records the outcome.
     async fn ask(&self, id: Id, ask: &Ask, retries: u32, mut rng: Stream) -> bool {
-        let mut pause = PAUSE;
+        let Settings { backoff: mut pause, restraint, .. } = self.settings;
+        restraint.earn();
         let (mut noted, mut last) = (String::new(), None);
         // Whether the operation may still take effect, and whether that was recorded.
         let (mut in_doubt, mut is_recorded) = (false, false);
@@ -199,10 +199,11 @@ impl Caller {
                 }
                 Err(Trouble::Unavailable(_) | Trouble::Refused { .. }) => {}
             }
-            if attempt <= retries {
-                sleep(pause.mul_f64(0.5 + rng.unit())).await;
-                pause = (pause * 2).min(PAUSE_MAX);
+            if attempt > retries || id.client() != LAST_CLIENT && !restraint.may_retry() {
+                break;
             }
+            sleep(pause.mul_f64(0.5 + rng.unit())).await;
+            pause = (pause * 2).min(PAUSE_MAX).max(pause);
         }
         if let Some(trouble) = last {
             record(trouble.fact(id, Then::GiveUp));
@@ -220,6 +221,7 @@ impl Caller {
         rng: &mut Stream,
     ) -> Result<Digest, Trouble> {
         let settings = &self.settings;
+        let _admitted = settings.restraint.admit()?;
         let anywhere = matches!(ask, Ask::Read { .. }) && settings.read_anywhere;
         let count = settings.targets.len();
         let index = if anywhere {

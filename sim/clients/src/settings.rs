@@ -1,6 +1,7 @@
 //! Settings of the clients.
 
 use super::Protocol;
+use super::restraint::{BACKOFF, IN_FLIGHT, RETRY_BUDGET, Restraint};
 use sim::plan::NodePlan;
 use sim::stack::{Deployment, RUN, Setting, SettingKind};
 use std::collections::BTreeMap;
@@ -49,6 +50,25 @@ pub const SETTINGS: &[Setting] = &[
     ),
     duration("workload.timeout", "1s", "the timeout for a connection and an answer"),
     number("workload.retries", "3", 0, 1_000, "the number of retries"),
+    duration(
+        BACKOFF,
+        "50ms",
+        "the mean delay before the first retry, which doubles up to 2 s or its own length",
+    ),
+    number(
+        RETRY_BUDGET,
+        "0",
+        0,
+        1_000,
+        "retries as a share of all requests, in percent, beyond the first ten; 0: no limit",
+    ),
+    number(
+        IN_FLIGHT,
+        "0",
+        0,
+        1_000_000,
+        "the number of concurrent requests from which a gateway sheds more with 503; 0: no limit",
+    ),
     number("workload.pool", "4", 1, 10_000, "the connections per client, and so its concurrent operations"),
     number("workload.value-bytes", "32", 32, 16_777_216, "the length of values"),
     duration("workload.converge", "15s", "how long replicas may differ after the faults"),
@@ -173,6 +193,8 @@ pub(super) struct Settings {
     pub(super) is_in_turn: bool,
     pub(super) timeout: Duration,
     pub(super) retries: u32,
+    pub(super) backoff: Duration,
+    pub(super) restraint: Restraint,
     pub(super) pool: usize,
     pub(super) value_bytes: usize,
     pub(super) converge: Duration,
@@ -283,6 +305,7 @@ impl Settings {
             protocol,
             store: format!("{role}/"),
             is_beside: true,
+            restraint: Restraint::default(),
             replicas: targets.clone(),
             targets,
             read_anywhere: false,
@@ -338,6 +361,8 @@ impl Settings {
             read_anywhere: deployment.setting("workload.read-from") == "any",
             timeout: deployment.duration("workload.timeout"),
             retries: u32::try_from(whole("workload.retries")).unwrap_or(u32::MAX),
+            backoff: deployment.duration(BACKOFF),
+            restraint: Restraint { retry_percent: whole(RETRY_BUDGET), in_flight: whole(IN_FLIGHT) },
             pool: usize::try_from(whole("workload.pool")).unwrap_or(usize::MAX),
             value_bytes: usize::try_from(whole("workload.value-bytes")).unwrap_or(usize::MAX),
             converge: deployment.duration("workload.converge"),

@@ -7,6 +7,7 @@
 
 #[cfg(not(live))]
 pub mod aliases;
+pub mod cost;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 mod elsewhere;
 #[cfg(not(live))]
@@ -55,6 +56,8 @@ pub struct Program {
     pub folder: Option<String>,
     /// The number of the signal that asks it to stop; by default SIGTERM.
     pub stop_signal: Option<i32>,
+    /// What its computing costs; by default nothing.
+    pub computing: Option<cost::Computing>,
     /// What its disk keeps at a power loss; by default as ext4.
     #[cfg(not(live))]
     pub file_system: Option<FileSystem>,

@@ -4,6 +4,7 @@
 //! thread run until its next system call, and [answers](answer) that as Linux would in this world.
 
 mod answer;
+mod cost;
 mod disk;
 mod errno;
 mod here;
@@ -78,6 +79,7 @@ async fn live(
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     let running = Running(host.clone());
+    host.costs.start().await;
     let first = launch::launch(&host, &program, &executable)?;
     host.begin_thread(first);
     let _watching = sim::task::spawn(Here::new(footprint::watch_limit(Rc::downgrade(&host))));

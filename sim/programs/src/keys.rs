@@ -57,9 +57,30 @@ pub(crate) const PROGRAM: &[Setting] = &[
     ),
     Setting {
         name: "start",
-        why: "how long each start takes, since computing takes no simulated time",
+        why: "how long each start takes; it replaces the measured time",
         default: "0s",
         kind: SettingKind::Duration,
+    },
+    text(
+        crate::costs::COST,
+        "the CPU time of each answer, such as `20ms`, or a table of times by kind of request; without it, computing is free",
+    ),
+    text(
+        crate::costs::CPUS,
+        "with costs: its CPU limit in cores, such as 0.5, which is enforced every 100 ms",
+    ),
+    text(
+        crate::LIVENESS,
+        "the port and path of a liveness probe, such as `8080/health`; a port alone must only accept a connection",
+    ),
+    duration("liveness-after", "0s", "the time from each start until probes begin"),
+    duration("liveness-every", "10s", "the time between probes"),
+    duration("liveness-timeout", "1s", "the time for which a probe waits"),
+    Setting {
+        name: "liveness-failures",
+        why: "the number of failed probes in a row after which the process is killed",
+        default: "3",
+        kind: SettingKind::Number { least: 1, most: 1_000 },
     },
     Setting {
         name: "ready",
@@ -96,6 +117,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
     text("bad-env", "a bad configuration: variables that replace those of `env`"),
     text("bad-during", "when a process that starts gets `bad-env`, such as `20s..50s`"),
 ];
+
+const fn duration(name: &'static str, default: &'static str, why: &'static str) -> Setting {
+    Setting { name, why, default, kind: SettingKind::Duration }
+}
 
 const fn text(name: &'static str, why: &'static str) -> Setting {
     Setting { name, why, default: "", kind: SettingKind::Text }

@@ -7,6 +7,8 @@ pub mod catalog;
 #[cfg(not(live))]
 mod command;
 #[cfg(not(live))]
+pub mod costs;
+#[cfg(not(live))]
 mod facts;
 #[cfg(not(live))]
 mod health;
@@ -16,6 +18,8 @@ pub mod images;
 mod keys;
 #[cfg(not(live))]
 mod lessons;
+#[cfg(not(live))]
+mod liveness;
 pub mod packages;
 #[cfg(not(live))]
 mod rollout;
@@ -32,5 +36,7 @@ pub use effects;
 #[cfg(not(live))]
 pub use linux::FileSystem;
 pub use linux::{End, Line, Program, Refusal, check, run, supported};
+#[cfg(not(live))]
+pub use liveness::LIVENESS;
 #[cfg(not(live))]
 pub use stack::{Alone, Hosting};

@@ -66,8 +66,14 @@ pub struct Hosting<S> {
 impl<S: Stack> Hosting<S> {
     /// Adds programs to `own`. They are searched in `folders` before the machine's `PATH`.
     pub fn new(own: S, folders: Vec<PathBuf>) -> Self {
-        let settings: Vec<Setting> =
-            own.settings().iter().chain(clients::SETTINGS).chain(effects::SETTINGS).copied().collect();
+        let settings: Vec<Setting> = own
+            .settings()
+            .iter()
+            .chain(clients::SETTINGS)
+            .chain(effects::SETTINGS)
+            .chain(crate::costs::SETTINGS)
+            .copied()
+            .collect();
         // Leaked once per stack, and a process has one stack.
         Self { own, settings: settings.leak(), folders }
     }

@@ -18,6 +18,8 @@ pub struct Limits {
     pub fresh_chance: Vec<FreshChance>,
     /// Whether to trace every random draw with its task: see [`trace`](crate::trace).
     pub trace: bool,
+    /// Lets other threads see how far the run is.
+    pub progress: Option<super::watch::Progress>,
 }
 
 /// Reseeds randomness from a moment on; until then the run is unchanged.

@@ -11,7 +11,7 @@ use std::convert::Infallible;
 use std::io::Write as _;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
@@ -104,8 +104,28 @@ pub(crate) struct Watch {
     nodes: Vec<String>,
 }
 
+/// How far one run is, for other threads: see [`Limits::progress`](super::limits::Limits::progress).
+#[derive(Clone, Default)]
+pub struct Progress(Arc<Shared>);
+
+impl Progress {
+    /// The simulated time in nanoseconds, and the node whose task was polled last; `None` while the run is being prepared.
+    pub fn now(&self) -> Option<(u64, NodeIndex)> {
+        let Shared { at_work, now_ns, has_begun, .. } = &*self.0;
+        let node = NodeIndex((at_work.load(Ordering::Relaxed) >> 32) as u32);
+        has_begun.load(Ordering::Relaxed).then(|| (now_ns.load(Ordering::Relaxed), node))
+    }
+}
+
+impl std::fmt::Debug for Progress {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_tuple("Progress").field(&self.now()).finish()
+    }
+}
+
 #[derive(Default)]
 struct Shared {
+    has_begun: AtomicBool,
     at_work: AtomicU64,
     beats: AtomicU64,
     now_ns: AtomicU64,
@@ -123,8 +143,7 @@ struct Usage {
 }
 
 /// The two sides of a watch over a run of `plan`.
-pub(crate) fn new(plan: &Plan) -> (Pulse, Watch) {
-    let shared = Arc::new(Shared::default());
+pub(crate) fn new(plan: &Plan, Progress(shared): Progress) -> (Pulse, Watch) {
     let (alive, ended) = mpsc::channel();
     let run = format!("seed {} of {}", plan.seed, plan.scenario);
     let nodes = plan.nodes.iter().map(|node| node.name.clone()).collect();
@@ -137,6 +156,7 @@ impl Pulse {
         if let Ok(thread) = std::fs::read_link("/proc/thread-self") {
             let _ = self.shared.schedstat.set(Path::new("/proc").join(thread).join("schedstat"));
         }
+        self.shared.has_begun.store(true, Ordering::Relaxed);
         ORIGINS.set(Origins { numbers: BTreeMap::new(), names: Some(self.shared.names.clone()) });
     }
 

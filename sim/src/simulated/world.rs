@@ -4,6 +4,7 @@ pub use super::activity::{Activity, Listener};
 pub use super::block_on::block_on;
 pub use super::limits::{CutOff, FreshChance, Limits};
 pub use super::open_world::{Interruption, OpenWorld, WorldId};
+pub use super::watch::Progress;
 
 use super::kernel::{self, Kernel};
 use super::limits::Budget;
@@ -100,7 +101,7 @@ pub fn run_heard(
     let mut deployment = Deployment::new(stack.as_ref(), plan.nodes.clone(), &plan.settings)?;
     let prepared = stack.prepare(&plan, &deployment, limits.stop.as_ref());
     deployment.prepared = prepared.map(|prepared| Arc::new(std::panic::AssertUnwindSafe(prepared)));
-    let (pulse, watch) = watch::new(&plan);
+    let (pulse, watch) = watch::new(&plan, limits.progress.clone().unwrap_or_default());
     let thread = std::thread::Builder::new()
         .name(format!("world-{}", plan.seed))
         .stack_size(8 << 20)

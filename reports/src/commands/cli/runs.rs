@@ -21,6 +21,9 @@ pub struct RunArgs {
     /// The longest outage that users may see, such as 5s [default: 10s, if only redundant programs fail]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub errors_for: Option<u64>,
+    /// Charge programs the CPU time in this profile, which is measured if it doesn't exist; `none`: computing is free
+    #[arg(long, value_name = "FILE")]
+    pub costs: Option<String>,
     /// Stop at the first violation that the scenario doesn't expect
     #[arg(long, conflicts_with = "check_determinism")]
     pub until_broken: bool,
@@ -117,7 +120,7 @@ pub struct FuzzArgs {
 /// `merge`.
 #[derive(Debug, Args)]
 pub struct MergeArgs {
-    /// The folders that `fuzz --store DIR` wrote, or the URLs of `--publish`, one or more shards in each
+    /// The folders that `fuzz` or `survive` wrote with `--store DIR`, or the URLs of `--publish`, one or more shards in each
     #[arg(required = true, value_name = "DIR|URL")]
     pub stores: Vec<String>,
     /// The batch, if there are several: the start of its name
@@ -129,6 +132,15 @@ pub struct MergeArgs {
     /// Write a JUnit file with a case for each run
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
+    /// For a survey: write its findings and answers as JSON lines
+    #[arg(long, value_name = "FILE")]
+    pub json: Option<PathBuf>,
+    /// For a survey: write a table for a pull request
+    #[arg(long, value_name = "FILE")]
+    pub markdown: Option<PathBuf>,
+    /// For a survey: write an HTML page
+    #[arg(long, value_name = "FILE")]
+    pub html: Option<PathBuf>,
     /// Fail (exit 1) if a coverage mark of the service was never reached
     #[arg(long)]
     pub require_coverage: bool,

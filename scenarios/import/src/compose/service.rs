@@ -141,6 +141,7 @@ fn deployment(service: &Value) -> Result<Deployment> {
             .context("`replicas` isn't a number")?,
         // A limit of 0 is none.
         cores: cores.filter(|cores| *cores > 0.0).map(whole),
+        cpus: cores.filter(|cores| *cores >= 0.001 && cores.fract() > 0.0),
         memory: either(&["resources", "limits", "memory"], "mem_limit").and_then(|memory| bytes(&memory)),
         profiles: service.get("profiles").map(texts).unwrap_or_default(),
         own: own_keys(service),

@@ -57,7 +57,7 @@ impl Work<'_> {
     }
 
     fn try_aims(&self, indexes: &[usize], is_stored: bool) -> Result<(Watching, Option<String>)> {
-        let mut plan = self.system.plan.clone();
+        let mut plan = crate::costs::without(&self.system.plan);
         let ids: Vec<&str> = indexes.iter().map(|index| self.questions[*index].id.as_str()).collect();
         plan.settings.insert(effects::AIMS.to_owned(), ids.join("\n"));
         (plan.duration_ns, plan.workload.rate_per_s) = (effects::SCRIPT_NS, 0.0);

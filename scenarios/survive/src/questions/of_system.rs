@@ -44,6 +44,7 @@ pub(super) fn all(layout: &Layout<'_>) -> Vec<Question> {
         all.push(Question { load: 10, ..ask(Kind::Burst, "10 times the load for 5 s").lasting(5) });
     }
     all.push(little_cpu(layout, nodes));
+    all.extend(crate::capacity::questions(plan, layout.roles));
     all
 }
 
@@ -80,7 +81,7 @@ fn domains(layout: &Layout<'_>, all: &[String]) -> Vec<Question> {
     questions
 }
 
-/// Computing takes programs almost no simulated time, so they also stall as under a CPU quota: for 90 ms of each 100.
+/// Where computing is free, programs stall instead, as under a CPU quota: for 90 ms of each 100.
 fn little_cpu(layout: &Layout<'_>, nodes: Vec<String>) -> Question {
     const PERIOD_NS: u64 = SECOND_NS / 10;
     let slow = Inject::SlowCpu(SlowCpu { nodes, factor: 10.0 });
@@ -94,7 +95,7 @@ fn little_cpu(layout: &Layout<'_>, nodes: Vec<String>) -> Question {
         inject: Inject::Pause(On { nodes: nodes.clone() }),
         supervised: None,
     };
-    if !nodes.is_empty() {
+    if !nodes.is_empty() && !crate::costs::are_charged(layout.plan) {
         question.harms.extend((0..question.length_ns / PERIOD_NS).map(stall));
     }
     question

@@ -2,6 +2,7 @@
 
 use super::Start;
 use crate::answer::Broken;
+use crate::costs::Measured;
 use crate::logs::{Ending, Repeated, short};
 use crate::roles::{self, Role};
 use crate::seen::Watching;
@@ -11,6 +12,7 @@ use crate::timetable::Slot;
 use crate::usage::{Traffic, Usage};
 use anyhow::Result;
 use invariants::outage::Window;
+use programs::costs::Meter;
 
 /// The name of what is broken without faults, in place of a law's.
 const LAW: &str = "start";
@@ -25,10 +27,13 @@ impl System<'_> {
         let slot =
             |from_ns, to_ns| Slot { window: Window { from_ns, healed_ns: from_ns, to_ns }, fault: None };
         let slots = vec![slot(0, busy.start), slot(busy.start, busy.end)];
-        let (watching, traffic) = self.listen(&plan, slots, traffic)?;
+        let meter = Meter::detailed();
+        let (watching, traffic) = self.listen(&plan, slots, traffic, meter.clone())?;
         self.note_endings(&watching, start);
         let seen = watching.finish();
         let (quiet, busy) = (&seen[0], &seen[1]);
+        start.costs.measured =
+            Measured { measurement: meter.finish(&plan), busy: traffic.busy(), requests: busy.sent };
         let roles = roles::serving(&self.plan, &self.idle);
         start.links = traffic.links(&roles);
         start.usage = if quiet.sent > 0 || busy.sent == 0 {

@@ -38,7 +38,8 @@ pub mod notice {
     pub const PERFORMED: i64 = 10_002;
     /// Whether the process or thread for a reserved slot was started: `(slot, its id on the machine)`.
     pub const STARTED: i64 = 10_003;
-    /// The program has read the clock many times, or made many other calls without a hand-over: `(number of these)`.
+    /// The program has read the clock many times, or made many other calls without a hand-over: `(number of these calls,
+    /// nanoseconds that its loop has taken)`.
     pub const LOOKED: i64 = 10_004;
     /// The program waits in a loop without calls.
     pub const SPINS: i64 = 10_006;
@@ -77,6 +78,31 @@ pub struct Raised {
     pub value: u64,
 }
 
+/// A place at which a thread reads the clock.
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub struct Site {
+    /// The stack pointer there, which tells callers apart.
+    pub depth: u64,
+    /// Number of its reads since the thread's last system call.
+    pub row: u32,
+    /// Measures its reads since the thread last did anything but compute.
+    pub rounds: u32,
+    /// Whether it was ever part of a loop.
+    pub is_loop: u32,
+}
+
+/// How a thread has read the clock.
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub struct Reads {
+    /// The latest places, and the index of the next one to replace.
+    pub sites: [Site; 8],
+    pub next: u32,
+    /// Time that its loop has taken, and that the world doesn't know of yet.
+    pub owed_ns: u64,
+}
+
 /// A thread's slot.
 #[repr(C)]
 pub struct Slot {
@@ -111,6 +137,7 @@ pub struct Slot {
     /// CPU time of the thread and of its process.
     pub thread_ns: u64,
     pub process_ns: u64,
+    pub reads: Reads,
     /// The memory of its process.
     pub memory_bytes: u64,
     /// Number of times that it may yield without a hand-over, since no other thread of the node can run.
@@ -143,6 +170,8 @@ pub struct Stream {
     pub taken: u32,
     /// Bytes written in this turn, which the world sends afterwards.
     pub sent: u32,
+    /// Whether the world must see its next write, which costs CPU time.
+    pub is_charged: u32,
     /// Whether a read got less than it requested.
     pub drained: u32,
     pub inbox: [u8; ROOM],
@@ -229,6 +258,8 @@ pub struct Page {
     pub wall_ns: u64,
     /// Time that reads of the clock took, and that hasn't passed on the node yet.
     pub ahead_ns: u64,
+    /// The state of the random numbers for the clock's jitter.
+    pub jitter: u64,
     /// Number of threads that wait for a futex; if there are none, a wake needs no hand-over.
     pub sleepers: u32,
     /// Directories below `/` that the world simulates, by [`answered_bit`]; the machine answers reads in all

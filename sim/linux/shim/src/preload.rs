@@ -23,6 +23,7 @@ mod epoll;
 mod exec;
 mod gate;
 mod linux;
+mod loops;
 mod page;
 mod paths;
 mod posting;
@@ -41,6 +42,7 @@ use turn::{ask, page};
 /// The state of one process. A child gets a copy.
 struct Own {
     attached: bool,
+    is_go: bool,
     /// Descriptors of files that only the machine has, one bit each: calls on them don't need the world.
     machines: [u64; 64],
     handled: u64,
@@ -48,8 +50,9 @@ struct Own {
     restarted: u64,
     /// The program's actions for the signals that the library uses itself.
     actions: signals::Actions,
-    /// Number of clock reads in this turn.
+    /// Number of clock reads in this turn, and the time that they took.
     looks: u32,
+    looked_ns: u64,
     /// Calls of this turn that needed no hand-over, and other such calls that found nothing yet.
     calls: u32,
     calls_in_vain: u32,
@@ -62,12 +65,14 @@ struct Own {
 
 static mut OWN: Own = Own {
     attached: false,
+    is_go: false,
     machines: [0; 64],
     handled: 0,
     ignored: 0,
     restarted: 0,
     actions: signals::Actions::DEFAULT,
     looks: 0,
+    looked_ns: 0,
     calls: 0,
     calls_in_vain: 0,
     watched: epoll::Watched::NOTHING,
@@ -104,6 +109,7 @@ unsafe fn call(number: i64, a: [u64; 6]) -> isize {
         if !(*own()).attached {
             return raw(number, a);
         }
+        loops::note_call(number);
         let result = gate::gate_guard(number, &raw const a, &raw mut (*turn::slot()).guarded);
         turn::count_call(result);
         result

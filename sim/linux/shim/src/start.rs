@@ -26,6 +26,7 @@ pub unsafe extern "C" fn load(_: c_int, _: *mut *mut u8, environment: *mut *mut 
         (*own()).ignored = (*slot).ignored;
         (*slot).guarded = 0;
         (*own()).attached = true;
+        (*own()).is_go = (*slot).small_stacks != 0;
         signals::catch((*slot).small_stacks != 0);
         time::replace_vdso(value(auxiliary, AT_SYSINFO_EHDR) as usize);
         print_by_lines();

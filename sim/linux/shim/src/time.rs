@@ -4,11 +4,11 @@
 use crate::linux::*;
 use crate::page::notice;
 use crate::turn::{ask, page, slot};
-use crate::{call, own, raw};
+use crate::{call, loops, own, raw};
 
 const SECOND_NS: u64 = 1_000_000_000;
-/// Duration of a read.
-const READ_NS: u64 = 25;
+/// Time in a loop after which the world lets it pass.
+const OWED_NS_MAX: u64 = 100_000;
 /// After this many reads in one turn, others must run: the program may be waiting.
 const LOOKS: u32 = 250;
 
@@ -20,16 +20,19 @@ unsafe fn now_ns(clock: u64) -> u64 {
     unsafe {
         let own = &mut *own();
         own.looks += 1;
-        if own.looks >= LOOKS {
-            ask(notice::LOOKED, [0; 6]);
+        let read_ns = loops::read();
+        if own.looks >= LOOKS || (*slot()).reads.owed_ns >= OWED_NS_MAX {
+            ask(notice::LOOKED, [0, core::mem::take(&mut (*slot()).reads.owed_ns), 0, 0, 0, 0]);
+        } else {
+            own.looked_ns += read_ns;
         }
-        (*page()).ahead_ns += READ_NS;
+        (*page()).ahead_ns += read_ns;
         let ahead_ns = (*page()).ahead_ns;
         match clock {
             CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_TAI => (*page()).wall_ns + ahead_ns,
-            CLOCK_THREAD_CPUTIME_ID => (*slot()).thread_ns + u64::from(own.looks) * READ_NS,
+            CLOCK_THREAD_CPUTIME_ID => (*slot()).thread_ns + own.looked_ns,
             // Others of its kind have negative numbers.
-            CLOCK_PROCESS_CPUTIME_ID | 0x8000_0000.. => (*slot()).process_ns + u64::from(own.looks) * READ_NS,
+            CLOCK_PROCESS_CPUTIME_ID | 0x8000_0000.. => (*slot()).process_ns + own.looked_ns,
             _ => (*page()).monotonic_ns + ahead_ns,
         }
     }

@@ -20,7 +20,7 @@ pub fn slot() -> *mut Slot {
 pub unsafe fn hand_over(slot: *mut Slot) {
     unsafe {
         let own = &mut *own();
-        (own.looks, own.calls, own.calls_in_vain) = (0, 0, 0);
+        (own.looks, own.looked_ns, own.calls, own.calls_in_vain) = (0, 0, 0, 0);
         ((*slot).handled, (*slot).ignored, (*slot).restarted) = (own.handled, own.ignored, own.restarted);
         signals::note_mask(slot);
         let turn = &(*slot).turn;
@@ -352,7 +352,7 @@ unsafe fn take(stream: &mut Stream, pieces: &[Piece], total: usize) -> Option<is
 }
 
 unsafe fn put(stream: &mut Stream, pieces: &[Piece], total: usize) -> Option<isize> {
-    if stream.sent as usize + total > ROOM {
+    if stream.is_charged != 0 || stream.sent as usize + total > ROOM {
         return None;
     }
     for piece in pieces {

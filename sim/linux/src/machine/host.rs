@@ -1,5 +1,6 @@
 //! The state that all processes of a booted node share.
 
+use super::cost::Account;
 use super::disk::Disk;
 use super::disk::watches::Queue;
 use super::here::Here;
@@ -47,6 +48,7 @@ pub(crate) struct Host {
     pub(crate) wary_turns: Cell<u32>,
     /// Number of threads that use a core, or wait for one.
     pub(crate) computing: Cell<u32>,
+    pub(crate) costs: Rc<Account>,
     /// Number of calls that weren't a way to wait.
     pub(crate) calls: Cell<u64>,
     pub(crate) entropy: RefCell<Stream>,
@@ -92,7 +94,10 @@ impl Host {
         let shared = Shared::new()
             .map_err(|error| Refusal::new(format!("no memory can be shared with programs: {error}")))?;
         let changes = Arc::new(Changes::default());
+        let costs = Account::new(program.computing.clone(), &names[me]);
+        shared.with(|page| page.jitter = sim::node::stream("jitter").next_u64());
         let host = Self {
+            costs,
             shared,
             plan: sim::node::plan(),
             names,

@@ -84,7 +84,7 @@ impl Thread {
         }
     }
 
-    fn with_tcp<T>(&self, descriptor: u64, use_it: impl FnOnce(&Tcp) -> T) -> Option<T> {
+    pub(crate) fn with_tcp<T>(&self, descriptor: u64, use_it: impl FnOnce(&Tcp) -> T) -> Option<T> {
         match &self.open(descriptor).ok()?.kind {
             FileKind::Tcp(socket) => Some(use_it(socket)),
             _ => None,

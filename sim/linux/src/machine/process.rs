@@ -237,6 +237,7 @@ impl Process {
         self.flush_lines();
         self.forget();
         self.host.ipc.undo(self.number);
+        self.host.costs.forget_program(self.number);
         self.leave_children();
         if self.number == FIRST {
             self.host.finish(Ok(end));

@@ -7,7 +7,20 @@ use super::wait::Limit;
 use std::task::Poll;
 use std::time::Duration;
 
+/// The monotonic clock at a node's boot. Linux's is past 0 before any program starts, and programs use 0 for "never".
+const BOOT: Duration = Duration::from_secs(100);
+/// A thread that has waited for another one this long isn't in a loop that watches the clock.
+const REST: Duration = Duration::from_millis(3);
+
 impl Thread {
+    /// Notes a wait at a futex, which began at `begun`.
+    pub(crate) fn has_waited(&self, begun: sim::time::Instant) {
+        if begun.elapsed() >= REST {
+            let shared = &self.process.host.shared;
+            shared.slot(self.slot, |slot| slot.reads.sites.iter_mut().for_each(|site| site.rounds = 0));
+        }
+    }
+
     /// A duration in the program's memory.
     pub(crate) fn span(&self, at: u64) -> Answer<Duration> {
         let [seconds, nanoseconds] = self.pair(at)?;
@@ -64,5 +77,10 @@ pub(crate) fn is_wall(clock: u64) -> bool {
 
 /// The time of a clock on this node.
 pub(crate) fn now(by_wall: bool) -> Duration {
-    if by_wall { sim::time::wall_now() } else { Duration::from_nanos(sim::time::Instant::now().as_nanos()) }
+    if by_wall { sim::time::wall_now() } else { monotonic(sim::time::Instant::now()) }
+}
+
+/// What the monotonic clock of programs shows at `instant`.
+pub(crate) fn monotonic(instant: sim::time::Instant) -> Duration {
+    BOOT + Duration::from_nanos(instant.as_nanos())
 }

@@ -1,5 +1,6 @@
 //! A node's process: it waits for other roles, runs its program, and records how that ended.
 
+use crate::liveness::Probe;
 use crate::starts::Start;
 use crate::{End, Line, Program, facts, health};
 use sim::history::Fact;
@@ -34,6 +35,8 @@ pub(super) async fn run(program: Program, process: Process) {
         health::all_passed(deployment, &after).await;
     }
     linux::aliases::publish(deployment);
+    let probe = Probe::of(deployment, role).ok().flatten().filter(|_| option("once") != "true");
+    let _probing = probe.map(|probe| sim::task::spawn(probe.watch()));
     if let Ok(nanoseconds) = sim::duration_text::parse(option("start")) {
         time::sleep(Duration::from_nanos(nanoseconds)).await;
     }
@@ -43,6 +46,7 @@ pub(super) async fn run(program: Program, process: Process) {
         .iter()
         .position(|name| *name == process.node.name)
         .expect("a process runs on a node of its deployment");
+    let program = Program { computing: crate::costs::computing(deployment, role), ..program };
     let end = crate::run(program, names, me, |line| {
         let (Line::Output(text) | Line::Error(text)) = line;
         health::hear(text);

@@ -107,6 +107,8 @@ impl Keys<'_> {
     pub(super) fn check(&self) -> Result<(), CannotRun> {
         stand_in::answers(self.deployment, self.target.role)?;
         self.check_image()?;
+        crate::costs::check(self.deployment, self.target.role)?;
+        crate::liveness::Probe::of(self.deployment, self.target.role)?;
         command::check_assignments(self.get("env"), self.target.role)?;
         let Some(mut program) = self.program(Extent::Whole).transpose()? else { return Ok(()) };
         program.command = health::unwatched(&program.command).to_vec();

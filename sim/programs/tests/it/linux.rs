@@ -41,6 +41,11 @@ fn loopback_urgent_data_and_lingering_are_as_on_linux() {
 }
 
 #[test]
+fn loops_that_watch_the_clock_end_soon_and_see_jitter() {
+    assert_eq!(output("clocks", &[]), ["= exited 0"]);
+}
+
+#[test]
 fn rights_and_names_of_files_are_as_on_linux() {
     assert_eq!(output("files", &[]), ["= exited 0"]);
 }

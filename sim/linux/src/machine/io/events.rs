@@ -4,7 +4,7 @@ use super::open::{FileKind, Open, event};
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::page::call;
 use crate::machine::process::thread::Thread;
-use crate::machine::time::{is_wall, now};
+use crate::machine::time::{is_wall, monotonic, now};
 use bytes::Bytes;
 use std::cell::{Cell, RefCell};
 use std::pin::Pin;
@@ -92,8 +92,7 @@ impl Timer {
         while let Some(next) = sleep.as_mut()
             && next.as_mut().poll(context).is_ready()
         {
-            let (deadline, interval) =
-                (Duration::from_nanos(next.deadline().as_nanos()), self.interval.get());
+            let (deadline, interval) = (monotonic(next.deadline()), self.interval.get());
             let (count, left) = periods(now(false).saturating_sub(deadline), interval);
             self.expired.set(self.expired.get().saturating_add(count));
             self.arrivals.set(self.arrivals.get() + 1);
@@ -108,8 +107,7 @@ impl Timer {
 
     /// Time until it fires.
     pub(crate) fn left(&self) -> Duration {
-        let deadline =
-            self.sleep.borrow().as_ref().map(|sleep| Duration::from_nanos(sleep.deadline().as_nanos()));
+        let deadline = self.sleep.borrow().as_ref().map(|sleep| monotonic(sleep.deadline()));
         deadline.map_or(Duration::ZERO, |deadline| deadline.saturating_sub(now(false)))
     }
 

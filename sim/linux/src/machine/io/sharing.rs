@@ -2,6 +2,7 @@
 //! without asking the world.
 
 use super::open::FileKind;
+use crate::machine::cost::Talk;
 use crate::machine::page::{ROOM, STREAMS, call};
 use crate::machine::process::Process;
 use crate::machine::process::thread::Thread;
@@ -38,13 +39,14 @@ impl Process {
                 if !is_plain {
                     connection.give_back(arrived.clone());
                 }
-                is_plain.then_some(arrived)
+                is_plain.then(|| (arrived, connection.talk.as_ref().is_some_and(Talk::needs_hand_over)))
             });
-            let Some(arrived) = arrived.flatten() else { continue };
+            let Some((arrived, is_charged)) = arrived.flatten() else { continue };
             host.shared.with(|page| {
                 let stream = &mut page.streams[*index as usize];
                 stream.inbox[..arrived.len()].copy_from_slice(&arrived);
                 (stream.arrived, stream.taken, stream.sent, stream.drained) = (arrived.len() as u32, 0, 0, 0);
+                stream.is_charged = is_charged.into();
                 (stream.known, stream.nonblocking) = (1, open.nonblocking.get().into());
                 stream.flags =
                     if Rc::strong_count(open) == 1 { open.all_flags() & !libc::O_NONBLOCK } else { -1 };
@@ -85,6 +87,7 @@ impl Process {
             socket.with_connection(|connection| {
                 connection.give_back(unread);
                 if !written.is_empty() {
+                    connection.talk.iter_mut().for_each(|talk| thread.works(talk.send(&written)));
                     connection.send(host, written);
                 }
             });

@@ -224,6 +224,7 @@ impl Tcp {
         let new = Self::new(self.is_v6);
         let mut connection = Connection::new(thread, stream, &settings)?;
         connection.is_reported = true;
+        connection.talk.iter_mut().for_each(|talk| talk.accept());
         *new.state.borrow_mut() = State::Connected(Box::new(connection));
         *new.binding.borrow_mut() = Some(accepted.clone());
         *new.settings.borrow_mut() = settings;

@@ -120,6 +120,7 @@ impl Thread {
         let process = &self.process;
         process.descriptors.borrow_mut().retain(|_, descriptor| !descriptor.closes);
         process.streams.take();
+        process.host.costs.forget_program(process.number);
         self.robust_list.set(0);
         process.segments.take();
         process.borrowed.take();

@@ -165,7 +165,7 @@ impl Thread {
         let sleeper = Sleeper { thread: self.clone(), woken: woken.clone(), bits, mutex };
         host.sleepers.borrow_mut().at.entry(word).or_default().push_back(sleeper);
         self.rests();
-        let mut end = pin!(self.reach(limit));
+        let (begun, mut end) = (sim::time::Instant::now(), pin!(self.reach(limit)));
         let result = poll_fn(|context| {
             if woken.get() {
                 return Poll::Ready(Ok(0));
@@ -180,6 +180,7 @@ impl Thread {
             end.as_mut().poll(context).map(|()| Err(Errno(libc::ETIMEDOUT)))
         })
         .await;
+        self.has_waited(begun);
         if result.is_err() {
             // It may have been moved to another futex meanwhile.
             host.sleepers.borrow_mut().at.retain(|_, all| {

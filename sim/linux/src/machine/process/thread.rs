@@ -114,6 +114,7 @@ impl Thread {
         process.host.shared.slot(slot, |slot| {
             (slot.thread, slot.process) = (number, process.number);
             (slot.guarded, slot.raised_count, slot.pending, slot.idle_yields) = (0, 0, 0, 0);
+            slot.reads = Default::default();
             slot.turn.store(1, std::sync::atomic::Ordering::Relaxed);
             slot.alive.store(1, std::sync::atomic::Ordering::Relaxed);
         });
@@ -183,7 +184,7 @@ impl Thread {
             let span_ns = (self.spun_ns.get() / SPIN_PART).clamp(CALL_NS, SPIN_NS_MAX);
             self.spun_ns.set(self.spun_ns.get() + span_ns);
             let least_ns = match call.number {
-                notice::LOOKED => u64::from(call.args[0] as u16) * CALL_NS,
+                notice::LOOKED => u64::from(call.args[0] as u16) * CALL_NS + u64::from(call.args[1] as u32),
                 notice::GREW if span_ns == SPIN_NS_MAX => GROWTH_NS,
                 _ => 0,
             };
@@ -194,11 +195,21 @@ impl Thread {
             // It probably waits for one of these, and each look costs real time.
             self.works(CHARGE_NS.saturating_sub(self.debt_ns.get()));
         }
-        if self.debt_ns.get() >= CHARGE_NS && !matches!(answer, Ok(Reply::Open(..))) {
+        if matches!(answer, Ok(Reply::Open(..))) {
+            return;
+        }
+        if self.debt_ns.get() >= CHARGE_NS {
+            let debt = Duration::from_nanos(self.debt_ns.take());
             computing.set(computing.get() + 1);
-            sim::cpu::run(Duration::from_nanos(self.debt_ns.take()), || ()).await;
+            if self.process.host.costs.is_at_work() && call.number != notice::LOOKED {
+                // Linux lets a thread that needs little go first.
+                sim::time::sleep(debt).await;
+            } else {
+                sim::cpu::run(debt, || ()).await;
+            }
             computing.set(computing.get() - 1);
         }
+        self.compute_after(call, answer).await;
     }
 }
 
@@ -244,6 +255,10 @@ pub(crate) async fn live(thread: Rc<Thread>) {
         trace::saw(|| (thread.describe(call), thread.digest(call)));
         process.account_for_memory();
         if process.is_over() {
+            return;
+        }
+        thread.compute_before(call).await;
+        if thread.is_over() {
             return;
         }
         // Immediately, because the futex must still have the value that the program saw.

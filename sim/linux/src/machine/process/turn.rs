@@ -5,6 +5,7 @@ use super::signals::Dispositions;
 use super::thread::{Call, Reply, Thread};
 use crate::Refusal;
 use crate::machine::page::{notice, order};
+use crate::machine::time::now;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::{Acquire, Release};
 use std::time::Duration;
@@ -106,7 +107,7 @@ impl Thread {
     /// Lets the thread run. Returns how far its clock is [ahead](crate::machine::host::Host::ahead_ns).
     fn give_turn(&self) -> u64 {
         let host = &self.process.host;
-        let (monotonic_ns, wall) = (sim::time::Instant::now().as_nanos(), sim::time::wall_now());
+        let (monotonic_ns, wall) = (now(false).as_nanos() as u64, now(true));
         let process_ns = host.used_cpu(self.process.number);
         host.shared.slot(self.slot, |slot| {
             (slot.thread_ns, slot.process_ns) = (self.used_ns.get(), process_ns);
@@ -218,7 +219,7 @@ fn can_run(pid: i32) -> bool {
 }
 
 /// A process's CPU time.
-fn computed(pid: i32) -> Duration {
+pub(crate) fn computed(pid: i32) -> Duration {
     // The kernel's id of another process's CPU clock.
     real_time(!pid << 3 | 2)
 }

@@ -1,6 +1,7 @@
 //! The data and events of a TCP connection.
 
 use super::Settings;
+use crate::machine::cost::Talk;
 use crate::machine::errno::Answer;
 use crate::machine::host::Host;
 use crate::machine::io::open::event;
@@ -42,6 +43,8 @@ pub(crate) struct Connection {
     pulled: u64,
     pub(super) written: Cell<u64>,
     pub(super) urgent: Urgent,
+    /// Its requests and answers, if they cost CPU time or are measured.
+    pub(crate) talk: Option<Talk>,
 }
 
 impl Connection {
@@ -64,6 +67,7 @@ impl Connection {
             pulled: 0,
             written: Cell::new(0),
             urgent: Urgent::default(),
+            talk: Talk::new(&thread.process.host, peer.ip()),
         };
         connection.apply(settings);
         Ok(connection)
@@ -118,6 +122,7 @@ impl Connection {
         }
         let more = self.stream.read(most - taken.len());
         self.pulled += more.len() as u64;
+        self.talk.iter_mut().for_each(|talk| talk.receive(&more));
         if taken.is_empty() { more } else { [taken, more].concat().into() }
     }
 
@@ -202,6 +207,7 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         urgent::take_mark(&self.incoming());
+        self.talk.iter().filter(|_| self.inbox.is_empty()).for_each(Talk::abandon);
         // Linux resets a connection whose received data nobody has read.
         if self.resets || !self.inbox.is_empty() {
             self.stream.abort();

@@ -1,0 +1,74 @@
+//! Overloads that sustain themselves, and surveys in shards. Their costs are given by hand, so all hosts give the same answers.
+
+use super::{Survey, is_missing, survive};
+use std::process::Command;
+
+const OVERLOAD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/survive/systems/overload");
+
+/// Asks one of the three systems, with the variables `env` for one of its roles.
+fn ask(name: &str, question: &str, env: &str) -> Survey {
+    let folder = tempfile::tempdir().unwrap();
+    let arguments = ["--only", question, "--set", env];
+    survive(&format!("{OVERLOAD}/{name}.toml"), folder.path(), &[], &arguments)
+}
+
+#[test]
+fn a_retry_storm_is_named_and_a_budget_ends_it() {
+    let env = "web.env=KIND=retry BACKEND=backend:8080";
+    let storm = ask("retries", "loaded-stall", env);
+    storm.has(1, &["overload:retries:web:backend"]);
+    let rate = |name: &str| storm.answers["loaded-stall"]["capacity"][name].as_f64().unwrap();
+    // It serves 20/s, and three tries of each request fit below a third of that.
+    assert!((16.0..21.0).contains(&rate("served-per-s")) && rate("back-at-per-s") < 7.0, "{}", storm.text);
+    ask("retries", "loaded-stall", &format!("{env} CURE=1")).has(0, &[]);
+}
+
+#[test]
+#[ignore = "it takes a minute"]
+fn a_cold_cache_is_named_and_shedding_fills_it() {
+    if is_missing("redis") {
+        return;
+    }
+    let env = "web.env=KIND=look-aside BACKEND=backend:8080 CACHE=cache:6379";
+    ask("cache", "loaded-restart", env).has(1, &["overload:misses:web:backend"]);
+    ask("cache", "loaded-restart", &format!("{env} CURE=1")).has(0, &[]);
+}
+
+#[test]
+#[ignore = "it takes a minute"]
+fn a_spiral_of_restarts_is_named_and_a_quick_probe_ends_it() {
+    ask("liveness", "loaded-replica-loss", "backend.env=KIND=work HEALTH=8081")
+        .has(1, &["overload:probe:backend"]);
+    ask("liveness", "loaded-replica-loss", "backend.env=KIND=work HEALTH=8081 CURE=1").has(0, &[]);
+}
+
+#[test]
+fn shards_share_a_measured_profile_and_merge_into_one_survey() {
+    let (folder, system) =
+        (tempfile::tempdir().unwrap(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/flawed"));
+    let shard = |shard: &str, store: &str| {
+        let questions = ["--only", "restart:web", "--only", "crash:web"];
+        survive(
+            system,
+            folder.path(),
+            &[],
+            &[&questions[..], &["--costs", "costs.toml", "--shard", shard, "--store", store]].concat(),
+        )
+    };
+    let merge = |stores: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+        let output = command.arg("merge").args(stores).current_dir(folder.path()).output().unwrap();
+        (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    };
+    let (first, second) = (shard("1/2", "a"), shard("2/2", "b"));
+    assert_eq!([first.answers.len(), second.answers.len()], [1, 1], "{}", first.text);
+    assert!(
+        first.end["costs"]["web"]["start"].is_array() && first.end["costs"] == second.end["costs"],
+        "{}",
+        first.end
+    );
+    let (code, text) = merge(&["a"]);
+    assert!(code == Some(2) && text.contains("shard 2/2 is missing"), "{text}");
+    let (code, text) = merge(&["a", "b"]);
+    assert!(code == Some(0) && text.contains("survived (2)"), "{text}");
+}

@@ -1,0 +1,160 @@
+//! Splits a survey over several hosts, and joins their answers.
+
+use super::answer::Answer;
+use super::question::{Kind, Question};
+use super::start::Start;
+use anyhow::{Context, Result, bail, ensure};
+use scenarios::fuzz::Shard;
+use scenarios::store::{Store, plan_digest};
+use serde::{Deserialize, Serialize};
+use sim::plan::Plan;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+/// The version of a shard's file.
+const VERSION: u32 = 1;
+
+/// The questions of `shard`. Those about capacity stay together, since they share a run.
+pub fn share(all: &[Question], shard: Shard) -> Vec<Question> {
+    let (part, of) = shard.numbers();
+    let is_own = |(index, question): &(u64, &Question)| {
+        if crate::capacity::is_about(question) { part == of } else { index % of + 1 == part }
+    };
+    (0..).zip(all).filter(is_own).map(|(_, question)| question.clone()).collect()
+}
+
+/// What one shard leaves in its store.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Part {
+    v: u32,
+    shard: Shard,
+    /// The IDs of the whole survey's questions, each with those of its parts.
+    questions: Vec<(String, Vec<String>)>,
+    /// The system.
+    pub plan: Plan,
+    /// What it does without faults.
+    pub start: Start,
+    /// The answers.
+    pub answers: Vec<Answer>,
+    /// What a report says beside them.
+    pub about: About,
+}
+
+/// What a report says about a survey.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct About {
+    /// The answers of its baseline.
+    pub before: Option<Vec<Answer>>,
+    /// What differs from the system as it is deployed.
+    pub notes: Vec<String>,
+    /// The number of rare questions that it leaves out.
+    pub rare: usize,
+    /// The real time that it took.
+    pub seconds: u64,
+    /// The command that asks the system again.
+    pub again: String,
+}
+
+impl Part {
+    /// The `answers` of `shard` to its share of `all`.
+    pub fn new(
+        shard: Shard,
+        all: &[Question],
+        plan: Plan,
+        start: Start,
+        answers: Vec<Answer>,
+        about: About,
+    ) -> Self {
+        let questions = all.iter().map(|question| (question.id.clone(), question.parts.clone())).collect();
+        Self { v: VERSION, shard, questions, plan, start, answers, about }
+    }
+
+    /// Writes it to `store`.
+    #[expect(clippy::disallowed_methods, reason = "the store is on the host")]
+    pub fn keep(&self, store: &Store) -> Result<()> {
+        let ((part, of), folder) = (self.shard.numbers(), store.folder().join("survive"));
+        let (path, text) = (folder.join(format!("shard-{part}-of-{of}.json")), serde_json::to_string(self)?);
+        let written = std::fs::create_dir_all(folder).and_then(|()| std::fs::write(&path, text));
+        written.with_context(|| format!("`{}` can't be written", path.display()))
+    }
+
+    /// The number of questions of the whole survey.
+    pub fn questions(&self) -> usize {
+        self.questions.len() + usize::from(self.start.answer().is_some())
+    }
+
+    /// The shards in `stores`. The runs of their answers are paths, since each has a store of its own.
+    #[expect(clippy::disallowed_methods, reason = "stores are on the host")]
+    pub fn find(stores: &[Store]) -> Result<Vec<Self>> {
+        let mut parts = Vec::new();
+        for store in stores {
+            let files = store.folder().join("survive").read_dir().into_iter().flatten().flatten();
+            let paths: BTreeSet<PathBuf> = files
+                .filter(|file| file.file_name().to_string_lossy().starts_with("shard-"))
+                .map(|file| file.path())
+                .collect();
+            for path in paths {
+                let read = || Ok::<Self, anyhow::Error>(serde_json::from_slice(&std::fs::read(&path)?)?);
+                let mut part =
+                    read().with_context(|| format!("`{}` isn't a shard of a survey", path.display()))?;
+                ensure!(part.v == VERSION, "`{}` was written by another version of hogwash", path.display());
+                for run in part.answers.iter_mut().filter_map(|answer| answer.run.as_mut()) {
+                    *run = store.folder().join(&*run).display().to_string();
+                }
+                parts.push(part);
+            }
+        }
+        Ok(parts)
+    }
+
+    /// Joins the shards of one survey. Unless it `may_lack` some, all answers must be there.
+    pub fn join(parts: Vec<Self>, may_lack: bool) -> Result<Self> {
+        let mut whole = parts.first().cloned().context("there is no shard of a survey")?;
+        let (mut answers, mut there) = (BTreeMap::new(), BTreeSet::new());
+        let (first, of) = (whole.shard, whole.shard.numbers().1);
+        for part in parts {
+            let shard = part.shard;
+            if part.start.costs.profile.as_ref().map(|(profile, _)| profile)
+                != whole.start.costs.profile.as_ref().map(|(profile, _)| profile)
+            {
+                bail!(
+                    "the shards {first} and {shard} have different cost profiles: give all of them the same file with `--costs`"
+                );
+            }
+            // Paths in a plan may differ between hosts.
+            let is_alike = shard.numbers().1 == of
+                && part.questions == whole.questions
+                && part.plan.seed == whole.plan.seed;
+            ensure!(
+                is_alike && part.plan.scenario == whole.plan.scenario,
+                "the shards {first} and {shard} are of different surveys"
+            );
+            if plan_digest(&part.plan) != plan_digest(&whole.plan) {
+                whole.start.warnings.push(format!(
+                    "the shards {first} and {shard} asked systems with different settings or paths"
+                ));
+            }
+            there.insert(shard.numbers().0);
+            whole.about.seconds = whole.about.seconds.max(part.about.seconds);
+            answers.extend(part.answers.into_iter().map(|answer| (answer.id.clone(), answer)));
+        }
+        let ids = [Start::ID].into_iter().chain(whole.questions.iter().map(|(id, _)| id.as_str()));
+        whole.answers = ids.filter_map(|id| answers.remove(id)).collect();
+        if !may_lack && whole.answers.len() < whole.questions() {
+            let why = match (1..=of).find(|part| !there.contains(part)) {
+                Some(part) => format!("shard {part}/{of} is missing"),
+                None => "a shard was stopped early, and the same command continues it".to_owned(),
+            };
+            bail!("{why}; `--partial` merges the answers that are there");
+        }
+        let question = |(id, parts): &(String, Vec<String>)| Question {
+            id: id.clone(),
+            ..Question::new(Kind::AllCrash, &[], String::new()).combining(parts.clone())
+        };
+        crate::ask::together(&whole.questions.iter().map(question).collect::<Vec<_>>(), &mut whole.answers);
+        whole.answers.iter_mut().for_each(|answer| answer.causes.dedup());
+        Ok(whole)
+    }
+}

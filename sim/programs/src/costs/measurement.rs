@@ -1,0 +1,322 @@
+//! Turns the real CPU time of a run into costs: of each role's start, and of each kind of message.
+
+use super::{COST, START, WARM_UP};
+use linux::cost::{Boot, Message, OTHER, Recording, Stretch, Then};
+use sim::history::{Event, Observer};
+use sim::plan::Plan;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::PoisonError;
+
+/// Work without a longer pause belongs to one message.
+const PAUSE_NS: u64 = 2_000_000;
+/// A program that has answered nothing has started this long after it began to listen, or after its launch.
+const STARTED_NS: u64 = 2_000_000_000;
+/// From this many samples on, a kind has the means of their quarters.
+const SPREAD_FROM: usize = 12;
+/// Paths are one kind if this many differ only in their last segment, and most came only once or twice.
+const FAMILY_FROM: usize = 5;
+/// Number of kinds of one role, the costliest in all.
+const KINDS_MAX: usize = 64;
+/// Times are rounded to these digits, since they differ by a tenth between runs anyway.
+const DIGITS: [u64; 11] = [10, 12, 15, 20, 25, 30, 40, 50, 60, 80, 100];
+
+/// Equally likely times in nanoseconds, by kind.
+pub type Times = BTreeMap<String, Vec<u64>>;
+
+/// Records the CPU time of programs in the run that it observes.
+#[derive(Clone)]
+pub struct Meter {
+    recording: Recording,
+    has_begun: bool,
+}
+
+impl Meter {
+    /// For a run that measures costs. Its history differs from that of other runs.
+    pub fn detailed() -> Self {
+        Self { recording: Recording { is_detailed: true, ..Recording::default() }, has_begun: false }
+    }
+
+    /// For any run: it only tells [how busy](Measurement::busiest) nodes are.
+    pub fn coarse() -> Self {
+        Self { recording: Recording::default(), has_begun: false }
+    }
+
+    /// All CPU time so far, in nanoseconds.
+    pub fn total_ns(&self) -> u64 {
+        let boots = self.recording.boots.lock().unwrap_or_else(PoisonError::into_inner);
+        boots.iter().flat_map(|boot| &boot.stretches).map(|stretch| stretch.cpu_ns).sum()
+    }
+
+    /// What it has recorded in a run of `plan`.
+    pub fn finish(&self, plan: &Plan) -> Measurement {
+        let boots = self.recording.boots.lock().unwrap_or_else(PoisonError::into_inner);
+        let life = |boot: &Boot| {
+            let node = plan.nodes.iter().find(|node| node.name == boot.node && !node.is_client())?;
+            Some(Life::of(boot, &node.role, node.cores))
+        };
+        Measurement { lives: boots.iter().filter_map(life).collect() }
+    }
+}
+
+impl Observer for Meter {
+    fn observe(&mut self, _: &Event) {
+        // Observers run on their world's thread, and its first event comes before any launch.
+        if !std::mem::replace(&mut self.has_begun, true) {
+            self.recording.begin();
+        }
+    }
+}
+
+/// What a run has measured.
+#[derive(Clone, Debug, Default)]
+pub struct Measurement {
+    lives: Vec<Life>,
+}
+
+/// One launch of a node's program.
+#[derive(Clone, Debug)]
+struct Life {
+    node: String,
+    role: String,
+    start_ns: u64,
+    warm_up_ns: u64,
+    /// Its first answer, if that ended its start.
+    first: Option<Message>,
+    samples: Vec<Sample>,
+    /// All CPU time after its start, and the simulated time in which it was used.
+    steady_ns: (u64, u64),
+}
+
+#[derive(Clone, Debug)]
+struct Sample {
+    at_ns: u64,
+    message: Message,
+    cpu_ns: u64,
+}
+
+impl Life {
+    fn of(boot: &Boot, role: &str, cores: u32) -> Self {
+        let all = &boot.stretches[..];
+        let listens = all.iter().position(|stretch| stretch.then == Then::Listens);
+        let from_ns = all.get(listens.unwrap_or(0)).map_or(0, |stretch| stretch.at_ns);
+        let late = all.partition_point(|stretch| stretch.at_ns < from_ns + STARTED_NS);
+        let answer = |stretch: &Stretch| match &stretch.then {
+            Then::Sends(message) if message.is_answer => Some(message.clone()),
+            _ => None,
+        };
+        let first =
+            all[..late].iter().enumerate().find_map(|(index, stretch)| Some((index + 1, answer(stretch)?)));
+        let (starting, steady) = all.split_at(first.as_ref().map_or(late, |(end, _)| *end));
+        let (before, after) = starting.split_at(listens.map_or(late, |index| index + 1).min(starting.len()));
+        // Workers start side by side.
+        let mut workers = BTreeMap::<i32, u64>::new();
+        after.iter().for_each(|stretch| *workers.entry(stretch.process).or_default() += stretch.cpu_ns);
+        let longest_ns = workers.into_values().max().unwrap_or(0);
+        Self {
+            node: boot.node.clone(),
+            role: role.to_owned(),
+            start_ns: cpu_ns(before),
+            warm_up_ns: longest_ns.max(cpu_ns(after) / u64::from(cores.max(1))),
+            first: first.map(|(_, message)| message),
+            samples: samples(steady),
+            steady_ns: (cpu_ns(steady), steady.last().map_or(0, |last| last.at_ns - from_ns)),
+        }
+    }
+}
+
+fn cpu_ns(stretches: &[Stretch]) -> u64 {
+    stretches.iter().map(|stretch| stretch.cpu_ns).sum()
+}
+
+/// Gives each message the work that led to it, and what follows it at once. Work that no input led to is no message's.
+fn samples(stretches: &[Stretch]) -> Vec<Sample> {
+    let mut samples: Vec<Sample> = Vec::new();
+    let (mut open_ns, mut has_input) = (0, false);
+    for burst in stretches.chunk_by(|one, next| next.at_ns - next.span_ns <= one.at_ns + PAUSE_NS) {
+        let before = samples.len();
+        for stretch in burst {
+            open_ns += stretch.cpu_ns;
+            has_input |= stretch.then == Then::Receives;
+            if let Then::Sends(message) = &stretch.then {
+                samples.push(Sample { at_ns: stretch.at_ns, message: message.clone(), cpu_ns: open_ns });
+                (open_ns, has_input) = (0, false);
+            }
+        }
+        if let Some(last) = samples[before..].last_mut() {
+            last.cpu_ns += std::mem::take(&mut open_ns);
+            has_input = false;
+        } else if !has_input {
+            open_ns = 0;
+        }
+    }
+    samples
+}
+
+impl Measurement {
+    /// The costs of each role.
+    pub fn profile(&self) -> BTreeMap<String, Times> {
+        let roles: BTreeSet<&String> = self.lives.iter().map(|life| &life.role).collect();
+        roles.into_iter().map(|role| (role.clone(), self.of_role(role))).collect()
+    }
+
+    fn of_role(&self, role: &str) -> Times {
+        let lives = || self.lives.iter().filter(|life| life.role == role);
+        let mut samples: Vec<&Sample> = lives().flat_map(|life| &life.samples).collect();
+        samples.sort_by_key(|sample| sample.at_ns);
+        let mut kinds: Vec<(String, Vec<&Sample>)> = by_kind(&samples).into_iter().collect();
+        kinds.sort_by_key(|(_, samples)| {
+            std::cmp::Reverse(samples.iter().map(|sample| sample.cpu_ns).sum::<u64>())
+        });
+        kinds.truncate(KINDS_MAX);
+        let mut times: Times = kinds.iter().map(|(kind, samples)| (kind.clone(), summary(samples))).collect();
+        // What was never seen gets the benefit of the doubt.
+        let answers = kinds.iter().filter(|(_, samples)| samples[0].message.is_answer);
+        let cheapest = answers.map(|(kind, _)| mean(&times[kind])).min();
+        times.extend(cheapest.map(|time_ns| (OTHER.to_owned(), vec![rounded(time_ns)])));
+        let warm_up_ns = |life: &Life| {
+            let first_ns =
+                life.first.as_ref().and_then(|first| times.get(&first.kind())).map_or(0, |times| mean(times));
+            life.warm_up_ns.saturating_sub(first_ns)
+        };
+        // The last launch of a node is the one that worked, and the quickest node has done no work for the others.
+        let last: BTreeMap<&String, &Life> = lives().map(|life| (&life.node, life)).collect();
+        let start = last
+            .into_values()
+            .map(|life| [life.start_ns, warm_up_ns(life)])
+            .min_by_key(|[one, two]| one + two);
+        let start = [START, WARM_UP].into_iter().zip(start.unwrap_or_default());
+        times.extend(
+            start
+                .filter(|(_, time_ns)| *time_ns >= 1_000_000)
+                .map(|(name, time_ns)| (name.to_owned(), vec![rounded(time_ns)])),
+        );
+        times
+    }
+
+    /// By node: what its messages from `from_ns` on cost in `plan`. It depends on the history, and not on real CPU time.
+    pub fn demand_ns(&self, plan: &Plan, from_ns: u64) -> BTreeMap<String, u64> {
+        let mut demand = BTreeMap::<String, u64>::new();
+        for life in &self.lives {
+            let text = plan.settings.get(&format!("{}.{COST}", life.role));
+            let costs = text.and_then(|text| super::read(text).ok()).unwrap_or_default();
+            let samples = life.samples.iter().filter(|sample| sample.at_ns >= from_ns);
+            *demand.entry(life.node.clone()).or_default() +=
+                samples.map(|sample| costs.of(&sample.message, mean)).sum::<u64>();
+        }
+        demand
+    }
+
+    /// The role of the node that has used the most CPU time after its start; that time, and the simulated one, in nanoseconds.
+    pub fn busiest(&self) -> Option<(&str, u64, u64)> {
+        let life = self.lives.iter().max_by_key(|life| life.steady_ns.0)?;
+        Some((&life.role, life.steady_ns.0, life.steady_ns.1))
+    }
+}
+
+fn by_kind<'a>(samples: &[&'a Sample]) -> BTreeMap<String, Vec<&'a Sample>> {
+    let mut families = BTreeMap::<String, (BTreeSet<&str>, usize)>::new();
+    for sample in samples {
+        if let Some(family) = sample.message.family() {
+            let (requests, count) = families.entry(family).or_default();
+            requests.insert(&sample.message.request);
+            *count += 1;
+        }
+    }
+    families.retain(|_, (requests, count)| requests.len() >= FAMILY_FROM && *count < 3 * requests.len());
+    let mut kinds = BTreeMap::<String, Vec<&Sample>>::new();
+    for sample in samples {
+        let family = sample.message.family().filter(|family| families.contains_key(family));
+        kinds.entry(family.unwrap_or_else(|| sample.message.kind())).or_default().push(sample);
+    }
+    kinds
+}
+
+/// Equally likely times with the mean of the later samples, when caches are warm and code is compiled.
+fn summary(samples: &[&Sample]) -> Vec<u64> {
+    let mut times: Vec<u64> = samples[samples.len() / 2..].iter().map(|sample| sample.cpu_ns).collect();
+    times.sort_unstable();
+    if times.len() < SPREAD_FROM {
+        return vec![rounded(times[(times.len() - 1) / 2])];
+    }
+    // One outlier is more likely the host's doing than the program's.
+    times.pop();
+    let quarter = |index: usize| mean(&times[index * times.len() / 4..(index + 1) * times.len() / 4]);
+    if quarter(3) < quarter(0) * 3 / 2 {
+        vec![rounded(mean(&times))]
+    } else {
+        (0..4).map(|index| rounded(quarter(index))).collect()
+    }
+}
+
+fn mean(times: &[u64]) -> u64 {
+    times.iter().sum::<u64>() / times.len().max(1) as u64
+}
+
+fn rounded(time_ns: u64) -> u64 {
+    let time_ns = time_ns.max(1_000);
+    let unit_ns = 10_u64.pow(time_ns.ilog10() - 1);
+    DIGITS
+        .into_iter()
+        .map(|digits| digits * unit_ns)
+        .min_by_key(|near_ns| near_ns.abs_diff(time_ns))
+        .unwrap_or(time_ns)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MS: u64 = 1_000_000;
+
+    fn answers(request: &str) -> Then {
+        Then::Sends(Message { request: request.to_owned(), is_answer: true, error: None })
+    }
+
+    /// The costs of a node whose stretches have these times in milliseconds, processes, and CPU times.
+    fn costs(stretches: Vec<(u64, i32, u64, Then)>) -> Vec<(String, Vec<u64>)> {
+        let stretch = |(at, process, cpu, then)| Stretch {
+            at_ns: at * MS,
+            span_ns: 0,
+            process,
+            cpu_ns: cpu * MS,
+            then,
+        };
+        let boot = Boot { node: "web-1".to_owned(), stretches: stretches.into_iter().map(stretch).collect() };
+        let times = Measurement { lives: vec![Life::of(&boot, "web", 4)] }.of_role("web");
+        times
+            .into_iter()
+            .map(|(kind, times)| (kind, times.iter().map(|time_ns| time_ns / MS).collect()))
+            .collect()
+    }
+
+    #[test]
+    fn a_message_gets_the_work_around_it_but_none_of_a_timer() {
+        let found = costs(vec![
+            (0, 1, 310, Then::Listens),
+            (1, 2, 200, Then::Nothing),
+            (2, 3, 200, Then::Nothing),
+            (3_000, 2, 50, Then::Nothing),
+            (4_000, 2, 4, answers("GET /a")),
+            (4_001, 2, 1, Then::Nothing),
+            (5_000, 2, 18, Then::Receives),
+            (5_100, 2, 2, answers("POST /b")),
+        ]);
+        let expected = [("GET /a", 5), ("POST /b", 20), (OTHER, 5), (START, 300), (WARM_UP, 200)];
+        assert_eq!(found, expected.map(|(kind, ms)| (kind.to_owned(), vec![ms])));
+    }
+
+    #[test]
+    fn paths_with_names_are_one_kind_and_cold_requests_do_not_count() {
+        let request = |index: u8| {
+            let cpu = if index < 10 { 90 } else { 3 };
+            (
+                3_000 + 10 * u64::from(index),
+                1,
+                cpu,
+                answers(&format!("GET /users/{}", char::from(b'a' + index))),
+            )
+        };
+        let found = costs([(0, 1, 0, Then::Listens)].into_iter().chain((0..26).map(request)).collect());
+        assert_eq!(found, ["GET /users/*", OTHER].map(|kind| (kind.to_owned(), vec![3])));
+    }
+}
