@@ -13,6 +13,9 @@ pub(crate) struct Program {
     #[cfg_attr(not(live), expect(dead_code, reason = "the simulated build serves nothing"))]
     pub(crate) served: &'static [(&'static str, u32)],
     pub(crate) common: Common,
+    /// Where container images come from.
+    #[cfg(not(live))]
+    pub(crate) images: Arc<images::Sources>,
 }
 
 impl Program {
@@ -51,7 +54,11 @@ fn call(path: &Path, here: &Path, search: &[PathBuf]) -> String {
         && here.ancestors().find(|above| above.join("Cargo.toml").is_file()) == Some(folder)
     {
         let within = |folder: &str| built.components().any(|part| part.as_os_str() == folder);
-        let release = if within("debug") && name != "hogwash" { "" } else { " --release" };
+        let release = match () {
+            () if within("dist") => " --profile dist",
+            () if within("debug") && name != "hogwash" => "",
+            () => " --release",
+        };
         return match (within("examples"), name.as_str()) {
             (true, _) => format!("cargo run{release} --example {name} --"),
             (false, "hogwash") => format!("cargo run{release} --"),
@@ -80,7 +87,7 @@ pub(crate) fn render(error: &anyhow::Error, coloured: bool) -> String {
         return error.render(coloured);
     }
     let _ = coloured;
-    format!("error: {error:#}")
+    sim::text::harmless(&format!("error: {error:#}"))
 }
 
 #[cfg(test)]
@@ -101,6 +108,7 @@ mod tests {
         let call = |path: &str, here: &str| super::call(&program(path), &root.join(here), &search);
         for (path, command) in [
             ("shop/target/release/hogwash", "cargo run --release --"),
+            ("shop/target/dist/hogwash", "cargo run --profile dist --"),
             ("shop/target/debug/shop", "cargo run --bin shop --"),
             ("shop/target/release/stock", "cargo run --release --bin stock --"),
             ("shop/target/debug/examples/both", "cargo run --example both --"),

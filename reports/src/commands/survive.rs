@@ -15,7 +15,6 @@ use crate::survive::{Survey, forms, markdown, page, text};
 use crate::terminal::coloured;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use import::Project;
 use render::terminal::Paint;
 use scenarios::fuzz::Shard;
 use scenarios::scenario::Scenario;
@@ -182,9 +181,7 @@ fn run(
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
     let journal = Journal::of(&program.common.store, &system.plan, &asked);
-    if arguments.fresh {
-        journal.close();
-    }
+    let journal = resumed(program, arguments, &system.plan, journal);
     let mut answers = Vec::from_iter(start.answer());
     let questions = answers.len() + asked.len();
     answers.extend(ask(program, &system, &asked, &start, &journal)?);
@@ -240,6 +237,20 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs, parts: Vec<Part>) 
     let is_weak = whole.answers.len() < whole.questions()
         || whole.answers.iter().any(|answer| answer.outcome == Outcome::Undecided);
     Ok(if exit == Exit::Success && arguments.strict && is_weak { Exit::Undecided } else { exit })
+}
+
+/// `journal` without the answers that no longer count.
+fn resumed(program: &Program, arguments: &SurviveArgs, plan: &Plan, journal: Journal) -> Journal {
+    let outputs = [&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html];
+    let written = outputs.into_iter().flatten().chain([&program.common.store]).map(PathBuf::as_path);
+    let (journal, has_changed) = journal.for_files(plan, &Vec::from_iter(written));
+    if arguments.fresh {
+        journal.close();
+    } else if has_changed {
+        say(program, "files have changed since the interrupted survey, so all is asked again");
+    }
+    program.store().sweep();
+    journal
 }
 
 fn list(program: &Program, questions: Vec<Question>) {
@@ -303,7 +314,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
     let mut is_guessed = false;
     let scenario = if import::is_compose(path) {
-        let mut project = Project::read(path, &arguments.compose.selection())?;
+        let mut project = arguments.compose.project(path, &program.images, !arguments.list)?;
         project.notes.iter().for_each(|note| say(program, &format!("note: {note}")));
         if !arguments.list {
             project.missing().map_or(Ok(()), |missing| Err(anyhow::Error::msg(missing)))?;
@@ -337,6 +348,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     }
     let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
+    notes.extend(crate::survive::origins::notes(&plan, import::is_compose(path)));
     Ok(Described { plan: system::prepared(plan), notes, unbuilt, missing_application, costs })
 }
 
@@ -439,9 +451,10 @@ fn not_served(program: &Program, failure: &Failure, unbuilt: &[String]) -> Exit 
 
 fn read_baseline(path: &Path) -> Result<Vec<Answer>> {
     let file = path.display();
-    let text = std::fs::read_to_string(path)
+    let bytes = std::fs::read(path)
         .with_context(|| format!("the baseline `{file}` can't be read; `survive --json {file}` writes it"))?;
-    baseline::read(&text).with_context(|| format!("`{file}` isn't a file that `survive --json` wrote"))
+    baseline::read(&sim::encoding::lines(&bytes))
+        .with_context(|| format!("`{file}` isn't a file that `survive --json` wrote"))
 }
 
 /// Writes a survey as text.

@@ -40,24 +40,38 @@ fn sources(folder: &str) -> Vec<(PathBuf, String)> {
 const IMPORTS: &[(&str, &[&str])] = &[
     ("sim", &[]),
     ("sim/madsim", &["sim"]),
-    ("sim/linux", &["sim", "shim"]),
+    ("sim/images", &[]),
+    ("sim/registry", &["images"]),
+    ("sim/linux", &["sim", "shim", "images"]),
     ("sim/linux/shim", &[]),
     ("sim/clients", &["sim"]),
     ("sim/decode", &[]),
     ("sim/outside", &["sim", "decode"]),
     ("sim/effects", &["sim", "clients", "decode", "users", "invariants"]),
-    ("sim/programs", &["effects", "sim", "linux", "clients", "outside"]),
+    ("sim/programs", &["effects", "sim", "images", "linux", "clients", "outside"]),
     ("sim/users", &[]),
     ("system", &["sim"]),
     ("invariants", &["sim"]),
     ("scenarios", &["sim", "invariants"]),
-    ("scenarios/import", &["sim", "scenarios", "programs"]),
+    ("scenarios/import", &["sim", "images", "scenarios", "programs"]),
     ("scenarios/survive", &["sim", "scenarios", "invariants", "programs"]),
     ("reports/render", &["sim"]),
     ("reports/review", &["sim", "scenarios", "invariants", "render"]),
     (
         "reports",
-        &["sim", "programs", "system", "invariants", "scenarios", "import", "survive", "render", "review"],
+        &[
+            "sim",
+            "images",
+            "registry",
+            "programs",
+            "system",
+            "invariants",
+            "scenarios",
+            "import",
+            "survive",
+            "render",
+            "review",
+        ],
     ),
 ];
 
@@ -80,6 +94,19 @@ fn crates_import_only_what_the_design_lets_them() {
             targets.filter_map(|target| target.get("dependencies")).chain(manifest.get("dependencies"));
         let names = tables.flat_map(|table| table.as_table().unwrap().keys().map(String::as_str));
         assert_eq!(names.filter(is_ours).collect::<BTreeSet<_>>(), set(allowed), "the imports of {folder}");
+    }
+}
+
+#[test]
+fn the_profile_of_packages_inherits_no_cheap_setting_of_the_first_build() {
+    let profiles = &manifest("")["profile"];
+    let listed = |profile: &str| profiles[profile]["package"].as_table().unwrap();
+    for (name, settings) in listed("release") {
+        let is_optimised = settings["opt-level"].as_integer() == Some(3);
+        assert!(
+            is_optimised || listed("dist").contains_key(name),
+            "list {name} in [profile.dist.package] too"
+        );
     }
 }
 

@@ -1,14 +1,19 @@
 //! A [container](Container) as it runs on this host: with what its image adds, and without what only developers need.
 
+mod in_image;
+
 use crate::build::Built;
 use crate::dockerfile::steps::{Source, Step};
-use crate::dockerfile::{MACHINE_PATH, Recipe, image_name, script};
+use crate::dockerfile::{MACHINE_PATH, Recipe, Stage, image_name, script};
 use crate::files::{self, read_text};
 use crate::model::{Container, Deployment, Health, Port, Volume};
-use crate::variables::{self, Variables};
+use crate::secrets::Outside;
+use crate::shipped::Pin;
+use crate::variables::{self, EnvFile, Variables};
 use crate::{command, role_name, shell};
 use programs::catalog::{Config, Instance, PRODUCTS, Product, Protocol};
 use sim::plan::CLIENT_ROLE;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The usual ports of SSH, mail, TLS and debuggers.
@@ -23,6 +28,12 @@ pub(super) struct Service {
     pub(super) image: String,
     /// The image as an archive or folder, if it names one. Then nothing is built, or taken from this machine.
     pub(super) archive: Option<PathBuf>,
+    /// The image of an engine or registry, of which the same holds.
+    pub(super) pin: Option<Pin>,
+    /// What replaces the entrypoint of either.
+    pub(super) entrypoint: Option<Vec<String>>,
+    /// The volumes of a pinned image that start empty.
+    pub(super) folders: Vec<String>,
     pub(super) recipe: Option<Recipe>,
     /// Why its Dockerfile can't be used.
     pub(super) broken: Option<String>,
@@ -41,7 +52,8 @@ pub(super) struct Service {
     pub(super) mounts: Vec<(PathBuf, String)>,
     /// Secrets and configs that have no file: path and content.
     pub(super) texts: Vec<(String, String)>,
-    pub(super) named_volumes: Vec<String>,
+    /// The volumes that start empty and that others may mount too: name and target.
+    pub(super) named_volumes: Vec<(String, String)>,
     /// Lines for a shell that prepare its disk.
     pub(super) setup: Vec<String>,
     /// The folders of the programs that its build installed.
@@ -59,6 +71,7 @@ impl Service {
         let (recipe, broken) =
             container.recipe.take().transpose().map_or_else(|why| (None, Some(why)), |recipe| (recipe, None));
         let stage = recipe.as_ref().map(|recipe| recipe.last().clone()).unwrap_or_default();
+        let stage = container.pin.as_ref().map_or(stage.clone(), |pin| Stage::of_pin(pin, stage.base));
         let mut environment = stage.environment;
         environment.extend(container.environment.clone());
         let mut service = Self {
@@ -66,6 +79,7 @@ impl Service {
             aliases: container.aliases,
             image: if stage.base.is_empty() { container.image } else { stage.base },
             archive: container.archive,
+            pin: container.pin,
             recipe,
             broken,
             health: match container.health {
@@ -80,16 +94,11 @@ impl Service {
             deployment: container.deployment,
             ..Self::default()
         };
-        if service.archive.is_some() {
+        if service.is_shipped() {
             // The image has what its Dockerfile says.
             service.environment = container.environment;
             service.user = container.user.unwrap_or_default();
-            let command = container.command.unwrap_or_default();
-            service.mount(&container.volumes, &command);
-            service.command = command;
-            service
-                .left_out
-                .extend(container.entrypoint.map(|_| "entrypoint: that of the image runs".to_owned()));
+            service.run_in_image(container.entrypoint, container.command, &container.volumes);
         } else {
             let command = match container.entrypoint {
                 Some(entrypoint) => [entrypoint, container.command.unwrap_or_default()],
@@ -99,8 +108,10 @@ impl Service {
             };
             service.environment = environment;
             service.user = container.user.unwrap_or(stage.user);
-            service.files =
-                service.recipe.iter().flat_map(|recipe| recipe.files(recipe.stages.len() - 1)).collect();
+            let rules = &mut service.deployment.rules;
+            rules.stop_signal = rules.stop_signal.take().or(stage.stop_signal);
+            rules.has_init |= command::has_init(&command.concat());
+            service.files = service.recipe.iter().flat_map(Recipe::files).collect();
             service.mount(&container.volumes, &command.concat());
             service.adapt(&command.concat());
             service.follow_conventions(notes);
@@ -116,6 +127,16 @@ impl Service {
         if role == CLIENT_ROLE { format!("{role}-app") } else { role }
     }
 
+    /// Notes the values of a `.env` among its files, which its program may read and print.
+    pub(super) fn note_env_file(&self, outside: &Outside) {
+        let is_own = |path: &PathBuf| self.pin.as_ref().is_none_or(|pin| !path.starts_with(&pin.image.root));
+        if let Some(path) = self.find(".env").filter(|path| path.ends_with(".env") && is_own(path)) {
+            let file = EnvFile { path: &path, is_raw: false, outer: &|_| None, earlier: &Variables::new() };
+            // The program's library may read more than compose does.
+            let _ = file.read(outside, &mut Vec::new());
+        }
+    }
+
     /// The product of its image, if hogwash has an entrypoint for it.
     pub(super) fn known(&self) -> Option<&'static Product> {
         Product::find(&self.image)
@@ -125,7 +146,8 @@ impl Service {
     pub(super) fn instance(&self) -> Option<Instance> {
         let product = self.known()?;
         let config = Config {
-            command: self.command.clone(),
+            command: self.given_command(),
+            image: self.pin.as_ref().map(|pin| pin.image.clone()),
             environment: self.environment.clone(),
             folder: self.folder.clone(),
             volumes: self.files.iter().chain(&self.mounts).cloned().collect(),
@@ -136,7 +158,7 @@ impl Service {
 
     /// Whether it runs the server of its known image, and not one of the tools that come with it.
     pub(super) fn runs_server(&self) -> bool {
-        self.known().is_some_and(|product| product.runs_server(&self.command))
+        self.known().is_some_and(|product| product.runs_server(&self.given_command()))
     }
 
     /// Whether it is an application or a web server.
@@ -176,7 +198,8 @@ impl Service {
         let below = |(source, target): &(PathBuf, String)| {
             Some(files::cleaned(&source.join(path.strip_prefix(target).ok()?)))
         };
-        self.files.iter().chain(&self.mounts).rev().filter_map(below).find(|path| path.exists())
+        let own = self.files.iter().chain(&self.mounts).rev().filter_map(below).find(|path| path.exists());
+        own.or_else(|| self.pin.as_ref()?.image.file(path.to_str()?))
     }
 
     pub(super) fn use_build(&mut self, built: Built) {
@@ -189,9 +212,17 @@ impl Service {
         self.environment.entry("PATH".to_owned()).or_insert_with(|| MACHINE_PATH.to_owned());
     }
 
-    /// Its recipe, if that installs or compiles something that it needs.
+    /// Its recipe, if that installs, compiles or edits something that it needs.
     pub(super) fn to_build(&self) -> Option<&Recipe> {
-        self.recipe.as_ref().filter(|recipe| self.archive.is_none() && recipe.has_work())
+        self.recipe
+            .as_ref()
+            .filter(|recipe| !self.is_shipped() && (recipe.has_work() || recipe.edits_files()))
+    }
+
+    /// The steps of its Dockerfile that the host skips, apart from [those of a build](Self::to_build).
+    pub(super) fn skipped_steps(&self) -> Vec<String> {
+        let recipe = self.recipe.as_ref().filter(|_| !self.is_shipped());
+        recipe.map(|recipe| recipe.skipped(self.installed.is_some())).unwrap_or_default()
     }
 
     /// Makes the folders of volumes that start empty, as Docker does. Entrypoints of known images make their own.
@@ -241,8 +272,10 @@ impl Service {
         let mut adapted = command::adapted(&watcher.unwrap_or_else(|| words.to_vec()));
         if let Some(first) = adapted.words.first_mut() {
             // An entrypoint may install what its Dockerfile doesn't.
-            let script =
-                self.find(first).filter(|_| self.to_build().is_none()).and_then(|path| read_text(&path).ok());
+            let script = self
+                .find(first)
+                .filter(|_| !self.recipe.as_ref().is_some_and(Recipe::has_work))
+                .and_then(|path| read_text(&path).ok());
             adapted.build.insert_str(0, &command::installs(&script.unwrap_or_default()));
             // Package managers install programs elsewhere here.
             let is_installed = ["python", "node", "ruby"].contains(&image_name(&self.image))
@@ -276,7 +309,9 @@ impl Service {
         for (target, volume) in volumes {
             match volume {
                 // Each node's disk lasts.
-                Volume::Empty { name } => self.named_volumes.extend(name.clone()),
+                Volume::Empty { name } => {
+                    self.named_volumes.extend(name.clone().map(|name| (name, target.clone())))
+                }
                 Volume::Bind(source) => self.bind(source, target, command),
                 Volume::File(source) => secrets.push((source.clone(), target.clone())),
                 Volume::Text(text) => self.texts.push((target.clone(), text.clone())),
@@ -293,11 +328,48 @@ impl Service {
         } else if let Some(template) = variables::template(source).filter(|_| !source.exists()) {
             self.mounts.push((template, target.to_owned()));
         } else if !source.exists() || self.is_data(target, command) {
-            self.left_out.push(format!("what is in `{target}`: it starts empty"));
+            self.named_volumes.extend(
+                (!files::name(target).contains('.'))
+                    .then(|| (source.display().to_string(), target.to_owned())),
+            );
+            self.left_out.extend(source.exists().then(|| format!("what is in `{target}`: it starts empty")));
         } else {
+            // A folder that is only there to be filled, unlike one with sources.
+            let is_marker =
+                |path: &PathBuf| files::name(&path.to_string_lossy()).starts_with(".git") && path.is_file();
+            if source.is_dir() && files::matching(source, "*").iter().all(is_marker) {
+                self.named_volumes.push((source.display().to_string(), target.to_owned()));
+            }
             self.mounts.push((source.to_owned(), target.to_owned()));
         }
     }
+}
+
+/// Refuses services whose roles would have the same name.
+pub(super) fn check_roles(services: &[Service]) -> anyhow::Result<()> {
+    let mut names = BTreeMap::new();
+    for service in services {
+        if let Some(other) = names.insert(service.role(), &service.name) {
+            anyhow::bail!(
+                "the services `{other}` and `{}` would both be the role `{}`: rename one",
+                service.name,
+                service.role()
+            );
+        }
+    }
+    Ok(())
+}
+
+/// The volumes that more than one container mounts.
+pub(super) fn shared_volumes(services: &[Service]) -> BTreeSet<&str> {
+    let mut users = BTreeMap::<&str, u64>::new();
+    for service in services {
+        for (name, _) in &service.named_volumes {
+            let count = users.entry(name).or_default();
+            *count = count.saturating_add(service.deployment.replicas);
+        }
+    }
+    users.into_iter().filter(|(_, count)| *count > 1).map(|(name, _)| name).collect()
 }
 
 /// Whether a bind mount shows a container something of its host.

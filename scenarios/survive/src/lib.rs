@@ -13,6 +13,7 @@ pub mod cause;
 mod certificates;
 pub mod costs;
 pub mod finding;
+mod inputs;
 pub mod journal;
 mod logs;
 pub mod question;

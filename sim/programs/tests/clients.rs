@@ -4,6 +4,8 @@
 
 extern crate hogwash_programs as programs;
 
+#[path = "../../tests/common/skip.rs"]
+mod skip;
 mod toy;
 
 use invariants::{Finding, Verdict, Watch};
@@ -50,6 +52,7 @@ fn plan(seed: u64, stores: u32, settings: &[(&str, &str)], faults: Vec<Inject>) 
         network: NetworkPlan::default(),
         disk: DiskPlan::default(),
         usual: BTreeMap::new(),
+        secrets: BTreeMap::new(),
         byte_scale: 1,
         nodes: stores.chain([node("client-1".to_owned(), CLIENT_ROLE)]).collect(),
         faults: (0..).zip(faults).map(fault).collect(),
@@ -270,7 +273,7 @@ fn assert_program_held(settings: &[(&str, &str)], faults: Vec<Inject>) -> Vec<Ev
 #[test]
 fn memcached_keeps_values_of_any_length_and_starts_as_its_image_does() {
     if !programs::images::Image::find("memcached").unwrap().is_installed() {
-        println!("left out: there is no memcached");
+        skip::skip("there is no memcached");
         return;
     }
     let settings = [
