@@ -17,7 +17,7 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
     let stores = stores.collect::<Result<Vec<Store>>>()?;
     let parts = if arguments.batch.is_some() { Vec::new() } else { Part::find(&stores)? };
     if !parts.is_empty() {
-        return super::survive::merge(program, arguments, parts);
+        return super::survive::shards::merge(program, arguments, parts);
     }
     ensure!(
         [&arguments.json, &arguments.markdown, &arguments.html].iter().all(|path| path.is_none()),

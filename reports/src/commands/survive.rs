@@ -6,8 +6,9 @@
 )]
 
 mod costs;
+pub(super) mod shards;
 
-use crate::cli::{ComposeArgs, MergeArgs};
+use crate::cli::ComposeArgs;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
@@ -32,7 +33,7 @@ use survive::costs::Source;
 use survive::journal::Journal;
 use survive::question::Question;
 use survive::questions;
-use survive::shards::{self, About, Part};
+use survive::shards::{About, Part, share};
 use survive::start::{Failure, Start};
 use survive::system::{self, System};
 
@@ -177,7 +178,7 @@ fn run(
         !all.is_empty() || arguments.only.is_empty(),
         "no question has these words; `--list --all` shows those that need no run"
     );
-    let asked = shards::share(&all, arguments.shard.unwrap_or_default());
+    let asked = share(&all, arguments.shard.unwrap_or_default());
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
     let journal = Journal::of(&program.common.store, &system.plan, &asked);
@@ -217,26 +218,6 @@ fn write_rules(arguments: &SurviveArgs, start: &Start) -> Result<()> {
         .as_ref()
         .context("`--rules` needs an OpenAPI description or a HAR file, and an operation with an effect")?;
     std::fs::write(path, rules).with_context(|| format!("`{}` can't be written", path.display()))
-}
-
-/// `hogwash merge`, for the shards of a survey.
-pub(crate) fn merge(program: &Program, arguments: &MergeArgs, parts: Vec<Part>) -> Result<Exit> {
-    let whole = Part::join(parts, arguments.partial)?;
-    let files = files([&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html]);
-    make_folders(&files)?;
-    let survey = Survey::of(
-        &whole.plan,
-        &whole.start,
-        &whole.answers,
-        whole.questions(),
-        &whole.about,
-        program.call(),
-    );
-    show(program, &files, &survey)?;
-    let exit = judge(&survey, true);
-    let is_weak = whole.answers.len() < whole.questions()
-        || whole.answers.iter().any(|answer| answer.outcome == Outcome::Undecided);
-    Ok(if exit == Exit::Success && arguments.strict && is_weak { Exit::Undecided } else { exit })
 }
 
 /// `journal` without the answers that no longer count.
