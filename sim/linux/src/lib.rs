@@ -7,6 +7,7 @@
 
 #[cfg(not(live))]
 pub mod aliases;
+pub mod cost;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 mod elsewhere;
 #[cfg(not(live))]
@@ -72,6 +73,8 @@ pub struct Program {
     pub tmpfs: Vec<String>,
     /// Volumes that it shares with other nodes: the name of each, and its folder here.
     pub shared: Vec<(String, String)>,
+    /// What its computing costs; by default nothing.
+    pub computing: Option<cost::Computing>,
     /// What its disk keeps at a power loss; by default as ext4.
     #[cfg(not(live))]
     pub file_system: Option<FileSystem>,

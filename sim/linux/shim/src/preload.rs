@@ -24,6 +24,7 @@ mod exec;
 mod frames;
 mod gate;
 mod linux;
+mod loops;
 mod page;
 mod paths;
 mod posting;
@@ -43,6 +44,7 @@ use turn::{ask, page};
 /// The state of one process. A child gets a copy.
 struct Own {
     attached: bool,
+    is_go: bool,
     /// Whether the library has [stacks of its own](frames).
     has_own_stacks: bool,
     /// Descriptors of files that only the machine has, one bit each: calls on them don't need the world.
@@ -52,8 +54,9 @@ struct Own {
     restarted: u64,
     /// The program's actions for the signals that the library uses itself.
     actions: signals::Actions,
-    /// Number of clock reads in this turn.
+    /// Number of clock reads in this turn, and the time that they took.
     looks: u32,
+    looked_ns: u64,
     /// Calls of this turn that needed no hand-over, and other such calls that found nothing yet.
     calls: u32,
     calls_in_vain: u32,
@@ -68,6 +71,7 @@ struct Own {
 #[unsafe(link_section = ".data")]
 static mut OWN: Own = Own {
     attached: false,
+    is_go: false,
     has_own_stacks: false,
     machines: [0; 64],
     handled: 0,
@@ -75,6 +79,7 @@ static mut OWN: Own = Own {
     restarted: 0,
     actions: signals::Actions::DEFAULT,
     looks: 0,
+    looked_ns: 0,
     calls: 0,
     calls_in_vain: 0,
     watched: epoll::Watched::NOTHING,
@@ -111,6 +116,7 @@ unsafe fn call(number: i64, a: [u64; 6]) -> isize {
         if !(*own()).attached {
             return raw(number, a);
         }
+        loops::note_call(number);
         let result = gate::gate_guard(number, &raw const a, &raw mut (*turn::slot()).guarded);
         turn::count_call(result);
         result
