@@ -12,29 +12,29 @@ const PLANTED: &str = "planted";
 const COMPOSE: &str = r#"
 name: shop
 services:
-  cache:
+  db:
     image: redis
     restart: always
-    command: [redis-server, --requirepass, "${CACHE_PASSWORD}"]
+    command: [redis-server, --requirepass, "${DB_PASSWORD}"]
   app:
     image: alpine
     restart: always
     env_file: app.env
-    environment: [FROM_CI, "FORMAT=invoice-{number}", "CACHE=redis://:${CACHE_PASSWORD}@cache"]
+    environment: [FROM_CI, "FORMAT=invoice-{number}", "DB=redis://:${DB_PASSWORD}@db"]
     secrets: [signing, login]
     command:
       - sh
       - -c
       - |
         env; cat /run/secrets/signing; echo; cat /run/secrets/login; echo "$$URL" | cut -d@ -f1
-        echo "on $$LIMIT, $$FORMAT, lengths: $${#CACHE} $${#URL} $${#FROM_CI} $$(cat /run/secrets/* | wc -c)"
+        echo "on $$LIMIT, $$FORMAT, lengths: $${#DB} $${#URL} $${#FROM_CI} $$(cat /run/secrets/* | wc -c)"
         exec sleep 1000
 secrets: { signing: { environment: SIGNING }, login: { file: login.txt } }
 "#;
 const FILES: [(&str, &str); 4] = [
     ("compose.yaml", COMPOSE),
-    (".env", "CACHE_PASSWORD=\"planted 'a'/b\"\nINNER=planted-inner\n"),
-    ("app.env", "URL=redis://app:planted-url@cache/$INNER\nLIMIT=8123\nOTHER=planted_other\n"),
+    (".env", "DB_PASSWORD=\"planted 'a'/b\"\nINNER=planted-inner\n"),
+    ("app.env", "URL=redis://app:planted-url@db/$INNER\nLIMIT=8123\nOTHER=planted_other\n"),
     ("login.txt", "planted\n"),
 ];
 const VARIABLES: [(&str, &str); 2] = [("FROM_CI", "planted-by-ci"), ("SIGNING", "plantedkey")];
@@ -75,10 +75,9 @@ fn search(path: &Path) -> usize {
 fn no_planted_value_is_in_the_store_or_in_a_report() {
     let project = Project::new();
     let files = "--json out/a.jsonl --junit out/a.xml --markdown out/a.md --html out/a.html";
-    let (code, text) = project
-        .hogwash(&format!("survive --jobs 1 --only crash:cache --only configuration {files}"), &VARIABLES);
+    let (code, text) = project.hogwash(&format!("survive --jobs 1 --only crash:db {files}"), &VARIABLES);
     assert_eq!(code, Some(1), "{text}");
-    let run = text.split_whitespace().find(|word| word.starts_with("shop-cache-crashes")).unwrap();
+    let run = text.split_whitespace().find(|word| word.starts_with("shop-db-crashes")).unwrap();
     for line in [
         format!("report {run}"),
         format!("report {run} --format issue"),
@@ -88,7 +87,7 @@ fn no_planted_value_is_in_the_store_or_in_a_report() {
     }
     // Whoever downloads a store can read it.
     let (_, log) = project.hogwash(&format!("events {run} --kind note"), &[]);
-    for line in ["OTHER={secret:OTHER}", "on 8123, invoice-{number}, lengths: 28 43 13 18"] {
+    for line in ["OTHER={secret:OTHER}", "on 8123, invoice-{number}, lengths: 25 40 13 18"] {
         assert!(log.contains(line), "{line}\n{log}");
     }
     assert!(search(&project.0.path().join("out")) > 10);

@@ -191,6 +191,16 @@ secrets: { db_login: { file: password.txt } }
 }
 
 #[test]
+fn no_part_of_a_login_from_an_env_file_is_in_the_scenario() {
+    let login = "POSTGRES_USER=planted_user\nPOSTGRES_PASSWORD=planted\nPOSTGRES_DB=planted_data";
+    let compose =
+        "services: { a: { image: postgres, env_file: a.env }, b: { image: postgres, env_file: a.env } }";
+    let text = imported(compose, &[("a.env", login)]);
+    assert!(!text.contains("planted"), "{text}");
+    assert_has(&text, &["user = \"{secret:POSTGRES_USER}\"", "password = \"{secret:POSTGRES_PASSWORD}\""]);
+}
+
+#[test]
 fn services_extend_others_and_join_their_tables() {
     let compose = "x-env: &env { A: '1' }\nservices:\n  base: { image: redis, environment: { <<: *env, B: '2' } }\n  one:\n    extends: { service: base }\n    environment: { B: '3' }\n    command: redis-server --appendonly yes\n";
     let text = imported(compose, &[]);

@@ -14,7 +14,7 @@ use std::path::Path;
 /// The keys of a role in which `{node}` and `{number}` have a meaning.
 const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
 /// Keys with names and paths, which are needed before secrets are filled in.
-const NAMES: &str = "image volumes files folder aliases after networks tmpfs shared restart filesystem user memory domains \
+const NAMES: &str = "image volumes files folder aliases after networks tmpfs shared restart filesystem memory domains \
     stop-signal answers client target replicas absent caches description rules";
 
 /// The scenario file for a place in `folder`.

@@ -173,9 +173,17 @@ impl Case<'_> {
             evidence.extend(
                 unsynced.map(|(node, bytes)| format!("{node} loses {bytes} bytes that it hadn't synced")),
             );
+            let in_memory = self
+                .roles
+                .iter()
+                .filter(is_suspect)
+                .filter(|role| !role.tmpfs.is_empty() && question.hits(role));
+            evidence.extend(in_memory.map(|role| {
+                format!("{} has a `tmpfs`, which is empty at each start: {}", role.name, role.tmpfs)
+            }));
             evidence.extend(seen.overstayed.iter().filter(|(node, _)| nodes.contains(&node)).map(|(node, grace_ns)| {
                 let grace = sim::duration_text::format(*grace_ns);
-                format!("{node} is killed {grace} after its stop signal, which it ignores or needs more time for")
+                format!("{node} is killed {grace} after its stop signal, and needs a longer `stop_grace_period`")
             }));
             if evidence.is_empty() {
                 evidence.extend(self.quotes());

@@ -50,6 +50,8 @@ pub struct Role {
     /// `run` and `env` with the values of secrets, which must reach no plan.
     pub(crate) revealed_run: String,
     pub(crate) revealed_env: String,
+    /// Its folders that are empty at each start.
+    pub(crate) tmpfs: String,
     /// How long it may take to stop, if no fault decides that.
     pub(crate) stop_grace_ns: Option<u64>,
     pub(crate) bad_env: String,
@@ -84,6 +86,7 @@ impl Role {
             env: key("env").to_owned(),
             revealed_run: clear("run"),
             revealed_env: clear("env"),
+            tmpfs: key("tmpfs").to_owned(),
             stop_grace_ns: sim::duration_text::parse(key("stop-grace"))
                 .ok()
                 .or((key("container") == "true").then_some(STOP_GRACE_NS)),

@@ -71,6 +71,12 @@ pub struct System<'a> {
 
 /// `plan` without its faults, and with clients that can answer questions.
 pub fn prepared(mut plan: Plan) -> Plan {
+    // A container that ignores its stop signal is killed just the same, only later. Questions time their faults from that moment.
+    for role in Vec::from_iter(
+        plan.settings.keys().filter_map(|name| name.strip_suffix(".container")).map(str::to_owned),
+    ) {
+        plan.settings.entry(format!("{role}.init")).or_insert_with(|| "true".to_owned());
+    }
     plan.faults.clear();
     plan.expect.clear();
     plan.workload.steps.clear();

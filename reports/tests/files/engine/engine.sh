@@ -27,15 +27,15 @@ podman import --quiet box.tar localhost/box >&2
 podman system service --time 0 "$DOCKER_HOST" &
 until [ -S /run/engine.sock ]; do sleep 0.1; done
 
-/usr/bin/docker-compose up --detach --no-build >&2 &
-up=$!
-# Without systemd, nobody runs Podman's health checks. As `up` reads the state more often, it sees each result.
-while kill -0 $up 2>/dev/null; do
-  for service in slow sick sluggish; do
-    podman healthcheck run "test_${service}_1" >/dev/null 2>&1 &
-  done
-  sleep 2
+# Without systemd, nobody runs Podman's health checks. They end with the first verdict, so that a slow `up` can't miss it.
+for service in slow sick sluggish; do
+  until podman inspect --format '{{.State.Health.Status}}' "test_${service}_1" 2>/dev/null | grep -q healthy; do
+    sleep 2
+    podman healthcheck run "test_${service}_1" >/dev/null 2>&1 || true
+  done &
 done
+# It fails for the unhealthy ones.
+/usr/bin/docker-compose up --detach --no-build >&2 || true
 
 said() {
   podman ps --all --format '{{.ID}} {{.Names}}' | while read -r id name; do

@@ -1,4 +1,4 @@
-#= forgets: /disk/file
+#= forgets: /tmp/file
 x-box: &box { image: localhost/box, x-hogwash: { image: ./box.tar }, stop_grace_period: 0s }
 services:
   forgets:
@@ -6,11 +6,11 @@ services:
     restart: on-failure
     network_mode: none
     tmpfs: /short
-    volumes: [{ type: tmpfs, target: /long }, /disk]
+    volumes: [{ type: tmpfs, target: /long }]
     command:
       - sh
       - -c
       - |
-        if [ -e /disk/file ]; then echo = $$(find /disk /short /long -mindepth 1); exit; fi
-        mkdir /long/folder && touch /short/file /long/folder/file /disk/file
+        if [ -e /tmp/file ]; then echo = $$(find /tmp /short /long -mindepth 1); exit; fi
+        mkdir /long/folder && touch /short/file /long/folder/file /tmp/file
         exit 1
