@@ -1,5 +1,6 @@
 //! Reads compose files into the [model](crate::model).
 
+mod build;
 mod forms;
 mod ignored;
 mod load;
@@ -148,7 +149,9 @@ fn build_own_image(document: &mut Value, folder: &Path, notes: &mut Vec<String>)
         let has_source = service.get("build").or_else(|| service.get("x-hogwash")?.get("image")).is_some();
         if is_own && !has_source && programs::catalog::Product::find(&image).is_none() {
             let name = text(name).unwrap_or_default();
-            notes.push(format!("{name} runs from the `Dockerfile` of this folder, in place of `{image}`"));
+            notes.push(format!(
+                "the `Dockerfile` of this folder counts as the build of `{image}`, for {name}"
+            ));
             service["build"] =
                 Mapping::from_iter([("context".into(), folder.display().to_string().into())]).into();
         }

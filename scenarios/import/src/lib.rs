@@ -17,9 +17,12 @@ mod secrets;
 mod select;
 mod service;
 mod shell;
+mod shipped;
 mod variables;
 mod workload;
 mod write;
+
+pub use shipped::Images;
 
 use anyhow::{Context, Result, bail};
 use compose::USUAL;
@@ -78,8 +81,13 @@ pub fn no_compose_file(folder: &Path) -> String {
 }
 
 impl Project {
-    /// Reads the compose file at `path`, or in that folder.
+    /// Reads the compose file at `path`, or in that folder. All its services run the host's programs.
     pub fn read(path: &Path, arguments: &Selection) -> Result<Self> {
+        Self::read_with(path, arguments, None)
+    }
+
+    /// Like [`Self::read`]. The services whose images `images` has run from those.
+    pub fn read_with(path: &Path, arguments: &Selection, images: Option<Images<'_>>) -> Result<Self> {
         let files = compose::files(path, &arguments.files);
         let Some(first) = files.first().cloned() else { bail!(no_compose_file(path)) };
         let mut notes = Vec::new();
@@ -87,8 +95,14 @@ impl Project {
             compose::read(path, &files, &mut notes)?;
         let path = first;
         let profiles = if arguments.profile.is_empty() { &profiles } else { &arguments.profile };
-        let services: Vec<_> =
-            containers.into_iter().map(|container| Service::new(container, &mut notes)).collect();
+        let finder = images.map(|images| shipped::Finder::new(images, &project));
+        let (mut finder, count) = (finder.transpose()?, containers.len());
+        let is_wanted = |service: &Service| select::is_wanted(service, profiles, &arguments.without, count);
+        let service = |container| match &mut finder {
+            Some(finder) => finder.service(container, is_wanted, &mut notes),
+            None => Ok(Service::new(container, &mut notes)),
+        };
+        let services = containers.into_iter().map(service).collect::<Result<Vec<_>>>()?;
         let mut known = BTreeSet::new();
         notes.retain(|note| known.insert(note.clone()));
         let missing_application = select::missing_application(&services, profiles, &arguments.without);
@@ -125,7 +139,7 @@ impl Project {
 
     /// What must be installed on this machine, with the command; `None` if nothing is missing.
     pub fn missing(&self) -> Option<String> {
-        let of_machine = self.services.iter().filter(|service| service.archive.is_none());
+        let of_machine = self.services.iter().filter(|service| !service.is_shipped());
         let products = of_machine.filter_map(Service::known).filter(|product| !product.is_installed());
         let missing: BTreeMap<_, _> =
             products.map(|product| (product.package, product.package_source)).collect();
@@ -133,25 +147,39 @@ impl Project {
         let sources =
             missing.values().flatten().map(|source| format!(" ({source})")).collect::<Vec<_>>().concat();
         (!packages.is_empty()).then(|| {
-            format!("images run from this machine's packages, and some are missing: `apt-get install {packages}`{sources}")
+            format!("some images aren't on this host, nor are their packages: add `--pull`, or `apt-get install {packages}`{sources}")
         })
     }
 
-    /// Builds the services below `store`: all if `is_asked`, otherwise those that were built there before. Returns the names of
-    /// the others.
+    /// Builds the services without an image below `store`. Unless `is_asked`, no command runs: only earlier builds are used,
+    /// with fresh copies of their sources. Returns the names of the services that have none.
     pub fn build(&mut self, store: &Path, is_asked: bool, say: &dyn Fn(&str)) -> Result<Vec<String>> {
         let (mut unbuilt, say) = (Vec::new(), &|text: &str| say(&self.hidden.conceal(text)));
         for service in &mut self.services {
-            let Some(recipe) = service.to_build() else { continue };
-            let build = build::Build::new(recipe, store, &service.name, say)?;
-            if is_asked || build.exists() {
-                let built = build.run().with_context(|| format!("`{}` can't be built", service.name))?;
-                service.use_build(built);
-            } else {
-                unbuilt.push(service.name.clone());
+            if let Some(recipe) = service.to_build() {
+                let built = build::Build::new(recipe, store, &service.name, say)?.run(is_asked);
+                match built.with_context(|| format!("`{}` can't be built", service.name))? {
+                    Some(built) => service.use_build(built),
+                    None => unbuilt.push(service.name.clone()),
+                }
+            }
+            for step in service.skipped_steps().iter().filter(|_| is_asked) {
+                say(&format!("building {}: skipping {}", service.name, step.replace(char::is_control, " ")));
             }
         }
         Ok(unbuilt)
+    }
+
+    /// The steps of Dockerfiles that no build on the host runs, and that a program may miss: by service, the last first.
+    pub fn skipped_steps(&self) -> BTreeMap<String, Vec<String>> {
+        let of = |service: &Service| {
+            let steps = service.skipped_steps().into_iter().rev();
+            (
+                service.name.clone(),
+                steps.filter(|step| !dockerfile::steps::is_chore(step)).collect::<Vec<_>>(),
+            )
+        };
+        self.services.iter().map(of).filter(|(_, steps)| !steps.is_empty()).collect()
     }
 
     /// The scenario file, for a place in `folder`.

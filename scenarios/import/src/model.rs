@@ -25,7 +25,7 @@ pub(super) struct System {
 }
 
 /// A container as it is declared. Where a field is `None`, its image decides.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Container {
     pub(super) name: String,
     /// All its host names.
@@ -33,6 +33,11 @@ pub(super) struct Container {
     pub(super) image: String,
     /// The image as an archive or folder.
     pub(super) archive: Option<PathBuf>,
+    /// The image itself, once it is found.
+    pub(super) pin: Option<crate::shipped::Pin>,
+    pub(super) is_never_pulled: bool,
+    /// How an engine builds its image.
+    pub(super) build: Option<images::Build>,
     /// What builds its image, or why that can't be used.
     pub(super) recipe: Option<Result<Recipe, String>>,
     /// It replaces the image's command, too.
@@ -60,6 +65,8 @@ pub(super) struct Deployment {
     pub(super) ignored: Vec<String>,
     pub(super) replicas: u64,
     pub(super) cores: Option<u64>,
+    /// Its CPU limit, if that isn't a whole number of cores.
+    pub(super) cpus: Option<f64>,
     /// As a scenario writes it.
     pub(super) memory: Option<String>,
     /// It runs only with one of these profiles; with any if there are none.
@@ -101,7 +108,7 @@ pub(super) enum Condition {
     Completed,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) enum Health {
     #[default]
     OfImage,
@@ -122,7 +129,7 @@ pub(super) struct Port {
 }
 
 /// What a container finds at a path.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Volume {
     /// A folder that starts empty. Containers with the same name share it.
     Empty { name: Option<String> },

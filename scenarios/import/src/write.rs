@@ -1,7 +1,7 @@
 //! Writes the scenario file.
 
 use super::build::tools;
-use super::dockerfile::MACHINE_PATH;
+use super::dockerfile::{MACHINE_PATH, Recipe};
 use super::model::{Condition, Restart};
 use super::service::{self, Service};
 use super::{Project, files, outside, workload};
@@ -14,7 +14,7 @@ use std::path::Path;
 /// The keys of a role in which `{node}` and `{number}` have a meaning.
 const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
 /// Keys with names and paths, which are needed before secrets are filled in.
-const NAMES: &str = "image volumes files folder aliases after networks tmpfs shared restart filesystem memory domains \
+const NAMES: &str = "image digest product volumes files folder folders aliases after networks tmpfs shared restart filesystem memory domains \
     stop-signal answers client target replicas absent caches description rules";
 
 /// The scenario file for a place in `folder`.
@@ -97,13 +97,14 @@ fn write_service(text: &mut String, service: &Service, around: &Around<'_>) {
         (service.deployment.replicas != 1).then(|| ("count", service.deployment.replicas.to_string())),
     );
     keys.extend(service.deployment.cores.map(|cores| ("cores", cores.to_string())));
+    keys.extend(service.deployment.cpus.map(|cpus| ("cpus", format!("{cpus}"))));
     keys.extend(service.deployment.memory.as_deref().map(|memory| ("memory", quoted(memory))));
     let mut aliases: Vec<String> =
         service.aliases.iter().filter(|alias| !around.roles.contains(*alias)).cloned().collect();
     aliases.push(format!("{}-{}-{{number}}", project.prefix, service.name));
     keys.push(("aliases", quoted(&aliases.join(" "))));
     let user = user(service, folder);
-    keys.extend(user.iter().flatten().map(|user| ("user", user.to_string())));
+    keys.extend(user.iter().flatten().map(|user| ("user", user.clone())));
     keys.retain(|(key, _)| service.deployment.own.iter().all(|(own, _)| own != key));
     let keys =
         keys.into_iter().map(|(key, value)| (key, concealed(project, key, value, FILLED.contains(&key))));
@@ -116,8 +117,11 @@ fn write_service(text: &mut String, service: &Service, around: &Around<'_>) {
         let _ = writeln!(text, "{} = {value}", quoted_key(key));
     }
     let recipe = service.to_build().filter(|_| service.installed.is_none());
-    for command in recipe.iter().flat_map(|recipe| recipe.work(recipe.stages.len() - 1)) {
+    for command in recipe.into_iter().flat_map(Recipe::work) {
         comment(text, &project.hidden.conceal(&format!("left out without `--build`: {command}")));
+    }
+    for command in service.skipped_steps() {
+        comment(text, &project.hidden.conceal(&format!("left out without its image: {command}")));
     }
     for left in service.left_out.iter().chain(&service.deployment.ignored).chain(user.as_ref().err()) {
         comment(text, &project.hidden.conceal(&format!("left out: {left}")));
@@ -127,7 +131,7 @@ fn write_service(text: &mut String, service: &Service, around: &Around<'_>) {
     }
     for (name, value) in &service.environment {
         let value =
-            if name == "PATH" && service.archive.is_none() { path(service, value) } else { value.clone() };
+            if name == "PATH" && !service.is_shipped() { path(service, value) } else { value.clone() };
         let value = escape_placeholders(&project.hidden.conceal_variable(name, &value));
         let _ = writeln!(text, "{} = {}", quoted_key(name), quoted(&value));
     }
@@ -171,7 +175,7 @@ fn program(service: &Service, folder: &Path) -> Vec<(&'static str, String)> {
     let mut command = service.command.clone();
     if command.first().is_some_and(|word| word == "python")
         && service.installed.is_none()
-        && service.archive.is_none()
+        && !service.is_shipped()
         && !tools::is_installed("python")
     {
         "python3".clone_into(&mut command[0]);
@@ -179,9 +183,15 @@ fn program(service: &Service, folder: &Path) -> Vec<(&'static str, String)> {
     let relative = |path: &Path| files::relative(path, folder);
     if let Some(archive) = &service.archive {
         keys.push(("image", quoted(&relative(archive))));
+    } else if let Some(pin) = &service.pin {
+        keys.extend([("image", quoted(&pin.name)), ("digest", quoted(pin.digest.as_str()))]);
+        let unnamed = service.known().filter(|_| service.image != pin.name);
+        keys.extend(unnamed.map(|product| ("product", quoted(product.name()))));
     } else if service.known().is_some() {
         keys.push(("image", quoted(&service.image)));
     }
+    keys.extend(service.entrypoint.as_deref().map(|words| ("entrypoint", listed(words))));
+    keys.extend((!service.folders.is_empty()).then(|| ("folders", listed(&service.folders))));
     if !command.is_empty() {
         keys.push(("run", listed(&command)));
     }
@@ -189,7 +199,8 @@ fn program(service: &Service, folder: &Path) -> Vec<(&'static str, String)> {
         keys.push(("folder", quoted(&service.folder)));
     }
     let mut known = BTreeSet::new();
-    let volumes = service.files.iter().chain(&service.mounts).rev().filter(|volume| known.insert(*volume));
+    let files = service.files.iter().filter(|_| !service.is_shipped());
+    let volumes = files.chain(&service.mounts).rev().filter(|volume| known.insert(*volume));
     let mut volumes: Vec<String> =
         volumes.map(|(source, target)| format!("{}:{target}", relative(source))).collect();
     volumes.reverse();
@@ -233,8 +244,11 @@ fn order(service: &Service, all: &[Service]) -> Vec<(&'static str, String)> {
     keys
 }
 
-/// The number of the service's user, or why it runs as another.
-fn user(service: &Service, folder: &Path) -> Result<Option<u16>, String> {
+/// The value of the service's `user`, or why it runs as another.
+fn user(service: &Service, folder: &Path) -> Result<Option<String>, String> {
+    if service.is_shipped() {
+        return Ok((!service.user.is_empty()).then(|| quoted(&service.user)));
+    }
     let name = service.user.split(':').next().unwrap_or_default();
     let is_open = |path: &Path| {
         path.ancestors().all(|above| above.metadata().is_ok_and(|above| above.permissions().mode() & 1 != 0))
@@ -249,7 +263,7 @@ fn user(service: &Service, folder: &Path) -> Result<Option<u16>, String> {
         Err(format!("user `{name}`, who couldn't read this folder or the programs on the PATH"))
     } else {
         // The first user that an image adds has this number.
-        Ok(Some(name.parse().unwrap_or(1000)))
+        Ok(Some(name.parse::<u16>().unwrap_or(1000).to_string()))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Health checks: a command that runs beside a program until it first succeeds, and for which other roles wait.
 
 use crate::catalog::{Config, Product};
-use sim::stack::{Deployment, FILES, IMAGE, RUN, is_image_path};
+use sim::stack::{Deployment, FILES, RUN};
 use sim::time;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -75,7 +75,7 @@ pub(crate) fn watched(words: Vec<String>, deployment: &Deployment, role: &str, n
     let Some(check) = check(deployment, role, node) else { return words };
     let [timeout, within] = ["health-timeout", "health-within"]
         .map(|key| sim::duration_text::parse(option(key)).unwrap_or(0).div_ceil(1_000_000_000));
-    beside(words, WATCH, &[check, &format!("{timeout} {within} {}", !is_image_path(option(IMAGE)))])
+    beside(words, WATCH, &[check, &format!("{timeout} {within} {}", !crate::images::has_image(option))])
 }
 
 /// The command `words` without its health check.
@@ -108,8 +108,10 @@ pub(crate) async fn all_passed(deployment: &Deployment, roles: &[&str]) {
 /// command, a file or a variable may have changed it.
 pub(crate) fn awaited_port(deployment: &Deployment, role: &str) -> u16 {
     let option = |key: &str| deployment.program(role, key).unwrap_or_default().trim();
-    let is_plain = [RUN, FILES, "volumes", "texts", "setup"].into_iter().all(|key| option(key).is_empty());
+    let is_plain = [RUN, crate::keys::ENTRYPOINT, FILES, "volumes", "texts", "setup"]
+        .into_iter()
+        .all(|key| option(key).is_empty());
     let is_usual = is_plain && !option("env").contains("PORT");
-    let known = || Product::find(option(IMAGE)).filter(|_| is_usual)?.port_with(&Config::of_role(option));
+    let known = || Product::of_role(option).filter(|_| is_usual)?.port_with(&Config::of_role(option));
     option("ready").parse().ok().or_else(known).unwrap_or(0)
 }

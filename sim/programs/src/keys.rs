@@ -3,6 +3,10 @@
 use sim::fs::FileSystem;
 use sim::stack::{FILE_SYSTEM, FILES, IMAGE, RESTART, RUN, Setting, SettingKind};
 
+pub(crate) const DIGEST: &str = "digest";
+pub(crate) const PRODUCT: &str = "product";
+pub(crate) const ENTRYPOINT: &str = "entrypoint";
+
 /// Keys of a role under `[nodes]` that describe its program.
 pub(crate) const PROGRAM: &[Setting] = &[
     text(
@@ -11,13 +15,23 @@ pub(crate) const PROGRAM: &[Setting] = &[
     ),
     text(
         IMAGE,
-        "its root file system: `app.tar` or `./app`, as `docker save`, `docker export` or an OCI layout gives it. Or common software that starts as its official image does, such as `postgres:15`. `run` then replaces its command",
+        "its root file system: `app.tar` or `./app`, as `docker save`, `docker export` or an OCI layout gives it. Or a name such as `postgres:15`: with `digest` that image runs, and without it the host's package of a known product. `run` replaces the image's command",
     ),
+    text(
+        DIGEST,
+        "`sha256:…`: pins the image that `image` names, which comes from Docker, Podman or `--pull`",
+    ),
+    text(PRODUCT, "the known product in its image, such as `postgres`, if the image's name doesn't say"),
+    text(ENTRYPOINT, "replaces the `ENTRYPOINT` and `CMD` of an image that runs; `run` has its arguments"),
     text("env", "its environment: `NAME=value`, as a shell has it"),
     text("folder", "the folder that it starts in, which is made if missing; `/` by default"),
     text(
         "volumes",
         "files and folders that it finds elsewhere: `SOURCE:TARGET`, separated by spaces, relative to the scenario's file",
+    ),
+    text(
+        "folders",
+        "folders that are made if missing, separated by spaces; within a volume, they keep the image's files",
     ),
     text(
         FILES,
@@ -33,11 +47,15 @@ pub(crate) const PROGRAM: &[Setting] = &[
         default: "true",
         kind: SettingKind::Flag,
     },
+    text(
+        "user",
+        "the number of the user that it runs as; 0 is root. In an image also a name, and a group after a colon",
+    ),
     Setting {
-        name: "user",
-        why: "the number of the user that it runs as; 0 is root",
-        default: "0",
-        kind: SettingKind::Number { least: 0, most: 65_535 },
+        name: "processes",
+        why: "the most processes of a node; one more ends the run, so that a fork storm spares the host",
+        default: "1024",
+        kind: SettingKind::Number { least: 1, most: 16_384 },
     },
     Setting {
         name: "once",
@@ -94,9 +112,30 @@ pub(crate) const PROGRAM: &[Setting] = &[
     ),
     Setting {
         name: "start",
-        why: "how long each start takes, since computing takes no simulated time",
+        why: "how long each start takes; it replaces the measured time",
         default: "0s",
         kind: SettingKind::Duration,
+    },
+    text(
+        crate::costs::COST,
+        "the CPU time of each answer, such as `20ms`, or a table of times by kind of request; without it, computing is free",
+    ),
+    text(
+        crate::costs::CPUS,
+        "with costs: its CPU limit in cores, such as 0.5, which is enforced every 100 ms",
+    ),
+    text(
+        crate::LIVENESS,
+        "the port and path of a liveness probe, such as `8080/health`; a port alone must only accept a connection",
+    ),
+    duration("liveness-after", "0s", "the time from each start until probes begin"),
+    duration("liveness-every", "10s", "the time between probes"),
+    duration("liveness-timeout", "1s", "the time for which a probe waits"),
+    Setting {
+        name: "liveness-failures",
+        why: "the number of failed probes in a row after which the process is killed",
+        default: "3",
+        kind: SettingKind::Number { least: 1, most: 1_000 },
     },
     Setting {
         name: "ready",
@@ -148,6 +187,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
     text("bad-env", "a bad configuration: variables that replace those of `env`"),
     text("bad-during", "when a process that starts gets `bad-env`, such as `20s..50s`"),
 ];
+
+const fn duration(name: &'static str, default: &'static str, why: &'static str) -> Setting {
+    Setting { name, why, default, kind: SettingKind::Duration }
+}
 
 const fn text(name: &'static str, why: &'static str) -> Setting {
     Setting { name, why, default: "", kind: SettingKind::Text }

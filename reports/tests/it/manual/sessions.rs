@@ -1,12 +1,12 @@
 //! Each command in a `console` block prints what the block shows. `…` stands for any text within a line, or on
 //! its own for any number of lines.
 //!
-//! The commands of a page share a folder. A `toml` or `yaml` block whose first line is a comment with a file name,
+//! The commands of a page share a folder. A `toml`, `yaml` or `csv` block whose first line is a comment with a file name,
 //! such as `# redis.toml`, is saved there. Commands run the debug build, or the program in `HOGWASH`, which also
 //! runs the slow ones, as in CI. `HOGWASH_PAGE` selects the pages whose path contains it.
-#![expect(clippy::print_stderr, reason = "prints which commands are skipped")]
 
 use super::{Block, Page, assert_none, pages, root};
+use crate::skip::skip;
 use std::path::Path;
 use std::process::Command;
 
@@ -14,8 +14,9 @@ use std::process::Command;
 const LONG: [&str; 5] = ["fuzz", "shrink", "explain", "review", "survive"];
 
 /// Words in a command or a scenario, and the programs that it needs then.
-const NEEDS: [(&str, &[&str]); 3] = [
+const NEEDS: &[(&str, &[&str])] = &[
     ("redis", &["redis-server"]),
+    ("notes.py", &["python3"]),
     ("clients/libraries", &["python3"]),
     ("systems/orders", &["python3", "redis-server", "psql"]),
 ];
@@ -117,7 +118,7 @@ fn follow(page: &Page) -> Vec<String> {
         let name = file_name(&block);
         let is_run = name.is_some() || block.language == "console";
         if let Some(program) = missing_program(block.text).filter(|_| is_run) {
-            eprintln!("skipped without {program}: the rest of {}", page.name);
+            skip(format_args!("the rest of {}, since there is no {program}", page.name));
             break;
         }
         if let Some(name) = name {
@@ -138,7 +139,7 @@ impl Session {
         let named = std::env::var_os("HOGWASH").map(|path| root().join(path));
         let long = example.is_none() && arguments.first().is_some_and(|verb| LONG.contains(&verb.as_str()));
         if named.is_none() && long {
-            eprintln!("skipped without HOGWASH, which names a program: hogwash {}", arguments.join(" "));
+            skip(format_args!("`hogwash {}`, since HOGWASH names no program", arguments.join(" ")));
             return None;
         }
         let built = Path::new(env!("CARGO_BIN_EXE_hogwash"));
@@ -148,7 +149,15 @@ impl Session {
             None => named.unwrap_or_else(|| built.to_owned()),
         };
         assert!(program.is_file(), "{} is not there", program.display());
-        let ran = Command::new(&program).args(&arguments).current_dir(folder).output().unwrap();
+        let limit = arguments.first().filter(|verb| *verb == "shrink").map(|_| crate::NO_LIMIT);
+        // The manual shows the host's programs, whatever images an engine has here.
+        let ran = Command::new(&program)
+            .env("HOGWASH_ENGINE", "none")
+            .args(&arguments)
+            .args(limit)
+            .current_dir(folder)
+            .output()
+            .unwrap();
         // Readers have the program on their `PATH`, and long commands fit into a line of the manual.
         let path = program.canonicalize().unwrap().display().to_string();
         let printed =

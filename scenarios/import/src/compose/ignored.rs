@@ -4,7 +4,7 @@ use super::yaml::{entries, items};
 use yaml_serde::Value;
 
 /// What is read of a service. `*` is any name or item. A key that isn't continued here is read whole.
-const OF_SERVICE: &str = "image platform build command entrypoint environment env_file expose working_dir user restart scale \
+const OF_SERVICE: &str = "image platform pull_policy build command entrypoint environment env_file expose working_dir user restart scale \
     cpus mem_limit profiles links container_name hostname init stop_signal stop_grace_period tmpfs volumes_from \
     depends_on.*.condition depends_on.*.required networks.*.aliases secrets.*.source configs.*.source \
     ports.*.target ports.*.published ports.*.protocol ports.*.app_protocol volumes.*.source volumes.*.type \

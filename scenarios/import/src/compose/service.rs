@@ -77,6 +77,9 @@ pub(super) fn read(
         aliases: aliases(name, value, around),
         image,
         archive: archive.filter(|image| sim::stack::is_image_path(image)).map(PathBuf::from),
+        pin: None,
+        is_never_pulled: get("pull_policy").is_some_and(|policy| *policy == "never" || *policy == "build"),
+        build: build.map(|build| super::build::read(build, around.document)),
         recipe: build.map(|build| recipe(build).map_err(|error| format!("{error:#}"))),
         entrypoint: command(name, value, "entrypoint", notes)?,
         command: command(name, value, "command", notes)?,
@@ -232,6 +235,7 @@ fn deployment(name: &str, service: &Value, document: &Value) -> Result<Deploymen
             .context("`replicas` isn't a number")?,
         // A limit of 0 is none.
         cores: cores.filter(|cores| *cores > 0.0).map(whole),
+        cpus: cores.filter(|cores| *cores >= 0.001 && cores.fract() > 0.0),
         memory: either(&["resources", "limits", "memory"], "mem_limit").and_then(|memory| bytes(&memory)),
         profiles: service.get("profiles").map(texts).unwrap_or_default(),
         own: own_keys(service),

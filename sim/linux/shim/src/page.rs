@@ -20,6 +20,10 @@ pub const SLOTS: usize = 16_384;
 pub const DATA: usize = 32 * 1024;
 /// Size of the memory for calls that a thread executes for the world: room for two paths.
 pub const SCRATCH: usize = 8 * 1024;
+/// Size of the library's stack for a thread: room for two of the kernel's signal frames.
+pub const STACK: usize = 32 * 1024;
+/// The second byte of `CLTS`, which programs may not execute. It replaces that of `RDRAND` and `RDSEED`.
+pub const RANDOM_TRAP: u8 = 0x06;
 /// Number of descriptors whose streams can be in the page.
 pub const STREAMS: usize = 256;
 /// Maximum data of a stream in the page, in each direction.
@@ -38,7 +42,8 @@ pub mod notice {
     pub const PERFORMED: i64 = 10_002;
     /// Whether the process or thread for a reserved slot was started: `(slot, its id on the machine)`.
     pub const STARTED: i64 = 10_003;
-    /// The program has read the clock many times, or made many other calls without a hand-over: `(number of these)`.
+    /// The program has read the clock many times, or made many other calls without a hand-over: `(number of these calls,
+    /// nanoseconds that its loop has taken)`.
     pub const LOOKED: i64 = 10_004;
     /// The program waits in a loop without calls.
     pub const SPINS: i64 = 10_006;
@@ -77,6 +82,31 @@ pub struct Raised {
     pub value: u64,
 }
 
+/// A place at which a thread reads the clock.
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub struct Site {
+    /// The stack pointer there, which tells callers apart.
+    pub depth: u64,
+    /// Number of its reads since the thread's last system call.
+    pub row: u32,
+    /// Measures its reads since the thread last did anything but compute.
+    pub rounds: u32,
+    /// Whether it was ever part of a loop.
+    pub is_loop: u32,
+}
+
+/// How a thread has read the clock.
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub struct Reads {
+    /// The latest places, and the index of the next one to replace.
+    pub sites: [Site; 8],
+    pub next: u32,
+    /// Time that its loop has taken, and that the world doesn't know of yet.
+    pub owed_ns: u64,
+}
+
 /// A thread's slot.
 #[repr(C)]
 pub struct Slot {
@@ -86,8 +116,14 @@ pub struct Slot {
     pub alive: AtomicU32,
     /// One of [`order`].
     pub order: u32,
-    /// Whether the program is written in Go, whose stacks are too small for signal handlers.
+    /// Whether the program that is being loaded may have stacks that are too small for the library.
     pub small_stacks: u32,
+    /// Whether the running one has. It takes one signal at a time.
+    pub has_own_stack: u32,
+    /// The alternate stack that such a program has set, as a `stack_t`.
+    pub alternate: [u64; 3],
+    /// The descriptor, offset, address and length of code that it has just mapped; else zeros. The turn goes on after that.
+    pub mapped_code: [u64; 4],
     /// The call's number.
     pub number: i64,
     pub args: [u64; 6],
@@ -111,6 +147,7 @@ pub struct Slot {
     /// CPU time of the thread and of its process.
     pub thread_ns: u64,
     pub process_ns: u64,
+    pub reads: Reads,
     /// The memory of its process.
     pub memory_bytes: u64,
     /// Number of times that it may yield without a hand-over, since no other thread of the node can run.
@@ -143,6 +180,8 @@ pub struct Stream {
     pub taken: u32,
     /// Bytes written in this turn, which the world sends afterwards.
     pub sent: u32,
+    /// Whether the world must see its next write, which costs CPU time.
+    pub is_charged: u32,
     /// Whether a read got less than it requested.
     pub drained: u32,
     pub inbox: [u8; ROOM],
@@ -229,11 +268,15 @@ pub struct Page {
     pub wall_ns: u64,
     /// Time that reads of the clock took, and that hasn't passed on the node yet.
     pub ahead_ns: u64,
+    /// The state of the random numbers for the clock's jitter.
+    pub jitter: u64,
     /// Number of threads that wait for a futex; if there are none, a wake needs no hand-over.
     pub sleepers: u32,
     /// Directories below `/` that the world simulates, by [`answered_bit`]; the machine answers reads in all
     /// others.
     pub answered: [u64; 4],
+    /// The state of the numbers that `RDRAND` and `RDSEED` return.
+    pub random: u64,
     /// Deferred calls of `epoll_ctl`: epoll, operation, descriptor, events and data.
     pub posted: [[u64; 5]; POSTED],
     pub posted_count: u32,
@@ -241,6 +284,8 @@ pub struct Page {
     pub slots: [Slot; SLOTS],
     /// By descriptor.
     pub streams: [Stream; STREAMS],
+    /// By slot.
+    pub stacks: [[u8; STACK]; SLOTS],
 }
 
 /// The bit of a directory below `/` in [`Page::answered`].

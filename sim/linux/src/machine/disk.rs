@@ -10,6 +10,7 @@ mod beneath;
 mod bytecode;
 mod certain;
 mod data;
+mod direct;
 pub(crate) mod files;
 mod folders;
 pub(crate) mod leftovers;
@@ -79,6 +80,7 @@ pub(crate) struct Disk {
     /// The owner of new files, unless that is the user of hogwash.
     ids: Option<[u32; 2]>,
     pub(crate) lower: Lower,
+    trusted: bytecode::Trusted,
     /// What makes its image the root of its processes, if it has one.
     pub(crate) namespace: Option<Namespace>,
     /// What is visible of the machine's hidden directories: what the program's command names.
@@ -131,6 +133,7 @@ impl Disk {
             first_start: now(true),
             ids: program.ids(),
             lower: Lower::of(program),
+            trusted: bytecode::Trusted::of(program),
             namespace: None,
             named,
             mapped,

@@ -1,9 +1,10 @@
 //! A node's process: it waits for other roles, runs its program, and records how that ended.
 
 use super::container;
+use crate::liveness::Probe;
 use crate::starts::Start;
 use crate::{End, Line, Program, facts, health};
-use sim::history::Fact;
+use sim::history::{Fact, ProgramEnd};
 use sim::stack::{Deployment, Process, RESTART};
 use sim::{node, time};
 use std::cell::RefCell;
@@ -37,6 +38,8 @@ pub(super) async fn run(program: Program, process: Process) {
         health::all_passed(deployment, &after).await;
     }
     linux::aliases::publish(deployment);
+    let probe = Probe::of(deployment, role).ok().flatten().filter(|_| option("once") != "true");
+    let _probing = probe.map(|probe| sim::task::spawn(probe.watch()));
     if let Ok(nanoseconds) = sim::duration_text::parse(option("start")) {
         time::sleep(Duration::from_nanos(nanoseconds)).await;
     }
@@ -46,6 +49,7 @@ pub(super) async fn run(program: Program, process: Process) {
         .iter()
         .position(|name| *name == process.node.name)
         .expect("a process runs on a node of its deployment");
+    let program = Program { computing: crate::costs::computing(deployment, role), ..program };
     let end = crate::run(program, names, me, |line| {
         let (Line::Output(text) | Line::Error(text)) = line;
         health::hear(text);
@@ -57,7 +61,7 @@ pub(super) async fn run(program: Program, process: Process) {
     if end == Ok(End::Exited(0)) && option(RESTART) == container::ON_FAILURE {
         node::set_restart(node::Restart::NEVER);
     }
-    let text = match end {
+    let end = match end {
         Ok(End::Exited(0)) if option("once") == "true" => {
             node::record(Fact::Complete {});
             drop(at_work);
@@ -65,8 +69,8 @@ pub(super) async fn run(program: Program, process: Process) {
             FINISHED.with_borrow_mut(|finished| finished.insert(process.node.name.clone()));
             return std::future::pending().await;
         }
-        Ok(End::Exited(code)) => format!("the program exited with code {code}"),
-        Ok(End::Signalled(signal)) => format!("the program was ended by {}", linux::signal_name(signal)),
+        Ok(End::Exited(code)) => ProgramEnd::Exited(code),
+        Ok(End::Signalled(signal)) => ProgramEnd::Signalled(linux::signal_name(signal)),
         Err(refusal) => {
             // A restart would fail in the same way.
             node::record(Fact::RunError { reason: refusal.to_string() });
@@ -75,10 +79,10 @@ pub(super) async fn run(program: Program, process: Process) {
     };
     if !has_null_device() {
         node::record(Fact::RunError {
-            reason: format!("{text}, and this host's `/dev/null` isn't a writable device"),
+            reason: format!("{end}, and this host's `/dev/null` isn't a writable device"),
         });
     }
-    node::record(Fact::Note { text });
+    node::record(end.into());
 }
 
 /// Whether `/dev/null` works, which programs share with the host.

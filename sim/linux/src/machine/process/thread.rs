@@ -47,6 +47,8 @@ pub(crate) struct Thread {
     /// Wakes it from a wait that doesn't depend on its host.
     pub(crate) waker: RefCell<Option<Waker>>,
     gone: Cell<bool>,
+    /// Whether it is in a call that may wait.
+    pub(crate) is_waiting: Cell<bool>,
     pub(crate) last_call: Cell<Call>,
     /// CPU time since the last call with an effect.
     spun_ns: Cell<u64>,
@@ -104,6 +106,7 @@ impl Thread {
             stop: RefCell::default(),
             waker: RefCell::default(),
             gone: Cell::new(false),
+            is_waiting: Cell::new(false),
             last_call: Cell::new(Call { number: notice::ATTACHED, args: [0; 6] }),
             spun_ns: Cell::new(0),
             yields: Cell::new((0, 0)),
@@ -114,6 +117,7 @@ impl Thread {
         process.host.shared.slot(slot, |slot| {
             (slot.thread, slot.process) = (number, process.number);
             (slot.guarded, slot.raised_count, slot.pending, slot.idle_yields) = (0, 0, 0, 0);
+            slot.reads = Default::default();
             slot.turn.store(1, std::sync::atomic::Ordering::Relaxed);
             slot.alive.store(1, std::sync::atomic::Ordering::Relaxed);
         });
@@ -183,7 +187,7 @@ impl Thread {
             let span_ns = (self.spun_ns.get() / SPIN_PART).clamp(CALL_NS, SPIN_NS_MAX);
             self.spun_ns.set(self.spun_ns.get() + span_ns);
             let least_ns = match call.number {
-                notice::LOOKED => u64::from(call.args[0] as u16) * CALL_NS,
+                notice::LOOKED => u64::from(call.args[0] as u16) * CALL_NS + u64::from(call.args[1] as u32),
                 notice::GREW if span_ns == SPIN_NS_MAX => GROWTH_NS,
                 _ => 0,
             };
@@ -194,11 +198,21 @@ impl Thread {
             // It probably waits for one of these, and each look costs real time.
             self.works(CHARGE_NS.saturating_sub(self.debt_ns.get()));
         }
-        if self.debt_ns.get() >= CHARGE_NS && !matches!(answer, Ok(Reply::Open(..))) {
+        if matches!(answer, Ok(Reply::Open(..))) {
+            return;
+        }
+        if self.debt_ns.get() >= CHARGE_NS {
+            let debt = Duration::from_nanos(self.debt_ns.take());
             computing.set(computing.get() + 1);
-            sim::cpu::run(Duration::from_nanos(self.debt_ns.take()), || ()).await;
+            if self.process.host.costs.is_at_work() && call.number != notice::LOOKED {
+                // Linux lets a thread that needs little go first.
+                sim::time::sleep(debt).await;
+            } else {
+                sim::cpu::run(debt, || ()).await;
+            }
             computing.set(computing.get() - 1);
         }
+        self.compute_after(call, answer).await;
     }
 }
 
@@ -244,6 +258,10 @@ pub(crate) async fn live(thread: Rc<Thread>) {
         trace::saw(|| (thread.describe(call), thread.digest(call)));
         process.account_for_memory();
         if process.is_over() {
+            return;
+        }
+        thread.compute_before(call).await;
+        if thread.is_over() {
             return;
         }
         // Immediately, because the futex must still have the value that the program saw.
@@ -314,8 +332,7 @@ impl Thread {
 
     /// Ends its process, and waits for that on the machine.
     fn end_process(&self, code: u64) {
-        self.return_borrowed_stack();
-
+        self.process.return_memory();
         self.process.prepare_end();
         // Also if it only ends itself, since the first thread never ends on the machine.
         self.process.host.shared.slot(self.slot, |slot| slot.number = call::exit_group);
