@@ -173,7 +173,7 @@ impl Project {
     /// The steps of Dockerfiles that no build on the host runs, and that a program may miss: by service, the last first.
     pub fn skipped_steps(&self) -> BTreeMap<String, Vec<String>> {
         let of = |service: &Service| {
-            let steps = service.skipped_steps().into_iter().rev();
+            let steps = service.skipped_steps().into_iter().rev().map(|step| self.hidden.conceal(&step));
             (
                 service.name.clone(),
                 steps.filter(|step| !dockerfile::steps::is_chore(step)).collect::<Vec<_>>(),

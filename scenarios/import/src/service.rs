@@ -32,7 +32,7 @@ pub(super) struct Service {
     pub(super) pin: Option<Pin>,
     /// What replaces the entrypoint of either.
     pub(super) entrypoint: Option<Vec<String>>,
-    /// The volumes of a pinned image that start empty.
+    /// The volumes of an image that start empty.
     pub(super) folders: Vec<String>,
     pub(super) recipe: Option<Recipe>,
     /// Why its Dockerfile can't be used.

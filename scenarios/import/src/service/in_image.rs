@@ -45,7 +45,6 @@ impl Service {
             entrypoint => (entrypoint, command.unwrap_or_default()),
         };
         self.mount(volumes, &self.given_command());
-        let Some(pin) = &self.pin else { return };
         let starts_empty = |(target, volume): &&(String, Volume)| match volume {
             Volume::Empty { .. } => true,
             Volume::Bind(source) => {
@@ -56,6 +55,7 @@ impl Service {
             _ => false,
         };
         self.folders = volumes.iter().filter(starts_empty).map(|(target, _)| target.clone()).collect();
+        let Some(pin) = &self.pin else { return };
         let has_shell = ["sh", "sleep"].iter().all(|name| pin.image.program(name).is_some());
         let check = self.health.take_if(|_| !has_shell);
         self.left_out.extend(check.map(|_| "healthcheck, since its image has no shell".to_owned()));

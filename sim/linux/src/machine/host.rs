@@ -94,8 +94,11 @@ impl Host {
         disk: Rc<Disk>,
         program: &Program,
     ) -> Result<Self, Refusal> {
-        let shared = Shared::new()
-            .map_err(|error| Refusal::new(format!("no memory can be shared with programs: {error}")))?;
+        let shared = Shared::new().map_err(|error| {
+            Refusal::new(format!(
+                "no memory can be shared with programs; is `ulimit -v` too low for so many nodes? {error}"
+            ))
+        })?;
         let changes = Arc::new(Changes::default());
         let costs = Account::new(program.computing.clone(), &names[me]);
         shared.with(|page| page.jitter = sim::node::stream("jitter").next_u64());
