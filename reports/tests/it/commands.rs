@@ -91,7 +91,7 @@ fn a_run_and_a_batch_are_repeated_on_another_machine() {
     }
     assert!(tried >= 3, "{run}{batch}{merged}");
     let [minimize] = &commands(&run, "Minimize:")[..] else { panic!("{run}") };
-    let (code, shrunk) = project.paste(&format!("{minimize} --no-explain {NO_LIMIT}"));
+    let (code, shrunk) = project.paste(&format!("{minimize} {NO_LIMIT}"));
     assert!(code == Some(0) && shrunk.contains(" is broken:"), "{minimize}\n{shrunk}");
 }
 
