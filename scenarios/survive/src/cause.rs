@@ -51,6 +51,11 @@ pub enum Cause {
         /// What it logs, without numbers.
         pattern: String,
     },
+    /// An overload sustains itself, at a load that the system serves otherwise.
+    Overload {
+        /// What sustains it.
+        by: crate::capacity::Loop,
+    },
     /// Users aren't served without a part that they should do without.
     Outage {
         /// The part's role.
@@ -89,6 +94,7 @@ impl Cause {
             Self::Stuck { role, .. } if role.is_empty() => "stuck".to_owned(),
             Self::Stuck { role, pattern } => format!("stuck:{role}:{pattern}"),
             Self::Outage { role, .. } => format!("outage:{role}"),
+            Self::Overload { by } => format!("overload:{}", by.key()),
             Self::LongOutage => "long-outage".to_owned(),
             Self::NoRestart { .. } => "no-restart".to_owned(),
             Self::NotDurable { role } => format!("not-durable:{role}"),
@@ -174,9 +180,17 @@ impl Case<'_> {
             let nodes: Vec<&String> =
                 self.roles.iter().filter(is_suspect).flat_map(|role| &role.nodes).collect();
             evidence.extend(self.lost_files(|node| nodes.contains(&node)));
+            let in_memory = self
+                .roles
+                .iter()
+                .filter(is_suspect)
+                .filter(|role| !role.tmpfs.is_empty() && question.hits(role));
+            evidence.extend(in_memory.map(|role| {
+                format!("{} has a `tmpfs`, which is empty at each start: {}", role.name, role.tmpfs)
+            }));
             evidence.extend(seen.overstayed.iter().filter(|(node, _)| nodes.contains(&node)).map(|(node, grace_ns)| {
                 let grace = sim::duration_text::format(*grace_ns);
-                format!("{node} is killed {grace} after its stop signal, which it ignores or needs more time for")
+                format!("{node} is killed {grace} after its stop signal, and needs a longer `stop_grace_period`")
             }));
             if evidence.is_empty() {
                 evidence.extend(self.quotes());

@@ -15,6 +15,7 @@ use anyhow::Result;
 use learn::Learning;
 use pages::Pages;
 use programs::effects::Aim;
+use serde::{Deserialize, Serialize};
 use sim::history::{Fact, FailureKind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +27,8 @@ const START_NS: u64 = 90 * SECOND_NS;
 const GUESSES: [&str; 2] = ["workload.fields", "workload.paths"];
 
 /// A system that serves.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
 pub struct Start {
     /// When it is ready for users.
     pub ready_ns: u64,
@@ -37,6 +39,7 @@ pub struct Start {
     /// The same as a file that a team can keep.
     pub rules: Option<String>,
     /// What users can try with single requests.
+    #[serde(skip)]
     pub(crate) aims: Vec<Aim>,
     /// What doesn't work without faults.
     pub warnings: Vec<String>,
@@ -50,6 +53,8 @@ pub struct Start {
     pub workers: BTreeSet<String>,
     /// The stores in which all that the application writes expires.
     pub expiring: BTreeSet<String>,
+    /// What computing costs.
+    pub costs: crate::costs::Costs,
 }
 
 impl Start {

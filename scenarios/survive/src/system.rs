@@ -11,7 +11,7 @@ use super::{certificates, roles, setting, stores};
 use anyhow::{Result, anyhow};
 use scenarios::runner::{self, LawReport, Options, RunReport, Until};
 use scenarios::store::Store;
-use sim::net::tap::Written;
+use sim::net::tap::{Reader, Written};
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::world::{self, Limits, PowerLoss};
@@ -73,6 +73,12 @@ pub struct System<'a> {
 
 /// `plan` without its faults, and with clients that can answer questions.
 pub fn prepared(mut plan: Plan) -> Plan {
+    // A container that ignores its stop signal is killed just the same, only later. Questions time their faults from that moment.
+    for role in Vec::from_iter(
+        plan.settings.keys().filter_map(|name| name.strip_suffix(".container")).map(str::to_owned),
+    ) {
+        plan.settings.entry(format!("{role}.init")).or_insert_with(|| "true".to_owned());
+    }
     plan.faults.clear();
     plan.expect.clear();
     plan.workload.steps.clear();
@@ -151,6 +157,7 @@ impl System<'_> {
         plan: &Plan,
         slots: Vec<Slot>,
         traffic: Traffic,
+        meter: programs::costs::Meter,
     ) -> Result<(Watching, Traffic, Keys)> {
         let watching = Arc::new(Mutex::new(Watching::new(plan, slots, &self.idle, Arc::default())));
         let traffic = Arc::new(Mutex::new(traffic));
@@ -162,20 +169,16 @@ impl System<'_> {
         let reader =
             move |written: Written<'_>| read.lock().unwrap_or_else(PoisonError::into_inner).read(written);
         self.limited(&Arc::default(), |limits| {
-            let watcher = Box::new(Watcher(watching.clone()));
-            world::run_tapped(
-                plan,
-                self.stack.clone(),
-                vec![watcher],
-                limits,
-                (Box::new(listener), Box::new(reader)),
-            )
+            let observers: Vec<Box<dyn sim::history::Observer>> =
+                vec![Box::new(Watcher(watching.clone())), Box::new(meter)];
+            let taps: (world::Listener, Reader) = (Box::new(listener), Box::new(reader));
+            world::run_tapped(plan, self.stack.clone(), observers, limits, taps)
         })??;
         Ok((unshared(watching), unshared(traffic), unshared(keys)))
     }
 
     /// Calls `run` with the limits of a run, which also ends when `stop` is set.
-    fn limited<T>(&self, stop: &Arc<AtomicBool>, run: impl FnOnce(Limits) -> T) -> Result<T> {
+    pub(crate) fn limited<T>(&self, stop: &Arc<AtomicBool>, run: impl FnOnce(Limits) -> T) -> Result<T> {
         let limits = Limits { stop: Some(stop.clone()), polls: Some(POLLS), ..Limits::default() };
         let over = AtomicBool::new(false);
         let result = std::thread::scope(|scope| {
@@ -201,7 +204,7 @@ impl System<'_> {
 }
 
 /// The value that a run has filled.
-fn unshared<T>(shared: Arc<Mutex<T>>) -> T {
+pub(crate) fn unshared<T>(shared: Arc<Mutex<T>>) -> T {
     Arc::into_inner(shared).expect("the run is over").into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -7,6 +7,7 @@
 
 #[cfg(not(live))]
 pub mod aliases;
+pub mod cost;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 mod elsewhere;
 #[cfg(not(live))]
@@ -72,6 +73,8 @@ pub struct Program {
     pub tmpfs: Vec<String>,
     /// Volumes that it shares with other nodes: the name of each, and its folder here.
     pub shared: Vec<(String, String)>,
+    /// What its computing costs; by default nothing.
+    pub computing: Option<cost::Computing>,
     /// What its disk keeps at a power loss; by default as ext4.
     #[cfg(not(live))]
     pub file_system: Option<FileSystem>,
@@ -117,6 +120,14 @@ pub fn run(
 /// What is missing, with a solution: another system, an old kernel, a container that forbids a system call.
 pub fn supported() -> Result<(), Refusal> {
     machine::supported()
+}
+
+/// Whether this user may make the namespaces in which container images run.
+///
+/// # Errors
+/// Why not, with a solution.
+pub fn supports_images() -> Result<(), Refusal> {
+    machine::supports_images()
 }
 
 /// Checks whether `command` can run here, without starting it.

@@ -3,9 +3,10 @@
 use super::Start;
 use crate::answer::Broken;
 use crate::caches::{Content, Keys};
+use crate::costs::Measured;
 use crate::logs::{Ending, quote, short};
 use crate::roles::{self, Role};
-use crate::seen::Watching;
+use crate::seen::{Seen, Watching};
 use crate::system::System;
 use crate::timetable::Slot;
 use crate::usage::{Traffic, Usage};
@@ -13,6 +14,7 @@ use crate::{setting, stores};
 use anyhow::Result;
 use invariants::logs::{Repeated, Severity};
 use invariants::outage::Window;
+use programs::costs::Meter;
 use std::collections::BTreeSet;
 
 /// The name of what is broken without faults, in place of a law's.
@@ -31,10 +33,13 @@ impl System<'_> {
         let slot =
             |from_ns, to_ns| Slot { window: Window { from_ns, healed_ns: from_ns, to_ns }, fault: None };
         let (busy_ns, slots) = (busy.start, vec![slot(0, busy.start), slot(busy.start, busy.end)]);
-        let (watching, traffic, keys) = self.listen(&plan, slots, traffic)?;
+        let meter = Meter::detailed();
+        let (watching, traffic, keys) = self.listen(&plan, slots, traffic, meter.clone())?;
         self.note_endings(&watching, start);
         let seen = watching.finish();
         let (quiet, busy) = (&seen[0], &seen[1]);
+        start.costs.measured =
+            Measured { measurement: meter.finish(&plan), busy: traffic.busy(), requests: busy.sent };
         let roles = roles::serving(&self.plan, &self.idle);
         start.links = traffic.links(&roles);
         start.usage = if quiet.sent > 0 || busy.sent == 0 {
@@ -67,6 +72,14 @@ impl System<'_> {
             .filter(|_| quiet.sent == 0)
             .map(|role| role.name.clone())
             .collect();
+        self.note_troubles(&watching, (busy, busy_ns), start);
+        self.adopt_contents(&keys, start);
+        Ok(())
+    }
+
+    /// Notes the requests that fail in the `busy` time, which begins at `busy_ns`, and the errors in logs.
+    fn note_troubles(&self, watching: &Watching, (busy, busy_ns): (&Seen, u64), start: &mut Start) {
+        let roles = roles::serving(&self.plan, &self.idle);
         let failed: u64 = busy.failed.values().sum();
         if let Some((_, last)) = busy.last_failure.as_ref().filter(|_| failed > 0) {
             let why = short(&last.detail);
@@ -81,8 +94,6 @@ impl System<'_> {
                 self.note_complaint(&line, start);
             }
         }
-        self.adopt_contents(&keys, start);
-        Ok(())
     }
 
     /// A store whose keys all expire gets no probes, and a cache counts as one.

@@ -26,6 +26,7 @@ pub unsafe extern "C" fn load(_: c_int, _: *mut *mut u8, environment: *mut *mut 
         (*own()).ignored = (*slot).ignored;
         (*slot).guarded = 0;
         (*own()).attached = true;
+        (*own()).is_go = (*slot).small_stacks != 0;
         (*own()).has_own_stacks = (*slot).small_stacks != 0;
         if (*own()).has_own_stacks {
             (*slot).alternate = [0; 3];

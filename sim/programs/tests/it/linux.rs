@@ -18,7 +18,7 @@ fn compile(compiler: &str, source: &str) -> Option<(TempDir, PathBuf)> {
         .arg(&program)
         .status();
     let Ok(status) = compiled else {
-        println!("left out: there is no {compiler}");
+        crate::skip::skip(format_args!("there is no {compiler}"));
         return None;
     };
     assert!(status.success(), "{compiler} {source}");
@@ -69,6 +69,11 @@ fn semaphores_queues_and_shared_memory_are_as_on_linux() {
 #[test]
 fn loopback_urgent_data_and_lingering_are_as_on_linux() {
     assert_eq!(output("sockets", &[]), ["= exited 0"]);
+}
+
+#[test]
+fn loops_that_watch_the_clock_end_soon_and_see_jitter() {
+    assert_eq!(output("clocks", &[]), ["= exited 0"]);
 }
 
 #[test]
