@@ -35,6 +35,7 @@
 //! #     network: Default::default(),
 //! #     disk: Default::default(),
 //! #     usual: Default::default(),
+//! #     secrets: Default::default(),
 //! #     byte_scale: 1,
 //! #     nodes: vec![node("queue-1", "queue"), node("client-1", "client")],
 //! #     faults: Vec::new(),
@@ -63,6 +64,7 @@ mod general;
 mod ids;
 mod image_service;
 pub mod linearizability;
+pub mod logs;
 mod names;
 mod on_request;
 mod opt_in;

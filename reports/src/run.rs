@@ -1,12 +1,15 @@
 //! What a single run shows: its verdicts, measures and requests, in words.
 
 pub(crate) mod causality;
+pub(crate) mod clues;
 pub mod compare;
 pub(crate) mod conclusion;
+pub(crate) mod costs;
 pub(crate) mod happened;
 pub mod ledger;
 pub mod measures;
 pub(crate) mod moment;
+pub(crate) mod pace;
 pub mod past;
 pub(crate) mod reproduce;
 pub(crate) mod requests;

@@ -68,10 +68,12 @@
 //! This crate prints nothing and knows no particular service.
 #![cfg_attr(live, expect(dead_code, reason = "the live build runs no plans, so nothing keeps runs"))]
 
+pub mod costs;
 pub mod describe;
 pub mod diagnostics;
 #[cfg(not(live))]
 pub mod diff;
+pub mod env_file;
 pub mod error;
 pub mod expectation;
 #[cfg(not(live))]
@@ -95,6 +97,7 @@ pub mod runner;
 #[cfg(not(live))]
 pub mod sandbox;
 pub mod scenario;
+mod secrets;
 pub mod section;
 mod setting;
 #[cfg(not(live))]

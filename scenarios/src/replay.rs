@@ -162,10 +162,11 @@ pub fn replay_with(
     let trace = recorded.run.as_ref().and_then(|(run, _)| run.trace());
     options.limits.trace |= trace.is_some();
     let report = runner::run(&recorded.plan, stack, options)?;
+    let mut changed = crate::secrets::changed(&recorded.plan.secrets);
     let Some((run, summary)) = &recorded.run else {
-        return Ok(Replay { report, comparison: Comparison::Nothing, changed: Vec::new(), parting: None });
+        return Ok(Replay { report, comparison: Comparison::Nothing, changed, parting: None });
     };
-    let mut changed = store::Provenance::here().differences(&summary.provenance);
+    changed.extend(store::Provenance::here().differences(&summary.provenance));
     changed.extend(store::changed_programs(&store::digests(&report.coverage.files), &summary.programs));
     let traces = trace.as_deref().zip(report.trace.as_deref());
     let parting = traces.and_then(|(first, second)| trace::divergence(first, second).ok().flatten());
@@ -175,6 +176,10 @@ pub fn replay_with(
     // If a history is missing or damaged, the digests can still be compared.
     let histories = run.history().ok().zip(report.stored.as_ref().and_then(|again| again.history().ok()));
     let first = histories.and_then(|(before, again)| first_difference(&before, &again).ok()?).map(Box::new);
+    if first.as_ref().is_some_and(|difference| difference.first.is_none()) {
+        // The recorded run was stopped early, and is equal as far as it went.
+        return Ok(Replay { report, comparison: Comparison::Nothing, changed, parting: None });
+    }
     let comparison = Comparison::Different { recorded: summary.digest.clone(), first };
     Ok(Replay { report, comparison, changed, parting })
 }

@@ -17,11 +17,12 @@ pub use fact::Fact;
 pub use failure::{FailureKind, Then};
 pub use fields::{Down, Stage};
 pub use gauge::Gauge;
+pub use released::ProgramEnd;
 pub use text::{TextError, from_text, to_text};
 pub use wire::{Malformed, Wire};
 
 #[cfg(not(live))]
-use crate::simulated::profile::{self, Part};
+use crate::profile::{self, Part};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

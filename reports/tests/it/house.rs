@@ -40,24 +40,38 @@ fn sources(folder: &str) -> Vec<(PathBuf, String)> {
 const IMPORTS: &[(&str, &[&str])] = &[
     ("sim", &[]),
     ("sim/madsim", &["sim"]),
-    ("sim/linux", &["sim", "shim"]),
+    ("sim/images", &[]),
+    ("sim/registry", &["images"]),
+    ("sim/linux", &["sim", "shim", "images"]),
     ("sim/linux/shim", &[]),
     ("sim/clients", &["sim"]),
     ("sim/decode", &[]),
     ("sim/outside", &["sim", "decode"]),
     ("sim/effects", &["sim", "clients", "decode", "users", "invariants"]),
-    ("sim/programs", &["effects", "sim", "linux", "clients", "outside"]),
+    ("sim/programs", &["effects", "sim", "images", "linux", "clients", "outside"]),
     ("sim/users", &[]),
     ("system", &["sim"]),
     ("invariants", &["sim"]),
     ("scenarios", &["sim", "invariants"]),
-    ("scenarios/import", &["sim", "scenarios", "programs"]),
-    ("scenarios/survive", &["sim", "scenarios", "invariants", "programs"]),
+    ("scenarios/import", &["sim", "images", "scenarios", "programs"]),
+    ("scenarios/survive", &["sim", "decode", "scenarios", "invariants", "programs"]),
     ("reports/render", &["sim"]),
     ("reports/review", &["sim", "scenarios", "invariants", "render"]),
     (
         "reports",
-        &["sim", "programs", "system", "invariants", "scenarios", "import", "survive", "render", "review"],
+        &[
+            "sim",
+            "images",
+            "registry",
+            "programs",
+            "system",
+            "invariants",
+            "scenarios",
+            "import",
+            "survive",
+            "render",
+            "review",
+        ],
     ),
 ];
 
@@ -80,6 +94,19 @@ fn crates_import_only_what_the_design_lets_them() {
             targets.filter_map(|target| target.get("dependencies")).chain(manifest.get("dependencies"));
         let names = tables.flat_map(|table| table.as_table().unwrap().keys().map(String::as_str));
         assert_eq!(names.filter(is_ours).collect::<BTreeSet<_>>(), set(allowed), "the imports of {folder}");
+    }
+}
+
+#[test]
+fn the_profile_of_packages_inherits_no_cheap_setting_of_the_first_build() {
+    let profiles = &manifest("")["profile"];
+    let listed = |profile: &str| profiles[profile]["package"].as_table().unwrap();
+    for (name, settings) in listed("release") {
+        let is_optimised = settings["opt-level"].as_integer() == Some(3);
+        assert!(
+            is_optimised || listed("dist").contains_key(name),
+            "list {name} in [profile.dist.package] too"
+        );
     }
 }
 
@@ -140,36 +167,11 @@ fn chain<'a>(imports: &'a BTreeSet<(String, String)>, start: &'a str, end: &str)
     None
 }
 
-/// Imports that close a cycle: the crate, the folder, and the one that it imports.
-const KNOWN_CYCLES: &[(&str, &str, &str)] = &[
-    // Each kind of fault has its effect on the kernel in its own file, and the kernel starts faults.
-    ("sim", "fault", "simulated"),
-    // The profiler also times the history's digest.
-    ("sim", "history", "simulated"),
-    // A tier names the role of another, to see whether the deployment has it.
-    ("system", "api", "balancer"),
-    ("system", "queue", "billing"),
-    // The queue records the usage of a job with the command that finishes it, and the usage tier collects it there.
-    ("system", "queue", "usage"),
-    // Configuration is pushed to the port on which every tier serves HTTP, which the API defines.
-    ("system", "config", "api"),
-    // The store of images is a part of the queue's replicas, and shares their log and state.
-    ("system", "blobs", "queue"),
-];
-
 #[test]
 fn the_folders_of_a_crate_import_each_other_in_no_cycle() {
     let mut wrong = Vec::new();
     for (of_crate, _) in IMPORTS.iter().filter(|(folder, _)| root().join(folder).join("src").is_dir()) {
-        let all = folder_imports(of_crate);
-        let mut imports = all.clone();
-        for (_, from, to) in KNOWN_CYCLES.iter().filter(|(name, ..)| name == of_crate) {
-            if !imports.remove(&((*from).to_owned(), (*to).to_owned())) || chain(&all, to, from).is_none() {
-                wrong.push(format!(
-                    "{of_crate}: {from} -> {to} is in no cycle any more: remove it from the list"
-                ));
-            }
-        }
+        let imports = folder_imports(of_crate);
         let cycles = imports.iter().filter_map(|(from, to)| Some((from, chain(&imports, to, from)?)));
         wrong.extend(cycles.map(|(from, back)| format!("{of_crate}: {from} -> {}", back.join(" -> "))));
     }

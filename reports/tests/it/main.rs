@@ -9,7 +9,11 @@ mod check;
 mod commands;
 mod compare;
 mod coverage;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod doctor;
 mod effects;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod engine;
 mod events;
 mod evidence;
 mod evidence_coverage;
@@ -40,12 +44,21 @@ mod review_boards;
 mod review_claims;
 mod review_faults;
 mod review_runs;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod secrets;
 mod seeds;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod shipped;
+#[path = "../../../sim/tests/common/skip.rs"]
+mod skip;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod survive;
 mod templates;
 mod verdicts;
 mod watching;
+
+/// For `shrink`, whose usual limit would end it earlier on a busy host.
+const NO_LIMIT: &str = "--time-limit=24h";
 
 /// As in the program, whose runs many of these tests make themselves.
 #[global_allocator]

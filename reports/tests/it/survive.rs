@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 #![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
 
+mod capacity;
 mod findings;
 
 use serde_json::{Value, json};
@@ -42,9 +43,16 @@ fn survive(system: &str, folder: &Path, variables: &[(&str, &str)], arguments: &
         .args(["survive", system, "--jobs", "1", "--json", "answers.jsonl"])
         .args(arguments)
         .current_dir(folder);
+    // Measured costs differ between hosts, and these tests are about other things.
+    command.args(["--costs", "none"].into_iter().filter(|_| !arguments.contains(&"--costs")));
     // The system's Python starts faster than a version manager's.
     let path = format!("/usr/bin:{}", std::env::var("PATH").unwrap());
-    let output = command.envs(variables.iter().copied()).env("PATH", path).output().unwrap();
+    let output = command
+        .envs(variables.iter().copied())
+        .env("PATH", path)
+        .env("HOGWASH_ENGINE", "none")
+        .output()
+        .unwrap();
     let lines = std::fs::read_to_string(folder.join("answers.jsonl")).unwrap_or_default();
     let lines: Vec<Value> = lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let of = |kind: &'static str| lines.iter().filter(move |line| line["type"] == kind).cloned();
@@ -105,18 +113,17 @@ fn a_lost_write_fails_unless_a_baseline_has_it_by_id_or_sentence() {
     };
     let survey = ask(&[]);
     survey.has(1, &["lost:/notes"]);
-    survey.says("bytes that it hadn't synced");
+    survey.says("store-1 loses what it hadn't synced: ");
     ask(&["--baseline", "answers.jsonl"]).has(0, &["lost:/notes"]);
     let old = r#"{"type":"answer","question":"store loses power","outcome":"failed","lost":{"/notes":5}}"#;
     std::fs::write(folder.path().join("old.jsonl"), old).unwrap();
     ask(&["--baseline", "old.jsonl"]).has(0, &["lost:/notes"]);
 }
 
-#[expect(clippy::print_stdout, reason = "says why a test is left out")]
 fn is_missing(image: &str) -> bool {
     let is_missing = !programs::images::Image::find(image).unwrap().is_installed();
     if is_missing {
-        println!("left out: there is no {image}");
+        crate::skip::skip(format_args!("there is no {image}"));
     }
     is_missing
 }

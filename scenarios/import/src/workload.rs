@@ -12,6 +12,13 @@ const FRONTS: [&str; 7] = ["proxy", "gateway", "api", "backend", "web", "app", "
 /// Requests per second to each store.
 const RATE: usize = 10;
 
+impl Project {
+    /// Whether the file says how many requests its users send. Otherwise that is a guess.
+    pub fn has_rate(&self) -> bool {
+        self.workload.iter().any(|(key, _)| key == "rate")
+    }
+}
+
 /// The keys of `[workload]`, each with its value in TOML and a comment.
 pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     let mut keys = Vec::new();
@@ -110,7 +117,16 @@ fn front(services: &[Service]) -> Option<&Service> {
             .iter()
             .any(|product| product.protocol == Protocol::Http && text.contains(product.name()));
         let place = if is_web_server { None } else { FRONTS.iter().position(|word| text.contains(word)) };
-        (serves_only_files(service), !service.is_published, !is_web_server, place.unwrap_or(FRONTS.len()))
+        // An unknown store has ports too, but needs no other service.
+        let may_be_store =
+            service.pin.is_some() && service.recipe.is_none() && service.deployment.after.is_empty();
+        (
+            serves_only_files(service),
+            !service.is_published,
+            !is_web_server,
+            may_be_store,
+            place.unwrap_or(FRONTS.len()),
+        )
     };
     services.iter().filter(|service| service.may_serve_http() && !service.ports.is_empty()).min_by_key(rank)
 }
@@ -122,7 +138,7 @@ fn serves_only_files(service: &Service) -> bool {
 }
 
 /// The texts of its files for a web server, which an application's image may also contain.
-fn configurations(service: &Service) -> Vec<String> {
+pub(super) fn configurations(service: &Service) -> Vec<String> {
     let is_for_server = |target: &str| {
         PRODUCTS.iter().filter_map(|product| product.sites).any(|sites| target.starts_with(sites.folder))
     };

@@ -2,8 +2,10 @@
 
 mod aimed;
 mod alone;
+mod leaks;
 
 use super::answer::{Answer, Outcome};
+use super::capacity::Study;
 use super::cause::Case;
 use super::question::{Kind, Question, Spare};
 use super::roles::{self, Role};
@@ -13,7 +15,7 @@ use super::system::System;
 use super::targets::Targets;
 use super::{questions, timetable};
 use anyhow::Result;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 /// Number of questions in one run. The first runs have half of them, so that answers come soon.
@@ -29,6 +31,8 @@ enum Job {
     Alone(usize, Option<Box<Answer>>),
     /// A question whose requests timed out while a role was silent: a failure if users do without that role while it is down.
     Silent(usize, Box<Answer>),
+    /// A survived question after which a program holds more handles: a failure if they pile up when the fault is repeated.
+    Leaks(usize, Box<Answer>),
 }
 
 struct State {
@@ -36,6 +40,8 @@ struct State {
     /// Number of jobs that are under way.
     open: usize,
     answers: Vec<Answer>,
+    /// The roles whose faults are repeated to look for a leak.
+    repeated: BTreeSet<String>,
     error: Option<anyhow::Error>,
 }
 
@@ -44,6 +50,7 @@ struct Work<'a> {
     start: &'a Start,
     roles: Vec<Role>,
     targets: Targets,
+    study: Study<'a>,
     questions: &'a [Question],
     on: &'a (dyn Fn(&Answer) + Sync),
     state: Mutex<State>,
@@ -68,9 +75,16 @@ impl System<'_> {
             start,
             roles: roles::serving(&self.plan, &self.idle),
             targets: Targets::of(&self.plan),
+            study: Study::new(self, start),
             questions,
             on,
-            state: Mutex::new(State { jobs: jobs(questions, open), open: 0, answers: known, error: None }),
+            state: Mutex::new(State {
+                jobs: jobs(questions, open),
+                open: 0,
+                answers: known,
+                repeated: BTreeSet::new(),
+                error: None,
+            }),
             changed: Condvar::new(),
         };
         skipped.into_iter().for_each(|index| work.answered(Answer::untested(&questions[index])));
@@ -114,7 +128,7 @@ fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
 }
 
 /// Marks failures whose parts are survived alone. A loss that one part causes doesn't hide an outage that needs all.
-fn together(questions: &[Question], answers: &mut [Answer]) {
+pub(crate) fn together(questions: &[Question], answers: &mut [Answer]) {
     let alone = answers.to_vec();
     for answer in answers.iter_mut().filter(|answer| answer.has_failed()) {
         let question = questions.iter().find(|question| question.id == answer.id);
@@ -145,6 +159,7 @@ impl Work<'_> {
                 Job::Aimed(indexes) => self.aimed(&indexes),
                 Job::Alone(index, before) => self.alone(index, before.as_deref()),
                 Job::Silent(index, answer) => self.silent(index, *answer),
+                Job::Leaks(index, answer) => self.leaks(index, *answer),
             };
             let mut state = self.lock();
             state.open -= 1;
@@ -217,7 +232,7 @@ impl Work<'_> {
         let question = &self.questions[index];
         let reasons = match answer.outcome {
             Outcome::NotTested => Vec::from_iter(question.untested.clone()),
-            _ => self.case(question, seen, &answer).delay(),
+            _ => self.case(question, seen, &answer).remarks(),
         };
         answer.causes.extend(reasons);
         let is_silent = matches!(question.kind, Kind::Hang | Kind::Unreachable) && question.spare.is_none();
@@ -226,6 +241,8 @@ impl Work<'_> {
         if is_silent && is_long && seen.times_out() {
             // By then, the answer about the role being down is likely to be there.
             self.lock().jobs.push_back(Job::Silent(index, answer.into()));
+        } else if answer.outcome == Outcome::Survived && self.is_first_suspect(question, seen) {
+            self.lock().jobs.push_back(Job::Leaks(index, answer.into()));
         } else {
             self.answered(answer);
         }
@@ -256,6 +273,10 @@ impl Work<'_> {
 
     /// Asks one question in a run of its own. `before` is its answer in a shared run.
     fn alone(&self, index: usize, before: Option<&Answer>) -> Result<()> {
+        if let Some(answer) = self.study.answer(&self.questions[index])? {
+            self.answered(answer);
+            return Ok(());
+        }
         let (seen, answer) = self.examine(&self.questions[index], before)?;
         match answer.outcome {
             Outcome::Failed | Outcome::Undecided => self.answered(answer),

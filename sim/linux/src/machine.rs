@@ -4,6 +4,7 @@
 //! thread run until its next system call, and [answers](answer) that as Linux would in this world.
 
 mod answer;
+mod cost;
 mod disk;
 mod errno;
 mod here;
@@ -21,15 +22,19 @@ mod system;
 mod time;
 mod wait;
 
-pub use image::{check as check_in_image, command as command_in_image, complete as complete_in_image};
+pub use image::{
+    check as check_in_image, command as command_in_image, complete as complete_in_image,
+    enter as enter_image, open as open_image,
+};
 pub(crate) use process::elf::check;
 pub(crate) use process::launch::supported;
+pub(crate) use process::namespace::supported as supports_images;
 pub use process::obstacles::check_start;
 
 use crate::{End, Line, Program, Refusal};
 use here::Here;
 use host::Host;
-use process::{cores, elf, launch, usage};
+use process::{cores, elf, footprint, launch};
 use std::rc::Rc;
 use std::task::Poll;
 
@@ -75,12 +80,14 @@ async fn live(
     supported()?;
     cores::settle();
     let disk = disk::Disk::of_this_node(&program).await?;
+    disk.mount(&program)?;
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     let running = Running(host.clone());
+    host.costs.start().await;
     let first = launch::launch(&host, &program, &executable)?;
     host.begin_thread(first);
-    let _watching = sim::task::spawn(Here::new(usage::watch_memory(Rc::downgrade(&host))));
+    let _watching = sim::task::spawn(Here::new(footprint::watch_limit(Rc::downgrade(&host))));
     host.run_beside(observe::record_gauges(Rc::downgrade(&host)));
     let mut stopping = Box::pin(stopping);
     let mut asked = false;
@@ -90,7 +97,7 @@ async fn live(
         }
         if !asked && stopping.as_mut().poll(context).is_ready() {
             asked = true;
-            host.ask_to_stop(program.stop_signal.unwrap_or(libc::SIGTERM));
+            host.ask_to_stop(program.stop_signal.unwrap_or(libc::SIGTERM), program.is_init);
         }
         host.changes.add(context.waker());
         Poll::Pending

@@ -57,7 +57,7 @@ impl Work<'_> {
     }
 
     fn try_aims(&self, indexes: &[usize], is_stored: bool) -> Result<(Watching, Option<String>)> {
-        let mut plan = self.system.plan.clone();
+        let mut plan = crate::costs::without(&self.system.plan);
         let ids: Vec<&str> = indexes.iter().map(|index| self.questions[*index].id.as_str()).collect();
         plan.settings.insert(effects::AIMS.to_owned(), ids.join("\n"));
         (plan.duration_ns, plan.workload.rate_per_s) = (effects::SCRIPT_NS, 0.0);
@@ -89,6 +89,7 @@ fn answer(question: &Question, watching: &Watching) -> Answer {
         broken.iter_mut().find(|broken| broken.cause == rounds::cause(Damage::Fails, &aim.operation));
     if let Some((broken, failure)) = failed.zip(aim.failure.as_ref()) {
         (broken.cause, broken.headline) = (rounds::cause(Damage::Fails, &aim.roles[0]), failure.clone());
+        broken.is_transient = true;
     }
     let (outcome, causes) = match &round.obstacle {
         Some(why) if round.requests == 0 => (Outcome::NotTested, vec![short(why)]),

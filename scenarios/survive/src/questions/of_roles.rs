@@ -6,6 +6,7 @@ use crate::roles::{Restart, Role};
 use crate::stores;
 use programs::catalog::Instance;
 use sim::fault::{ClockStep, DiskError, Inject, On, Share, SlowDisk};
+use sim::secrets::Mask;
 use sim::text::quoted;
 
 /// Seconds between the restarts of a rollout.
@@ -14,7 +15,7 @@ const ROLLOUT: u64 = 6;
 pub(super) const CRASH: u64 = 1;
 
 pub(super) fn all(layout: &Layout<'_>, role: &Role) -> Vec<Question> {
-    let spare = role.is_cache.then_some(Spare::Cache);
+    let spare = role.is_cache.then_some(Spare::Cache).or(layout.has_twin(role).then_some(Spare::Replica));
     // A stop is graceful: what a crash loses is a question of its own.
     let mut all = vec![
         ask(Kind::Down, role, "is down for 30 s").and(0, 30, stop(role.nodes.clone())).sparing(spare),
@@ -82,6 +83,8 @@ fn replicas(layout: &Layout<'_>, role: &Role) -> Vec<Question> {
         let spare = (is_covered && !has_failover).then_some(Spare::Replica);
         all.push(gone(Kind::Gone, 30).sparing(spare));
         all.push(rolling(ask(Kind::RollingRestart, role, "restarts, one by one"), 0, role));
+    } else if layout.has_twin(role) {
+        all.push(gone(Kind::Gone, 30).sparing(Some(Spare::Replica)));
     }
     all
 }
@@ -177,15 +180,15 @@ fn bad_configuration(layout: &Layout<'_>, role: &Role) -> Option<(String, String
     if !role.bad_env.is_empty() {
         return Some(("a bad configuration".to_owned(), role.bad_env.clone()));
     }
-    let variables = programs::words(&role.env)?;
+    let (variables, mask) = (programs::words(&role.revealed_env)?, Mask::of(&layout.plan.secrets));
     layout.used_by(role).find_map(|other| {
         let pairs = variables.iter().filter_map(|word| word.split_once('='));
         let is_address = |(name, value): &(&str, &str)| {
             value.contains([':', '=']) || ["HOST", "SERVER", "ADDR"].iter().any(|word| name.contains(word))
         };
-        let wrong = pairs
-            .filter(is_address)
-            .filter_map(|(name, value)| Some(format!("{name}={}", quoted(&other.misspelt_in(value)?))));
+        let wrong = pairs.filter(is_address).filter_map(|(name, value)| {
+            Some(format!("{name}={}", quoted(&mask.conceal(&other.misspelt_in(value)?))))
+        });
         let wrong = wrong.collect::<Vec<_>>().join(" ");
         (!wrong.is_empty())
             .then(|| (format!("a configuration with a wrong address of {}", other.name), wrong))

@@ -1,5 +1,6 @@
 //! The state that all processes of a booted node share.
 
+use super::cost::Account;
 use super::disk::Disk;
 use super::disk::watches::Queue;
 use super::here::Here;
@@ -7,7 +8,7 @@ use super::io::fifos::Ends;
 use super::ipc::Ipc;
 use super::net::ports::Ports;
 use super::net::unix::Listeners;
-use super::page::{SLOTS, Shared, answered_bit, call};
+use super::page::{SLOTS, Shared, answered_bit};
 use super::process::futex::Sleepers;
 use super::process::spin;
 use super::process::thread::{self, Thread};
@@ -47,6 +48,7 @@ pub(crate) struct Host {
     pub(crate) wary_turns: Cell<u32>,
     /// Number of threads that use a core, or wait for one.
     pub(crate) computing: Cell<u32>,
+    pub(crate) costs: Rc<Account>,
     /// Number of calls that weren't a way to wait.
     pub(crate) calls: Cell<u64>,
     pub(crate) entropy: RefCell<Stream>,
@@ -60,9 +62,12 @@ pub(crate) struct Host {
     pub(crate) fifos: RefCell<BTreeMap<u64, Ends>>,
     /// Instances of inotify.
     pub(crate) watches: RefCell<Vec<std::rc::Weak<Queue>>>,
+    /// Number of times that each file is open, by inode.
+    pub(crate) open_counts: RefCell<BTreeMap<u64, u32>>,
     /// How the first process ended, or why the programs can't continue.
     pub(crate) outcome: Cell<Option<Result<End, Refusal>>>,
     pub(crate) ids: Option<[u32; 2]>,
+    pub(crate) processes_max: u32,
     /// Whether modes and a process's ids may not tell what it can open: threads may have ids of their own, or a file that is being
     /// executed may lack the bits for that.
     pub(crate) has_hidden_rights: Cell<bool>,
@@ -89,10 +94,16 @@ impl Host {
         disk: Rc<Disk>,
         program: &Program,
     ) -> Result<Self, Refusal> {
-        let shared = Shared::new()
-            .map_err(|error| Refusal::new(format!("no memory can be shared with programs: {error}")))?;
+        let shared = Shared::new().map_err(|error| {
+            Refusal::new(format!(
+                "no memory can be shared with programs; is `ulimit -v` too low for so many nodes? {error}"
+            ))
+        })?;
         let changes = Arc::new(Changes::default());
+        let costs = Account::new(program.computing.clone(), &names[me]);
+        shared.with(|page| page.jitter = sim::node::stream("jitter").next_u64());
         let host = Self {
+            costs,
             shared,
             plan: sim::node::plan(),
             names,
@@ -116,8 +127,10 @@ impl Host {
             ipc: Ipc::default(),
             fifos: RefCell::default(),
             watches: RefCell::default(),
+            open_counts: RefCell::default(),
             outcome: Cell::new(None),
             ids: program.ids(),
+            processes_max: program.processes.unwrap_or(crate::PROCESSES),
             figures: super::process::usage::Figures::new(),
             terminals: super::io::terminals::Terminals::default(),
             over: Cell::new(false),
@@ -129,6 +142,7 @@ impl Host {
             refused: RefCell::default(),
             unreachable: RefCell::default(),
         };
+        host.shared.with(|page| page.random = sim::node::stream("rdrand").next_u64());
         ANSWERED.into_iter().for_each(|name| host.answer_for(name));
         host.disk.roots().iter().for_each(|name| host.answer_for(name));
         if crate::inputs::are_noted() {
@@ -162,9 +176,8 @@ impl Host {
         (self.say)(line);
     }
 
-    /// Logs once that a system call isn't modelled, and what that means for `program`.
-    pub(crate) fn refuse(&self, program: &str, number: i64, effect: &str) {
-        let name = call::name(number).unwrap_or_default();
+    /// Logs once that the system call or instruction `name` isn't modelled, and what that means for `program`.
+    pub(crate) fn report_gap(&self, program: &str, name: &str, effect: &str) {
         let [caller, call, program, effect] = [self.name(), name, program, effect].map(str::to_owned);
         let fact = sim::history::Fact::Unsupported { caller, call, program, effect };
         // Callers of `run` get it as a line; a history has it as the fact again.
@@ -243,9 +256,9 @@ impl Host {
         self.waker.wake_by_ref();
     }
 
-    /// Sends `signal` to the first process.
-    pub(crate) fn ask_to_stop(&self, signal: i32) {
-        if let Some(first) = self.process(FIRST) {
+    /// Sends `signal` to the first process. If that `is_init`, Linux drops a signal that it doesn't expect.
+    pub(crate) fn ask_to_stop(&self, signal: i32, is_init: bool) {
+        if let Some(first) = self.process(FIRST).filter(|first| !is_init || first.expects(signal)) {
             first.signal(signal);
         }
     }

@@ -1,11 +1,13 @@
 //! A process: its open files, relations and end.
 
+mod arguments;
 pub(crate) mod bare;
 pub(crate) mod children;
 pub(crate) mod cores;
 mod counter;
 pub(crate) mod elf;
 pub(crate) mod exec;
+pub(crate) mod footprint;
 pub(crate) mod futex;
 pub(crate) mod identity;
 pub(crate) mod launch;
@@ -13,6 +15,7 @@ pub(crate) mod limits;
 pub(crate) mod mappings;
 pub(crate) mod namespace;
 pub(crate) mod obstacles;
+mod rdrand;
 mod robust;
 pub(crate) mod scheduling;
 pub(crate) mod signals;
@@ -22,6 +25,7 @@ pub(crate) mod timers;
 pub(crate) mod turn;
 pub(crate) mod usage;
 pub(crate) mod used;
+mod vfork;
 
 use super::host::Host;
 use super::io::descriptors::Descriptor;
@@ -78,12 +82,9 @@ pub(crate) struct Process {
     /// The most recently used streams, which the page holds.
     pub(crate) streams: RefCell<Vec<i32>>,
     pub(crate) segments: RefCell<Vec<Attached>>,
-    /// Number of calls, its memory when it was last measured, and the number of calls until it is measured again.
+    /// Number of calls.
     pub(crate) calls: Cell<u64>,
-    pub(crate) memory_bytes: Cell<u64>,
-    pub(crate) has_grown: Cell<u32>,
-    /// When its memory may be measured again without having grown.
-    next_measure_ns: Cell<u64>,
+    pub(crate) footprint: footprint::Footprint,
     /// CPU time of the children that it has waited for.
     pub(crate) children_ns: Cell<u64>,
     /// When it started, on the node's monotonic clock.
@@ -97,8 +98,8 @@ pub(crate) struct Process {
     pub(crate) last_wish: Cell<i32>,
     /// `oom_score_adj`: how soon it is killed when memory runs out.
     pub(crate) sacrifice: Cell<i32>,
-    /// After `vfork`: the waiting parent's stack.
-    pub(crate) borrowed: Cell<Option<u64>>,
+    /// After `vfork`: the waiting parent.
+    borrowed: Cell<Option<vfork::Lender>>,
     /// Its exit status, until the parent reads it.
     pub(crate) end: Cell<Option<End>>,
 }
@@ -134,9 +135,7 @@ impl Process {
             streams: RefCell::default(),
             segments: RefCell::default(),
             calls: Cell::new(0),
-            memory_bytes: Cell::new(0),
-            has_grown: Cell::new(0),
-            next_measure_ns: Cell::new(0),
+            footprint: footprint::Footprint::default(),
             children_ns: Cell::new(0),
             begun: super::time::now(false),
             limits: Cell::new(limits::LIMITS),
@@ -178,9 +177,7 @@ impl Process {
             streams: RefCell::default(),
             segments: self.segments.clone(),
             calls: Cell::new(0),
-            memory_bytes: Cell::new(0),
-            has_grown: Cell::new(0),
-            next_measure_ns: Cell::new(0),
+            footprint: footprint::Footprint::default(),
             children_ns: Cell::new(0),
             begun: super::time::now(false),
             limits: self.limits.clone(),
@@ -243,6 +240,7 @@ impl Process {
         self.flush_lines();
         self.forget();
         self.host.ipc.undo(self.number);
+        self.host.costs.forget_program(self.number);
         self.leave_children();
         if self.number == FIRST {
             self.host.finish(Ok(end));
@@ -266,6 +264,5 @@ impl Process {
         self.host.sleepers.borrow().has_ended();
         self.segments.take();
         drop(self.timers.take());
-        self.memory_bytes.set(0);
     }
 }

@@ -48,7 +48,7 @@ fn tools_list_the_nodes_own_processes_and_mounts() {
     let output: Vec<String> =
         run.output("a").iter().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
     if output.iter().any(|line| line.contains("not found")) {
-        println!("left out: there is no `ps` here");
+        crate::skip::skip("there is no `ps` here");
         return;
     }
     assert_eq!(output[..4], ["PID PPID STAT COMMAND", "1 0 Ss init", "100 1 Ss sh", "101 100 S sleep"]);
@@ -92,4 +92,15 @@ fn a_node_states_its_memory_and_ends_what_exceeds_it() {
         "{output:?}"
     );
     assert_eq!(output[2..], ["9", "lives", "= exited 0"]);
+}
+
+#[test]
+fn a_process_sees_its_memory_grow_and_shrink() {
+    let script = "import mmap\n\
+        def mib(): return int(open('/proc/self/statm').read().split()[1]) // 256\n\
+        def kib(name): return next(int(l.split()[1]) for l in open('/proc/meminfo') if name in l)\n\
+        print(kib('MemFree') < kib('MemTotal'))\n\
+        before = mib(); x = mmap.mmap(-1, 8 << 20, mmap.MAP_PRIVATE); x[::4096] = bytes(2048)\n\
+        print(mib() - before >= 7); x.close(); print(mib() - before <= 1)";
+    assert_eq!(World::new(1).python("a", script).run(1).output("a"), ["True", "True", "True", "= exited 0"]);
 }

@@ -224,6 +224,7 @@ impl Tcp {
         let new = Self::new(self.is_v6);
         let mut connection = Connection::new(thread, stream, &settings)?;
         connection.is_reported = true;
+        connection.talk.iter_mut().for_each(|talk| talk.accept());
         *new.state.borrow_mut() = State::Connected(Box::new(connection));
         *new.binding.borrow_mut() = Some(accepted.clone());
         *new.settings.borrow_mut() = settings;
@@ -275,7 +276,7 @@ impl Tcp {
         let binding = self.binding.borrow();
         let own = binding.as_ref().map(|binding| binding.address);
         let from = (own.map(|own| own.ip()).filter(|ip| !ip.is_unspecified()), own.map(|own| own.port()));
-        let stream = Stream::connect(from, peer, settings.patience)?;
+        let stream = Stream::connect(from, super::sockets::routed(peer), settings.patience)?;
         *state = State::Connected(Box::new(Connection::new(thread, stream, &settings)?));
         Ok(false)
     }

@@ -47,6 +47,8 @@ pub(crate) struct Thread {
     /// Wakes it from a wait that doesn't depend on its host.
     pub(crate) waker: RefCell<Option<Waker>>,
     gone: Cell<bool>,
+    /// Whether it is in a call that may wait.
+    pub(crate) is_waiting: Cell<bool>,
     pub(crate) last_call: Cell<Call>,
     /// CPU time since the last call with an effect.
     spun_ns: Cell<u64>,
@@ -104,6 +106,7 @@ impl Thread {
             stop: RefCell::default(),
             waker: RefCell::default(),
             gone: Cell::new(false),
+            is_waiting: Cell::new(false),
             last_call: Cell::new(Call { number: notice::ATTACHED, args: [0; 6] }),
             spun_ns: Cell::new(0),
             yields: Cell::new((0, 0)),
@@ -114,6 +117,7 @@ impl Thread {
         process.host.shared.slot(slot, |slot| {
             (slot.thread, slot.process) = (number, process.number);
             (slot.guarded, slot.raised_count, slot.pending, slot.idle_yields) = (0, 0, 0, 0);
+            slot.reads = Default::default();
             slot.turn.store(1, std::sync::atomic::Ordering::Relaxed);
             slot.alive.store(1, std::sync::atomic::Ordering::Relaxed);
         });
@@ -183,7 +187,7 @@ impl Thread {
             let span_ns = (self.spun_ns.get() / SPIN_PART).clamp(CALL_NS, SPIN_NS_MAX);
             self.spun_ns.set(self.spun_ns.get() + span_ns);
             let least_ns = match call.number {
-                notice::LOOKED => u64::from(call.args[0] as u16) * CALL_NS,
+                notice::LOOKED => u64::from(call.args[0] as u16) * CALL_NS + u64::from(call.args[1] as u32),
                 notice::GREW if span_ns == SPIN_NS_MAX => GROWTH_NS,
                 _ => 0,
             };
@@ -194,11 +198,21 @@ impl Thread {
             // It probably waits for one of these, and each look costs real time.
             self.works(CHARGE_NS.saturating_sub(self.debt_ns.get()));
         }
-        if self.debt_ns.get() >= CHARGE_NS && !matches!(answer, Ok(Reply::Open(..))) {
+        if matches!(answer, Ok(Reply::Open(..))) {
+            return;
+        }
+        if self.debt_ns.get() >= CHARGE_NS {
+            let debt = Duration::from_nanos(self.debt_ns.take());
             computing.set(computing.get() + 1);
-            sim::cpu::run(Duration::from_nanos(self.debt_ns.take()), || ()).await;
+            if self.process.host.costs.is_at_work() && call.number != notice::LOOKED {
+                // Linux lets a thread that needs little go first.
+                sim::time::sleep(debt).await;
+            } else {
+                sim::cpu::run(debt, || ()).await;
+            }
             computing.set(computing.get() - 1);
         }
+        self.compute_after(call, answer).await;
     }
 }
 
@@ -241,9 +255,13 @@ pub(crate) async fn live(thread: Rc<Thread>) {
             call::futex => {}
             _ => thread.wakes.set(0),
         }
-        trace::saw(|| (thread.describe(call), thread.digest(call)));
+        trace::saw_call(|| thread.traced(call));
         process.account_for_memory();
         if process.is_over() {
+            return;
+        }
+        thread.compute_before(call).await;
+        if thread.is_over() {
             return;
         }
         // Immediately, because the futex must still have the value that the program saw.
@@ -271,28 +289,17 @@ impl Thread {
         format!("{} process {} `{name}`", self.process.host.name(), self.process.number)
     }
 
-    /// A hash of the call and the memory that it reads, which must be equal in all runs. Except for the
-    /// library's own calls, which may contain process ids of the machine.
-    fn digest(&self, call: Call) -> u64 {
+    /// What must be equal in all runs: a hash of the memory that the call reads, and its arguments. Except for the library's
+    /// own calls, which may contain process ids of the machine.
+    fn traced(&self, call: Call) -> (String, u64, Vec<u32>) {
         if call::name(call.number).is_none() {
-            return digest([call.number as u64]);
+            return (self.describe(call), digest([call.number as u64]), Vec::new());
         }
         let read = self.process.host.shared.slot(self.slot, |slot| {
             let read = meaning(call.number, &slot.data[..slot.lent as usize]);
             digest(read.iter().map(|byte| u64::from(*byte)))
         });
-        // Other registers may contain anything.
-        let used = match call::name(call.number).unwrap_or_default() {
-            "read" | "write" | "readv" | "writev" | "pread64" | "pwrite64" | "sendto" | "recvfrom"
-            | "lseek" | "connect" | "bind" | "socket" | "openat" | "mmap" | "mprotect" => 3,
-            "dup2" | "kill" | "listen" | "setpgid" | "shutdown" | "ftruncate" | "munmap" | "futex"
-            | "fcntl" => 2,
-            "getpid" | "getppid" | "gettid" | "getuid" | "geteuid" | "getgid" | "getegid" | "getpgrp"
-            | "setsid" | "sync" | "fork" | "vfork" | "pause" | "sched_yield" | "rt_sigreturn"
-            | "munlockall" | "inotify_init" | "restart_syscall" => 0,
-            _ => 1,
-        };
-        digest(call.args.into_iter().take(used).chain([call.number as u64, read]))
+        (self.describe(call), read, super::arguments::used(call))
     }
 
     /// Ends it. The process continues unless it was the last thread.
@@ -314,8 +321,7 @@ impl Thread {
 
     /// Ends its process, and waits for that on the machine.
     fn end_process(&self, code: u64) {
-        self.return_borrowed_stack();
-
+        self.process.return_memory();
         self.process.prepare_end();
         // Also if it only ends itself, since the first thread never ends on the machine.
         self.process.host.shared.slot(self.slot, |slot| slot.number = call::exit_group);

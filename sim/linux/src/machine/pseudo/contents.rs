@@ -3,6 +3,7 @@
 
 use crate::machine::disk::paths::Resolved;
 use crate::machine::errno::{Answer, Errno};
+use crate::machine::io::lines::Lines;
 use crate::machine::io::open::{FileKind, Open};
 use crate::machine::page::call;
 use crate::machine::process::thread::{Reply, Thread};
@@ -130,6 +131,10 @@ impl Thread {
         if let Some(answer) = self.descriptor_in(path).and_then(|number| self.open_again(number, flags)) {
             return Some(answer);
         }
+        // Scripts of images write there to reach the container's log.
+        if let Some(number @ ("1" | "2")) = path.strip_prefix("/proc/1/fd/") {
+            return open(FileKind::Lines(Lines::new(number == "2")));
+        }
         // Links lead within these directories, and out of them.
         let found;
         let path = if is_system(path) {
@@ -203,7 +208,7 @@ impl Thread {
         if RANDOM.contains(&path) {
             return Some(Made::Text(self.unique_number()));
         }
-        let files = self.system_files();
+        let files = self.system_files(path);
         if let Some(text) = files.get(path) {
             return Some(Made::Text(text.clone()));
         }
@@ -314,9 +319,9 @@ impl Thread {
         }
     }
 
-    /// Files below `/proc` and `/sys` that don't belong to a process.
+    /// Files below `/proc` and `/sys` that don't belong to a process. Only the text of `wanted` is certain to be right.
     #[expect(clippy::too_many_lines, reason = "a list of files")]
-    fn system_files(&self) -> BTreeMap<String, String> {
+    fn system_files(&self, wanted: &str) -> BTreeMap<String, String> {
         let host = &self.process.host;
         let cores = u64::from(host.plan.cores.max(1));
         let mut files: BTreeMap<String, String> =
@@ -346,7 +351,9 @@ impl Thread {
             )
         };
         add("/proc/cpuinfo".to_owned(), (0..cores).map(core).collect());
-        let (memory, used) = (sim::memory::limit(), host.memory_used());
+        let needs_count =
+            ["/meminfo", "/memory.current", "/memory.stat"].iter().any(|name| wanted.ends_with(name));
+        let (memory, used) = (sim::memory::limit(), if needs_count { host.memory_used() } else { 0 });
         let free = memory.saturating_sub(used) / 1024;
         let zero = 0;
         let figures = [

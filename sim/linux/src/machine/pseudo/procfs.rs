@@ -3,8 +3,8 @@
 use super::contents::Made;
 use crate::machine::host::Host;
 use crate::machine::io::open::{FileKind, Open};
-use crate::machine::process::Process;
 use crate::machine::process::thread::Thread;
+use crate::machine::process::{FIRST, Process};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::net::{IpAddr, SocketAddr};
@@ -94,6 +94,11 @@ impl Thread {
                 let last = processes.keys().last().copied().unwrap_or(1);
                 Some(Made::Text(format!("0.00 0.00 0.00 1/{all} {last}\n")))
             }
+            // It passed these on to the first process.
+            ["1", "cwd" | "environ" | "fd" | "limits" | "mountinfo" | "mounts" | "net" | "root", ..] => {
+                let first = self.process.host.process(FIRST)?;
+                self.of_process(&first, None, &names[1..])
+            }
             ["1", ref rest @ ..] => init(rest),
             [number, ref rest @ ..] => {
                 let number: i32 = number.parse().ok()?;
@@ -157,7 +162,7 @@ impl Thread {
             ["stat"] => text(process.stat(thread)),
             ["status"] => text(process.status(thread)),
             ["statm"] => {
-                let (all, resident) = (process.address_space() / 4096, process.resident_bytes() / 4096);
+                let (all, resident) = (process.address_space() / 4096, process.memory_bytes() / 4096);
                 text(format!("{all} {resident} 0 1 0 {resident} 0\n"))
             }
             ["comm"] => text(process.name(thread) + "\n"),
@@ -166,7 +171,7 @@ impl Thread {
             ["maps"] => text(process.map_lines()),
             ["smaps"] => text(process.map_lines()),
             ["smaps_rollup"] => {
-                let resident = process.resident_bytes() / 1024;
+                let resident = process.memory_bytes() / 1024;
                 let names = ["Rss", "Pss", "Private_Dirty", "Anonymous"];
                 let lines = names.map(|name| format!("{:<16}{resident:>8} kB\n", format!("{name}:")));
                 text(
@@ -194,7 +199,7 @@ impl Thread {
             }
             ["oom_score_adj"] => text(format!("{}\n", process.sacrifice.get())),
             ["oom_score"] => {
-                let share = 1000 * process.resident_bytes() / host.plan.memory_bytes.max(1);
+                let share = 1000 * process.memory_bytes() / host.plan.memory_bytes.max(1);
                 text(format!("{}\n", (share as i64 + i64::from(process.sacrifice.get())).max(0)))
             }
             _ => None,
@@ -250,17 +255,12 @@ impl Process {
         found.map_or_else(|| "comm".to_owned(), |thread| format!("task/{}/comm", thread.machine_id()))
     }
 
-    /// Written memory, without files.
-    pub(crate) fn resident_bytes(&self) -> u64 {
-        crate::machine::process::usage::anonymous_bytes(self.pid.get()).unwrap_or(0)
-    }
-
     fn address_space(&self) -> u64 {
         let of = |line: &str| {
             let (from, to) = line.split_once(' ')?.0.split_once('-')?;
             Some(u64::from_str_radix(to, 16).ok()? - u64::from_str_radix(from, 16).ok()?)
         };
-        self.map_lines().lines().filter_map(of).sum()
+        self.mapped_bytes(|| self.map_lines().lines().filter_map(of).sum())
     }
 
     /// `maps`, without hogwash's own, and with numbers that don't depend on the machine.
@@ -298,9 +298,9 @@ impl Process {
     /// `R`, `S`, `T` or `Z`.
     fn state(&self, thread: Option<i32>) -> (char, &'static str) {
         let running = self.host.shared.with(|page| page.running as usize);
-        let threads = self.threads.borrow();
-        let is_running =
-            threads.get(&running).is_some_and(|other| thread.is_none_or(|thread| other.number == thread));
+        // A process has the state of its first thread.
+        let thread = self.thread(thread.unwrap_or(self.number));
+        let is_running = thread.is_some_and(|thread| thread.slot == running || !thread.is_waiting.get());
         match () {
             () if self.end.get().is_some() => ('Z', "zombie"),
             () if self.is_stopped() => ('T', "stopped"),
@@ -315,7 +315,7 @@ impl Process {
         let (parent, group, session) = (self.parent.get(), self.group.get(), self.session.get());
         let [user, system] = self.cpu_ns().map(|span| span / TICK_NS);
         let (threads, begun) = (self.threads.borrow().len(), self.begun.as_nanos() as u64 / TICK_NS);
-        let (all, resident) = (self.address_space(), self.resident_bytes() / 4096);
+        let (all, resident) = (self.address_space(), self.memory_bytes() / 4096);
         let (priority, children) = (20 + self.niceness.get(), self.children_ns.get() / TICK_NS);
         format!(
             "{number} ({name}) {state} {parent} {group} {session} 0 -1 4194304 0 0 0 0 {user} {system} {children} 0 {priority} {} {threads} 0 \
@@ -328,19 +328,18 @@ impl Process {
         let (name, (letter, state)) = (self.name(thread), self.state(thread));
         let [users, groups] = self.ids.get().map(|ids| ids.map(|id| id.to_string()).join("\t"));
         let others: String = self.groups().iter().map(|group| format!("{group} ")).collect();
-        let (all, resident) = (self.address_space() / 1024, self.resident_bytes() / 1024);
+        let (all, resident) = (self.address_space() / 1024, self.memory_bytes() / 1024);
         let cores = self.host.plan.cores.clamp(1, 64);
         let signals = self.dispositions.get();
         let threads = self.threads.borrow();
         let blocked = threads.values().next().map_or(0, |thread| thread.blocked());
-        let capabilities = if self.user() == 0 { 0x1FF_FFFF_FFFF_u64 } else { 0 };
+        let capabilities = self.capability_lines(thread);
         format!(
             "Name:\t{name}\nUmask:\t{:04o}\nState:\t{letter} ({state})\nTgid:\t{}\nNgid:\t0\nPid:\t{}\nPPid:\t{}\nTracerPid:\t0\n\
              Uid:\t{users}\nGid:\t{groups}\nFDSize:\t64\nGroups:\t{others}\nVmPeak:\t{all:>8} kB\nVmSize:\t{all:>8} kB\nVmLck:\t       0 kB\nVmHWM:\t{resident:>8} kB\n\
              VmRSS:\t{resident:>8} kB\nRssAnon:\t{resident:>8} kB\nRssFile:\t       0 kB\nRssShmem:\t       0 kB\nVmData:\t{resident:>8} kB\n\
              VmStk:\t     132 kB\nVmSwap:\t       0 kB\nThreads:\t{}\nSigQ:\t0/4096\nSigPnd:\t{:016x}\nShdPnd:\t{:016x}\nSigBlk:\t{blocked:016x}\n\
-             SigIgn:\t{:016x}\nSigCgt:\t{:016x}\nCapInh:\t0000000000000000\nCapPrm:\t{capabilities:016x}\nCapEff:\t{capabilities:016x}\n\
-             CapBnd:\t000001ffffffffff\nCapAmb:\t0000000000000000\nNoNewPrivs:\t0\nSeccomp:\t0\nCpus_allowed:\t{:x}\n\
+             SigIgn:\t{:016x}\nSigCgt:\t{:016x}\n{capabilities}Seccomp:\t0\nCpus_allowed:\t{:x}\n\
              Cpus_allowed_list:\t{}\nvoluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n",
             self.umask.get(),
             self.number,
