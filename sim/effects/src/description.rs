@@ -25,6 +25,15 @@ pub(crate) async fn api(app: &App) -> Result<Api, Unlearned> {
 
 /// The operations of the team's file, or of the first `count` requests of its command.
 async fn given(app: &App, count: usize) -> Result<Option<Api>, String> {
+    let api = read(app, count).await?;
+    // The application may log them. Plain words stay, since they may be part of a path too.
+    for secret in api.iter().flat_map(Api::secrets) {
+        sim::node::with_mask(|mask| mask.add("recording", secret, false));
+    }
+    Ok(api)
+}
+
+async fn read(app: &App, count: usize) -> Result<Option<Api>, String> {
     let Some(ran) = app.run(TRAFFIC, count).await else { return of_file(&app.deployment) };
     let (command, ports) = (app.deployment.setting(TRAFFIC), &app.settings.local_ports);
     // Its own assertions may fail: it is the load, not the judge.
