@@ -13,7 +13,7 @@ use sim::time::sleep;
 use std::collections::BTreeSet;
 use users::{Numbers, Request, Thing};
 
-/// How often each refused request is sent, so that each replica gets it.
+/// How many requests of an operation are refused, so that each replica gets one.
 const REFUSALS: usize = 4;
 
 impl Script<'_> {
@@ -109,11 +109,14 @@ impl Script<'_> {
         let Users { app, learned, .. } = self.users;
         let mut requests = Vec::new();
         for operation in learned.refusable() {
-            let (parents, mark) = (self.parents(operation, Numbers::Usual).await?, app.new_mark());
-            let draft = || app.draft(&learned.api, operation, parents.clone(), mark.clone(), USUAL).request;
-            drop(app.ask(&learned.api, &draft(), TIMEOUT).await);
+            // Each has things of its own, since one that keeps a lock would make the others fail instead.
+            for parents in things::parents(app, learned, operation, Numbers::Usual, REFUSALS).await? {
+                let mark = app.new_mark();
+                let draft = || app.draft(&learned.api, operation, parents.clone(), mark.clone(), USUAL).request;
+                drop(app.ask(&learned.api, &draft(), TIMEOUT).await);
+                requests.push(draft());
+            }
             things::settle(app, learned, operation).await;
-            requests.extend((0..REFUSALS).map(|_| draft()));
         }
         Ok(requests)
     }

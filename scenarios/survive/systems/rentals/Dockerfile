@@ -1,0 +1,6 @@
+FROM python:3.11-slim
+WORKDIR /srv
+COPY requirements.txt .
+RUN pip install --no-cache-dir -r requirements.txt
+COPY app app
+ENV PYTHONUNBUFFERED=1
