@@ -37,6 +37,7 @@ pub(crate) fn html(survey: &Survey<'_>) -> String {
             body.leaf("h2", &[], "all questions");
             counts(body, survey);
             survey.groups().iter().enumerate().for_each(|(number, group)| table(body, survey, number, group));
+            body.leaf("h2", &[], "limits and targets");
             list(body, "note", &survey.caveats());
             paragraph(body, "note", METHOD);
         });
@@ -65,7 +66,7 @@ fn finding(list: &mut Markup, survey: &Survey<'_>, finding: &Finding<'_>) {
         for tried in finding.safeguards {
             paragraph(item, if tried.survived { "helps" } else { "" }, &words::tried(tried));
         }
-        item.leaf("code", &[], survey.command(finding.answers[0]));
+        item.leaf("code", &[("class", &"command")], survey.command(finding.answers[0]));
     });
 }
 

@@ -149,7 +149,7 @@ fn arrow(svg: &mut Markup, (left, from_y): (usize, usize), (to_x, to_y): (usize,
     // A link that passes columns runs between their rows.
     let (lane_x, lane_y) = (from_x + gap / 2, from_y + CELL.1 / 2);
     let (route, middle) = if to_x == from_x + gap {
-        (String::new(), (from_x + gap / 3, (2 * from_y + to_y) / 3))
+        (String::new(), (from_x + gap * 7 / 20, (3 * from_y + 2 * to_y) / 5))
     } else {
         (format!("L{lane_x} {lane_y}H{}", to_x - gap / 2), (usize::midpoint(lane_x, to_x - gap / 2), lane_y))
     };
