@@ -15,7 +15,7 @@ use super::system::System;
 use super::targets::Targets;
 use super::{questions, timetable};
 use anyhow::Result;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 /// Number of questions in one run. The first runs have half of them, so that answers come soon.
@@ -40,8 +40,6 @@ struct State {
     /// Number of jobs that are under way.
     open: usize,
     answers: Vec<Answer>,
-    /// The roles whose faults are repeated to look for a leak.
-    repeated: BTreeSet<String>,
     error: Option<anyhow::Error>,
 }
 
@@ -51,6 +49,8 @@ struct Work<'a> {
     roles: Vec<Role>,
     targets: Targets,
     study: Study<'a>,
+    /// By role, what its repeated restarts have shown. Locked during their run, so that it isn't made twice.
+    repeated: Mutex<BTreeMap<String, leaks::Leaked>>,
     questions: &'a [Question],
     on: &'a (dyn Fn(&Answer) + Sync),
     state: Mutex<State>,
@@ -76,15 +76,10 @@ impl System<'_> {
             roles: roles::serving(&self.plan, &self.idle),
             targets: Targets::of(&self.plan),
             study: Study::new(self, start),
+            repeated: Mutex::default(),
             questions,
             on,
-            state: Mutex::new(State {
-                jobs: jobs(questions, open),
-                open: 0,
-                answers: known,
-                repeated: BTreeSet::new(),
-                error: None,
-            }),
+            state: Mutex::new(State { jobs: jobs(questions, open), open: 0, answers: known, error: None }),
             changed: Condvar::new(),
         };
         skipped.into_iter().for_each(|index| work.answered(Answer::untested(&questions[index])));
@@ -241,7 +236,7 @@ impl Work<'_> {
         if is_silent && is_long && seen.times_out() {
             // By then, the answer about the role being down is likely to be there.
             self.lock().jobs.push_back(Job::Silent(index, answer.into()));
-        } else if answer.outcome == Outcome::Survived && self.is_first_suspect(question, seen) {
+        } else if answer.outcome == Outcome::Survived && self.may_leak(question, seen) {
             self.lock().jobs.push_back(Job::Leaks(index, answer.into()));
         } else {
             self.answered(answer);

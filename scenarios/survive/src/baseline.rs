@@ -6,10 +6,7 @@ use serde_json::Value;
 
 /// The answers in a file that `survive --json FILE` wrote.
 pub fn read(text: &str) -> Result<Vec<Answer>> {
-    // A formatter may have given each object several lines.
-    let values = serde_json::Deserializer::from_str(text.trim_start_matches('\u{feff}')).into_iter::<Value>();
-    let values = values.collect::<Result<Vec<_>, _>>().context("not JSON lines")?;
-    let answers = values.into_iter().filter(|value| value["type"] == "answer");
+    let answers = values(text)?.into_iter().filter(|value| value["type"] == "answer");
     let answers: Vec<Answer> =
         answers.map(|value| serde_json::from_value(value).context("not an answer")).collect::<Result<_>>()?;
     ensure!(!answers.is_empty(), "it has no answers");
@@ -18,8 +15,14 @@ pub fn read(text: &str) -> Result<Vec<Answer>> {
 
 /// The cost profile of the survey that wrote `text`, if it had one.
 pub fn costs(text: &str) -> Option<scenarios::costs::Profile> {
-    let mut values = text.lines().rev().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    serde_json::from_value(values.find(|value| value["type"] == "survive-finished")?["costs"].take()).ok()
+    let end = values(text).ok()?.into_iter().rfind(|value| value["type"] == "survive-finished")?;
+    serde_json::from_value(end["costs"].clone()).ok()
+}
+
+/// The objects in `text`. A formatter may have given each several lines.
+fn values(text: &str) -> Result<Vec<Value>> {
+    let values = serde_json::Deserializer::from_str(text.trim_start_matches('\u{feff}')).into_iter::<Value>();
+    values.collect::<Result<Vec<_>, _>>().context("not JSON lines")
 }
 
 /// Whether `answer` is a failure that is new, breaks a law in a new way, loses data of another store, has a new outage, or no

@@ -45,7 +45,8 @@ fn identities(call: &Call, reply: &Reply) -> Vec<String> {
         let name = name.to_lowercase().replace(['_', '-'], "");
         ["idempoten", "dedup", "messageid", "deliveryid"].iter().any(|word| name.contains(word))
     };
-    identities.extend(sent.iter().filter(|(name, _)| is_key(name)).map(|(_, key)| format!("key {key}")));
+    let keys = sent.iter().filter(|(name, key)| is_key(name) && !key.is_null() && key.as_str() != Some(""));
+    identities.extend(keys.map(|(_, key)| format!("key {key}")));
     // An ID that the receiver gives, and not an echo of the request.
     let answer = reply.http.as_ref().map(|response| fields(&response.body)).unwrap_or_default();
     let is_receipt = |(name, value): &(&String, &Value)| {
@@ -94,6 +95,7 @@ mod tests {
         assert_eq!(count(&[("", "{}", r#"{"id": 7}"#), ("", "{}", r#"{"id": 7, "again": true}"#)]), 1);
         assert_eq!(count(&[("", "{}", r#"{"id": 7}"#), ("", "{}", r#"{"id": 8}"#)]), 2);
         assert_eq!(count(&[("", r#"{"a_id": 1}"#, r#"{"a_id": 1}"#); 2]), 2, "an echo");
+        assert_eq!(count(&[("", r#"{"message_id": null}"#, "{}"); 2]), 2, "no key");
         assert_eq!(
             count(&[("", r#"{"a_id": 1}"#, r#"{"id": 0}"#), ("", r#"{"a_id": 2}"#, r#"{"id": 0}"#)]),
             2,

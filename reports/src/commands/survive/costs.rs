@@ -18,7 +18,8 @@ pub(super) fn source(
     if named.is_some() {
         settings.push((COSTS.to_owned(), NONE.to_owned()));
     }
-    let of_baseline = || baseline::costs(&std::fs::read_to_string(arguments.baseline.as_ref()?).ok()?);
+    let of_baseline =
+        || baseline::costs(&sim::encoding::lines(&std::fs::read(arguments.baseline.as_ref()?).ok()?));
     Ok(match named.map(PathBuf::from) {
         Some(path) if path.as_os_str() == NONE => Source::None,
         Some(path) if path.as_os_str().is_empty() => bail!("`--costs` needs a file, or `{NONE}`"),
