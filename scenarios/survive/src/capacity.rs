@@ -125,6 +125,11 @@ impl<'a> Study<'a> {
         if !is_about(question) {
             return Ok(None);
         }
+        let is_needed = |role: &Role| has_replicas(role) && self.start.usage.roles.contains(&role.name);
+        if question.kind == Kind::LoadedLoss && !self.roles.iter().any(is_needed) {
+            let causes = vec!["no request depends on a role with replicas".to_owned()];
+            return Ok(Some(Answer { causes, ..Answer::untested(question) }));
+        }
         let mut known = self.ramp.lock().unwrap_or_else(PoisonError::into_inner);
         let ramp = known.take().map_or_else(|| self.ramp(), Ok)?;
         *known = Some(ramp.clone());

@@ -78,8 +78,9 @@ pub(super) struct Connection {
 
 impl Speak for Connection {
     async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
-        let mut http = Http::open(settings, endpoint).await?;
+        // An idle connection would block a server with one synchronous worker during the search.
         let offer = offer(settings, endpoint).await?;
+        let mut http = Http::open(settings, endpoint).await?;
         http.settings = offer.http;
         Ok(Self { http, pages: offer.pages })
     }

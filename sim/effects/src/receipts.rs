@@ -41,10 +41,7 @@ fn identities(call: &Call, reply: &Reply) -> Vec<String> {
     let fields =
         |body: &[u8]| serde_json::from_slice::<serde_json::Map<String, Value>>(body).unwrap_or_default();
     let sent = fields(&request.body);
-    let is_key = |name: &str| {
-        let name = name.to_lowercase().replace(['_', '-'], "");
-        ["idempoten", "dedup", "messageid", "deliveryid"].iter().any(|word| name.contains(word))
-    };
+    let is_key = |name: &str| ["idempoten", "dedup"].iter().any(|word| name.to_lowercase().contains(word));
     let keys = sent.iter().filter(|(name, key)| is_key(name) && !key.is_null() && key.as_str() != Some(""));
     identities.extend(keys.map(|(_, key)| format!("key {key}")));
     // An ID that the receiver gives, and not an echo of the request.
@@ -95,7 +92,7 @@ mod tests {
         assert_eq!(count(&[("", "{}", r#"{"id": 7}"#), ("", "{}", r#"{"id": 7, "again": true}"#)]), 1);
         assert_eq!(count(&[("", "{}", r#"{"id": 7}"#), ("", "{}", r#"{"id": 8}"#)]), 2);
         assert_eq!(count(&[("", r#"{"a_id": 1}"#, r#"{"a_id": 1}"#); 2]), 2, "an echo");
-        assert_eq!(count(&[("", r#"{"message_id": null}"#, "{}"); 2]), 2, "no key");
+        assert_eq!(count(&[("", r#"{"idempotency_key": null}"#, "{}"); 2]), 2, "no key");
         assert_eq!(
             count(&[("", r#"{"a_id": 1}"#, r#"{"id": 0}"#), ("", r#"{"a_id": 2}"#, r#"{"id": 0}"#)]),
             2,
