@@ -1,6 +1,7 @@
 //! The judge of an application's effects, on a small system whose bugs are switched on one at a time.
 #![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test may panic, and has files")]
 
+use crate::survive::is_missing;
 use std::path::Path;
 use std::process::Command;
 
@@ -14,6 +15,9 @@ fn hogwash(folder: &Path, verb: &str, arguments: &[&str]) -> (i32, String) {
 
 #[track_caller]
 fn expect(verb: &str, arguments: &[&str], code: i32, words: &[&str]) {
+    if is_missing("redis") {
+        return;
+    }
     let (status, text) = hogwash(tempfile::tempdir().unwrap().path(), verb, arguments);
     assert_eq!(status, code, "{text}");
     words.iter().for_each(|words| assert!(text.contains(words), "no `{words}` in: {text}"));
@@ -74,6 +78,9 @@ fn a_retry_is_a_second_effect_only_without_a_key() {
 
 #[test]
 fn a_team_can_strike_a_rule() {
+    if is_missing("redis") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let arguments = [
         "--rules",
@@ -100,6 +107,9 @@ fn a_team_can_strike_a_rule() {
 
 #[test]
 fn a_command_of_the_team_replaces_the_description() {
+    if is_missing("redis") {
+        return;
+    }
     let traffic = r#"workload.traffic=curl -s localhost:80/tasks -H content-type:application/json -d '{"title": "buy milk"}'"#;
     let with = |traffic| {
         [
@@ -124,6 +134,9 @@ fn a_command_of_the_team_replaces_the_description() {
 
 #[test]
 fn the_key_of_a_recording_stays_in_its_file() {
+    if is_missing("redis") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let recording = folder.path().join("visit.har");
     let text = r#"{"log": {"entries": [{"response": {"status": 201}, "request": {"method": "POST", "url": "http://a.example/tasks",

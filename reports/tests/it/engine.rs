@@ -28,7 +28,6 @@ fn succeeds(folder: &Path, script: &str) -> bool {
 }
 
 /// A folder with the files and the image, unless the host lacks a static BusyBox.
-#[expect(clippy::print_stderr, reason = "a test says that it is skipped")]
 fn folder() -> Option<TempDir> {
     let folder = tempfile::tempdir().unwrap();
     if !succeeds(folder.path(), &format!("cp '{FILES}'/* .; {IMAGE}")) {

@@ -11,6 +11,7 @@ mod compare;
 mod coverage;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod doctor;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod effects;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod engine;

@@ -26,7 +26,9 @@ const WITHOUT_SESSION: [(&str, &[&str]); 4] = [
         "its example is about the reader's own system",
         &[
             "compose-support",
+            "cost-of-computing",
             "effects",
+            "find-the-capacity",
             "import-compose",
             "images",
             "judge-your-application",

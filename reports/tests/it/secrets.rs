@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 #![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
 
+use crate::survive::is_missing;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -73,6 +74,9 @@ fn search(path: &Path) -> usize {
 
 #[test]
 fn no_planted_value_is_in_the_store_or_in_a_report() {
+    if is_missing("redis") {
+        return;
+    }
     let project = Project::new();
     let files = "--json out/a.jsonl --junit out/a.xml --markdown out/a.md --html out/a.html";
     let (code, text) = project.hogwash(&format!("survive --jobs 1 --only crash:db {files}"), &VARIABLES);
@@ -95,6 +99,9 @@ fn no_planted_value_is_in_the_store_or_in_a_report() {
 
 #[test]
 fn a_replay_says_what_it_needs_and_notices_another_value() {
+    if is_missing("redis") {
+        return;
+    }
     let project = Project::new();
     project.hogwash("import", &VARIABLES);
     let scenario = project.0.path().join("shop.toml");

@@ -120,7 +120,7 @@ fn a_lost_write_fails_unless_a_baseline_has_it_by_id_or_sentence() {
     ask(&["--baseline", "old.jsonl"]).has(0, &["lost:/notes"]);
 }
 
-fn is_missing(image: &str) -> bool {
+pub(crate) fn is_missing(image: &str) -> bool {
     let is_missing = !programs::images::Image::find(image).unwrap().is_installed();
     if is_missing {
         crate::skip::skip(format_args!("there is no {image}"));
