@@ -91,7 +91,7 @@ fn each_weakness_is_found_with_its_cause_and_nothing_else_is_blamed() {
     let pair = &answers["crash-while-down:api:store"];
     assert_eq!([&pair["only-together"], &pair["safeguards"][0]["survived"]], [true, true], "{text}");
     assert_eq!(pair["kept"], json!([]), "nobody could read it: {text}");
-    assert!(pair["causes"][0].as_str().unwrap().contains("ConnectionRefusedError"), "{text}");
+    assert!(pair["causes"][0].as_str().unwrap().contains("Name or service not known"), "{text}");
     assert!(answers["upgrade:api"]["lost"]["/notes"].as_u64() >= Some(2), "{text}");
     let junit = std::fs::read_to_string(folder.path().join("junit.xml")).unwrap();
     let junit = roxmltree::Document::parse(&junit).unwrap();

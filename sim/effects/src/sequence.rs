@@ -112,7 +112,8 @@ impl Script<'_> {
             // Each has things of its own, since one that keeps a lock would make the others fail instead.
             for parents in things::parents(app, learned, operation, Numbers::Usual, REFUSALS).await? {
                 let mark = app.new_mark();
-                let draft = || app.draft(&learned.api, operation, parents.clone(), mark.clone(), USUAL).request;
+                let draft =
+                    || app.draft(&learned.api, operation, parents.clone(), mark.clone(), USUAL).request;
                 drop(app.ask(&learned.api, &draft(), TIMEOUT).await);
                 requests.push(draft());
             }
