@@ -1,5 +1,6 @@
 //! Shows a survey: its findings, and then all answers. For a terminal, as Markdown, as a page, and for other programs.
 
+pub(crate) mod builds;
 pub(crate) mod forms;
 pub(crate) mod markdown;
 pub(crate) mod origins;

@@ -12,7 +12,7 @@ use crate::cli::ComposeArgs;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
-use crate::survive::{Survey, forms, markdown, page, text};
+use crate::survive::{Survey, builds, forms, markdown, page, text};
 use crate::terminal::coloured;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
@@ -21,9 +21,8 @@ use scenarios::fuzz::Shard;
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
-use sim::text::counted;
-use sim::text::quoted;
-use std::collections::BTreeSet;
+use sim::text::{counted, quoted};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -112,6 +111,8 @@ struct Described {
     notes: Vec<String>,
     /// The services whose Dockerfiles install something that `--build` hasn't.
     unbuilt: Vec<String>,
+    /// By service, the commands of its Dockerfile that no build runs.
+    skipped: BTreeMap<String, Vec<String>>,
     /// Why its application can't run, if only what serves it is left.
     missing_application: Option<String>,
     /// Where its costs come from, and whether its load is only a guess.
@@ -149,7 +150,7 @@ fn run(
     described: Described,
     before: Option<&[Answer]>,
 ) -> Result<Exit> {
-    let Described { plan, notes, unbuilt, costs: (costs, is_guessed), .. } = described;
+    let Described { plan, notes, unbuilt, skipped, costs: (costs, is_guessed), .. } = described;
     let begun = Instant::now();
     let mut system = System {
         stack: &program.stack,
@@ -164,11 +165,9 @@ fn run(
     let mut start = match system.start()? {
         _ if system.stop.load(Ordering::Relaxed) => return Ok(Exit::Interrupted),
         Ok(start) => start,
-        Err(failure) => return Ok(not_served(program, &failure, &unbuilt)),
+        Err(failure) => return Ok(not_served(program, &failure, &unbuilt, &skipped)),
     };
-    start.warnings.extend(
-        unbuilt.iter().map(|name| format!("the build steps of {name} are skipped: `--build` runs them")),
-    );
+    start.warnings.extend(builds::warnings(&unbuilt, &skipped));
     write_rules(arguments, &start)?;
     system.charge(&mut start, costs, is_guessed)?;
     let all = questions::questions(&system.plan, &system.idle, &start);
@@ -293,6 +292,7 @@ fn ask(
 fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
+    let mut skipped = BTreeMap::new();
     let mut is_guessed = false;
     let scenario = if import::is_compose(path) {
         let mut project = arguments.compose.project(path, &program.images, !arguments.list)?;
@@ -304,6 +304,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
         }
         let origin = project.scenario_path();
         let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
+        skipped = project.skipped_steps();
         is_guessed = !project.has_rate();
         (notes, missing_application) = (project.notes, project.missing_application);
         Scenario::parse(text.as_bytes(), &origin.display().to_string(), stack)?
@@ -330,7 +331,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
     notes.extend(crate::survive::origins::notes(&plan, import::is_compose(path)));
-    Ok(Described { plan: system::prepared(plan), notes, unbuilt, missing_application, costs })
+    Ok(Described { plan: system::prepared(plan), notes, unbuilt, skipped, missing_application, costs })
 }
 
 /// The command that runs hogwash with this store.
@@ -409,13 +410,19 @@ fn chosen(
 }
 
 /// Says why the system can't be asked.
-fn not_served(program: &Program, failure: &Failure, unbuilt: &[String]) -> Exit {
+fn not_served(
+    program: &Program,
+    failure: &Failure,
+    unbuilt: &[String],
+    skipped: &BTreeMap<String, Vec<String>>,
+) -> Exit {
     eprintln!("error: the system doesn't work, even without faults");
-    failure
-        .reasons
-        .iter()
-        .filter(|reason| unbuilt.is_empty() || !reason.contains("apt-get"))
-        .for_each(|reason| eprintln!("  {reason}"));
+    failure.reasons.iter().for_each(|reason| eprintln!("  {reason}"));
+    // A build may install them.
+    for name in failure.missing.iter().filter(|_| unbuilt.is_empty()) {
+        eprintln!("  {}", programs::packages::missing(name));
+    }
+    builds::warnings(&[], skipped).iter().for_each(|warning| eprintln!("  {warning}"));
     if let Some(run) = &failure.run {
         eprintln!("all that the programs say: {} events {run} --kind note", call(program));
     }

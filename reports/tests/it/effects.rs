@@ -1,6 +1,7 @@
 //! The judge of an application's effects, on a small system whose bugs are switched on one at a time.
 #![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test may panic, and has files")]
 
+use crate::survive::is_missing;
 use std::path::Path;
 use std::process::Command;
 
@@ -14,6 +15,9 @@ fn hogwash(folder: &Path, verb: &str, arguments: &[&str]) -> (i32, String) {
 
 #[track_caller]
 fn expect(verb: &str, arguments: &[&str], code: i32, words: &[&str]) {
+    if is_missing("redis") {
+        return;
+    }
     let (status, text) = hogwash(tempfile::tempdir().unwrap().path(), verb, arguments);
     assert_eq!(status, code, "{text}");
     words.iter().for_each(|words| assert!(text.contains(words), "no `{words}` in: {text}"));
@@ -74,6 +78,9 @@ fn a_retry_is_a_second_effect_only_without_a_key() {
 
 #[test]
 fn a_team_can_strike_a_rule() {
+    if is_missing("redis") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let arguments = [
         "--rules",
@@ -100,6 +107,9 @@ fn a_team_can_strike_a_rule() {
 
 #[test]
 fn a_command_of_the_team_replaces_the_description() {
+    if is_missing("redis") {
+        return;
+    }
     let traffic = r#"workload.traffic=curl -s localhost:80/tasks -H content-type:application/json -d '{"title": "buy milk"}'"#;
     let with = |traffic| {
         [
@@ -120,4 +130,35 @@ fn a_command_of_the_team_replaces_the_description() {
         4,
         &["`curl -sS localhost:81` fails: curl: (7)"],
     );
+}
+
+#[test]
+fn the_key_of_a_recording_stays_in_its_file() {
+    if is_missing("redis") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let recording = folder.path().join("visit.har");
+    let text = r#"{"log": {"entries": [{"response": {"status": 201}, "request": {"method": "POST", "url": "http://a.example/tasks",
+        "headers": [{"name": "X-Api-Key", "value": "k3y-of-the-team"}],
+        "postData": {"mimeType": "application/json", "text": "{\"title\": \"buy milk\"}"}}}]}}"#;
+    std::fs::write(&recording, text).unwrap();
+    let description = format!("workload.description={}", recording.display());
+    let only = "can't reach redis for its RPUSH";
+    let arguments = ["--set", &description, "--set", "api.env=BUG=dual-write", "--only", only];
+    let (status, text) = hogwash(folder.path(), "survive", &arguments);
+    assert_eq!(status, 1, "{text}");
+    let runs = std::fs::read_dir(folder.path().join("target/hogwash")).unwrap();
+    let plans = runs.filter_map(|run| {
+        let path = run.unwrap().path().join("plan.toml");
+        std::fs::read_to_string(&path).ok().map(|text| (path, text))
+    });
+    let plans: Vec<_> = plans.collect();
+    assert!(plans.iter().all(|(_, text)| !text.contains("k3y-of-the-team")));
+    let (plan, _) = plans.iter().find(|(_, text)| text.contains("x-api-key")).unwrap();
+    std::fs::remove_file(&recording).unwrap();
+    let mut replay = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    let output = replay.current_dir(folder.path()).arg("replay").arg(plan).output().unwrap();
+    let error = String::from_utf8(output.stderr).unwrap();
+    assert!(error.contains("plans don't store the recorded x-api-key, and"), "{error}");
 }

@@ -54,7 +54,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("invariants", &["sim"]),
     ("scenarios", &["sim", "invariants"]),
     ("scenarios/import", &["sim", "images", "scenarios", "programs"]),
-    ("scenarios/survive", &["sim", "scenarios", "invariants", "programs"]),
+    ("scenarios/survive", &["sim", "decode", "scenarios", "invariants", "programs"]),
     ("reports/render", &["sim"]),
     ("reports/review", &["sim", "scenarios", "invariants", "render"]),
     (

@@ -91,7 +91,7 @@ fn each_weakness_is_found_with_its_cause_and_nothing_else_is_blamed() {
     let pair = &answers["crash-while-down:api:store"];
     assert_eq!([&pair["only-together"], &pair["safeguards"][0]["survived"]], [true, true], "{text}");
     assert_eq!(pair["kept"], json!([]), "nobody could read it: {text}");
-    assert!(pair["causes"][0].as_str().unwrap().contains("ConnectionRefusedError"), "{text}");
+    assert!(pair["causes"][0].as_str().unwrap().contains("Name or service not known"), "{text}");
     assert!(answers["upgrade:api"]["lost"]["/notes"].as_u64() >= Some(2), "{text}");
     let junit = std::fs::read_to_string(folder.path().join("junit.xml")).unwrap();
     let junit = roxmltree::Document::parse(&junit).unwrap();
@@ -113,14 +113,14 @@ fn a_lost_write_fails_unless_a_baseline_has_it_by_id_or_sentence() {
     };
     let survey = ask(&[]);
     survey.has(1, &["lost:/notes"]);
-    survey.says("bytes that it hadn't synced");
+    survey.says("store-1 loses what it hadn't synced: ");
     ask(&["--baseline", "answers.jsonl"]).has(0, &["lost:/notes"]);
     let old = r#"{"type":"answer","question":"store loses power","outcome":"failed","lost":{"/notes":5}}"#;
     std::fs::write(folder.path().join("old.jsonl"), old).unwrap();
     ask(&["--baseline", "old.jsonl"]).has(0, &["lost:/notes"]);
 }
 
-fn is_missing(image: &str) -> bool {
+pub(crate) fn is_missing(image: &str) -> bool {
     let is_missing = !programs::images::Image::find(image).unwrap().is_installed();
     if is_missing {
         crate::skip::skip(format_args!("there is no {image}"));

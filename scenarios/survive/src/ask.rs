@@ -2,6 +2,7 @@
 
 mod aimed;
 mod alone;
+mod leaks;
 
 use super::answer::{Answer, Outcome};
 use super::capacity::Study;
@@ -14,7 +15,7 @@ use super::system::System;
 use super::targets::Targets;
 use super::{questions, timetable};
 use anyhow::Result;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 /// Number of questions in one run. The first runs have half of them, so that answers come soon.
@@ -30,6 +31,8 @@ enum Job {
     Alone(usize, Option<Box<Answer>>),
     /// A question whose requests timed out while a role was silent: a failure if users do without that role while it is down.
     Silent(usize, Box<Answer>),
+    /// A survived question after which a program holds more handles: a failure if they pile up when the fault is repeated.
+    Leaks(usize, Box<Answer>),
 }
 
 struct State {
@@ -46,6 +49,8 @@ struct Work<'a> {
     roles: Vec<Role>,
     targets: Targets,
     study: Study<'a>,
+    /// By role, what its repeated restarts have shown. Locked during their run, so that it isn't made twice.
+    repeated: Mutex<BTreeMap<String, leaks::Leaked>>,
     questions: &'a [Question],
     on: &'a (dyn Fn(&Answer) + Sync),
     state: Mutex<State>,
@@ -71,6 +76,7 @@ impl System<'_> {
             roles: roles::serving(&self.plan, &self.idle),
             targets: Targets::of(&self.plan),
             study: Study::new(self, start),
+            repeated: Mutex::default(),
             questions,
             on,
             state: Mutex::new(State { jobs: jobs(questions, open), open: 0, answers: known, error: None }),
@@ -148,6 +154,7 @@ impl Work<'_> {
                 Job::Aimed(indexes) => self.aimed(&indexes),
                 Job::Alone(index, before) => self.alone(index, before.as_deref()),
                 Job::Silent(index, answer) => self.silent(index, *answer),
+                Job::Leaks(index, answer) => self.leaks(index, *answer),
             };
             let mut state = self.lock();
             state.open -= 1;
@@ -220,7 +227,7 @@ impl Work<'_> {
         let question = &self.questions[index];
         let reasons = match answer.outcome {
             Outcome::NotTested => Vec::from_iter(question.untested.clone()),
-            _ => self.case(question, seen, &answer).delay(),
+            _ => self.case(question, seen, &answer).remarks(),
         };
         answer.causes.extend(reasons);
         let is_silent = matches!(question.kind, Kind::Hang | Kind::Unreachable) && question.spare.is_none();
@@ -229,6 +236,8 @@ impl Work<'_> {
         if is_silent && is_long && seen.times_out() {
             // By then, the answer about the role being down is likely to be there.
             self.lock().jobs.push_back(Job::Silent(index, answer.into()));
+        } else if answer.outcome == Outcome::Survived && self.may_leak(question, seen) {
+            self.lock().jobs.push_back(Job::Leaks(index, answer.into()));
         } else {
             self.answered(answer);
         }

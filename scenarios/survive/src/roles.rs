@@ -50,10 +50,14 @@ pub struct Role {
     /// `run` and `env` with the values of secrets, which must reach no plan.
     pub(crate) revealed_run: String,
     pub(crate) revealed_env: String,
+    /// Its folders that are empty at each start.
+    pub(crate) tmpfs: String,
     /// How long it may take to stop, if no fault decides that.
     pub(crate) stop_grace_ns: Option<u64>,
     pub(crate) bad_env: String,
     pub(crate) has_next_version: bool,
+    /// Where its files come from.
+    sources: [String; 3],
 }
 
 impl Role {
@@ -84,11 +88,13 @@ impl Role {
             env: key("env").to_owned(),
             revealed_run: clear("run"),
             revealed_env: clear("env"),
+            tmpfs: key("tmpfs").to_owned(),
             stop_grace_ns: sim::duration_text::parse(key("stop-grace"))
                 .ok()
                 .or((key("container") == "true").then_some(STOP_GRACE_NS)),
             bad_env: key("bad-env").to_owned(),
             has_next_version: !key("next").is_empty(),
+            sources: ["image", "files", "volumes"].map(|name| key(name).to_owned()),
         }
     }
 
@@ -100,6 +106,17 @@ impl Role {
     /// Whether it is a known product that passes requests on.
     pub fn is_proxy(&self) -> bool {
         self.instance.is_some() && !self.is_store()
+    }
+
+    /// Whether `other` runs the same program in the same way, as `app1` and `app2` or `blue` and `green` do.
+    pub(crate) fn is_twin_of(&self, other: &Self) -> bool {
+        let plain = |text: &str| text.replace(|letter: char| letter.is_ascii_digit(), "");
+        let manner = |role: &Self| [&role.run, &role.env].map(|text| plain(&text.replace(&role.name, "")));
+        // Each service is built in a folder with its name.
+        let has_same_files = self.sources == other.sources
+            || plain(&self.name) == plain(&other.name)
+                && plain(&self.sources.concat()) == plain(&other.sources.concat());
+        self.name != other.name && self.is_program && has_same_files && manner(self) == manner(other)
     }
 
     pub(crate) fn on(&self) -> On {
@@ -183,7 +200,7 @@ pub(crate) fn guessed_links(roles: &[Role]) -> BTreeSet<Link> {
 }
 
 /// The last place where `text` has the host `role`, or one of its nodes.
-fn find(text: &str, role: &str) -> Option<usize> {
+pub(crate) fn find(text: &str, role: &str) -> Option<usize> {
     let is_end = |letter: Option<char>| {
         letter.is_none_or(|letter| !letter.is_alphanumeric() && !"_-.".contains(letter))
     };

@@ -53,6 +53,7 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
     app.until_quiet(AFTERMATH).await;
     let mut nodes = BTreeMap::new();
     app.deployment.nodes.iter().for_each(|node| *nodes.entry(node.role.clone()).or_default() += 1);
+    let is_home_broken = app.home().await.is_ok_and(|response| response.status == 500);
     let mut learned = Learned {
         behaviours: vec![Behaviour::default(); explored.api.operations.len()],
         api: explored.api,
@@ -62,6 +63,7 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
         start: Vec::new(),
         nodes,
         stores: app.stores.borrow().iter().flat_map(|stores| stores.roles()).collect(),
+        is_home_broken,
         notes,
     };
     let mut all = Vec::new();

@@ -115,7 +115,8 @@ impl Learned {
         let question = format!("{role} has restarted while all was idle");
         let aim =
             self.aim(index, Trial::AfterRestart(role.clone()), &format!("after-restart:{role}"), &question);
-        let failure = Some(format!("Requests fail on old connections, long after {role} has restarted"));
+        let failure =
+            Some(format!("The first request after a restart of {role} fails, though {role} is back"));
         Aim { roles: vec![role.clone()], has_fault: true, failure, ..aim }
     }
 
