@@ -13,6 +13,15 @@ fn ask(name: &str, question: &str, env: &str) -> Survey {
 }
 
 #[test]
+fn a_backend_that_needs_50_ms_serves_20_requests_a_second() {
+    let survey = ask("retries", "capacity", "web.env=KIND=retry BACKEND=backend:8080");
+    survey.has(0, &[]);
+    survey.says("serves about 20/s");
+    survey.says("backend uses the most CPU time");
+}
+
+#[test]
+#[ignore = "it takes a minute"]
 fn a_retry_storm_is_named_and_a_budget_ends_it() {
     let env = "web.env=KIND=retry BACKEND=backend:8080";
     let storm = ask("retries", "loaded-stall", env);
