@@ -61,7 +61,7 @@ fn check<'a>(deployment: &'a Deployment, role: &str, node: &str) -> Option<&'a s
 
 /// The command `words`, with the health check of `node` beside it unless that has passed, and its role's `leader`.
 pub(crate) fn watched(words: Vec<String>, deployment: &Deployment, role: &str, node: &str) -> Vec<String> {
-    let option = |key| deployment.program(role, key).unwrap_or_default();
+    let option = |key: &str| deployment.program(role, key).unwrap_or_default();
     let beside = |words: Vec<String>, script: &str, arguments: &[&str]| {
         ["sh", "-c", script, "start"]
             .iter()
