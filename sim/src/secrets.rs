@@ -76,7 +76,7 @@ impl Value {
         Self(text.into())
     }
 
-    /// Three digits of its hash: enough to notice a change, and far too few to find the value.
+    /// Three digits of its hash: enough to notice a change. They narrow down only a value as short as a PIN.
     pub fn check(&self) -> String {
         blake3::hash(self.0.as_bytes()).to_hex()[..3].to_owned()
     }

@@ -358,11 +358,13 @@ fn shows(repeats: &Repeats, noise: &Noise, rules: &[Rule]) -> Vec<Rule> {
                 // What the answer has shown already is no news, and stores tell better what a worker must set.
                 None => {
                     let is_label = serde_json::from_str(value).is_ok_and(|value| noise.is_label(&value));
-                    let is_new = trial.answer.get(field).is_some_and(|answered| answered != value);
+                    let earlier = trial.answer.get(field).filter(|answered| *answered != value);
+                    let is_next_state = earlier.is_some_and(|answered| answered.starts_with('"'));
                     value == AS_SENT
                         || (is_label
                             && (counted(field)
-                                || (rules.is_empty() && (is_new || !trial.answer.contains_key(field)))))
+                                || is_next_state
+                                || (rules.is_empty() && trial.answer.get(field) != Some(value))))
                 }
             };
             let gone = before
