@@ -43,7 +43,7 @@ said() {
     sed -n "s/^[^ ]* stdout F = /${name%_1}: /p" /run/graph/vfs-containers/"$id"*/userdata/ctr.log 2>/dev/null || true
   done
 }
-before_stops=$(grep -h '^#= ' --exclude stops.yaml -- *.yaml | wc -l)
+before_stops=$(grep -h '^#= ' --exclude stops.yaml -- *.yaml | grep -c .)
 for _ in $(seq 60); do
   [ "$(said | wc -l)" -lt "$before_stops" ] || break
   sleep 1
