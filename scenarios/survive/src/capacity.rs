@@ -212,8 +212,14 @@ impl<'a> Study<'a> {
     }
 
     fn explain(&self, ramp: &Ramp, trigger: &Trigger, first: &Trial, answer: Answer) -> Result<Answer> {
-        let (back, stuck) = self.threshold(ramp, trigger, first.rate_per_s)?;
         let (by, loops) = loops::find(&self.system.plan, &self.roles, trigger, first);
+        // Queues and timeouts keep their sizes when costs are multiplied, which alone can keep a system down.
+        if let Some(scaling) = ramp.scaling().filter(|_| by == Loop::Unseen) {
+            let why =
+                format!("the system doesn't come back from {}, but no loop explains that", trigger.what);
+            return Ok(Answer { outcome: Outcome::Undecided, causes: vec![why, scaling], ..answer });
+        }
+        let (back, stuck) = self.threshold(ramp, trigger, first.rate_per_s)?;
         if back.is_none() && by == Loop::Unseen {
             let why = format!(
                 "the system doesn't come back from {} at any load, so that is no overload",

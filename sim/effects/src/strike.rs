@@ -146,6 +146,8 @@ impl Users {
             Strike::Pause => self.pause(behaviour, caught).await,
             Strike::CalleeCrashes => self.crash_callee(behaviour, step, caught).await,
             Strike::Stop => {
+                // Computing is free here, so the thread that accepted the request may not have run since.
+                sleep(POLL / 10).await;
                 control::ask_to_stop(caller, GRACE);
                 sleep(POLL).await;
                 tap::release(stream);
