@@ -119,7 +119,7 @@ fn any_role_says_who_restarts_its_processes() {
     assert!(
         read(&source.replace("never", "sometimes"))
             .unwrap_err()
-            .contains("`kubernetes` or `docker` or `systemd`")
+            .contains("`kubernetes` or `docker` or `on-failure` or `systemd`")
     );
 }
 

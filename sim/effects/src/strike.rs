@@ -4,7 +4,7 @@ use crate::aim::Strike;
 use crate::app::{nanos, now_ns};
 use crate::learned::Behaviour;
 use crate::round::Users;
-use crate::traffic::Step;
+use crate::traffic::{Step, StepKind};
 use crate::trap::{Caught, Prey};
 use sim::control;
 use sim::history::{Fact, NodeIndex};
@@ -143,7 +143,7 @@ impl Users {
             }
             Strike::Silent => self.silence(step, stream).await,
             Strike::PowerLoss => cut_power(caught).await,
-            Strike::Pause => self.pause(behaviour, caught).await,
+            Strike::Pause => self.pause(&behaviour.path, at, caught).await,
             Strike::CalleeCrashes => self.crash_callee(behaviour, step, caught).await,
             Strike::Stop => {
                 // Computing is free here, so the thread that accepted the request may not have run since.
@@ -164,7 +164,7 @@ impl Users {
         if step.is_background && !is_over {
             // All effects may be there while the job is still due to be done again.
             self.until_finished(
-                behaviour,
+                &behaviour.path,
                 struck_ns,
                 None,
                 strike == Strike::CrashBefore && at > 0 && behaviour.path[at - 1].from == step.from,
@@ -184,10 +184,13 @@ impl Users {
         self.open_trap();
     }
 
-    async fn pause(&self, behaviour: &Behaviour, Caught { stream, caller, .. }: Caught) {
+    async fn pause(&self, path: &[Step], at: usize, Caught { stream, caller, .. }: Caught) {
+        // A rival that finds the job still leased may acknowledge its message, without doing the work.
+        let work = path.iter().rposition(|step| !matches!(step.kind, StepKind::Message | StepKind::Take));
+        let path = work.filter(|last| *last > at).map_or(path, |last| &path[..=last]);
         control::pause(caller);
         tap::release(stream);
-        self.until_finished(behaviour, now_ns(), Some(caller), false).await;
+        self.until_finished(path, now_ns(), Some(caller), false).await;
         self.app.until_quiet(POLL).await;
         control::resume(caller);
     }
@@ -208,22 +211,14 @@ impl Users {
         control::bring_up(callee);
     }
 
-    /// Waits until a node other than `but` takes the last step of the path after `since_ns`, for a lease at most. `is_crash` says that a
+    /// Waits until a node other than `but` takes the last step of `path` after `since_ns`, for a lease at most. `is_crash` says that a
     /// worker has crashed with the job.
-    async fn until_finished(
-        &self,
-        behaviour: &Behaviour,
-        since_ns: u64,
-        but: Option<NodeIndex>,
-        is_crash: bool,
-    ) {
+    async fn until_finished(&self, path: &[Step], since_ns: u64, but: Option<NodeIndex>, is_crash: bool) {
         let is_last = |(at_ns, node, step): &(u64, NodeIndex, Step)| {
-            *at_ns > since_ns
-                && Some(*node) != but
-                && behaviour.path.last().is_some_and(|last| last.key == step.key)
+            *at_ns > since_ns && Some(*node) != but && path.last().is_some_and(|last| last.key == step.key)
         };
         let is_finished = || self.app.traffic.borrow().log.iter().flatten().any(is_last);
-        let role = behaviour.path.last().map(|last| last.from.clone()).unwrap_or_default();
+        let role = path.last().map(|last| last.from.clone()).unwrap_or_default();
         // Once a job has come back after a crash, its role's lease is known.
         let lease = self.leases.borrow().get(&role).map_or(LEASE, |lease| (*lease * 2 + OUTAGE).min(LEASE));
         while now_ns() < since_ns + nanos(lease) && !is_finished() {
