@@ -68,7 +68,7 @@ fn scenarios_are_read_as_people_write_and_save_them() {
 fn what_would_test_nothing_is_refused() {
     let refused = |more: &str| check(format!("{PROGRAM}{more}").as_bytes()).1;
     assert!(refused("[workload]\nreplicas = \"wep\"\n").contains("`wep`, which is no role"));
-    assert!(refused("[settings]\n\"web.env\" = 0.5\n").contains("has a wrong value"));
+    assert!(refused("[settings]\n\"web.env\" = 2026-01-01\n").contains("has a wrong value"));
 }
 
 /// A reader that compared each with all others would take minutes.

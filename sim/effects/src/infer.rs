@@ -235,7 +235,9 @@ fn progress(table: &str, each: &[&Change<'_>], repeats: &Repeats, noise: &Noise)
         having: vec![(column.to_owned(), value.map(Value::to_string))],
     };
     let of = |change: &&Change<'_>| {
-        let new = change.added.iter().flat_map(|row| row.iter()).filter(|(column, _)| is_updated(column));
+        let new = change.added.iter().flat_map(|row| row.iter());
+        let new =
+            new.filter(|(column, value)| is_updated(column) || has_moved_on(repeats, column, value, noise));
         let new = new
             .filter(|(_, value)| amount(value).is_none())
             .map(|(column, value)| (column, &Value::Null, value));
@@ -270,6 +272,17 @@ fn progress(table: &str, each: &[&Change<'_>], repeats: &Repeats, noise: &Noise)
         column_of(count).is_none_or(|(column, has_value)| has_value || !valued.contains(column))
     });
     counts
+}
+
+/// Whether answers show another state than `value` for `column`. That tells an update in a store without SQL.
+fn has_moved_on(repeats: &Repeats, column: &str, value: &Value, noise: &Noise) -> bool {
+    let is_earlier = |(path, answered): (&String, &String)| {
+        let answered: Value = serde_json::from_str(answered).unwrap_or_default();
+        is_same_name(path, column) && answered.is_string() && noise.is_label(&answered) && answered != *value
+    };
+    value.is_string()
+        && noise.is_label(value)
+        && repeats.trials.iter().all(|trial| trial.answer.iter().any(is_earlier))
 }
 
 /// The column that a count of rows tests first, and whether for a value.
