@@ -33,7 +33,7 @@ fn faults_of_the_disk_are_errors_of_calls() {
         def attempt(what, call):\n  \
             try: call(); print(what, 'works')\n  \
             except OSError as e: print(what, os.strerror(e.errno))\n\
-        while time.monotonic() < 5.6:\n  \
+        while time.monotonic() < 105.6:\n  \
             time.sleep(0.5); os.pwrite(f, b'y', 1) if time.monotonic() % 1 > 0.4 else None\n  \
             if time.monotonic() % 1 < 0.4: attempt('write', lambda: os.pwrite(f, b'x' * 9000, 1 << 20)); attempt('read', lambda: os.pread(f, 10, 0)); attempt('sync', lambda: os.fsync(f)); os.ftruncate(f, 8192)";
     let world = World::new(7).python("a", script);

@@ -97,7 +97,10 @@ fn each_write_to_an_eventfd_is_an_edge() {
         def wake(): time.sleep(0.5); os.eventfd_write(e, 1)\n\
         for _ in range(2): threading.Thread(target=wake).start(); print(len(p.poll(5)), round(time.monotonic(), 1))\n\
         print(p.poll(0.1))";
-    assert_eq!(World::new(9).python("a", script).run(1).output("a"), ["1 0.5", "1 1.0", "[]", "= exited 0"]);
+    assert_eq!(
+        World::new(9).python("a", script).run(1).output("a"),
+        ["1 100.5", "1 101.0", "[]", "= exited 0"]
+    );
 }
 
 #[test]
@@ -126,7 +129,7 @@ fn a_thread_that_waits_hears_of_sockets_that_another_adds() {
     let client =
         "import socket, time; time.sleep(1); socket.create_connection(('server', 80)); time.sleep(9)";
     let run = World::new(9).python("server", server).python("client", client).run(1);
-    assert_eq!(run.output("server"), ["1 1.0", "= exited 0"]);
+    assert_eq!(run.output("server"), ["1 101.0", "= exited 0"]);
 }
 
 #[test]
@@ -196,7 +199,7 @@ fn a_full_buffer_keeps_the_sender_waiting() {
         c, a = pair(); c.setblocking(0); c.setsockopt(SOL_SOCKET, SO_SNDBUF, 4096); print(c.send(b'x' * 1_000_000) < 200_000)\n\
         c, a = pair(); c.settimeout(1); t(lambda: c.sendall(b'x' * 50_000_000)); print(round(time.monotonic()))"
     );
-    assert_eq!(printed(&script), ["True", "[]", "True", "True", "timed out", "1", "= exited 0"]);
+    assert_eq!(printed(&script), ["True", "[]", "True", "True", "timed out", "101", "= exited 0"]);
 }
 
 #[test]

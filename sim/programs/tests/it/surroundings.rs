@@ -24,11 +24,11 @@ fn a_program_sees_its_node_and_not_the_machine() {
 
 #[test]
 fn each_node_has_a_clock_of_its_own() {
-    let script = "import time\nwhile time.monotonic() < 2.2: print(round(time.time()) % 3600, round(time.monotonic())); time.sleep(1)";
+    let script = "import time\nwhile time.monotonic() < 102.2: print(round(time.time()) % 3600, round(time.monotonic())); time.sleep(1)";
     let world = World::new(4).python("a", script).python("b", script);
     let run = world.fault("0.5s..3.5s", r#"{"clock-step": {"nodes": ["b"], "by": "10min"}}"#).run(1);
-    assert_eq!(run.output("a")[..3], ["0 0", "1 1", "2 2"]);
-    assert_eq!(run.output("b")[..3], ["0 0", "601 1", "602 2"]);
+    assert_eq!(run.output("a")[..3], ["0 100", "1 101", "2 102"]);
+    assert_eq!(run.output("b")[..3], ["0 100", "601 101", "602 102"]);
 }
 
 #[test]

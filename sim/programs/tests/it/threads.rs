@@ -343,7 +343,8 @@ fn a_wait_until_a_time_of_day_follows_the_clock_when_that_is_set() {
             clock_gettime(CLOCK_MONOTONIC, &now);
             printf("%ld\n", (now.tv_sec * 10 + now.tv_nsec / 100000000 + 5) / 10);
         }"#;
-    for (by, waited) in [("2s", "2"), ("-2s", "6")] {
+    // The monotonic clock starts at 100 s.
+    for (by, waited) in [("2s", "102"), ("-2s", "106")] {
         let step = format!(r#"{{"clock-step": {{"nodes": ["a"], "by": "{by}"}}}}"#);
         assert_eq!(runs(World::new(8).fault("1s..7s", &step), source, 1)[0].output("a")[0], waited);
     }
