@@ -148,7 +148,7 @@ impl Shape {
                     Self::Whole(..) => json!({"type": "string", "pattern": r"^\+?[0-9]+$"}),
                     Self::Flag => json!({"enum": ["true", "false"]}),
                     Self::Text | Self::Either(_) => {
-                        json!({"type": ["integer", "boolean", "array", "object"]})
+                        json!({"type": ["number", "boolean", "array", "object"]})
                     }
                     _ => return shape.schema(),
                 };
