@@ -155,7 +155,7 @@ impl Supervisor {
         }
     }
 
-    /// Somebody stops the process. A limit of starts without a window, as Docker's, begins anew.
+    /// The process is stopped on purpose. A limit of starts without a window, as Docker's, begins anew.
     #[cfg_attr(live, expect(dead_code, reason = "the live world has no faults"))]
     pub(crate) fn stopped_by_hand(&mut self) {
         if self.restart.gives_up_after.is_some_and(|(_, window)| window == Duration::MAX) {

@@ -10,7 +10,7 @@ pub fn escaped(text: &str) -> String {
             '<' => escaped.push_str("&lt;"),
             '&' => escaped.push_str("&amp;"),
             '\n' => escaped.push(' '),
-            // A comment keeps `@name` from notifying somebody.
+            // A comment keeps `@name` from becoming a mention.
             '@' => escaped.push_str("@<!-- -->"),
             '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '#' | '~' => escaped.extend(['\\', letter]),
             letter => escaped.push(letter),

@@ -89,7 +89,7 @@ fn no_planted_value_is_in_the_store_or_in_a_report() {
     ] {
         assert_eq!(project.hogwash(&line, &VARIABLES).0, Some(0), "{line}");
     }
-    // Whoever downloads a store can read it.
+    // A store is readable without its secrets.
     let (_, log) = project.hogwash(&format!("events {run} --kind note"), &[]);
     for line in ["OTHER={secret:OTHER}", "on 8123, invoice-{number}, lengths: 25 40 13 18"] {
         assert!(log.contains(line), "{line}\n{log}");

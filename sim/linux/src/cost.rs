@@ -1,6 +1,6 @@
 //! What computing costs: the CPU time of a program's start, and of each kind of message that it sends.
 //!
-//! Real CPU time differs between runs, so a run never uses it. One run [records](Recording) it, and later runs are told the [`Costs`].
+//! Real CPU time differs between runs, so a run never uses it. One run [records](Recording) it, and later runs charge the [`Costs`].
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -70,7 +70,7 @@ impl Request {
     /// The body of a JSON or form request.
     pub(crate) fn fields(&self) -> Value {
         let json: Value = serde_json::from_slice(&self.body).unwrap_or_default();
-        // curl calls every body a form unless it is told otherwise.
+        // By default, curl labels every body as a form.
         if self.is_form() && !json.is_object() {
             return form_urlencoded::parse(&self.body).into_owned().collect();
         }

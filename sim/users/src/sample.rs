@@ -55,7 +55,7 @@ fn body(request: &Request, is_write: bool) -> (Place, Field) {
             object(text.split(&format!("--{boundary}")).filter_map(part).collect()),
         );
     }
-    // curl calls every body a form unless it is told otherwise.
+    // By default, curl labels every body as a form.
     match serde_json::from_str::<Value>(&text) {
         Ok(json) if media.contains("json") => (place, field("", &json, is_write)),
         Ok(json) if json.is_object() => (Place::Body("application/json".into()), field("", &json, is_write)),
