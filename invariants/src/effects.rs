@@ -17,6 +17,11 @@ use sim::history::{Event, Fact};
 /// The amount of one row or call. Amounts are thousandths, since sums may be of decimals.
 pub const ONE: i64 = 1000;
 
+/// The setting with the IDs of the faults that users aim at single requests, one a line.
+pub const AIMS: &str = "workload.aims";
+/// Its value for as many as fit, in the seed's order.
+pub const ALL_AIMS: &str = "all";
+
 /// An unanswered request may have all its effects or none.
 pub const LAW: Law = Law {
     name: "effects",

@@ -5,12 +5,13 @@ mod pushed;
 mod variant;
 mod words;
 
-use crate::describe;
 use crate::requests::Failed;
 use crate::sandbox::{Budget, Sandbox};
 use crate::shrink::{Answer, Answers, Outcome, Pace, Shrunk};
 use crate::store::Broken;
 use crate::usual;
+use crate::{aims, describe};
+use invariants::effects::AIMS;
 use invariants::{Verdict, recovers, service};
 use serde::{Deserialize, Serialize};
 use sim::fault::Fault;
@@ -314,7 +315,18 @@ impl Asker<'_> {
         let others = others.into_iter().filter_map(|(name, what, without)| {
             Some(WithoutFault::of(name.trim_end_matches('.'), what?, self.answer(&without, None)))
         });
-        faults.into_iter().chain(others).collect()
+        faults.into_iter().chain(others).chain(self.aims(plan)).collect()
+    }
+
+    /// The aimed faults. Without the only one, nothing would be sent, so that isn't tried.
+    fn aims(&self, plan: &Plan) -> Vec<WithoutFault> {
+        let named = aims::named(plan);
+        let without = |id: &String| {
+            let others: Vec<String> = named.iter().filter(|other| *other != id).cloned().collect();
+            let outcome = aims::with(plan, &others).and_then(|plan| self.answer(&plan, None));
+            WithoutFault::of(id, format!("the aim `{id}`"), outcome)
+        };
+        named.iter().map(without).collect()
     }
 
     /// For each node, the plan in which the fault hits only that node.
@@ -333,7 +345,8 @@ impl Asker<'_> {
 
     fn safeguards(&self, plan: &Plan) -> Vec<WithSafeguard> {
         let off = usual::changed(plan, self.stack.as_ref());
-        let off: Vec<_> = off.into_iter().filter(|one| !one.name.starts_with(usual::PUSHED)).collect();
+        let off: Vec<_> =
+            off.into_iter().filter(|one| !one.name.starts_with(usual::PUSHED) && one.name != AIMS).collect();
         let with = |changed: &usual::Changed<'_>| (usual::with(plan, changed.name), None);
         let outcomes = self.outcomes(&off.iter().map(with).collect::<Vec<_>>());
         let turned_on = off.into_iter().zip(outcomes).filter_map(|(changed, outcome)| {

@@ -68,6 +68,8 @@
 //! This crate prints nothing and knows no particular service.
 #![cfg_attr(live, expect(dead_code, reason = "the live build runs no plans, so nothing keeps runs"))]
 
+#[cfg(not(live))]
+mod aims;
 pub mod costs;
 pub mod describe;
 pub mod diagnostics;

@@ -26,9 +26,10 @@ use crate::requests::Failed;
 use crate::runner::{self, Options, RunReport};
 use crate::sandbox::{Budget, Ending};
 use crate::store::{Broken, Store, plain, write_file};
-use crate::{describe, plan_file};
+use crate::{aims, describe, plan_file};
 use invariants::Verdict;
 use serde::Serialize;
+use sim::history::Observer;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use std::fmt::Write as _;
@@ -91,8 +92,8 @@ impl Size {
     /// The size of `plan`.
     pub fn of(plan: &Plan) -> Self {
         Self {
-            faults: plan.faults.len(),
-            operations: passes::operations(plan).len(),
+            faults: plan.faults.len() + aims::named(plan).len(),
+            operations: if aims::are_set(plan) { 0 } else { passes::operations(plan).len() },
             clients: plan.workload.clients,
             nodes: plan.nodes.len(),
             duration_ns: plan.duration_ns,
@@ -189,9 +190,11 @@ pub fn shrink(
     stop: &AtomicBool,
 ) -> Result<Shrunk, ShrinkError> {
     let pace = Pace::new(options.budget, options.time_limit, stop);
-    let mut failed = Failed::default();
-    let (broken, verdict, first) = first_failure(plan, stack, options, pace, &failed)?;
-    let before = Size::of(plan);
+    let (mut failed, tried) = (Failed::default(), aims::Tried::default());
+    let observers = vec![Box::new(failed.clone()) as _, Box::new(tried.clone()) as _];
+    let (broken, verdict, first) = first_failure(plan, stack, options, pace, observers)?;
+    let tried = tried.before(broken.at_ns);
+    let before = Size::of(aims::with(plan, &tried).as_ref().unwrap_or(plan));
     events(&Event::Begun { broken: &broken, size: before });
     let control = Control::of(plan, &broken.invariant, stack, pace, options.jobs);
     let calm = (!plan.faults.is_empty()).then(|| Plan { faults: Vec::new(), ..plan.clone() });
@@ -208,7 +211,7 @@ pub fn shrink(
     let mut tester = Tester::new(stack, options, Answer::to(&broken, verdict), control, pace);
     let base = base.filter(|_| holds_without_variant == Some(false));
     let begin = base.map_or(plan, |base| passes::without_variant(plan, base, &mut tester, events));
-    let mut smallest = passes::shorten(begin, &broken, &mut tester, events);
+    let mut smallest = passes::shorten(begin, &broken, &tried, &mut tester, events);
     tester.control_settings(&smallest);
     loop {
         let round = passes::round(&smallest, &broken, &mut tester, events);
@@ -278,8 +281,7 @@ pub fn failure(
 ) -> Result<(Broken, Verdict), ShrinkError> {
     let go = AtomicBool::new(false);
     let pace = Pace::new(options.budget, options.time_limit, &go);
-    first_failure(plan, stack, options, pace, &Failed::default())
-        .map(|(broken, verdict, _)| (broken, verdict))
+    first_failure(plan, stack, options, pace, Vec::new()).map(|(broken, verdict, _)| (broken, verdict))
 }
 
 fn first_failure(
@@ -287,9 +289,9 @@ fn first_failure(
     stack: &Arc<dyn Stack>,
     options: &ShrinkOptions,
     pace: Pace<'_>,
-    failed: &Failed,
+    observers: Vec<Box<dyn Observer>>,
 ) -> Result<(Broken, Verdict, RunReport), ShrinkError> {
-    let report = match pace.whole(plan, stack, vec![Box::new(failed.clone())])? {
+    let report = match pace.whole(plan, stack, observers)? {
         Ending::Ended(report) => report,
         Ending::CutOff(_) if pace.is_over() => return Err(ShrinkError::Late),
         Ending::CutOff(cut) => return Err(ShrinkError::CutOff(cut.to_string())),

@@ -237,6 +237,11 @@ pub fn close_sockets(node: NodeIndex) {
     kernel::with(|kernel| net::process_ended(kernel, node));
 }
 
+/// Moves the wall clock of `node` by `by_ns`; negative: back.
+pub fn step_clock(node: NodeIndex, by_ns: i64) {
+    kernel::with(|kernel| kernel.node(node).clock.step(by_ns));
+}
+
 /// Stops polling the tasks of `node`.
 pub fn pause(node: NodeIndex) {
     kernel::pause(node, FIRST_EFFECT);

@@ -14,6 +14,8 @@ pub enum Damage {
     HalfDone,
     /// An effect happened more than once.
     DoneTwice,
+    /// A request has had all its effects, though its answer says that it had none.
+    RefusedButDone,
     /// Concurrent requests end as no order of them would.
     Race,
     /// Replicas answer the same read differently.
@@ -35,6 +37,7 @@ impl Damage {
             Self::Lost => "lost",
             Self::HalfDone => "half-done",
             Self::DoneTwice => "done-twice",
+            Self::RefusedButDone => "refused-but-done",
             Self::Race => "race",
             Self::ReplicasDisagree => "replicas-disagree",
             Self::Stale => "stale",
@@ -50,6 +53,7 @@ impl Damage {
             Self::Lost => format!("{operation} is acknowledged, and then lost"),
             Self::HalfDone => format!("{operation} stays half done"),
             Self::DoneTwice => format!("{operation} is done twice"),
+            Self::RefusedButDone => format!("{operation} is refused, and still done"),
             Self::Race => format!("concurrent {operation} end as no order of them would"),
             Self::ReplicasDisagree => format!("replicas disagree after {operation}"),
             Self::Stale => format!("reads stay stale after {operation}"),

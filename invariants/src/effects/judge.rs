@@ -9,6 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The number of tries of one call, without growing pauses, that makes a retry storm.
 const STORM_TRIES: usize = 8;
 
+/// Statuses below 500 that leave the outcome open: a timeout, a failed dependency, and a connection that a proxy closed.
+const OPEN_STATUSES: [u32; 3] = [408, 424, 499];
+
 /// Changes by count.
 pub(super) type Totals = BTreeMap<String, i64>;
 
@@ -35,7 +38,8 @@ struct Round {
 struct Request {
     operation: String,
     is_acknowledged: bool,
-    is_refused: bool,
+    /// The status of its refusal.
+    refusal: Option<u32>,
     /// Its last failure.
     failure: String,
     checks: Vec<Check>,
@@ -112,7 +116,7 @@ impl Judge {
         };
         found.extend(round.storm());
         let failed =
-            round.requests.iter().find(|(_, request)| !request.is_acknowledged && !request.is_refused);
+            round.requests.iter().find(|(_, request)| !request.is_acknowledged && request.refusal.is_none());
         if let Some((id, request)) = failed.filter(|_| round.manner == Manner::Served && found.is_empty()) {
             found.push(round.breach(
                 Damage::Fails,
@@ -151,7 +155,10 @@ impl Judge {
             let mut checks: Vec<Check> =
                 counts.filter_map(|rule| Check::of_count(rule, round.total(rule.0))).collect();
             checks.extend(request.checks.iter().cloned());
-            if let Some(damage) = damage(request.is_acknowledged, &checks) {
+            if is_alone && round.manner == Manner::Struck && request.is_wrongly_refused(&checks) {
+                let evidence = vec![format!("it gets {}", request.failure), checks[0].evidence.clone()];
+                found.push(round.breach(Damage::RefusedButDone, &request.operation, Some(*id), evidence));
+            } else if let Some(damage) = damage(request.is_acknowledged, &checks) {
                 // Only some of its effects are looked at, so it isn't lost as a whole.
                 let damage = match (round.manner, damage) {
                     (Manner::Later, Damage::Lost) if request.checks.is_empty() => Damage::HalfDone,
@@ -261,7 +268,7 @@ impl Judge {
         limits.retain(|effect, limit| *limit != Limit::Any && round.totals.contains_key(*effect));
         let evidence = self.orders.differences(&Race {
             accepted: round.operations(|request| request.is_acknowledged),
-            possible: round.operations(|request| request.is_acknowledged || !request.is_refused),
+            possible: round.operations(|request| request.is_acknowledged || request.refusal.is_none()),
             sent: round.operations(|_| true),
             totals: &round.totals,
             limits,
@@ -314,6 +321,18 @@ fn damage(is_acknowledged: bool, checks: &[Check]) -> Option<Damage> {
     })
 }
 
+impl Request {
+    /// Whether its answer says that nothing was done, while `checks` show all of it.
+    fn is_wrongly_refused(&self, checks: &[Check]) -> bool {
+        // A proxy may repeat a PUT or DELETE, and the repeat may be refused.
+        let is_sent_once = ["POST ", "PATCH "].iter().any(|method| self.operation.starts_with(method));
+        is_sent_once
+            && self.refusal.is_some_and(|status| !OPEN_STATUSES.contains(&status))
+            && checks.iter().any(|check| check.view.is_none())
+            && checks.iter().all(|check| check.state == State::Done)
+    }
+}
+
 impl Check {
     /// The check of a count that has moved by `found`; `None` if it says nothing.
     fn of_count((effect, limit, amount): (&String, Limit, i64), found: i64) -> Option<Self> {
@@ -339,7 +358,7 @@ impl Round {
             |id: &Id, change: &dyn Fn(&mut Request)| self.requests.get_mut(id).into_iter().for_each(change);
         match fact {
             Fact::Acknowledge { id } => with(id, &|request| request.is_acknowledged = true),
-            Fact::Refuse { id, .. } => with(id, &|request| request.is_refused = true),
+            Fact::Refuse { id, status } => with(id, &|request| request.refusal = Some(*status)),
             Fact::Failure { id, detail, .. } => with(id, &|request| request.failure.clone_from(detail)),
             Fact::Trace { id, effect, found } => {
                 let (state, evidence) = match found {

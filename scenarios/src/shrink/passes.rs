@@ -4,7 +4,7 @@ use super::{Event, Size, Tester};
 use crate::kinds::{FieldKind, Hits};
 use crate::planner::{inject_of, names_of, take_apart};
 use crate::store::Broken;
-use crate::usual;
+use crate::{aims, usual};
 use invariants::service;
 use sim::duration_text;
 use sim::fault::{Fault, Inject, LEADER_OF, WHERE_IT_HAPPENED};
@@ -63,14 +63,18 @@ pub(super) fn without_variant<'a>(
     base
 }
 
-/// For laws that need the load of many requests: the plan, ended soon after its faults. All later runs take less time.
+/// The plan, ended soon after its faults if the law needs the load of many requests, or with the last of the aims that were `tried`
+/// until the violation. All later runs take less time.
 pub(super) fn shorten(
     plan: &Plan,
     broken: &Broken,
+    tried: &[String],
     tester: &mut Tester<'_>,
     events: &dyn Fn(&Event<'_>),
 ) -> Plan {
     let mut shrinking = Shrinking { plan: plan.clone(), tester, events, operations_min: 0 };
+    let guesses = [&tried[tried.len().saturating_sub(1)..], tried];
+    shrinking.take("aimed faults", guesses.iter().filter_map(|ids| aims::with(plan, ids)).collect());
     if judges_shares(&broken.invariant) {
         let faults_ns = shrinking.last_fault_ns();
         let after =
@@ -93,6 +97,14 @@ pub(super) fn round(
 ) -> Plan {
     let operations_min = if judges_shares(&broken.invariant) { SHARE_OF_MIN } else { 0 };
     let mut shrinking = Shrinking { plan: plan.clone(), tester, events, operations_min };
+    if aims::are_set(plan) {
+        // Such a run has no steady load, and ends with its last aim.
+        shrinking.minimize("aimed faults", aims::named(plan), aims::with);
+        shrinking.faults();
+        shrinking.settings();
+        shrinking.ordinary();
+        return shrinking.plan;
+    }
     // Few requests, little time and few nodes make every later run a fast one, so they come first.
     shrinking.guess_operations(&broken.ids);
     shrinking.length();

@@ -29,11 +29,12 @@ pub struct Aim {
 }
 
 impl Aim {
-    /// Whether it may leave connections in pools that fail a later request.
+    /// Whether it may leave something that fails a later request: connections in pools, or times in the future.
     pub(crate) fn is_last(&self) -> bool {
         matches!(
             self.trial,
-            Trial::AfterRestart(_) | Trial::Strike(_, Strike::CalleeCrashes | Strike::PowerLoss)
+            Trial::AfterRestart(_)
+                | Trial::Strike(_, Strike::CalleeCrashes | Strike::PowerLoss | Strike::ClockAhead)
         )
     }
 }

@@ -31,9 +31,10 @@ mod views;
 
 pub use aim::Aim;
 pub use clients::query::CLIENT;
+pub use invariants::effects::AIMS;
 pub use learned::Learned;
 pub use load::PAUSE;
-pub use settings::{AIMS, DESCRIPTION, FOLDER, LEARNED, NOW, RULES, SETTINGS, WITHIN};
+pub use settings::{DESCRIPTION, FOLDER, LEARNED, NOW, RULES, SETTINGS, WITHIN};
 
 use app::App;
 use round::Users;
@@ -179,20 +180,16 @@ async fn work(deployment: std::sync::Arc<Deployment>, lesson: Option<Lesson>, re
     }
 }
 
-/// The aims that the setting [`AIMS`] names, or the ID that names none.
+/// The aims that the setting [`AIMS`] names, in its order, or the ID that names none.
 fn chosen<'a>(learned: &Learned, named: &'a str) -> Result<Vec<Aim>, &'a str> {
     let mut aims = learned.aims();
-    if named == "all" {
+    if named == invariants::effects::ALL_AIMS {
         let mut rng = sim::node::stream("aims");
         aims.sort_by_cached_key(|aim| (aim.is_last(), aim.has_fault, rng.next_u64()));
-    } else if let Some(id) =
-        named.lines().map(str::trim).find(|id| !id.is_empty() && aims.iter().all(|aim| aim.id != *id))
-    {
-        return Err(id);
-    } else {
-        aims.retain(|aim| named.lines().any(|id| id.trim() == aim.id));
+        return Ok(aims);
     }
-    Ok(aims)
+    let ids = named.lines().map(str::trim).filter(|id| !id.is_empty());
+    ids.map(|id| aims.iter().find(|aim| aim.id == id).cloned().ok_or(id)).collect()
 }
 
 /// Whether `role` stands in for outside services.

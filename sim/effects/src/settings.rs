@@ -1,6 +1,7 @@
 //! The settings of an application's users.
 
 use crate::app::Address;
+use invariants::effects::AIMS;
 use sim::stack::{Deployment, Setting, SettingKind};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,8 +11,6 @@ use users::Account;
 pub const LEARNED: &str = "workload.learned";
 /// Its value in the run that learns.
 pub const NOW: &str = "now";
-/// The setting with the IDs of [aims](crate::Aim).
-pub const AIMS: &str = "workload.aims";
 /// The setting with the file of an OpenAPI description or a HAR file.
 pub const DESCRIPTION: &str = "workload.description";
 /// The setting with the file of a team's rules.

@@ -25,6 +25,8 @@ const LEASE: Duration = Duration::from_secs(70);
 const GRACE: Duration = Duration::from_secs(10);
 /// How long an answer takes at most, and less than a store waits until it writes in the background.
 const ARRIVAL: Duration = Duration::from_millis(3);
+/// How far a wrong clock is ahead: a wrong time zone.
+const AHEAD_NS: i64 = 3_600_000_000_000;
 const POLL: Duration = Duration::from_millis(500);
 /// How many tries of a call are recorded.
 const TRIES_MAX: usize = 200;
@@ -90,6 +92,9 @@ impl Users {
 
     /// Sets the trap for `strike` at step `at`.
     pub(crate) fn aim_at(&self, behaviour: &Behaviour, at: usize, strike: Strike) {
+        if strike == Strike::ClockAhead {
+            self.step_clocks(&behaviour.path[at].from, AHEAD_NS);
+        }
         self.set_trap(Some(match strike {
             Strike::CrashBefore
             | Strike::Unreachable
@@ -101,15 +106,34 @@ impl Users {
             | Strike::Slow
             | Strike::Silent
             | Strike::Pause
+            | Strike::ClockAhead
             | Strike::PowerLoss => Prey::answer(&behaviour.path, at),
         }));
+    }
+
+    fn step_clocks(&self, role: &str, by_ns: i64) {
+        self.app.nodes(role).into_iter().for_each(|node| control::step_clock(node, by_ns));
+    }
+
+    /// Crashes all nodes of `role` and sets their clocks right, so that no process sees its clock go back.
+    async fn restart_on_time(&self, role: &str, held: Option<Stream>) {
+        let nodes = self.app.nodes(role);
+        nodes.iter().copied().for_each(control::crash);
+        held.into_iter().for_each(tap::reset);
+        self.step_clocks(role, -AHEAD_NS);
+        sleep(AWAY).await;
+        nodes.into_iter().for_each(control::bring_up);
     }
 
     /// Waits for the request to come to step `at`, and strikes. Ends when the fault is over.
     pub(crate) async fn strike(&self, behaviour: &Behaviour, at: usize, strike: Strike) {
         let step = &behaviour.path[at];
         let Some(caught @ Caught { stream, caller, .. }) = self.caught(self.reach(behaviour)).await else {
-            return self.open_trap();
+            self.open_trap();
+            if strike == Strike::ClockAhead {
+                self.restart_on_time(&step.from, None).await;
+            }
+            return;
         };
         self.tell(Fact::Strike { what: strike.describe(self.app.name(caller), step) });
         let struck_ns = now_ns();
@@ -130,6 +154,7 @@ impl Users {
                 self.trap_for(prey, OUTAGE, |caught| tap::reset(caught.stream)).await;
             }
             Strike::AnswerLost => tap::reset(stream),
+            Strike::ClockAhead => self.restart_on_time(&step.from, Some(stream)).await,
             Strike::Slow => {
                 let mut held = vec![stream];
                 self.trap_for(Prey::Answers(step.key.clone()), OUTAGE, |caught| held.push(caught.stream))

@@ -24,6 +24,8 @@ pub(crate) enum Strike {
     PowerLoss,
     /// The caller is asked to stop, as in a deployment.
     Stop,
+    /// The caller takes its job while its clock is ahead, and crashes.
+    ClockAhead,
 }
 
 impl Strike {
@@ -40,6 +42,7 @@ impl Strike {
             Self::Pause => "pause",
             Self::CalleeCrashes => "callee-crashes",
             Self::Stop => "stop",
+            Self::ClockAhead => "clock-ahead",
         }
     }
 
@@ -58,6 +61,9 @@ impl Strike {
             Self::Pause => format!("{caller} is paused beyond its lease after its {words} to {to}"),
             Self::CalleeCrashes => format!("{to} crashes after {words} of {caller}"),
             Self::Stop => format!("{caller} is asked to stop during its {words} to {to}"),
+            Self::ClockAhead => {
+                format!("{caller} crashes after its {words} to {to}, while its clock is 1 h ahead")
+            }
         }
     }
 }
@@ -81,6 +87,7 @@ impl Learned {
                 links.insert((&step.from, &step.to)).then(|| self.strike(index, at, Strike::PowerLoss)),
             );
         }
+        aims.extend(self.wrong_clocks(steps().map(|(index, (at, step))| (index, at, step)).collect()));
         aims.extend(judged.iter().filter_map(|(index, behaviour)| self.late(*index, behaviour)));
         let others = self
             .behaviours
@@ -109,6 +116,17 @@ impl Learned {
             aims.extend(callees.insert(&step.to).then(|| self.after_restart(index, &step.to)));
         }
         aims
+    }
+
+    /// One for each role that takes jobs from a SQL database, whose clock could time their leases. A broker's client library
+    /// often has no other clock than its own, and a role that also serves users would take their sessions for expired.
+    fn wrong_clocks(&self, steps: Vec<(usize, usize, &Step)>) -> Vec<Aim> {
+        let all = || steps.iter().map(|(.., step)| *step);
+        let is_database = |role: &String| all().any(|step| step.kind == StepKind::Sql && step.to == *role);
+        let mut done: BTreeSet<&String> =
+            all().filter(|step| !step.is_background).map(|step| &step.from).collect();
+        let firsts = steps.iter().filter(|(.., step)| done.insert(&step.from) && is_database(&step.to));
+        firsts.map(|(index, at, _)| self.strike(*index, *at, Strike::ClockAhead)).collect()
     }
 
     fn after_restart(&self, index: usize, role: &String) -> Aim {

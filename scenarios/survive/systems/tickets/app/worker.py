@@ -43,6 +43,8 @@ def beat() -> None:
 
 def lease() -> Row | None:
     end = "'infinity'" if bug("endless_lease") else "now() + interval '8 s'"
+    if bug("wall_lease"):
+        end = f"to_timestamp({time.time() + 8})"
     with pool.transaction() as tx:
         job = tx.run(f"""
             UPDATE jobs SET attempts = attempts + 1, run_at = {end}
