@@ -17,10 +17,11 @@ const CELL_WORDS_MAX: usize = 15;
 /// Begins the line after which the program writes a page.
 const GENERATED: &str = "<!-- The rest is written by ";
 
-/// Pages for users whose first example isn't a session, by the reason.
-const WITHOUT_SESSION: [(&str, &[&str]); 2] = [
-    ("`.ci/madsim` builds such a crate", &["test-a-rust-service", "patch-tokio", "madsim"]),
-    ("`.ci/live` sends such requests", &["run-the-image-service", "image-service-api"]),
+/// Pages for users whose first example isn't a session, by the script that runs it.
+const WITHOUT_SESSION: [(&str, &[&str]); 3] = [
+    (".ci/madsim example", &["test-a-rust-service", "madsim"]),
+    (".ci/madsim tokio", &["patch-tokio"]),
+    (".ci/live", &["run-the-image-service", "image-service-api"]),
 ];
 
 struct Page {
