@@ -20,6 +20,8 @@ mod fuzz;
 #[cfg(not(live))]
 pub(crate) mod import;
 #[cfg(not(live))]
+mod inspect;
+#[cfg(not(live))]
 mod list;
 #[cfg(not(live))]
 mod merge;
@@ -75,6 +77,8 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
         Some(Verb::Explain(arguments)) => explain::explain(program, &arguments),
         #[cfg(not(live))]
         Some(Verb::Events(arguments)) => events::events(program, &arguments),
+        #[cfg(not(live))]
+        Some(Verb::Inspect(arguments)) => inspect::inspect(program, &arguments),
         #[cfg(not(live))]
         Some(Verb::Report(arguments)) => report::report(program, &arguments),
         #[cfg(not(live))]

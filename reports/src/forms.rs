@@ -6,5 +6,7 @@ pub mod issue;
 pub mod json;
 pub mod junit;
 pub mod ledger;
+pub(crate) mod path;
+pub(crate) mod pcap;
 pub mod perfetto;
 mod spool;

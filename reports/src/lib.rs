@@ -12,6 +12,8 @@ pub mod exit;
 #[cfg(not(live))]
 pub mod forms;
 #[cfg(not(live))]
+mod inspect;
+#[cfg(not(live))]
 mod interrupt;
 mod log;
 mod options;

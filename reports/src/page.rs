@@ -2,6 +2,7 @@
 //!
 //! All text is readable without the script, which adds zooming, panning and details.
 
+mod calls;
 mod data;
 mod passage;
 mod picture;
@@ -18,7 +19,7 @@ use crate::run::sharing::{Sharing, SharingObserver};
 use render::markup::{self, Markup};
 use scenarios::store::StoredRun;
 use scenarios::{library, plan_file, usual};
-use sim::history::Observer;
+use sim::history::{Id, Observer};
 use sim::plan::Plan;
 use sim::stack::Stack;
 use std::sync::Arc;
@@ -38,6 +39,8 @@ pub struct Page<'a> {
     happened: Happened,
     /// The stack to run again for what the history lacks, if any.
     again: Option<Arc<dyn Stack>>,
+    /// The request whose path comes first, if one is asked for.
+    request: Option<Id>,
 }
 
 /// A setting that isn't at its default.
@@ -62,13 +65,24 @@ impl<'a> Page<'a> {
             settings: changed_settings(&run.plan, stack),
             sharing: sharing(run),
             again: None,
+            request: None,
         }
     }
 
-    /// Also shows which load balancers and API servers a request passed, which takes another run.
+    /// Also shows which servers a request passed, and its calls if they are programs, which takes another run.
     #[must_use]
     pub fn with_passage(self, stack: Arc<dyn Stack>) -> Self {
         Self { again: Some(stack), ..self }
+    }
+
+    /// Shows the path of `request` first.
+    pub(crate) fn with_request(self, request: Option<Id>) -> Self {
+        Self { request, ..self }
+    }
+
+    /// The request whose path it shows first.
+    pub(crate) fn first_request(&self) -> Option<Id> {
+        sections::requests(self, &data::of(self)).first().copied()
     }
 
     /// The complete file.

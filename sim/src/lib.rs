@@ -62,7 +62,7 @@ mod simulated;
 #[cfg(live)]
 pub use live::{cpu, fs, memory, net, node, server, task, time};
 #[cfg(not(live))]
-pub use simulated::{cpu, fs, memory, net, node, task, time, world};
+pub use simulated::{cpu, fs, inspect, memory, net, node, task, time, world};
 
 /// Whether this build is simulated, and not live.
 pub const IS_SIMULATED: bool = cfg!(not(live));

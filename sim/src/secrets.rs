@@ -5,7 +5,7 @@
 
 mod rule;
 
-pub use rule::is_harmless;
+pub use rule::{is_harmless, password_fields};
 
 use crate::history::Fact;
 use crate::text::{escape_placeholders, quoted};

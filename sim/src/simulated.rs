@@ -10,6 +10,7 @@ pub(crate) mod event_queue;
 pub(crate) mod executor;
 pub(crate) mod faults;
 pub mod fs;
+pub mod inspect;
 pub(crate) mod kernel;
 mod libc_calls;
 mod limits;

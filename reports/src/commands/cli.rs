@@ -125,12 +125,26 @@ Examples:
 Messages and disk syncs aren't stored, because there are too many. To show them (`--link`,
 or the kinds `message`, `connect` and `sync`), hogwash runs the plan again.")]
     Events(EventsArgs),
+    /// Replay a run up to a moment, and look at one node: its threads, its files, a command, a shell or gdb
+    #[cfg(not(live))]
+    #[command(after_help = "\
+Examples:
+  hogwash inspect latest --at 5.9s --node db-1
+  hogwash inspect latest --at end --node db-1 --export db-files
+  hogwash inspect latest --power-loss --export before-and-after
+  hogwash inspect latest --at 5.9s --node db-1 -- ls -l /data
+  hogwash inspect latest --at 5.9s --node db-1 --gdb -- -batch -ex 'thread apply all bt'
+
+Exported files, and what a command or gdb prints, can hold secrets. The exit code is that of the command or gdb.")]
+    Inspect(InspectArgs),
     /// Write a stored run as an HTML page, or as a file for another tool
     #[cfg(not(live))]
     #[command(after_help = "\
 Examples:
   hogwash report latest
   hogwash report latest --check
+  hogwash report latest --format path --request 0.25
+  hogwash report latest --format pcap --output run.pcap
   hogwash report latest --format perfetto --output trace.json")]
     Report(ReportArgs),
     /// Compare two stored runs; exit 1 if their verdicts differ

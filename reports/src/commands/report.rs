@@ -4,17 +4,21 @@
 use crate::cli::{ReportArgs, ReportFormat};
 use crate::commands::show;
 use crate::exit::Exit;
-use crate::forms::{github, issue, json, junit, ledger, perfetto};
+use crate::forms::{github, issue, json, junit, ledger, path, pcap, perfetto};
 use crate::page::Page;
 use crate::program::Program;
 use crate::run::past::PastRun;
+use crate::run::path::{last_ns, paths};
 use crate::run::reproduce::Reproduce;
-use anyhow::{Context, Result};
+use crate::run::witness::DIFFERS;
+use anyhow::{Context, Result, bail};
 use invariants::Verdict;
 use scenarios::runner;
 use scenarios::store::StoredRun;
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::io::{IsTerminal, Write};
+use std::path::Path;
 
 pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> {
     let run = PastRun::find(&arguments.run, &program.store(), program.stack.as_ref())?;
@@ -23,11 +27,22 @@ pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> 
     }
     let stored = StoredRun { folder: run.folder.clone() };
     let reproduce = Reproduce::of(program, &run.plan, None, Some(&stored)).line();
-    let text = match arguments.format {
-        ReportFormat::Html => {
-            let page = Page::of(&run, program.stack.as_ref(), &program.call());
-            page.with_passage(program.stack.clone()).html()
+    if let Some(id) = arguments.request {
+        if !matches!(arguments.format, ReportFormat::Html | ReportFormat::Path) {
+            bail!("`--request` is for the page, and for `--format path`");
         }
+        last_ns(&run, &[id]).with_context(|| format!("this run has no request {id}"))?;
+    }
+    let page = || Page::of(&run, program.stack.as_ref(), &program.call()).with_request(arguments.request);
+    let text = match arguments.format {
+        ReportFormat::Html => page().with_passage(program.stack.clone()).html(),
+        ReportFormat::Path => {
+            let id = arguments.request.or_else(|| page().first_request());
+            let found =
+                paths(&run, &program.stack, id.as_slice())?.pop().context("this run has no requests")?;
+            if program.json() { path::json(&run, &found) } else { path::text(&run, &found) }
+        }
+        ReportFormat::Pcap => return packets(program, &run, arguments.output.as_deref()),
         ReportFormat::Perfetto => perfetto::trace(&run),
         ReportFormat::Junit => junit::xml(&run, &reproduce),
         ReportFormat::Json => json::report(&run),
@@ -43,18 +58,48 @@ pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> 
         Some(path) => {
             let written = std::fs::write(path, text);
             written.with_context(|| format!("`{}` cannot be written", path.display()))?;
-            if program.json() {
-                println!(
-                    "{}",
-                    json!({"v": 1, "type": "report-finished", "path": path.display().to_string()})
-                );
-            } else {
-                println!("{}", path.display());
-            }
+            finished(program, path);
         }
         None => print!("{text}"),
     }
     Ok(Exit::Success)
+}
+
+fn finished(program: &Program, path: &Path) {
+    if program.json() {
+        println!("{}", json!({"v": 1, "type": "report-finished", "path": path.display().to_string()}));
+    } else {
+        println!("{}", path.display());
+    }
+}
+
+/// Writes a pcap file. It never goes into the store by itself, which must be fit to upload.
+fn packets(program: &Program, run: &PastRun, output: Option<&Path>) -> Result<Exit> {
+    let out: Box<dyn Write + Send> = match output {
+        Some(path) => {
+            let mut options = std::fs::OpenOptions::new();
+            #[cfg(unix)]
+            std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+            let file = options.write(true).create(true).truncate(true).open(path);
+            Box::new(file.with_context(|| format!("`{}` cannot be written", path.display()))?)
+        }
+        None if std::io::stdout().is_terminal() => {
+            bail!("a pcap file is binary: name it with `--output`, or pipe it to `tshark -r -`")
+        }
+        None => Box::new(std::io::stdout()),
+    };
+    let is_same = pcap::write(run, &program.stack, out)?;
+    output.into_iter().for_each(|path| finished(program, path));
+    if !program.common.quiet {
+        let address =
+            |(index, name)| format!("{name} is {}", sim::inspect::address(sim::history::NodeIndex(index)));
+        eprintln!("{}", Vec::from_iter((0..).zip(run.node_names()).map(address)).join(", "));
+        eprintln!("note: packets can hold secrets, as the programs sent them");
+    }
+    if !is_same {
+        eprintln!("warning: {DIFFERS}");
+    }
+    Ok(if is_same { Exit::Success } else { Exit::NotDeterministic })
 }
 
 /// Checks every law on the stored history again.

@@ -7,7 +7,8 @@ use super::data::Data;
 use super::passage::{self, Hop};
 use super::sign::SIGNS;
 use super::story::Story;
-use super::{Page, picture};
+use super::{Page, calls, picture};
+use crate::run::path::{self, Path};
 use crate::run::requests::brings_own_clients;
 use crate::run::words::{self, brief, loss, moment};
 use render::markup::Markup;
@@ -236,8 +237,8 @@ fn faults(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     markup.leaf("p", &[("class", &"quiet")], text);
 }
 
-/// The first request of each violation; without violations, the slowest.
-fn stories(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
+/// The request that is asked for, and the first of each violation; without violations, the slowest.
+pub(super) fn requests(page: &Page<'_>, data: &Data<'_>) -> Vec<Id> {
     let violations = || data.laws.iter().flat_map(|law| &law.violations);
     let slowest = violations().next().is_none();
     let mut ids: Vec<Id> = data.lost_writes.iter().map(|lost| lost.id).collect();
@@ -253,20 +254,51 @@ fn stories(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     }
     // Lost acknowledged requests first, since most readers understand them at once.
     ids.sort_by_key(|id| !data.lost(*id) && !data.lost_writes.iter().any(|lost| lost.id == *id));
-    ids.truncate(STORIES_MOST);
-    let hops = page.again.as_ref().map_or_else(Vec::new, |stack| passage::hops(page.run, stack, &ids));
+    ids.retain(|id| Some(*id) != page.request);
+    page.request.into_iter().chain(ids).take(STORIES_MOST).collect()
+}
+
+/// The ways of the requests `ids` that the history lacks, or why they aren't known.
+fn ways(page: &Page<'_>, data: &Data<'_>, ids: &[Id]) -> Result<(Vec<Hop>, Vec<Path>), &'static str> {
+    let Some(stack) = &page.again else { return Ok(Default::default()) };
+    if !data.programs {
+        return Ok((passage::hops(page.run, stack, ids), Vec::new()));
+    }
+    if page.run.capsule.events > passage::EVENTS_MOST {
+        return Err("the run is too long for it, but `hogwash report --format path` has them");
+    }
+    let paths = path::paths(page.run, stack, ids);
+    let paths = paths.map_err(|_| "the run couldn't be repeated, and `hogwash replay` says why")?;
+    Ok((paths.iter().flat_map(calls::hops).collect(), paths))
+}
+
+fn stories(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
+    let ids = requests(page, data);
+    let ways = ways(page, data, &ids);
+    let (hops, paths) = ways.as_ref().map_or((&[][..], &[][..]), |(hops, paths)| (hops, paths));
     for (index, id) in ids.into_iter().enumerate() {
         let hops: Vec<Hop> = hops.iter().filter(|hop| hop.id == id).copied().collect();
-        let story = Story::of(page.run, data, id, &hops);
+        let story = Story::of(page.run, data, (id, page.request == Some(id)), &hops);
+        let draw = |markup: &mut Markup| {
+            markup.element("div", &[("class", &"scroll")], |markup| story.draw(page.run, markup));
+            paths.iter().filter(|path| path.id == id).for_each(|path| calls::draw(page.run, path, markup));
+        };
         let attributes: [(&str, &dyn Display); 1] = [("class", &"story-box")];
         markup.element("section", &attributes, |markup| {
             if index == 0 {
                 markup.leaf("h2", &[], story.title());
-                markup.element("div", &[("class", &"scroll")], |markup| story.draw(page.run, markup));
+                draw(markup);
+                if let Err(why) = ways {
+                    markup.leaf(
+                        "p",
+                        &[("class", &"quiet")],
+                        format!("Its calls across services are left out: {why}."),
+                    );
+                }
             } else {
                 markup.element("details", &[], |markup| {
                     markup.leaf("summary", &[], story.title());
-                    markup.element("div", &[("class", &"scroll")], |markup| story.draw(page.run, markup));
+                    draw(markup);
                 });
             }
         });

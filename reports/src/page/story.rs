@@ -63,7 +63,7 @@ pub(super) struct Story {
 
 impl Story {
     /// The path of request `id`, with the servers that it passed and the time of its violation, if any.
-    pub(super) fn of(run: &PastRun, data: &Data<'_>, id: Id, hops: &[Hop]) -> Self {
+    pub(super) fn of(run: &PastRun, data: &Data<'_>, (id, is_asked_for): (Id, bool), hops: &[Hop]) -> Self {
         // For a lost write, show the value that came back, and the read that found it.
         let lost = data.lost_writes.iter().find(|lost| lost.id == id);
         let read = lost.and_then(|lost| match lost.noticed.fact {
@@ -79,7 +79,7 @@ impl Story {
         };
         let title = match lost {
             Some(lost) => format!("How {}, step by step", loss(lost)),
-            None if data.laws.iter().all(|law| law.violations.is_empty()) => {
+            None if !is_asked_for && data.laws.iter().all(|law| law.violations.is_empty()) => {
                 format!("The slowest request {id}, step by step")
             }
             None if is_first_failure => format!("The first request that failed, {id}, step by step"),

@@ -14,6 +14,13 @@ pub(crate) enum Step {
     GivenUp(Id),
 }
 
+impl Step {
+    pub(crate) fn id(self) -> Id {
+        let (Self::Sent(id) | Self::Good(id) | Self::Refused(id, _) | Self::GivenUp(id)) = self;
+        id
+    }
+}
+
 /// Tells the requests of a run's clients from the internal ones of its servers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clients {

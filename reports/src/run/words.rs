@@ -10,6 +10,12 @@ pub(crate) fn moment(at_ns: u64) -> String {
     format!("{}.{:06} s", microseconds / 1_000_000, microseconds % 1_000_000)
 }
 
+/// `text` on one line, cut after `letters`.
+pub(crate) fn one_line(text: &str, letters: usize) -> String {
+    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    line.char_indices().nth(letters).map_or_else(|| line.clone(), |(end, _)| format!("{}…", &line[..end]))
+}
+
 /// `text` with the first eight digits of each hash, which tell them apart.
 pub(crate) fn brief(text: &str) -> String {
     let is_hash = |word: &str| word.len() >= 16 && word.bytes().all(|byte| byte.is_ascii_hexdigit());

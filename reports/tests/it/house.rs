@@ -64,6 +64,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "images",
             "registry",
             "programs",
+            "decode",
             "system",
             "invariants",
             "scenarios",

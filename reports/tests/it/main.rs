@@ -25,6 +25,8 @@ mod failing_runs;
 mod forms;
 mod house;
 mod images;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod inspect;
 mod kept;
 mod manual;
 mod metastable;

@@ -45,7 +45,8 @@ fn run(mut rustc: Command, library: &Path, options: &[&str]) {
         "--target",
         TARGET,
     ]);
-    rustc.args(["-Copt-level=3", "-Ccodegen-units=1", "-Cpanic=abort", "-Cstrip=symbols"]).args(options);
+    // Its symbols stay for backtraces. They aren't loaded into programs.
+    rustc.args(["-Copt-level=3", "-Ccodegen-units=1", "-Cpanic=abort", "-Cstrip=debuginfo"]).args(options);
     // A cancelled thread unwinds through the library to the program's destructors.
     rustc.arg("-Cforce-unwind-tables=yes");
     rustc.arg("-o").arg(library).arg("src/preload.rs");

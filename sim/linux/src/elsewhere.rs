@@ -88,3 +88,33 @@ pub fn enter_image(_: &images::Image, _: &str, _: &mut Program) -> Result<(), Re
 pub fn check_start(program: &Program) -> Result<(), Refusal> {
     check(&program.command)
 }
+
+/// No node has programs here.
+#[cfg(not(live))]
+pub(crate) mod inspect {
+    use super::{End, Refusal, refusal};
+    use crate::inspect::{Debuggee, Process};
+
+    /// None, as programs can't run here.
+    pub fn processes() -> Vec<Process> {
+        Vec::new()
+    }
+
+    /// Changes nothing, as only programs have a page cache on the host.
+    pub fn update(_: &str, _: &mut sim::inspect::Files) {}
+
+    /// The path as it is.
+    pub fn host_path(path: &str) -> std::path::PathBuf {
+        path.into()
+    }
+
+    /// Refuses, as programs can't run here.
+    pub fn execute(_: Vec<String>) -> impl Future<Output = Result<End, Refusal>> {
+        std::future::ready(Err(refusal()))
+    }
+
+    /// Refuses, as programs can't run here.
+    pub fn debuggee(_: i32) -> Result<Debuggee, Refusal> {
+        Err(refusal())
+    }
+}

@@ -12,6 +12,8 @@ pub mod cost;
 mod elsewhere;
 #[cfg(not(live))]
 pub mod inputs;
+#[cfg(not(live))]
+pub mod inspect;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", not(live)))]
 #[expect(
     unsafe_code,

@@ -10,6 +10,7 @@ mod errno;
 mod here;
 mod host;
 mod image;
+pub(crate) mod inspect;
 mod io;
 mod ipc;
 mod memory;
@@ -84,6 +85,7 @@ async fn live(
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     let running = Running(host.clone());
+    inspect::note(&host, &program);
     host.costs.start().await;
     let first = launch::launch(&host, &program, &executable)?;
     host.begin_thread(first);

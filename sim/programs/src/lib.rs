@@ -33,9 +33,9 @@ pub use clients;
 pub use command::words;
 #[cfg(not(live))]
 pub use effects;
-#[cfg(not(live))]
-pub use linux::FileSystem;
 pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supported, supports_images};
+#[cfg(not(live))]
+pub use linux::{FileSystem, inspect};
 #[cfg(not(live))]
 pub use liveness::LIVENESS;
 #[cfg(not(live))]

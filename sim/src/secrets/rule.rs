@@ -57,18 +57,7 @@ pub(super) fn parts(value: &str) -> Vec<String> {
             found.extend([password.to_owned(), percent_decoded(password)]);
         }
     }
-    for (at, _) in value.match_indices(['=', ':']).take(PARTS_MAX) {
-        let (name, rest) =
-            (value[..at].trim_end_matches([' ', '"', '\'']), value[at + 1..].trim_start_matches(' '));
-        let field = match rest.chars().next() {
-            Some(quote @ ('"' | '\'')) => rest[1..].split(quote).next(),
-            _ => rest.split([' ', '\n', '&', ';', ',', '}', '@']).next(),
-        };
-        let name = name.rsplit(|letter: char| !letter.is_alphanumeric()).next().unwrap_or_default();
-        found.extend(
-            field.filter(|_| names_password(name) || name.eq_ignore_ascii_case("pwd")).map(str::to_owned),
-        );
-    }
+    found.extend(password_fields(value).map(|(_, password)| password.to_owned()));
     let is_token = |word: &&str| {
         word.len() >= TOKEN_BYTES_MIN && word.contains(char::is_numeric) && word.contains(char::is_alphabetic)
     };
@@ -82,6 +71,22 @@ pub(super) fn parts(value: &str) -> Vec<String> {
         }
     }
     parts
+}
+
+/// The fields of `text` that are named like passwords, as in `password=a&b=c` or `{"apiKey": "a"}`: names and values.
+pub fn password_fields(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.match_indices(['=', ':']).take(PARTS_MAX).filter_map(|(at, _)| {
+        let (before, rest) =
+            (text[..at].trim_end_matches([' ', '"', '\'']), text[at + 1..].trim_start_matches(' '));
+        let value = match rest.chars().next() {
+            Some(quote @ ('"' | '\'')) => rest[1..].split(quote).next(),
+            _ => rest.split([' ', '\n', '&', ';', ',', '}', '@']).next(),
+        };
+        let name =
+            before.rsplit(|letter: char| !letter.is_alphanumeric() && !"_-".contains(letter)).next()?;
+        let word = name.rsplit(['_', '-']).next()?;
+        (names_password(word) || word.eq_ignore_ascii_case("pwd")).then_some((name, value?))
+    })
 }
 
 /// `text` as it is, and in a URL, JSON, a shell's single quotes and Base64, each with what a reference adds for it.

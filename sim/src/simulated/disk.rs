@@ -10,6 +10,7 @@ mod content;
 mod device;
 mod effects;
 mod file_system;
+mod files;
 mod image;
 mod journal;
 mod loss;
@@ -19,6 +20,7 @@ mod tree;
 pub use attributes::{Attributes, Status};
 pub(crate) use effects::DiskEffect;
 pub use file_system::FileSystem;
+pub use files::{File, Files};
 pub use loss::{LostFile, PowerLoss};
 
 use crate::files::Metadata;

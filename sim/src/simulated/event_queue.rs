@@ -148,6 +148,13 @@ impl EventQueue {
         }
     }
 
+    /// Cancels all starts and ends of faults and processes.
+    pub(crate) fn drop_controls(&mut self) {
+        self.heap.retain(
+            |entry| !matches!(&entry.event, Small::Other(event) if matches!(**event, QueuedEvent::Control(_))),
+        );
+    }
+
     /// Number of processed events, which reveals nondeterminism.
     pub(crate) fn steps(&self) -> u64 {
         self.steps

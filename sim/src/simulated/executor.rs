@@ -8,6 +8,7 @@ mod open;
 pub(crate) use open::{after_poll, poll_one, replace_tasks, retire, take_strays, watched};
 
 use super::event_queue::process_due;
+use super::inspect::Visit;
 use super::kernel;
 use super::limits::{Budget, CutOff};
 use super::panics;
@@ -17,7 +18,7 @@ use crate::rng::Stream;
 use crate::trace;
 use futures_util::task::{ArcWake, waker_ref};
 use std::any::Any;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
@@ -50,6 +51,7 @@ pub(crate) struct Task {
 
 thread_local! {
     static TASKS: RefCell<Tasks> = const { RefCell::new(Tasks::new()) };
+    static LAST_POLLED: Cell<u32> = const { Cell::new(0) };
 }
 
 /// The tasks of this thread's world.
@@ -94,6 +96,11 @@ impl Tasks {
 /// The number of tasks of `node`.
 pub(crate) fn tasks_of(node: NodeIndex) -> u64 {
     TASKS.with_borrow(|tasks| tasks.all.iter().flatten().filter(|(task, _)| task.node == node).count() as u64)
+}
+
+/// The slot of the task that is being polled, or was last.
+pub(crate) fn last_polled() -> u32 {
+    LAST_POLLED.get()
 }
 
 /// Begins a task, and schedules its first poll.
@@ -161,6 +168,7 @@ impl Task {
         }
         let body = TASKS.with_borrow_mut(|tasks| tasks.body(self.slot).and_then(Option::take));
         let Some(mut body) = body else { return };
+        LAST_POLLED.set(self.slot);
         let waker = waker_ref(self);
         let poll = || body.as_mut().poll(&mut Context::from_waker(&waker));
         match self.at_work(|| std::panic::catch_unwind(AssertUnwindSafe(poll))) {
@@ -254,9 +262,15 @@ pub(crate) fn run(
     pulse: &Pulse,
     is_over: impl Fn() -> bool,
 ) -> Option<CutOff> {
+    let mut visit = Visit::take();
     loop {
         while let Some(control) = kernel::with(process_due) {
             control();
+        }
+        if let Some(visit) = &mut visit
+            && visit.stops_run(TASKS.with_borrow(|tasks| tasks.ready.is_empty()), pulse)
+        {
+            return Some(CutOff::Stopped);
         }
         // Poll what is ready now, then return to due events, so neither starves.
         let ready = TASKS.with_borrow(|tasks| tasks.ready.len());
@@ -268,7 +282,7 @@ pub(crate) fn run(
                 kernel.net.uncork(&mut kernel.event_queue);
                 kernel.event_queue.pass(POLL_NS);
             });
-            if is_over() {
+            if is_over() && visit.as_mut().is_none_or(|visit| visit.lets_run_end(pulse)) {
                 return None;
             }
             if let Some(cut_off) = budget.spend_poll() {

@@ -6,6 +6,7 @@ use super::disk::Disk;
 use super::event_queue::{EventQueue, QueuedEvent};
 use super::executor;
 use super::faults::{self, Armed};
+use super::inspect;
 use super::names::Names;
 use super::net::{self, Network};
 use super::open_world::Opening;
@@ -121,7 +122,7 @@ impl Kernel {
     pub(crate) fn lose_unsynced(&mut self, node: NodeIndex) -> u64 {
         const KEPT_MOST: usize = 256;
         let at_ns = self.event_queue.now_ns();
-        let (bytes, files) = self.node(node).disk.power_loss(at_ns);
+        let (bytes, files) = inspect::around_loss(self, node, |disk| disk.power_loss(at_ns));
         if !files.is_empty() && self.power_losses.len() < KEPT_MOST {
             self.power_losses.push(super::disk::PowerLoss { at_ns, node, files });
         }
@@ -431,7 +432,7 @@ pub(crate) fn take_memory(node: NodeIndex, fault: u32, bytes: u64) {
 pub(crate) fn lose_disk(node: NodeIndex, fault: u32) {
     power_off(node, fault);
     with(|kernel| {
-        kernel.node(node).disk.replace();
+        inspect::around_loss(kernel, node, Disk::replace);
         kernel.record(node, Fact::DiskLoss { unsynced_bytes: 0, synced: true });
     });
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod address;
 mod bound;
+pub(crate) mod capture;
 mod chunks;
 mod connection;
 mod connections;

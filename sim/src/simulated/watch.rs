@@ -126,6 +126,7 @@ impl std::fmt::Debug for Progress {
 #[derive(Default)]
 struct Shared {
     has_begun: AtomicBool,
+    may_stand_still: AtomicBool,
     at_work: AtomicU64,
     beats: AtomicU64,
     now_ns: AtomicU64,
@@ -160,6 +161,11 @@ impl Pulse {
         ORIGINS.set(Origins { numbers: BTreeMap::new(), names: Some(self.shared.names.clone()) });
     }
 
+    /// From now on, the world may wait for a person, which is no hang.
+    pub(crate) fn may_stand_still(&self) {
+        self.shared.may_stand_still.store(true, Ordering::Relaxed);
+    }
+
     /// This task is polled now.
     #[inline]
     pub(crate) fn at_work(&self, task: u64) {
@@ -181,7 +187,7 @@ impl Watch {
         let (mut beats, mut before, mut still, mut is_reported) = (0, self.usage(), Duration::ZERO, false);
         while let Err(RecvTimeoutError::Timeout) = self.ended.recv_timeout(LOOK) {
             let (now, usage) = (self.shared.beats.load(Ordering::Relaxed), self.usage());
-            if now == beats {
+            if now == beats && !self.shared.may_stand_still.load(Ordering::Relaxed) {
                 still += stood_still(before, usage);
             } else {
                 (still, is_reported) = (Duration::ZERO, false);

@@ -124,6 +124,23 @@ pub fn run_tapped(
     })
 }
 
+/// Like [`run_within`], without a sink, and with an `inspection`. The run is the same, at least up to its visit.
+///
+/// # Errors
+/// Those of [`run`].
+///
+/// # Panics
+/// Those of [`run`].
+pub fn run_inspected(
+    plan: &Plan,
+    stack: Arc<dyn Stack>,
+    observers: Vec<Box<dyn Observer>>,
+    limits: Limits,
+    inspection: super::inspect::Inspection,
+) -> Result<Outcome, SettingError> {
+    run_on_thread(plan, stack, (None, observers), limits, move || inspection.begin())
+}
+
 /// `prepare` is called on the world's thread, before the world begins.
 fn run_on_thread(
     plan: &Plan,

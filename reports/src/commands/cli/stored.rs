@@ -2,6 +2,7 @@
 
 use super::values::duration;
 use clap::{Args, ValueEnum};
+use sim::history::Id;
 use std::path::PathBuf;
 
 /// `events`.
@@ -30,6 +31,72 @@ pub struct EventsArgs {
     pub to: Option<u64>,
 }
 
+/// `inspect`.
+#[derive(Clone, Debug, Args)]
+pub struct InspectArgs {
+    /// A stored run: its folder, name, the start of its name, or `latest`
+    #[arg(value_name = "RUN")]
+    pub run: String,
+    /// The simulated time up to which everything has happened, or `end`
+    #[arg(long, value_name = "TIME", value_parser = moment, required_unless_present = "power_loss")]
+    pub at: Option<Moment>,
+    /// The node, or a role that has only one [default: the only server]
+    #[arg(long, value_name = "NODE")]
+    pub node: Option<String>,
+    /// What to do there.
+    #[command(flatten)]
+    pub action: InspectAction,
+    /// Write its files to this new folder; with --power-loss, to `before` and `after` in there
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["action", "command"])]
+    pub export: Option<PathBuf>,
+    /// Compare its files before and after its last power loss up to --at, or else its first
+    #[arg(long, conflicts_with_all = ["action", "command"])]
+    pub power_loss: bool,
+    /// The id or name of the process for --gdb or --hold [default for --gdb: the busiest]
+    #[arg(long, value_name = "ID|NAME", requires = "debugger")]
+    pub process: Option<String>,
+    /// A command to run on the node; with --gdb, further arguments of gdb
+    #[arg(last = true, value_name = "COMMAND", conflicts_with_all = ["threads", "files", "shell", "hold"])]
+    pub command: Vec<String>,
+}
+
+/// What `inspect` does on a node; by default it lists threads.
+#[derive(Clone, Debug, Args)]
+#[group(id = "action", multiple = false)]
+pub struct InspectAction {
+    /// List its threads and what each waits for, or the tasks of a Rust service [default]
+    #[arg(long)]
+    pub threads: bool,
+    /// List its files
+    #[arg(long)]
+    pub files: bool,
+    /// Run a shell on it
+    #[arg(long)]
+    pub shell: bool,
+    /// Attach gdb to one of its processes
+    #[arg(long, group = "debugger")]
+    pub gdb: bool,
+    /// Print how to attach a debugger to its processes, and wait for Enter
+    #[arg(long, group = "debugger")]
+    pub hold: bool,
+}
+
+impl InspectArgs {
+    /// Whether a command or a shell is to run on the node.
+    pub(crate) fn runs(&self) -> bool {
+        self.action.shell || !self.command.is_empty() && !self.action.gdb
+    }
+}
+
+/// A moment of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Moment {
+    /// This simulated time, in nanoseconds.
+    At(u64),
+    /// Its end.
+    End,
+}
+
 /// `report`.
 #[derive(Debug, Args)]
 pub struct ReportArgs {
@@ -42,6 +109,9 @@ pub struct ReportArgs {
     /// The format to write
     #[arg(long, value_enum, default_value_t = ReportFormat::Html)]
     pub format: ReportFormat,
+    /// The request whose path is shown, by the page or by `--format path` [default: the first that fails, or the slowest]
+    #[arg(long, value_name = "ID", value_parser = request, conflicts_with = "check")]
+    pub request: Option<Id>,
     /// The file to write [default: report.html in the run's folder, or stdout]
     #[arg(long, value_name = "FILE")]
     pub output: Option<PathBuf>,
@@ -75,6 +145,20 @@ pub enum ReportFormat {
     Ledger,
     /// A draft of a bug report for the maintainers of a program, in Markdown.
     Issue,
+    /// The calls that one request has caused across services, decoded.
+    Path,
+    /// All packets, for Wireshark or tshark. They can hold secrets.
+    Pcap,
+}
+
+fn moment(text: &str) -> Result<Moment, String> {
+    if text == "end" { Ok(Moment::End) } else { duration(text).map(Moment::At) }
+}
+
+fn request(text: &str) -> Result<Id, &'static str> {
+    let numbers =
+        text.split_once('.').and_then(|(client, number)| client.parse().ok().zip(number.parse().ok()));
+    numbers.map(|(client, number)| Id::new(client, number)).ok_or("a request is CLIENT.NUMBER, such as 5.29")
 }
 
 fn link(text: &str) -> Result<(String, String), String> {

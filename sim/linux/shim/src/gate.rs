@@ -24,9 +24,9 @@ gate_raw: // (number, six arguments)
     ret
     .cfi_endproc
     nop
-.hidden gate_restore
-.globl gate_restore
-gate_restore: // where handlers return to; unwinders know a signal's frame by these very bytes, after one without a table
+.hidden __restore_rt
+.globl __restore_rt
+__restore_rt: // where handlers return to; unwinders know a signal's frame by these very bytes, after one without a table, and gdb by this name
     mov rax, 15
     syscall
 .hidden gate_resume
@@ -107,6 +107,7 @@ unsafe extern "C" {
     static gate_begin: u8;
     static gate_end: u8;
     fn gate_raw(number: i64, a: u64, b: u64, c: u64, d: u64, e: u64, f: u64) -> isize;
+    #[link_name = "__restore_rt"]
     pub fn gate_restore();
     pub fn gate_resume(context: *const Context) -> !;
     pub fn gate_guard(number: i64, a: *const [u64; 6], word: *mut u64) -> isize;

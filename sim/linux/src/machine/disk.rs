@@ -8,6 +8,7 @@ mod access;
 pub(crate) mod attributes;
 mod beneath;
 mod bytecode;
+pub(crate) mod cache;
 mod certain;
 mod data;
 mod direct;
@@ -305,6 +306,11 @@ impl Disk {
     /// The machine's path of a path on the disk.
     pub(crate) fn real(&self, path: &str) -> PathBuf {
         self.root.join(os_path(path.trim_start_matches('/')))
+    }
+
+    /// The machine's path for a file that no program sees, and that goes with this disk.
+    pub(crate) fn beside(&self, name: &str) -> PathBuf {
+        self.base.join(name)
     }
 
     /// The path on the disk of a machine's path; `None` outside.

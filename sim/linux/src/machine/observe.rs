@@ -116,7 +116,7 @@ fn descriptions(process: &Process) -> Vec<Rc<Open>> {
     process.descriptors.borrow().values().map(|descriptor| descriptor.open.clone()).collect()
 }
 
-fn listening_ports(host: &Host) -> BTreeSet<u16> {
+pub(crate) fn listening_ports(host: &Host) -> BTreeSet<u16> {
     let port = |open: Rc<Open>| match &open.kind {
         FileKind::Tcp(socket) if socket.is_listening() => Some(socket.own_address().port()),
         _ => None,

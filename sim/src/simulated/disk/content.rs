@@ -197,6 +197,13 @@ impl Content {
         if self.length.bytes == 0 { Bytes::new() } else { self.bytes.read(0, self.length.bytes) }
     }
 
+    /// The content without its holes, by offset.
+    pub(crate) fn pieces(&self) -> BTreeMap<u64, Bytes> {
+        let (chunk_bytes, length) = (self.chunk_bytes(), self.length.bytes);
+        let starts = self.chunks.keys().map(|number| number * chunk_bytes).filter(|start| *start < length);
+        starts.map(|start| (start, self.bytes.read(start, length.min(start + chunk_bytes)))).collect()
+    }
+
     /// Additional disk space that a write needs.
     pub(crate) fn growth(&self, offset: u64, length: usize) -> u64 {
         let end = offset.saturating_add(length as u64);

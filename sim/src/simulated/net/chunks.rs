@@ -65,6 +65,17 @@ impl Chunks {
         self.received_bytes += length;
     }
 
+    /// A copy of `length` bytes in flight, after the first `skipped` ones.
+    pub(super) fn in_flight(&self, skipped: usize, length: usize) -> Bytes {
+        let (mut skipped, mut copy) = (self.received_bytes + skipped, Vec::with_capacity(length));
+        for chunk in &self.all {
+            let rest = chunk.get(skipped..).unwrap_or_default();
+            copy.extend_from_slice(&rest[..rest.len().min(length - copy.len())]);
+            skipped = skipped.saturating_sub(chunk.len());
+        }
+        copy.into()
+    }
+
     /// The first received bytes.
     pub(super) fn peek(&self) -> Option<&Bytes> {
         self.all.front().filter(|_| self.received_bytes > 0)

@@ -68,6 +68,7 @@ impl Network {
         let times = if self.links.get(from, to).duplicates() { 2 } else { 1 };
         for _ in 0..times {
             self.messages += 1;
+            self.capture_datagram(event_queue.now_ns(), datagram);
             let is_lost = self.links.get(from, to).loses();
             activity::tell(|| {
                 let lost = is_lost || !self.passes(from, to);

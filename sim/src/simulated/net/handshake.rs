@@ -2,6 +2,7 @@
 
 use super::address;
 use super::bound::Place;
+use super::capture::Payload;
 use super::connection::State;
 use super::connections::Token;
 use super::network::{Listener, NetEvent, Network};
@@ -79,6 +80,7 @@ impl Network {
         let (from, to, port) = (one.ends[0].node, one.ends[1].node, one.port);
         let (now_ns, is_void) = (event_queue.now_ns(), one.is_void);
         self.messages += 1;
+        self.capture(now_ns, (connection, 0), |_| Some(Payload::Open));
         let is_lost = is_void || self.links.get(from, to).loses();
         if !is_void {
             activity::tell(|| {
@@ -112,6 +114,7 @@ impl Network {
                     listener.missed = true;
                     listener.waker.take().into_iter().for_each(Waker::wake);
                 }
+                self.capture(event_queue.now_ns(), (token, 1), |_| Some(Payload::Reset));
                 let told_ns = self.arrival_ns(event_queue.now_ns(), to, from, 0);
                 if self.passes(to, from) && !self.links.get(to, from).loses() {
                     event_queue.push(
@@ -135,6 +138,7 @@ impl Network {
     fn send_answer(&mut self, event_queue: &mut EventQueue, connection: Token) {
         let Some(one) = self.connection(connection) else { return };
         let (from, to) = (one.ends[0].node, one.ends[1].node);
+        self.capture(event_queue.now_ns(), (connection, 1), |_| Some(Payload::Open));
         let told_ns = self.arrival_ns(event_queue.now_ns(), to, from, 0);
         if self.passes(to, from) && !self.links.get(to, from).loses() {
             event_queue.push(told_ns, event_queue::QueuedEvent::Net(NetEvent::Answer { connection }));
@@ -152,6 +156,7 @@ impl Network {
             return;
         }
         let (from, to) = (connection.ends[0].node, connection.ends[1].node);
+        self.capture(event_queue.now_ns(), (token, 0), |_| Some(Payload::Arrived(0, false)));
         if from == to {
             // Over loopback, Linux does all this before `connect` returns.
             return self.confirmed(event_queue, token);

@@ -54,6 +54,8 @@ pub(crate) struct Network {
     pub(super) messages: u64,
     /// Whether a [tap](super::tap) sees each write.
     pub(super) is_tapped: bool,
+    /// Whether a [capture](super::capture) sees each packet.
+    pub(super) is_captured: bool,
     bandwidth_bytes_per_s: u64,
     pub(super) buffer_bytes: usize,
     pub(super) connect_timeout_ns: u64,
@@ -117,6 +119,7 @@ impl Network {
             corked: Vec::new(),
             messages: 0,
             is_tapped: super::tap::has_reader(),
+            is_captured: super::capture::is_on(),
             bandwidth_bytes_per_s: plan.network.bandwidth_bytes_per_s.max(1),
             buffer_bytes: usize::try_from(plan.network.buffer_bytes).unwrap_or(usize::MAX).max(1),
             connect_timeout_ns: plan.network.connect_timeout_ns,

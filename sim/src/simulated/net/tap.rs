@@ -12,7 +12,7 @@ use std::io;
 
 /// A connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Stream(Token);
+pub struct Stream(pub(super) Token);
 
 /// Bytes that a process has written to a connection, before they are sent.
 #[derive(Clone, Copy, Debug)]

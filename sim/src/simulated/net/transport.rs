@@ -1,5 +1,6 @@
 //! Transport of a connection's bytes: windows, losses and retransmissions, closes and resets.
 
+use super::capture::Payload;
 use super::connection::{SEGMENT_BYTES, Segment};
 use super::connections::Token;
 use super::network::{NetEvent, Network};
@@ -156,6 +157,10 @@ impl Network {
             arrives_ns,
             event_queue::QueuedEvent::Net(NetEvent::Arrive { connection: token, side: number(side) }),
         );
+        self.capture(event_queue.now_ns(), (token, side), |connection| {
+            let chunks = &connection.pipes[side].chunks;
+            Some(Payload::Data(chunks.in_flight(chunks.in_flight_bytes() - length, length), ends))
+        });
         activity::tell(|| {
             let lost = is_lost || !self.passes(from, to);
             (event_queue.now_ns(), Activity::Message { from, to, port, bytes: length, lost })
@@ -205,6 +210,12 @@ impl Network {
         let Some(connection) = self.connection(token) else { return };
         let (from, to) = (connection.ends[side].node, connection.ends[1 - side].node);
         let is_answered = self.passes(to, from);
+        self.capture(now_ns, (token, 1 - side), |connection| {
+            let is_due = |segment: &&Segment| segment.arrives_ns <= now_ns && segment.lost.is_none();
+            let due = connection.pipes[side].in_flight.iter().take_while(is_due);
+            let ends = due.clone().last()?.ends;
+            Some(Payload::Arrived(due.map(|segment| segment.length).sum(), ends))
+        });
         let back_ns = now_ns.saturating_add(self.links.get(to, from).usual_ns());
         let Some(connection) = self.connection(token) else { return };
         connection.ends[1 - side].heard_ns = now_ns;
@@ -319,6 +330,12 @@ impl Network {
         }
         pipe.retry_at_ns = None;
         self.messages += 1;
+        self.capture(now_ns, (token, side), |connection| {
+            let pipe = &connection.pipes[side];
+            pipe.in_flight
+                .front()
+                .map(|first| Payload::Again(pipe.chunks.in_flight(0, first.length), first.ends))
+        });
         self.deliver(event_queue, token, side);
         let Some(connection) = self.connection(token) else { return };
         if connection.pipes[side].stalled_since_ns.is_some() && now_ns >= since_ns.saturating_add(timeout_ns)
@@ -338,6 +355,7 @@ impl Network {
         let Some(one) = self.connection(connection) else { return false };
         let (from, to) = (one.ends[side].node, one.ends[1 - side].node);
         self.messages += 1;
+        self.capture(event_queue.now_ns(), (connection, side), |_| Some(Payload::Reset));
         let passes = self.passes(from, to) && !self.links.get(from, to).loses();
         if passes {
             let behind_ns = self.connection(connection).map_or(0, |one| one.pipes[side].last_arrival_ns);

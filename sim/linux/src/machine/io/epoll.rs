@@ -77,6 +77,12 @@ impl Epoll {
         self.all.borrow().values().any(|interest| interest.news(thread, context) != 0)
     }
 
+    /// The descriptors that it watches.
+    pub(crate) fn descriptors(&self) -> Vec<i32> {
+        let all = self.all.borrow();
+        all.iter().filter(|(_, interest)| interest.open.strong_count() > 0).map(|((at, _), _)| *at).collect()
+    }
+
     /// Whether adding it to `outer` would form a cycle, or a row of more than `most` epolls below that.
     fn is_too_deep(&self, outer: &Self, most: usize) -> bool {
         let leads_on = |interest: &Interest| match interest.open.upgrade().as_ref().map(|open| &open.kind) {

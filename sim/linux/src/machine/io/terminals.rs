@@ -289,6 +289,17 @@ impl Drop for Terminal {
 pub(crate) struct Terminals(RefCell<Vec<Weak<Line>>>);
 
 impl Terminals {
+    /// A new one, with the lowest free number.
+    fn add(&self, host: &Rc<Host>) -> Rc<Line> {
+        let mut all = self.0.borrow_mut();
+        let place = all.iter().position(|line| line.strong_count() == 0).unwrap_or(all.len());
+        let line = Line::new(place as i32, host);
+        let count = all.len().max(place + 1);
+        all.resize(count, Weak::new());
+        all[place] = Rc::downgrade(&line);
+        line
+    }
+
     fn all(&self) -> Vec<Rc<Line>> {
         self.0.borrow().iter().filter_map(Weak::upgrade).filter(|line| !line.is_hung_up.get()).collect()
     }
@@ -300,15 +311,7 @@ impl Thread {
         let process = &self.process;
         let terminals = &process.host.terminals;
         let terminal = match path {
-            "/dev/ptmx" | "/dev/pts/ptmx" => {
-                let mut all = terminals.0.borrow_mut();
-                let place = all.iter().position(|line| line.strong_count() == 0).unwrap_or(all.len());
-                let line = Line::new(place as i32, &process.host);
-                let count = all.len().max(place + 1);
-                all.resize(count, Weak::new());
-                all[place] = Rc::downgrade(&line);
-                Terminal::new(line, true)
-            }
+            "/dev/ptmx" | "/dev/pts/ptmx" => Terminal::new(terminals.add(&process.host), true),
             "/dev/tty" => {
                 let own =
                     terminals.all().into_iter().find(|line| line.session.get() == process.session.get());
@@ -333,6 +336,17 @@ impl Thread {
             }
         };
         Some(Ok(Open::new(FileKind::Terminal(terminal), flags & libc::O_NONBLOCK != 0)))
+    }
+
+    /// A terminal of this size that controls its session: the emulator's end, and that of programs.
+    pub(crate) fn new_terminal(&self, size: [u8; 8]) -> [Rc<Open>; 2] {
+        let process = &self.process;
+        let line = process.host.terminals.add(&process.host);
+        line.size.set(size);
+        line.session.set(process.session.get());
+        line.group.set(process.group.get());
+        [true, false]
+            .map(|is_emulator| Open::new(FileKind::Terminal(Terminal::new(line.clone(), is_emulator)), false))
     }
 
     /// Numbers of the terminals in `/dev/pts`.

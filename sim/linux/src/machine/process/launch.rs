@@ -1,4 +1,4 @@
-//! Starting a node's first process.
+//! Starts a process that has no parent on its node.
 
 use super::Process;
 use super::bare;
@@ -144,7 +144,11 @@ pub(crate) fn launch(
         }
     }
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    host.shared.slot(0, |slot| slot.small_stacks = executable.is_go.into());
+    let slot = host.free_slot().ok_or_else(|| failed(io::Error::from_raw_os_error(libc::EAGAIN)))?;
+    host.shared.with(|page| (page.loading, page.running) = (slot as u32, slot as u32));
+    host.shared.slot(slot, |slot| {
+        (slot.small_stacks, slot.ignored, slot.blocked) = (executable.is_go.into(), 0, 0);
+    });
     let files = [&host.shared.file, library().map_err(failed)?, bare::file().map_err(failed)?]
         .map(AsRawFd::as_raw_fd);
     let is_bare = executable.is_bare;
@@ -160,7 +164,7 @@ pub(crate) fn launch(
     };
     let process = Process::first(host, standard_descriptors());
     process.folder.replace(folder);
-    let thread = Thread::new(&process, 0);
+    let thread = Thread::new(&process, slot);
     process.pid.set(command.spawn().map_err(failed)?.id() as i32);
     if is_bare {
         bare::begin(process.pid.get(), BARE_FD).map_err(failed)?;

@@ -49,7 +49,9 @@ pub(crate) struct Thread {
     gone: Cell<bool>,
     /// Whether it is in a call that may wait.
     pub(crate) is_waiting: Cell<bool>,
+    /// Its last call, and the true time of that.
     pub(crate) last_call: Cell<Call>,
+    pub(crate) called: Cell<Duration>,
     /// CPU time since the last call with an effect.
     spun_ns: Cell<u64>,
     /// Its yields in a row since another thread of the host last did something, and the host's number of calls then.
@@ -108,6 +110,7 @@ impl Thread {
             gone: Cell::new(false),
             is_waiting: Cell::new(false),
             last_call: Cell::new(Call { number: notice::ATTACHED, args: [0; 6] }),
+            called: Cell::new(sim::control::now()),
             spun_ns: Cell::new(0),
             yields: Cell::new((0, 0)),
             used_ns: Cell::new(0),
@@ -249,6 +252,7 @@ pub(crate) async fn live(thread: Rc<Thread>) {
         thread.await_continue().await;
         let Some(call) = thread.turn(reply) else { return };
         thread.last_call.set(call);
+        thread.called.set(sim::control::now());
         match call.number {
             call::exit_group => return thread.end_process(call.args[0]),
             call::exit => return thread.end(call.args[0]),

@@ -235,7 +235,7 @@ impl Process {
     }
 
     /// The kernel's information on the process, without the folder of its disk.
-    fn machines(&self, name: &str) -> String {
+    pub(crate) fn machines(&self, name: &str) -> String {
         let text = crate::machine::disk::read(format!("/proc/{}/{name}", self.pid.get()).as_ref())
             .unwrap_or_default();
         String::from_utf8_lossy(&text).replace(&*self.host.disk.real("").to_string_lossy(), "/")

@@ -1,0 +1,80 @@
+//! Repeats a stored run in order to look into it, and checks that its history is the same so far.
+
+use super::past::PastRun;
+use anyhow::Result;
+use scenarios::ScenarioError;
+use sim::history::{Event, Observer, Recorder};
+use sim::inspect::Inspection;
+use sim::secrets::Mask;
+use sim::stack::{CannotRun, Deployment, Stack};
+use sim::world::{self, Limits, Outcome};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Runs the plan of `run` again, and stores nothing.
+pub(crate) fn repeat(
+    run: &PastRun,
+    stack: &Arc<dyn Stack>,
+    observers: Vec<Box<dyn Observer>>,
+    inspection: Inspection,
+) -> Result<Outcome> {
+    let check = || -> Result<(), ScenarioError> {
+        let deployment = Deployment::of_plan(stack.as_ref(), &run.plan)?;
+        Ok(stack.check(&deployment).map_err(|CannotRun { program, reason }| {
+            let mask = Mask::of(&run.plan.secrets);
+            CannotRun { program: mask.conceal(&program).into(), reason: mask.conceal(&reason).into() }
+        })?)
+    };
+    check()?;
+    Ok(world::run_inspected(&run.plan, stack.clone(), observers, Limits::default(), inspection)?)
+}
+
+/// What is shared between a run's thread and its caller.
+pub(crate) fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Hashes the history of a repeated run.
+#[derive(Clone)]
+pub(crate) struct Witness {
+    recorder: Arc<Mutex<Option<Recorder>>>,
+    /// The length of the stored history, which may have been cut off.
+    events_most: u64,
+}
+
+/// The history of a repeated run up to some moment.
+pub(crate) struct Prefix {
+    pub(crate) events: u64,
+    pub(crate) digest: String,
+    /// Whether the stored history has the same digest up to then.
+    pub(crate) is_same: bool,
+}
+
+impl Witness {
+    pub(crate) fn of(run: &PastRun) -> Self {
+        let recorder = Arc::new(Mutex::new(Some(Recorder::new(None, Vec::new()))));
+        Self { recorder, events_most: run.capsule.events }
+    }
+
+    /// Stops hashing, at `at_ns`.
+    pub(crate) fn finish(&self, run: &PastRun, at_ns: u64) -> Prefix {
+        let (digest, events, _) = lock(&self.recorder).take().map(Recorder::finish).unwrap_or_default();
+        let mut stored = Recorder::new(None, Vec::new());
+        let so_far =
+            (0..).zip(run.events()).take_while(|(index, event)| *index < events || event.at_ns <= at_ns);
+        so_far.for_each(|(_, event)| stored.record(event));
+        Prefix { events, is_same: stored.finish().0 == digest, digest }
+    }
+}
+
+impl Observer for Witness {
+    fn observe(&mut self, event: &Event) {
+        let mut recorder = lock(&self.recorder);
+        if let Some(recorder) = recorder.as_mut().filter(|recorder| recorder.events() < self.events_most) {
+            recorder.record(event.clone());
+        }
+    }
+}
+
+/// What to tell if a repeated run differs.
+pub(crate) const DIFFERS: &str =
+    "this is another run than the stored one; `hogwash replay` says what has changed";
