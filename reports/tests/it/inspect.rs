@@ -27,7 +27,7 @@ secrets.TOKEN = { env-file = "test.env" }
 nodes.box.env = { TOKEN = "{secret:TOKEN}" }
 nodes.box.run = """sh -c '
 test -d data && exec sleep 1000
-mkdir data; echo one >data/log; echo old >data/old; truncate -s 1G data/sparse; ln -s /etc data/out; ln -s ../../../data data/up
+mkdir data; echo one >data/log; echo old >data/old; truncate -s 8M data/sparse; ln -s /etc data/out; ln -s ../../../data data/up
 echo odd >"$(printf "data/odd\\377")"; sync
 echo two >>data/log; echo new >data/new; rm data/old
 sh -c "sleep 1000; true" $TOKEN | cat'"""
@@ -253,7 +253,7 @@ fn an_export_stays_within_its_folder_and_replaces_nothing() {
     assert!(!data.join("out/passwd").exists(), "a link leads to the host's /etc");
     assert_eq!(fs::read(data.join(std::ffi::OsStr::from_bytes(b"odd\xff"))).unwrap(), b"odd\n");
     let sparse = data.join("sparse").metadata().unwrap();
-    assert_eq!((sparse.len(), sparse.blocks()), (1 << 30, 0));
+    assert_eq!((sparse.len(), sparse.blocks()), (8 << 20, 0));
     for taken in ["out", "test.env"] {
         assert_eq!(project.hogwash(&format!("inspect latest --at 1.5s --export {taken}"), "").0, 2);
     }
@@ -320,7 +320,7 @@ fn a_shell_gets_a_terminal() {
 
 #[test]
 fn a_deadlock_is_named_and_gdb_reads_its_stacks() {
-    let scenario = "name = 'bank'\nduration = '1s'\nnodes.bank = { run = '/bank', files = 'bank' }";
+    let scenario = "name = 'bank'\nduration = '1s'\nnodes.bank = { run = './bank' }";
     for linking in ["-pie", "-static"] {
         let project = Project::new(&[("bank.c", DEADLOCK), ("bank.toml", scenario)]);
         if lacks("cc") || project.start("cc", &["-g", "-pthread", linking, "-o", "bank", "bank.c"], "").0 != 0
@@ -347,7 +347,7 @@ fn a_deadlock_is_named_and_gdb_reads_its_stacks() {
 
 #[test]
 fn a_rust_service_shows_its_files_and_tasks() {
-    let scenario = "name = 'q'\nduration = '2s'\nworkload.rate = '5/s'\n[nodes]\napi.count = 1\nqueue.count = 1\nworker.count = 1\nclient.count = 1";
+    let scenario = "name = 'q'\nduration = '2s'\nworkload = { clients = 2, rate = '5/s' }\n[nodes]\napi.count = 1\nqueue.count = 1\nworker.count = 1\nclient.count = 1";
     let project = Project::new(&[("q.toml", scenario)]).with_run("q.toml");
     let files = project.json("inspect latest --at end --node queue --files");
     assert_eq!(files[0]["is-same"], true);
@@ -407,7 +407,7 @@ fn a_request_is_followed_across_services_without_secrets() {
         format!("0 worker-1 HSET sent {number} {{secret:traffic}}"),
     ];
     assert_eq!(Vec::from_iter(lines), expected);
-    assert!(put.ends_with("0.3"), "{put}");
+    assert!(put.ends_with("00000004"), "the fourth value of its client: {put}");
     project.out("report latest --request 0.3 --output page.html");
     let page = fs::read_to_string(project.path("page.html")).unwrap();
     assert_has(&page, &["The calls of request 0.3 across services", &format!("HSET sent {number}")]);
