@@ -11,7 +11,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use programs::End;
 use serde_json::json;
 use sim::duration_text;
-use sim::history::{Event, Fact, NodeIndex};
+use sim::history::{Down, Event, Fact, NodeIndex};
 use sim::inspect::{Files, Inspection, Then};
 use sim::text::{counted, harmless};
 use std::io::IsTerminal;
@@ -82,7 +82,12 @@ pub(crate) fn inspect(program: &Program, arguments: &InspectArgs) -> Result<Exit
 }
 
 fn is_power_loss(event: &Event) -> bool {
-    matches!(event.fact, Fact::DiskLoss { .. })
+    match event.fact {
+        // Damage to a disk looks so.
+        Fact::DiskLoss { unsynced_bytes: 0, synced: true } => false,
+        Fact::DiskLoss { .. } | Fact::Exit { cause: Down::PowerLoss } => true,
+        _ => false,
+    }
 }
 
 /// The node that is meant. Without a name, that is the only server, or with `--power-loss` the only node that had one.

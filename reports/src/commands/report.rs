@@ -73,14 +73,21 @@ fn finished(program: &Program, path: &Path) {
     }
 }
 
+/// An empty file that only its owner can read.
+fn private_file(path: &Path) -> std::io::Result<std::fs::File> {
+    let file = std::fs::File::create(path)?;
+    #[cfg(unix)]
+    if file.metadata()?.is_file() {
+        file.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
+    }
+    Ok(file)
+}
+
 /// Writes a pcap file. It never goes into the store by itself, which must be fit to upload.
 fn packets(program: &Program, run: &PastRun, output: Option<&Path>) -> Result<Exit> {
     let out: Box<dyn Write + Send> = match output {
         Some(path) => {
-            let mut options = std::fs::OpenOptions::new();
-            #[cfg(unix)]
-            std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-            let file = options.write(true).create(true).truncate(true).open(path);
+            let file = private_file(path);
             Box::new(file.with_context(|| format!("`{}` cannot be written", path.display()))?)
         }
         None if std::io::stdout().is_terminal() => {

@@ -6,7 +6,7 @@
 use crate::run::past::PastRun;
 use crate::run::witness::{self, lock};
 use anyhow::{Context, Result};
-use sim::inspect::{Inspection, Packet, Payload};
+use sim::inspect::{Inspection, Packet, Payload, Then};
 use sim::net::tap::Stream;
 use sim::stack::Stack;
 use std::collections::BTreeMap;
@@ -40,7 +40,13 @@ pub(crate) fn write(run: &PastRun, stack: &Arc<dyn Stack>, out: Box<dyn Write + 
             *result = writer.packet(&packet);
         }
     };
-    let inspection = Inspection { packets: Some(Box::new(capture)), ..Inspection::default() };
+    // The stored run may have been stopped early.
+    let end_ns = run.capsule.sim_ns;
+    let inspection = Inspection {
+        visit: Some((end_ns, Box::new(|| Then::Stop))),
+        packets: Some(Box::new(capture)),
+        losses: None,
+    };
     witness::repeat(run, stack, vec![Box::new(witness.clone())], inspection)?;
     let (writer, result) = &mut *lock(&writer);
     match std::mem::replace(result, Ok(())).and_then(|()| writer.out.flush()) {
@@ -48,7 +54,7 @@ pub(crate) fn write(run: &PastRun, stack: &Arc<dyn Stack>, out: Box<dyn Write + 
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {}
         written => written.context("the packets cannot be written")?,
     }
-    Ok(witness.finish(run, u64::MAX).is_same)
+    Ok(witness.finish(run, end_ns).is_same)
 }
 
 /// One direction of a connection, in sequence numbers.

@@ -135,10 +135,10 @@ pub(crate) fn paths(run: &PastRun, stack: &Arc<dyn Stack>, ids: &[Id]) -> Result
                 to: call.to,
                 callee: host.unwrap_or_else(|| format!("{}:{}", run.node(call.to), call.port)),
                 protocol: call.protocol,
-                text: one_line(&mask.conceal(&call.text), CALL_LETTERS),
+                text: one_line(&secrets::conceal(&mask, &call.text), CALL_LETTERS),
                 end: call.end,
                 end_ns: call.end_ns,
-                answer: one_line(&mask.conceal(&call.answer), ANSWER_LETTERS),
+                answer: one_line(&secrets::conceal(&mask, &call.answer), ANSWER_LETTERS),
                 is_background: one.is_background,
                 is_guess: one.is_guess,
             }

@@ -243,6 +243,14 @@ fn a_power_loss_is_shown_and_exported_before_and_after() {
 }
 
 #[test]
+fn damage_to_a_disk_is_no_power_loss() {
+    let rot = "[[fault]]\nat = '500ms'\nfor = '1ms'\ninject.bit-rot = { role = 'box', probability = 0.5 }";
+    let project = Project::new(&[("files.toml", &format!("{FILES}{rot}"))]).with_run("files.toml");
+    assert_has(&project.out("events latest --kind disk-loss"), &["500ms box-1"]);
+    assert_has(&project.out("inspect latest --power-loss"), &["box-1 lost power at 1.0"]);
+}
+
+#[test]
 fn an_export_stays_within_its_folder_and_replaces_nothing() {
     use std::os::unix::{ffi::OsStrExt, fs::MetadataExt};
     let project = with_files();
@@ -424,7 +432,7 @@ fn tshark_decodes_postgresql_across_a_power_loss() {
     if !is_missing("postgres") && !lacks("tshark") {
         assert_has(
             &decoded(&Project::new(&[]).with_run("programs/postgres-power"), "pgsql.query"),
-            &["\tPGSQL\t", "INSERT"],
+            &["\tPGSQL\t", "insert into kv"],
         );
     }
 }

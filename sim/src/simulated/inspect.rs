@@ -15,7 +15,7 @@ use crate::history::{NodeIndex, WORLD};
 use std::cell::RefCell;
 use std::pin::Pin;
 
-/// Sees each packet when it is sent. It must not use the simulation, except for [`task`].
+/// Sees each packet when it is sent. It must not use the simulation, except for [`task()`].
 pub type Capture = Box<dyn FnMut(Packet) + Send>;
 /// Sees the time of a power loss, and the files before and after it. It must not use the simulation.
 pub type Loss = Box<dyn FnMut(u64, [Files; 2]) + Send>;

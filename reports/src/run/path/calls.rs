@@ -248,6 +248,12 @@ impl Calls {
         call.text = cut(match protocol {
             // Logins and settings are among these.
             _ if *verb == Verb::Other && decoded.http.is_none() => action.clone(),
+            // These may set a user's password.
+            Protocol::Postgres | Protocol::Mysql
+                if ["CREATE", "ALTER", "GRANT"].contains(&action.as_str()) =>
+            {
+                action.clone()
+            }
             Protocol::Postgres | Protocol::Mysql | Protocol::Redis => text.clone(),
             Protocol::Amqp => format!("{action} {} {text}", decoded.object),
             Protocol::Http | Protocol::Smtp => format!("{action} {text}"),

@@ -13,6 +13,8 @@ const UNANSWERED_NS: u64 = 30_000_000_000;
 /// A value that leads to background work has at least this many letters, and is in at most this many calls.
 const OWN_LETTERS_LEAST: usize = 4;
 const OWN_CALLS_MOST: usize = 24;
+/// A proxy passes a call on within this time.
+const AT_ONCE_NS: u64 = 2_000_000;
 /// Most calls of a worker that count as its work on one job.
 const JOB_CALLS_MOST: usize = 16;
 
@@ -134,7 +136,13 @@ impl<'a> Causes<'a> {
         if scored.iter().any(is_own) {
             scored.retain(is_own);
         }
-        let (first, _) = scored.iter().min_by_key(|(other, _)| self.calls[*other].until_ns())?;
+        // A proxy acts on the call that has just come. Other servers finish their calls in turn.
+        let is_passed_on = |(other, _): &&(usize, usize)| {
+            let other = &self.calls[*other];
+            call.at_ns - other.at_ns <= AT_ONCE_NS && (call.shape.is_none() || call.text == other.text)
+        };
+        let in_turn = || scored.iter().min_by_key(|(other, _)| self.calls[*other].until_ns());
+        let (first, _) = scored.iter().rfind(is_passed_on).or_else(in_turn)?;
         Some((*first, scored.len() > 1 || best == 0 && repeats.is_some()))
     }
 
@@ -241,5 +249,63 @@ impl<'a> Causes<'a> {
             .filter(|other| self.cause(*other).is_none());
         let has_value = |other: usize| self.unit(other).iter().any(|one| self.calls[*one].sends(value));
         unit.iter().map(|index| (*index, false)).chain(work.map(|other| (other, !has_value(other)))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::End;
+    use super::*;
+
+    /// A call from the node `from` to the next one, with its times in milliseconds. Each node has one task.
+    fn call(from: u32, [at_ms, end_ms]: [u64; 2], text: &str) -> Call {
+        Call {
+            at_ns: at_ms * 1_000_000,
+            from: NodeIndex(from),
+            to: NodeIndex(from + 1),
+            port: 80,
+            host: None,
+            protocol: Some(decode::Protocol::Http),
+            text: text.to_owned(),
+            shape: Some(decode::pattern(text)).filter(|_| text != "connect"),
+            queue: None,
+            end: End::Answered,
+            end_ns: Some(end_ms * 1_000_000),
+            answer: String::new(),
+            task: from,
+            answered_by: Some(from + 1),
+            request: (from == 0).then(|| (Id::new(0, at_ms as u32), true)),
+            unit: at_ms as usize,
+        }
+    }
+
+    /// The times of the calls that the request at `at_ms` has caused, and whether each is a guess.
+    fn caused(calls: &[Call], at_ms: u32) -> Vec<(u64, bool)> {
+        let path = Causes::of(calls).of_request(Id::new(0, at_ms));
+        path[1..].iter().map(|one| (calls[one.index].at_ns / 1_000_000, one.is_guess)).collect()
+    }
+
+    #[test]
+    fn values_tell_overlapping_requests_apart_and_routines_belong_to_none() {
+        let calls = [
+            call(1, [1, 2], "GET /health"),
+            call(0, [10, 50], "PUT /a17"),
+            call(0, [20, 40], "PUT /b23"),
+            call(1, [30, 31], "SET a17"),
+            call(1, [32, 33], "SET b23"),
+            call(1, [45, 46], "GET /health"),
+        ];
+        assert_eq!([caused(&calls, 10), caused(&calls, 20)], [[(30, false)], [(32, false)]]);
+    }
+
+    #[test]
+    fn a_proxy_connects_for_the_request_that_has_just_come() {
+        let calls = [
+            call(0, [10, 510], "GET /a"),
+            call(1, [11, 511], "connect"),
+            call(0, [300, 800], "GET /b"),
+            call(1, [301, 801], "connect"),
+        ];
+        assert_eq!([caused(&calls, 10), caused(&calls, 300)], [[(11, false)], [(301, true)]]);
     }
 }
