@@ -124,7 +124,7 @@ mod tests {
         let to = names(&["queue-1", "queue-2", "queue-3"]);
         let cut = Cut { from: names(&["queue-2"]), to, both_ways: true };
         assert_eq!(spell(Inject::Cut(cut)), "queue-2 is cut off from queue-1 and queue-3 from 20.5s to 30s");
-        let step = ClockStep { nodes: names(&["api-1"]), by_ns: -2_000_000_000 };
+        let step = ClockStep { nodes: names(&["api-1"]), by_ns: -2_000_000_000, stays: false };
         assert_eq!(
             spell(Inject::ClockStep(step)),
             "the wall clock of api-1 is stepped back by 2s from 20.5s to 30s"

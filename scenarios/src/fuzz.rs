@@ -8,6 +8,7 @@ mod happened;
 mod journal;
 mod merge;
 mod shard;
+pub mod sweep;
 mod tally;
 mod work;
 
@@ -28,8 +29,8 @@ use journal::{Entry, Journal};
 use serde::{Deserialize, Serialize};
 use sim::plan::Plan;
 use sim::stack::Stack;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 use tally::Tally;
 use work::Work;
@@ -132,6 +133,29 @@ pub struct Run {
     /// Only in stored batches of versions with guided search: scenario and seed alone don't identify its plan.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub guided: bool,
+    /// What a [sweep] added to the plan of its seed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub strike: Option<Struck>,
+}
+
+/// What a [sweep] did in a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Struck {
+    /// Its faults, in words.
+    pub faults: Vec<String>,
+    /// Whether the moment of one never came, or the last one hit nothing.
+    pub missed: bool,
+    /// The file with its plan, if it failed and the batch has a store.
+    pub plan: Option<String>,
+}
+
+impl Run {
+    /// The run of `plan`, whose scenario or file is called `name`.
+    fn of(name: &str, plan: &Plan) -> Self {
+        let (scenario, variant) = (name.to_owned(), plan.variant.clone());
+        Self { scenario, variant, seed: plan.seed, guided: false, strike: None }
+    }
 }
 
 /// The result of a run.
@@ -154,6 +178,16 @@ pub enum RunResult {
         #[serde(default)]
         parting: Vec<String>,
     },
+}
+
+impl RunResult {
+    /// Whether the run counts as failed.
+    pub fn has_failed(&self) -> bool {
+        match self {
+            Self::Ended(summary) => summary.shows_nothing().is_some() || has(summary, Judgement::Unexpected),
+            _ => true,
+        }
+    }
 }
 
 /// Receives events from all threads.
@@ -203,16 +237,7 @@ pub fn fuzz(
         None => Journal::none(),
     };
     events.event(&Event::Begun { runs: batch.runs(), done: done.count(), distinct: tally.distinct() });
-    let work = Work {
-        batch,
-        stack,
-        events,
-        done,
-        next: AtomicU64::new(0),
-        ended: AtomicBool::new(false),
-        lost: AtomicU64::new(0),
-        state: Mutex::new((tally, journal)),
-    };
+    let work = Work::new(batch, stack, events, done, (tally, journal));
     std::thread::scope(|scope| {
         for _ in 0..batch.jobs.max(1) {
             scope.spawn(|| work.take_jobs(begun, stop));

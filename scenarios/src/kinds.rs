@@ -5,11 +5,13 @@
 mod rows;
 
 pub use rows::KINDS;
-pub use sim::fault::{Group, Hits};
+pub use sim::fault::{Group, Hits, Text};
 
+use crate::diagnostics::one_of;
 use crate::value::DURATION_MAX_NS;
 use crate::value::{self, Between, Wrong};
 use sim::duration_text;
+use sim::fault::FilePattern;
 use toml::de::DeValue;
 
 /// A kind of fault.
@@ -25,6 +27,13 @@ pub struct Kind {
     pub hits: Hits,
     /// Its fields besides its targets.
     pub fields: &'static [Field],
+}
+
+impl Kind {
+    /// Whether a seed can choose all its fields, so that `inject = "any"` may draw it.
+    pub fn is_open(&self) -> bool {
+        !self.fields.iter().any(|field| matches!(field.kind, FieldKind::Text(_)))
+    }
 }
 
 /// A field of a kind of fault.
@@ -55,6 +64,8 @@ pub enum FieldKind {
     Number(f64, f64),
     /// `true` or `false`.
     Flag,
+    /// Text, which is never open.
+    Text(Text),
 }
 
 /// A field's value or open range.
@@ -68,6 +79,8 @@ pub enum FieldValue {
     Number(Between<f64>),
     /// A flag.
     Flag(bool),
+    /// Text, which is in [`Injection::texts`](crate::scenario::Injection::texts).
+    Text,
 }
 
 /// Maximum duration in a fault: that of a run, so that sums of times can't overflow.
@@ -93,13 +106,36 @@ impl FieldKind {
             }
             Self::Number(least, most) => FieldValue::Number(value::numbers(least, most)(value)?),
             Self::Flag => FieldValue::Flag(value::flag(value)?),
+            Self::Text(kind) => text(kind, value).map(|_| FieldValue::Text)?,
         })
     }
 
-    /// Like [`Self::read`], but ranges aren't allowed.
-    pub(crate) fn read_fixed(self, value: &DeValue<'_>) -> Result<FieldValue, Wrong> {
-        let read = self.read(value)?;
-        read.is_fixed().then_some(read).ok_or_else(|| Wrong::expected("one value: plans have no open values"))
+    /// Reads a value as plans store it. Ranges aren't allowed.
+    pub(crate) fn read_fixed(self, value: &DeValue<'_>) -> Result<toml::Value, Wrong> {
+        if let Self::Text(kind) = self {
+            return text(kind, value).map(toml::Value::String);
+        }
+        let read = Some(self.read(value)?).filter(|read| read.is_fixed()).and_then(FieldValue::to_toml);
+        read.ok_or_else(|| Wrong::expected("one value: plans have no open values"))
+    }
+}
+
+/// Reads a field of text.
+pub(crate) fn text(kind: Text, value: &DeValue<'_>) -> Result<String, Wrong> {
+    let text = value::text(value)?;
+    match kind {
+        Text::Command
+            if shell_words::split(&text.replace('#', "_")).map_or(true, |words| words.is_empty()) =>
+        {
+            Err(Wrong::expected("a command whose quotation marks are closed"))
+        }
+        Text::Files if FilePattern::new(&text).is_none() => {
+            Err(Wrong::expected("a path, or a pattern such as `/data/*.log`"))
+        }
+        Text::OneOf(words) if !words.contains(&text.as_str()) => {
+            Err(Wrong::expected(one_of(words.iter().copied())))
+        }
+        _ => Ok(text),
     }
 }
 
@@ -109,13 +145,13 @@ impl FieldValue {
             Self::Duration(range) => range.fixed().is_some(),
             Self::SignedDuration(range) => range.fixed().is_some(),
             Self::Number(range) => range.fixed().is_some(),
-            Self::Flag(_) => true,
+            Self::Flag(_) | Self::Text => true,
         }
     }
 
-    /// The lower bound, as plans store it.
-    pub(crate) fn to_toml(self) -> toml::Value {
-        match self {
+    /// The lower bound, as plans store it; `None` for text.
+    pub(crate) fn to_toml(self) -> Option<toml::Value> {
+        Some(match self {
             Self::Duration(range) => toml::Value::String(duration_text::format(range.least)),
             Self::SignedDuration(range) => {
                 let sign = if range.least < 0 { "-" } else { "" };
@@ -123,13 +159,19 @@ impl FieldValue {
             }
             Self::Number(range) => toml::Value::Float(range.least),
             Self::Flag(flag) => toml::Value::Boolean(flag),
-        }
+            Self::Text => return None,
+        })
     }
 }
 
 /// The kind called `word`.
 pub fn find(word: &str) -> Option<&'static Kind> {
     KINDS.iter().find(|kind| kind.word == word)
+}
+
+/// The kinds that `inject = "any"` draws from.
+pub fn open() -> impl Iterator<Item = &'static Kind> {
+    KINDS.iter().filter(|kind| kind.is_open())
 }
 
 /// The names of all kinds.
@@ -155,7 +197,7 @@ mod tests {
             let value = DeValue::parse(&text).expect("written by toml");
             let read = field.kind.read_fixed(value.get_ref());
             let read = read.unwrap_or_else(|_| panic!("`{}` is no example for {}", field.example, kind.word));
-            table.insert(field.name.to_owned(), read.to_toml());
+            table.insert(field.name.to_owned(), read);
         }
         toml::Value::Table([(kind.word.to_owned(), toml::Value::Table(table))].into_iter().collect())
     }

@@ -194,7 +194,7 @@ fn draw_one(
         Harm::OpenOn { .. } => inject(&hand.injection(), nodes, stream),
         // Half of the seeds begin with what every operator has seen.
         Harm::Open(kinds)
-            if kinds.len() == kinds::KINDS.len()
+            if kinds.len() == kinds::open().count()
                 && number == 1
                 && seed.is_multiple_of(2)
                 && deal::has_roles(from) =>
@@ -247,8 +247,9 @@ fn inject(
     let mut table = toml::Table::new();
     for (name, value) in &injection.fields {
         let drawn = draw_field(value, &mut stream(name));
-        table.insert((*name).to_owned(), drawn.to_toml());
+        table.extend(drawn.to_toml().map(|drawn| ((*name).to_owned(), drawn)));
     }
+    table.extend(injection.texts.iter().map(|(name, text)| ((*name).to_owned(), text.as_str().into())));
     let mut shared = None;
     let mut side = |key: &str, targets: &[Target]| {
         let (names, domain) = resolve(key, targets, nodes, &stream);
@@ -323,6 +324,6 @@ fn draw_field(value: &FieldValue, stream: &mut Stream) -> FieldValue {
             FieldValue::SignedDuration(Between::exactly(draw_signed(range, stream)))
         }
         FieldValue::Number(range) => FieldValue::Number(Between::exactly(draw_number(range, stream))),
-        FieldValue::Flag(flag) => FieldValue::Flag(*flag),
+        FieldValue::Flag(_) | FieldValue::Text => *value,
     }
 }

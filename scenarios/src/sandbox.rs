@@ -121,7 +121,18 @@ pub(crate) fn run_until(
     observers: Vec<Box<dyn Observer>>,
     is_over: &dyn Fn() -> bool,
 ) -> Result<Ending, ScenarioError> {
-    let stop = Arc::new(AtomicBool::new(false));
+    run_stoppable(plan, stack, sandbox, observers, is_over, &Arc::default())
+}
+
+/// Like [`run_until`]. An observer may set `stop`, which ends the run normally.
+pub(crate) fn run_stoppable(
+    plan: &Plan,
+    stack: &Arc<dyn Stack>,
+    sandbox: &Sandbox,
+    observers: Vec<Box<dyn Observer>>,
+    is_over: &dyn Fn() -> bool,
+    stop: &Arc<AtomicBool>,
+) -> Result<Ending, ScenarioError> {
     let limits = Limits {
         stop: Some(stop.clone()),
         polls: Some(sandbox.budget.polls),

@@ -17,7 +17,7 @@ pub(crate) use overlay::overlay;
 pub(crate) use programs::{can_run, is_of_own_role, stack_name};
 pub use topology::{events_injection, topology};
 #[cfg(not(live))]
-pub(crate) use {faults::TIMES_MAX, overlay::bounds};
+pub(crate) use {faults::TIMES_MAX, overlay::Part, overlay::bounds};
 
 use crate::diagnostics::{Diagnostic, Diagnostics};
 use crate::error::ScenarioError;

@@ -12,6 +12,7 @@
 //! [`sometimes!`]: crate::sometimes
 //! [`Stack::marks`]: crate::stack::Stack::marks
 
+use crate::history::NodeIndex;
 #[cfg(not(live))]
 use crate::simulated::reached;
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,6 +73,38 @@ pub struct Coverage {
     pub files: BTreeSet<std::path::PathBuf>,
     /// The cases that it tried.
     pub cases: BTreeSet<Case>,
+    /// The first [`MOMENTS_MAX`] calls and marks that came while a fault waited for one, in order.
+    pub moments: Vec<Moment>,
+}
+
+/// Maximum length of [`Coverage::moments`].
+pub const MOMENTS_MAX: usize = 200_000;
+
+/// A moment that can trigger a fault.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Moment {
+    /// True time in nanoseconds.
+    pub at_ns: u64,
+    /// Its node.
+    pub node: NodeIndex,
+    /// What the node does.
+    pub step: Step,
+}
+
+/// What a node does at a [`Moment`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// A system call begins or returns.
+    Call {
+        /// One of [`CALLS`](crate::fault::CALLS).
+        name: &'static str,
+        /// The path of its file, if it has one.
+        file: Option<String>,
+        /// Whether it has returned.
+        returned: bool,
+    },
+    /// It reaches a mark.
+    Mark(&'static str),
 }
 
 /// A cell of a table of coverage. `fuzz` lists those of [`Stack::cases`](crate::stack::Stack::cases) that no run tried.

@@ -5,14 +5,15 @@ mod kind;
 mod kinds;
 
 pub use crate::fault_effect::{Counted, Effect};
+pub use crate::file_pattern::FilePattern;
 #[cfg(not(live))]
-pub use crate::simulated::faults::{at_call, waits_for_calls};
-pub use crate::trigger::call::{CALLS, CALLS_OF_FILES, Call};
+pub use crate::simulated::faults::{at_call, at_call_on, has_commands, next_command, waits_for_calls};
+pub use crate::trigger::call::{CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call};
 pub use crate::trigger::{
     After, Cause, Cause as TriggerEvent, LEADER_OF, Load, Sequence, Trigger, WHERE_IT_HAPPENED,
 };
 pub use common::{Chance, Links, On, OnChance, Share};
-pub use kind::{Field, Group, Hits, Kind, Outage, Range};
+pub use kind::{Field, Group, Hits, Kind, Outage, Range, Text};
 pub use kinds::*;
 
 use crate::duration_text;
@@ -73,6 +74,10 @@ impl Injectable for Fault {
 
     fn effect(&self) -> Effect {
         self.inject.kind().effect
+    }
+
+    fn is_command(&self) -> bool {
+        matches!(self.inject, Inject::Command(_))
     }
 
     fn targets(&self) -> Vec<&str> {
@@ -177,6 +182,8 @@ inject! {
     StaleNames(On) = "stale-names" in stale_names, nodes
     WrongNames(On) = "wrong-names" in wrong_names, nodes
     LateNames(LateNames) = "late-names" in late_names, nodes
+    Damage(Damage) = "damage" in damage, nodes
+    Command(Command) = "command" in command, nodes
 }
 
 const fn is_same(one: &str, other: &str) -> bool {

@@ -28,6 +28,7 @@ pub mod duration_text;
 pub mod encoding;
 pub mod fault;
 mod fault_effect;
+mod file_pattern;
 mod files;
 #[cfg(feature = "hyper")]
 pub mod hyper;

@@ -77,11 +77,15 @@ impl Plan {
         self.settings.iter().map(|(name, text)| (name.clone(), mask.reveal_setting(name, text))).collect()
     }
 
-    /// The sources of the secrets that its settings need, and that have no value.
+    /// The sources of the secrets that its settings and commands need, and that have no value.
     pub fn missing_secrets(&self) -> Vec<String> {
         let mask = Mask::of(&self.secrets);
-        let open =
-            self.settings.values().flat_map(|text| references(text)).filter(|(whole, _)| !mask.knows(whole));
+        let commands = self.faults.iter().filter_map(|fault| match &fault.inject {
+            Inject::Command(command) => Some(&command.run),
+            _ => None,
+        });
+        let texts = self.settings.values().chain(commands);
+        let open = texts.flat_map(|text| references(text)).filter(|(whole, _)| !mask.knows(whole));
         let mut names: Vec<&str> = open.map(|(_, name)| name).collect();
         let mut sources = BTreeMap::new();
         while let Some(name) = names.pop() {
@@ -344,6 +348,14 @@ pub struct DiskPlan {
     pub capacity_bytes: u64,
     /// Unsynced writes are kept or lost in units of this size.
     pub sector_bytes: u32,
+    /// A warm start: all that is written until this time becomes durable then, as if it were a day old. 0 for none.
+    #[serde(default, skip_serializing_if = "is_zero", with = "duration_text", rename = "warm")]
+    pub warm_ns: u64,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands over a reference")]
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 impl Default for DiskPlan {
@@ -355,6 +367,7 @@ impl Default for DiskPlan {
             queue_depth: 32,
             capacity_bytes: 1 << 40,
             sector_bytes: 512,
+            warm_ns: 0,
         }
     }
 }

@@ -237,6 +237,11 @@ impl Mask {
         if !name.rsplit_once('.').is_some_and(|(role, key)| role != "workload" && WORDS.contains(&key)) {
             return self.reveal(text);
         }
+        self.reveal_command(text)
+    }
+
+    /// Like [`Self::reveal`], for words as a shell has them.
+    pub(crate) fn reveal_command(&self, text: &str) -> String {
         self.fill(text, |before, value| {
             let (quote, word) =
                 (open_quote(before).map(String::from).unwrap_or_default(), escape_placeholders(value));

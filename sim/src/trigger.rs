@@ -162,9 +162,9 @@ impl Trigger {
             ),
             Cause::Mark(mark) => format!("the program reaches \"{mark}\""),
             Cause::Fact(word) => format!("`{word}` is recorded"),
-            Cause::Call(Call { name, role, returned }) => {
+            Cause::Call(Call { name, role, file, returned }) => {
                 let node = role.as_deref().map_or_else(|| "a node".to_owned(), node_of);
-                format!("{node} {}", call::describe(name, *returned))
+                format!("{node} {}", call::describe(name, file.as_deref(), *returned))
             }
             Cause::Sequence(sequence) => format!(
                 "{}, within {} after {}",

@@ -9,9 +9,9 @@ mod harness;
 use bytes::Bytes;
 use harness::{fault, note, plan, run};
 use sim::fault::{
-    BadTimeSource, Bandwidth, Chance, ClockDrift, ClockLeap, ClockStep, Corrupt, CrashLoop, Cut, Delay,
-    DiskDeath, DiskError, Flap, GracefulStop, Inject, KINDS, LateNames, Links, Loss, MainsLoss, On, OnChance,
-    Reorder, Share, SlowCpu, SlowDisk, StolenCpu,
+    BadTimeSource, Bandwidth, Chance, ClockDrift, ClockLeap, ClockStep, Command, Corrupt, CrashLoop, Cut,
+    Damage, Delay, DiskDeath, DiskError, FileDamage, Flap, GracefulStop, Inject, KINDS, LateNames, Links,
+    Loss, MainsLoss, On, OnChance, Reorder, Share, SlowCpu, SlowDisk, StolenCpu,
 };
 use sim::fs;
 use sim::history::{Event, Fact};
@@ -66,7 +66,7 @@ fn of_each_kind() -> Vec<(Inject, &'static str)> {
         Inject::TornWrite(chance(1.0)),
         Inject::LostDisk(on()),
         Inject::DiskDeath(DiskDeath { nodes: nodes(), spread_ns: 0 }),
-        Inject::ClockStep(ClockStep { nodes: nodes(), by_ns: -5_000_000_000 }),
+        Inject::ClockStep(ClockStep { nodes: nodes(), by_ns: -5_000_000_000, stays: false }),
         Inject::ClockDrift(ClockDrift { nodes: nodes(), parts_per_million: 200_000.0 }),
         Inject::ClockFreeze(on()),
         Inject::ClockLeap(ClockLeap { nodes: nodes(), by_ns: 60 * S, every_ns: S }),
@@ -78,6 +78,13 @@ fn of_each_kind() -> Vec<(Inject, &'static str)> {
         Inject::StaleNames(on()),
         Inject::WrongNames(on()),
         Inject::LateNames(LateNames { nodes: nodes(), by_ns: S / 5 }),
+        Inject::Damage(Damage {
+            nodes: nodes(),
+            file: "data".to_owned(),
+            how: FileDamage::Flip,
+            position: 0.5,
+        }),
+        Inject::Command(Command { nodes: nodes(), run: "compact".to_owned() }),
     ];
     all.into_iter().map(|inject| (inject.clone(), shows_as(&inject))).collect()
 }
@@ -109,7 +116,10 @@ fn shows_as(inject: &Inject) -> &'static str {
         Inject::FullDisk(_) | Inject::DiskError(_) | Inject::FailedSync(_) | Inject::DiskDeath(_) => {
             "disk fails"
         }
-        Inject::BitRot(_) | Inject::MisdirectedWrite(_) | Inject::TornWrite(_) => "wrong bytes",
+        Inject::Command(_) => "compact",
+        Inject::BitRot(_) | Inject::Damage(_) | Inject::MisdirectedWrite(_) | Inject::TornWrite(_) => {
+            "wrong bytes"
+        }
         Inject::ClockStep(_) | Inject::ClockLeap(_) | Inject::BadTimeSource(_) => "wrong wall clock",
         Inject::ClockDrift(_) | Inject::ClockFreeze(_) => "wrong clock",
         Inject::SlowCpu(_) | Inject::StolenCpu(_) => "slow cores",
@@ -135,6 +145,7 @@ async fn probe(process: Process) {
     if process.incarnation > 1 {
         note("starts again");
     }
+    sim::task::spawn(async { note(&sim::fault::next_command().await) });
     // The harness's nodes have 1 GiB.
     let _memory = sim::memory::reserve(100 << 20);
     sim::task::spawn(async {

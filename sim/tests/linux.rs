@@ -377,7 +377,7 @@ fn a_process_that_has_too_much_open_can_open_no_more_until_it_closes_something()
 
 #[test]
 fn stds_clocks_are_the_nodes_own() {
-    let step = ClockStep { nodes: vec!["server-1".to_owned()], by_ns: -3_600 * 1_000_000_000 };
+    let step = ClockStep { nodes: vec!["server-1".to_owned()], by_ns: -3_600 * 1_000_000_000, stays: false };
     let dark = fault(8 * SECOND, 9 * SECOND, Inject::PowerLoss(On { nodes: vec!["server-1".to_owned()] }));
     let read = || async {
         for _ in 0..4 {

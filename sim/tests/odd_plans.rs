@@ -67,6 +67,7 @@ fn machines_that_can_do_nothing_do_nothing() {
         queue_depth: 0,
         capacity_bytes: 0,
         sector_bytes: 0,
+        warm_ns: 0,
     };
     try_out(Plan { disk: nothing, ..usual() });
     let roomy = DiskPlan { sector_bytes: 0, bandwidth_bytes_per_s: 0, queue_depth: 0, ..DiskPlan::default() };

@@ -226,8 +226,11 @@ fn clock_fault() -> impl Strategy<Value = Inject> {
         (-100_000..900_000_i32).prop_map(move |parts| {
             Inject::ClockDrift(ClockDrift { nodes: nodes(), parts_per_million: f64::from(parts) })
         }),
-        (-60 * 1_000_000_000_i64..60 * 1_000_000_000)
-            .prop_map(move |by_ns| Inject::ClockStep(ClockStep { nodes: nodes(), by_ns })),
+        (-60 * 1_000_000_000_i64..60 * 1_000_000_000).prop_map(move |by_ns| Inject::ClockStep(ClockStep {
+            nodes: nodes(),
+            by_ns,
+            stays: false
+        })),
     ]
 }
 

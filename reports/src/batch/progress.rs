@@ -61,6 +61,13 @@ impl Progress {
         }
     }
 
+    /// Starts a batch whose number of runs isn't known.
+    pub(crate) fn begin_open(&self) {
+        let mut state = self.lock();
+        state.counts = Counts { runs: u64::MAX, distinct: Some(0), ..Counts::default() };
+        state.bar = (!state.quiet && std::io::stderr().is_terminal()).then(|| bar(state.counts));
+    }
+
     /// Counts a finished run and its number of new violations.
     pub(crate) fn ended(&self) {
         let mut state = self.lock();

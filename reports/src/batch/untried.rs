@@ -2,7 +2,7 @@
 
 use crate::batch::exercised;
 use scenarios::fuzz::Summary;
-use scenarios::kinds::KINDS;
+use scenarios::kinds;
 use sim::stack::Stack;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ pub(crate) fn tables(stack: &dyn Stack, summary: &Summary) -> Vec<Table> {
     let own = stack.roles().iter().filter(|_| is_own).map(|role| role.name);
     let roles: BTreeSet<&str> = hit.chain(own).filter(|role| *role != sim::plan::CLIENT_ROLE).collect();
     let mut faults = Table::new("pairs of a fault and a tier", Some(roles.len()));
-    for (kind, role) in KINDS.iter().flat_map(|kind| roles.iter().map(move |role| (kind.word, *role))) {
+    for (kind, role) in kinds::open().flat_map(|kind| roles.iter().map(move |role| (kind.word, *role))) {
         faults.add(kind, role, hits.get(kind).is_some_and(|roles| roles.contains_key(role)));
     }
     let mut tables = vec![faults];

@@ -85,6 +85,7 @@ Examples:
 Examples:
   hogwash fuzz scenarios/
   hogwash fuzz swarm/partitions --seeds 200
+  hogwash fuzz my-server.toml --sweep --time-limit 2min
   hogwash fuzz scenarios/ --seeds 100 --shard 1/4 --time-limit 10min --junit junit.xml
   hogwash fuzz --seed-from-commit $(git rev-parse HEAD)
 

@@ -5,6 +5,7 @@ use crate::batch::exercised;
 use crate::batch::progress::Progress;
 use crate::batch::remote;
 use crate::batch::selection::{self, Selection};
+use crate::batch::swept;
 use crate::cli::FuzzArgs;
 use crate::exit::Exit;
 use crate::forms::batch::{self, Failure};
@@ -18,6 +19,7 @@ use crate::run::reproduce::{self, Started};
 use crate::run::words::brief;
 use anyhow::Result;
 use scenarios::expectation::Judgement;
+use scenarios::fuzz::sweep::{self, Swept};
 use scenarios::fuzz::{self, Batch, Distinct, Event, Events, Results, Run, RunResult, Summary, Target};
 use scenarios::sandbox::Budget;
 use scenarios::store::{Broken, Store};
@@ -44,22 +46,15 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
             "warning: `--guide` is deprecated and has no effect: guided search found no more bugs than plain search"
         );
     }
-    let seed_of_commit = arguments.seed_from_commit.as_deref().map(fuzz::seed_of_commit);
-    let started = Started {
-        files: selection.files.clone(),
-        set: crate::cli::runs::overrides(&arguments.set, arguments.errors_for),
-        seed_of_commit: seed_of_commit.transpose().map_err(anyhow::Error::msg)?,
-        commit: reproduce::commit().map(str::to_owned),
-        open: selection.scenarios.iter().flat_map(|one| &one.faults).any(|fault| fault.harm.kind().is_none()),
-        unreadable: selection.unreadable.clone(),
-        arguments: std::env::args().skip(1).collect(),
-    };
+    let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
     if let Some(url) = &arguments.publish {
         remote::fetch(url, &program.common.store)?;
     }
     let name = batch.name(program.stack.as_ref());
-    started.keep(&program.store(), &name);
+    if !arguments.sweep {
+        started.keep(&program.store(), &name);
+    }
     let stop = interrupt::flag("current runs will be finished")?;
     let lines = Lines {
         program,
@@ -68,16 +63,25 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         troubles: Mutex::default(),
         broken: Mutex::default(),
     };
-    let summary = fuzz::fuzz(&batch, &program.stack, &lines, &stop);
+    let ended = if arguments.sweep {
+        lines.progress.begin_open();
+        sweep::sweep(&batch, &program.stack, &lines, &stop)
+    } else {
+        fuzz::fuzz(&batch, &program.stack, &lines, &stop).map(|summary| (summary, Vec::new()))
+    };
     lines.progress.finish();
-    let mut summary = summary?;
+    let (mut summary, sweeps) = ended?;
     let failed_fast = lines.enough.is_some_and(|(_, failed)| failed.into_inner());
     summary.interrupted &= !failed_fast;
-    if failed_fast {
+    if failed_fast && !arguments.sweep {
         // The next one tries the mended system from the beginning.
         fuzz::close(&program.store(), &name);
     }
-    let left = batch.runs().saturating_sub(summary.runs);
+    let left = if arguments.sweep {
+        sweeps.iter().map(Swept::untried).sum()
+    } else {
+        batch.runs().saturating_sub(summary.runs)
+    };
     let how = Finish {
         stores: &[program.store()],
         name: Some(&name),
@@ -86,6 +90,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         left,
         failed_fast,
         all_marks: arguments.require_coverage,
+        sweeps: &sweeps,
     };
     let finished = finish(program, &summary, &how)?;
     if let Some(url) = &arguments.publish {
@@ -95,6 +100,19 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     Ok(match exit(program, &summary, &how, &finished) {
         Exit::Success if arguments.strict && finished.is_weak => Exit::Undecided,
         exit => exit,
+    })
+}
+
+fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
+    let seed_of_commit = arguments.seed_from_commit.as_deref().map(fuzz::seed_of_commit);
+    Ok(Started {
+        files: selection.files.clone(),
+        set: crate::cli::runs::overrides(&arguments.set, arguments.errors_for),
+        seed_of_commit: seed_of_commit.transpose().map_err(anyhow::Error::msg)?,
+        commit: reproduce::commit().map(str::to_owned),
+        open: selection.scenarios.iter().flat_map(|one| &one.faults).any(|fault| fault.harm.kind().is_none()),
+        unreadable: selection.unreadable.clone(),
+        arguments: std::env::args().skip(1).collect(),
     })
 }
 
@@ -169,17 +187,6 @@ impl Lines<'_> {
     }
 }
 
-/// Whether the run counts as failed.
-fn has_failed(result: &RunResult) -> bool {
-    match result {
-        RunResult::Ended(summary) => {
-            summary.shows_nothing().is_some()
-                || summary.judgements.values().any(|one| *one == Judgement::Unexpected)
-        }
-        _ => true,
-    }
-}
-
 impl Events for Lines<'_> {
     fn event(&self, event: &Event<'_>) {
         match event {
@@ -187,7 +194,7 @@ impl Events for Lines<'_> {
             Event::Ended { run, result } => {
                 self.progress.ended();
                 self.note(result);
-                if let Some((stop, failed)) = self.enough.as_ref().filter(|_| has_failed(result)) {
+                if let Some((stop, failed)) = self.enough.as_ref().filter(|_| result.has_failed()) {
                     failed.store(true, Ordering::Relaxed);
                     stop.store(true, Ordering::Relaxed);
                 }
@@ -220,6 +227,9 @@ fn ended(run: &Run, result: &RunResult) -> Value {
         "seed": run.seed, "seed-text": run.seed.to_string()});
     if run.guided {
         line["guided"] = json!(true);
+    }
+    if let Some(strike) = &run.strike {
+        line["strike"] = json!(strike);
     }
     if let RunResult::Ended(summary) = result {
         line["digest"] = json!(summary.digest);
@@ -257,6 +267,8 @@ pub(super) struct Finish<'a> {
     pub(super) failed_fast: bool,
     /// Whether every coverage mark must be reached.
     pub(super) all_marks: bool,
+    /// What it covered, if the batch is a sweep.
+    pub(super) sweeps: &'a [Swept],
 }
 
 /// What a report found out.
@@ -279,7 +291,12 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
             added = report.add(run, result);
         }
     };
-    let results = fuzz::results(how.stores, how.name, &mut add);
+    // A sweep has no journal.
+    let results = if how.sweeps.is_empty() {
+        fuzz::results(how.stores, how.name, &mut add)
+    } else {
+        Ok(Results::default())
+    };
     summary.unwritten.iter().for_each(|(run, result)| add(run, result));
     // Without its journal, a batch still has what it kept in memory.
     let mut results = match results {
@@ -309,7 +326,7 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     let is_idle =
         [&results.idle, &results.without_effect, &summary.untested].iter().any(|list| !list.is_empty());
     let unwritten = written.is_err() || summarized.is_err();
-    Ok(Finished { is_weak: is_idle || how.left > 0 || summary.undecided > 0, unwritten })
+    Ok(Finished { is_weak: is_idle || how.left > 0 || summary.timed_out || summary.undecided > 0, unwritten })
 }
 
 /// A failure with its command and page.
@@ -328,9 +345,12 @@ fn failure(program: &Program, one: &fuzz::Failure, started: &Started, with_page:
         file: github::file(&one.first.scenario, file.as_deref()),
         laws: one.laws().map(str::to_owned).collect(),
         message: one.broken.first().map_or(trouble, |(root, _)| root.message.clone()),
-        cause: run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),
+        cause: match &one.first.strike {
+            Some(strike) => strike.faults.clone(),
+            None => run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),
+        },
+        first: one.first.clone(),
         runs: one.runs,
-        seed: one.first.seed,
         outage: None,
         seeds: one.seeds.iter().copied().collect(),
         reproduce: started.command(&program.call(), &one.first, plan),
@@ -396,6 +416,7 @@ fn finished(
         "never-fired": exercised::never_fired(program, summary), "never-happened": results.idle,
         "without-effect": results.without_effect, "untested": summary.untested,
         "nothing-served": summary.nothing_served, "undecided": summary.undecided,
+        "without-fault": summary.without_fault, "sweeps": how.sweeps,
         "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
         "wall-ns": summary.wall_ns, "guided": summary.guided, "situations": summary.situations,
         "timed-out": summary.timed_out, "not-tried": how.left, "lost": summary.lost, "interrupted": summary.interrupted})
@@ -426,6 +447,7 @@ fn show(
             println!("{}: {what}: {}", of_scenario[0].0, listed(&names));
         }
     }
+    how.sweeps.iter().flat_map(swept::lines).for_each(|line| println!("{line}"));
     show_expected(summary, program.common.verbose > 0);
     report.lines().iter().for_each(|line| println!("{line}"));
     println!("{}", report.outcome());
@@ -434,7 +456,12 @@ fn show(
         println!("stopped at the first failure: {left} not tried");
     } else if how.left > 0 && (summary.interrupted || summary.timed_out) {
         let why = if summary.interrupted { "interrupted" } else { "time limit reached" };
-        println!("{why}: {left} not tried; the same command continues");
+        let more = if how.sweeps.is_empty() {
+            "the same command continues"
+        } else {
+            "another `--base` begins elsewhere"
+        };
+        println!("{why}: {left} not tried; {more}");
     }
     if summary.lost > 0 {
         let (folder, lost) = (program.common.store.display(), counted(summary.lost, "result"));

@@ -42,6 +42,7 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         left: merged.missing,
         failed_fast: false,
         all_marks: arguments.require_coverage,
+        sweeps: &[],
     };
     let finished = fuzz::finish(program, &merged.summary, &how)?;
     let exit = fuzz::exit(program, &merged.summary, &how, &finished);

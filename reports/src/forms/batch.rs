@@ -40,8 +40,8 @@ pub(crate) struct Failure {
     pub(crate) cause: Vec<String>,
     /// Number of runs.
     pub(crate) runs: u64,
-    /// The seed of the first.
-    pub(crate) seed: u64,
+    /// The first.
+    pub(crate) first: Run,
     /// The smallest of their seeds.
     pub(crate) seeds: Vec<u64>,
     /// The longest outage in the first one.
@@ -88,7 +88,7 @@ pub(crate) struct Batch<'a> {
     pub(crate) longest: Option<(Outage, Run)>,
     started: &'a Started,
     call: String,
-    /// How often each name of a guided run was given. Several can have one seed.
+    /// How often each name of a guided run or a strike was given. Several can have one seed.
     guided: BTreeMap<String, u64>,
     suites: BTreeMap<String, Suite>,
     /// The JUnit file, if wanted, and what waits for it.
@@ -152,6 +152,9 @@ impl<'a> Batch<'a> {
                     (true, true) => match (summary.shows_nothing(), summary.undecided().next()) {
                         (Some(why), _) => Outcome::Error(again(&format!("nothing served: {why}"))),
                         (None, Some(law)) => Outcome::Skipped(format!("{law} is undecided")),
+                        (None, None) if run.strike.as_ref().is_some_and(|strike| strike.missed) => {
+                            Outcome::Skipped("its fault never happened".to_owned())
+                        }
                         (None, None) => Outcome::Passed,
                     },
                 }
@@ -166,7 +169,7 @@ impl<'a> Batch<'a> {
     }
 
     fn note_outage(&mut self, run: &Run, outage: Outage) {
-        let is_first = |one: &&mut Failure| one.seed == run.seed && one.target == target(run);
+        let is_first = |one: &&mut Failure| one.first == *run;
         self.failures.iter_mut().filter(is_first).for_each(|one| one.outage = Some(outage));
         // Runs end in any order, so the seed decides between equal ones.
         let rank = |outage: &Outage, run: &Run| (outage.length_ns(), std::cmp::Reverse(run.seed));
@@ -215,10 +218,11 @@ impl<'a> Batch<'a> {
             Some(base) => format!("seed commit+{}", run.seed.wrapping_sub(base)),
             None => format!("seed {}", run.seed),
         };
-        if !run.guided {
-            return format!("{target}, {seed}");
-        }
-        let name = format!("{target}, {seed}, guided");
+        let name = match &run.strike {
+            Some(strike) => format!("{target}, {seed}: {}", strike.faults.join("; ")),
+            None if run.guided => format!("{target}, {seed}, guided"),
+            None => return format!("{target}, {seed}"),
+        };
         let times = self.guided.entry(name.clone()).or_default();
         *times += 1;
         if *times == 1 { name } else { format!("{name} {times}") }
@@ -285,11 +289,12 @@ impl<'a> Batch<'a> {
 
     /// Number of affected seeds, and of all.
     fn seeds(&self, one: &Failure) -> String {
+        let unit = if one.first.strike.is_some() { "run" } else { "seed" };
         match self.suites.get(&one.target) {
             Some(suite) if suite.runs > 0 => {
-                format!("{} of {}", one.runs, counted(suite.runs - suite.untried, "seed"))
+                format!("{} of {}", one.runs, counted(suite.runs - suite.untried, unit))
             }
-            _ => counted(one.runs, "seed"),
+            _ => counted(one.runs, unit),
         }
     }
 
@@ -382,10 +387,19 @@ fn class(target: &str) -> String {
 /// Number of runs by result.
 fn outcome(summary: &Summary) -> String {
     let Summary {
-        runs, violated, expected, cut_off, bugs, not_deterministic, nothing_served, undecided, ..
+        runs,
+        violated,
+        expected,
+        cut_off,
+        bugs,
+        not_deterministic,
+        nothing_served,
+        undecided,
+        without_fault,
+        ..
     } = summary;
     let failed = violated + cut_off + bugs + not_deterministic + nothing_served;
-    let passed = runs.saturating_sub(failed + undecided);
+    let passed = runs.saturating_sub(failed + undecided + without_fault);
     let mut text = format!("{}: {failed} failed, {passed} passed", counted(*runs, "run"));
     if *expected > 0 {
         let _ = write!(text, " ({expected} broken as expected)");
@@ -396,6 +410,7 @@ fn outcome(summary: &Summary) -> String {
     }
     for (count, what) in [
         (undecided, "undecided"),
+        (without_fault, "without their fault"),
         (nothing_served, "served nobody"),
         (cut_off, "stopped early"),
         (bugs, "hit a bug in hogwash"),

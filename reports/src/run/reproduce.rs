@@ -99,10 +99,11 @@ impl Started {
         if is_file(&run.scenario) {
             return format!("{call} replay {}", operand(&run.scenario));
         }
-        if run.guided {
+        if run.guided || run.strike.is_some() {
             // Its seed doesn't give its plan.
-            let plan = plan.map(Path::new).filter(|plan| plan.is_file()).and_then(Path::parent);
-            let folder = plan.map(|folder| format!("replay {}", quoted(&folder.display().to_string())));
+            let stored = plan.map(Path::new).filter(|plan| plan.is_file()).and_then(Path::parent);
+            let plan = stored.or_else(|| run.strike.as_ref()?.plan.as_deref().map(Path::new));
+            let folder = plan.map(|path| format!("replay {}", operand(&path.display().to_string())));
             let words: Vec<String> = self.arguments.iter().map(|word| quoted(word)).collect();
             return format!("{call} {}", folder.unwrap_or_else(|| words.join(" ")));
         }

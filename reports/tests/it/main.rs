@@ -54,6 +54,8 @@ mod shipped;
 mod skip;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod survive;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod sweeps;
 mod templates;
 mod verdicts;
 mod watching;

@@ -11,7 +11,8 @@ use std::collections::BTreeSet;
 const SMALL: &str = include_str!("../files/review.toml");
 
 /// Harmless faults, with fields that make them so weak.
-const HARMLESS: [(&str, &str); 26] = [
+const HARMLESS: [(&str, &str); 27] = [
+    ("command", "run = \"true\""),
     ("mains-loss", "battery = \"1h\""),
     ("restart", ""),
     ("flap", "down = \"1ms\", up = \"5s\""),
@@ -40,7 +41,8 @@ const HARMLESS: [(&str, &str); 26] = [
     ("late-names", "by = \"1s\""),
 ];
 /// Faults during which a node serves nobody.
-const FATAL: [(&str, &str); 12] = [
+const FATAL: [(&str, &str); 13] = [
+    ("damage", "file = \"*\", how = \"flip\""),
     ("power-loss", ""),
     ("mains-loss", "battery = \"0s\", generator-fails = 1"),
     ("crash", ""),

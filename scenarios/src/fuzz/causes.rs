@@ -302,7 +302,13 @@ mod tests {
     }
 
     fn entry(batch_index: u64, scenario: &str, result: RunResult) -> Entry {
-        let run = Run { scenario: scenario.to_owned(), variant: None, seed: batch_index, guided: false };
+        let run = Run {
+            scenario: scenario.to_owned(),
+            variant: None,
+            seed: batch_index,
+            guided: false,
+            strike: None,
+        };
         Entry { batch_index, run, result, stored: None, faults: Default::default() }
     }
 

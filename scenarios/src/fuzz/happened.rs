@@ -24,6 +24,11 @@ impl Faults {
     pub(super) fn is_empty(&self) -> bool {
         self.happened.is_empty() && self.idle.is_empty()
     }
+
+    /// Whether the run had faults, and none of them happened.
+    pub(super) fn none_happened(&self) -> bool {
+        self.happened.is_empty() && !self.idle.is_empty()
+    }
 }
 
 /// Notes the faults that hit something, and whether each had an effect.

@@ -74,7 +74,7 @@ impl Header {
                     None => (target.as_str(), None),
                 };
                 let seed = self.base.wrapping_add(round);
-                Some(Run { scenario: scenario.to_owned(), variant, seed, guided: false })
+                Some(Run { scenario: scenario.to_owned(), variant, seed, guided: false, strike: None })
             }
         }
     }
@@ -305,10 +305,6 @@ pub(super) fn header(batch: &Batch, stack: &dyn Stack) -> Header {
         shard: *shard,
         runs: batch.runs(),
         runs_of_all: batch.runs_of_all(),
-        regressions: batch.regressions.iter().map(regression).collect(),
+        regressions: batch.regressions.iter().map(|(name, plan)| Run::of(name, plan)).collect(),
     }
-}
-
-fn regression((name, plan): &(String, sim::plan::Plan)) -> Run {
-    Run { scenario: name.clone(), variant: plan.variant.clone(), seed: plan.seed, guided: false }
 }

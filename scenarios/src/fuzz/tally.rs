@@ -50,6 +50,8 @@ pub struct Summary {
     pub nothing_served: u64,
     /// Other runs without a violation in which a law is undecided.
     pub undecided: u64,
+    /// Other runs without a violation whose faults never happened, and which so haven't passed.
+    pub without_fault: u64,
     /// Laws that a scenario asks for and that none of its runs exercised: scenario with variant, and law.
     pub untested: Vec<(String, String)>,
     /// Runs that exceeded their budget.
@@ -161,14 +163,15 @@ impl Tally {
 
     /// Adds a run.
     pub(super) fn add(&mut self, entry: &Entry) {
-        let Entry { batch_index, run, result, stored, .. } = entry;
+        let Entry { batch_index, run, result, stored, faults } = entry;
         let (batch_index, stored) = (*batch_index, stored.as_ref());
         let summary = &mut self.summary;
         summary.runs += 1;
         summary.guided += u64::from(run.guided);
         let trouble = match result {
             RunResult::Ended(run_summary) => {
-                self.add_counts(run, run_summary);
+                let is_missed = run.strike.as_ref().map_or(faults.none_happened(), |strike| strike.missed);
+                self.add_counts(run, run_summary, is_missed);
                 self.add_violations(batch_index, run, run_summary, stored);
                 run_summary.shows_nothing().map(|why| format!("nothing served\n{why}"))
             }
@@ -200,7 +203,7 @@ impl Tally {
         }
     }
 
-    fn add_counts(&mut self, run: &Run, run_summary: &RunSummary) {
+    fn add_counts(&mut self, run: &Run, run_summary: &RunSummary, is_missed: bool) {
         let summary = &mut self.summary;
         summary.sim_ns = summary.sim_ns.saturating_add(run_summary.sim_ns);
         summary.events += run_summary.events;
@@ -228,7 +231,9 @@ impl Tally {
             u64::from(!unexpected && nothing.is_none() && run_summary.judgements.iter().all(held));
         summary.nothing_served += u64::from(nothing.is_some());
         let is_quiet = nothing.is_none() && run_summary.violations.is_empty();
-        summary.undecided += u64::from(is_quiet && run_summary.undecided().next().is_some());
+        let is_undecided = run_summary.undecided().next().is_some();
+        summary.undecided += u64::from(is_quiet && is_undecided);
+        summary.without_fault += u64::from(is_quiet && !is_undecided && is_missed);
         if nothing.is_none() {
             let untested = self.untested.entry(target(run)).or_insert_with(|| run_summary.untested.clone());
             untested.retain(|law| run_summary.untested.contains(law));

@@ -45,9 +45,9 @@ struct Task {
 }
 
 /// A run's result and its faults.
-struct Made {
-    result: RunResult,
-    faults: Faults,
+pub(super) struct Made {
+    pub(super) result: RunResult,
+    pub(super) faults: Faults,
 }
 
 impl From<RunResult> for Made {
@@ -64,13 +64,24 @@ enum Unkept {
     Trouble(String),
 }
 
-impl Work<'_> {
+impl<'a> Work<'a> {
+    pub(super) fn new(
+        batch: &'a Batch,
+        stack: &'a Arc<dyn Stack>,
+        events: &'a dyn Events,
+        done: Done,
+        state: (Tally, Journal),
+    ) -> Self {
+        let (next, ended, lost) = Default::default();
+        Self { batch, stack, events, done, next, ended, lost, state: Mutex::new(state) }
+    }
+
     /// Makes runs until none are left or time is up.
     pub(super) fn take_jobs(&self, begun: Instant, stop: &AtomicBool) {
         while let Some(Task { batch_index, run, plan }) = self.take(begun, stop) {
             match self.run(&plan) {
                 Ok(Made { result, faults }) => {
-                    self.ended(&plan, Entry { batch_index, run, result, stored: None, faults });
+                    self.ended(&plan, &mut Entry { batch_index, run, result, stored: None, faults });
                 }
                 Err(error) => self.lose(&run, &error),
             }
@@ -90,25 +101,25 @@ impl Work<'_> {
     }
 
     fn task(&self, batch_index: u64, job: &Job<'_>) -> Task {
-        let (scenario, variant, plan) = match job {
-            Job::Regression(name, plan) => ((*name).to_owned(), plan.variant.clone(), (*plan).clone()),
+        let (name, plan) = match job {
+            Job::Regression(name, plan) => (*name, (*plan).clone()),
             Job::Seed(index, seed) => {
                 let (stack, overrides) = (self.stack.as_ref(), &self.batch.overrides);
                 let Target { scenario, variant } = &self.batch.targets[*index];
                 let plan = planner::plan(scenario, stack, variant.as_deref(), *seed, overrides);
                 let plan = plan.expect("a plan of it was drawn before the batch began");
-                (scenario.name.clone(), variant.clone(), plan)
+                (scenario.name.as_str(), plan)
             }
         };
-        Task { batch_index, run: Run { scenario, variant, seed: plan.seed, guided: false }, plan }
+        Task { batch_index, run: Run::of(name, &plan), plan }
     }
 
-    fn lose(&self, run: &Run, error: &ScenarioError) {
+    pub(super) fn lose(&self, run: &Run, error: &ScenarioError) {
         self.lost.fetch_add(1, Ordering::Relaxed);
         self.events.event(&Event::Trouble { run, message: error.to_string() });
     }
 
-    fn run(&self, plan: &Plan) -> Result<Made, ScenarioError> {
+    pub(super) fn run(&self, plan: &Plan) -> Result<Made, ScenarioError> {
         let twice = self.batch.twice;
         let sandbox = Sandbox { budget: self.batch.budget, trace: twice, ..Sandbox::default() };
         let faults = FaultsObserver::default();
@@ -153,8 +164,9 @@ impl Work<'_> {
         })
     }
 
-    fn ended(&self, plan: &Plan, mut entry: Entry) {
-        let Entry { batch_index, run, result, stored, .. } = &mut entry;
+    /// Counts and reports a run, and stores it if it shows something new.
+    pub(super) fn ended(&self, plan: &Plan, entry: &mut Entry) {
+        let Entry { batch_index, run, result, stored, .. } = &mut *entry;
         let mut new = lock(&self.state).0.claim(*batch_index, run, result);
         if let (false, RunResult::Ended(summary)) = (new.is_empty(), &*result) {
             match self.keep(plan, &summary.digest) {
@@ -174,10 +186,10 @@ impl Work<'_> {
             self.events.event(&Event::New { run, broken, stored: stored.as_ref() });
         }
         let mut state = lock(&self.state);
-        state.0.add(&entry);
+        state.0.add(entry);
         without_evidence(&mut entry.result, new.is_empty());
-        if let Err(error) = state.1.add(&entry) {
-            state.0.keep_unwritten(&entry);
+        if let Err(error) = state.1.add(entry) {
+            state.0.keep_unwritten(entry);
             drop(state);
             self.lose(&entry.run, &error);
         }
@@ -199,7 +211,7 @@ impl Work<'_> {
     }
 }
 
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
     shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

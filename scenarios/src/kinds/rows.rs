@@ -68,6 +68,7 @@ const fn field(field: &fault::Field) -> Field {
         fault::Range::SignedDuration(..) => FieldKind::SignedDuration,
         fault::Range::Number(least, most) => FieldKind::Number(least, most),
         fault::Range::Flag(_) => FieldKind::Flag,
+        fault::Range::Text(text) => FieldKind::Text(text),
     };
     let default = match field.default {
         Some(default) => Some(value(default)),
@@ -85,5 +86,6 @@ const fn value(range: fault::Range) -> FieldValue {
         fault::Range::SignedDuration(least, most) => FieldValue::SignedDuration(Between { least, most }),
         fault::Range::Number(least, most) => FieldValue::Number(Between { least, most }),
         fault::Range::Flag(flag) => FieldValue::Flag(flag),
+        fault::Range::Text(_) => FieldValue::Text,
     }
 }

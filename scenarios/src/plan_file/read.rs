@@ -2,7 +2,7 @@
 
 use crate::diagnostics::{Diagnostic, Diagnostics};
 use crate::error::ScenarioError;
-use crate::kinds::{self, Hits};
+use crate::kinds::{self, FieldValue, Hits};
 use crate::planner::inject_of;
 use crate::scenario::{
     CLIENTS_MAX, CORES_MAX, DRIFT_MAX, MEMORY_MAX_BYTES, NODES_MAX, RATE_MAX_PER_S, arrivals, byte_scale,
@@ -13,7 +13,7 @@ use crate::target::{check_planned, check_role};
 use crate::value::{self, DURATION_MAX_NS, Wrong};
 use serde::Deserialize as _;
 use sim::duration_text;
-use sim::fault::{After, Cause, Fault, Inject, Trigger, WHERE_IT_HAPPENED};
+use sim::fault::{After, Cause, Fault, FilePattern, Inject, Trigger, WHERE_IT_HAPPENED};
 use sim::plan::{CLIENT_ROLE, NodePlan, PLAN_VERSION, Plan, Workload};
 use sim::stack::{Stack, program_roles};
 use std::collections::{BTreeMap, BTreeSet};
@@ -363,6 +363,11 @@ fn after(value: &DeValue<'_>, nodes: &[NodePlan]) -> Result<After, Wrong> {
             Cause::Call(call) if !sim::fault::CALLS.iter().any(|(name, _)| *name == call.name) => {
                 return Err(Wrong::expected("a kind of system call, such as `fsync`"));
             }
+            Cause::Call(call)
+                if call.file.as_deref().is_some_and(|file| FilePattern::new(file).is_none()) =>
+            {
+                return Err(Wrong::expected("a path in `file`, or a pattern such as `/data/*.log`"));
+            }
             Cause::Load(_) | Cause::Sequence(_) if is_sequence => {
                 return Err(Wrong::expected("two single events, without `load`"));
             }
@@ -403,8 +408,14 @@ fn inject(section: &Section<'_>, nodes: &Nodes<'_>) -> Option<Inject> {
         }
     }
     for field in kind.fields {
-        let read = table.need(field.name, field.example, |value| field.kind.read_fixed(value));
-        fields.extend(read.map(|read| (field.name.to_owned(), read.into_inner().to_toml())));
+        // A flag that is off may be left out.
+        let read = match field.default {
+            Some(FieldValue::Flag(false)) if table.raw(field.name).is_none() => Some(false.into()),
+            _ => table
+                .need(field.name, field.example, |value| field.kind.read_fixed(value))
+                .map(Spanned::into_inner),
+        };
+        fields.extend(read.map(|read| (field.name.to_owned(), read)));
     }
     table.finish();
     let complete = fields.len() == sides.len() + kind.fields.len();

@@ -7,7 +7,9 @@ use crate::scenario::{ANY, FaultSpec, Harm, Injection, Targets, When};
 use crate::stratified;
 use crate::target::Target;
 use crate::value::Between;
-use sim::fault::{CALLS, CALLS_OF_FILES, Call, Cause, Sequence, Trigger, WHERE_IT_HAPPENED};
+use sim::fault::{
+    CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call, Cause, Sequence, Trigger, WHERE_IT_HAPPENED,
+};
 use sim::rng::Stream;
 use std::collections::BTreeSet;
 
@@ -121,13 +123,16 @@ fn moments(event: &Cause, from: &Draw<'_>) -> Vec<Cause> {
                 (false, Some(role)) => (&CALLS[..], vec![Some(role.clone())]),
                 (false, None) => (&CALLS[..], roles(from).into_iter().map(Some).collect()),
             };
+            // Only calls of files have a file.
+            let is_possible = |name: &str| call.file.is_none() || !CALLS_OF_CONNECTIONS.contains(&name);
+            let calls = calls.iter().filter(|(name, _)| is_possible(name));
             let ends = if call.returned { &[true][..] } else { &[false, true] };
             let mut moments = Vec::new();
-            for ((name, _), role) in calls.iter().flat_map(|call| roles.iter().map(move |role| (call, role)))
-            {
+            for ((name, _), role) in calls.flat_map(|call| roles.iter().map(move |role| (call, role))) {
                 let call = |returned: &bool| Call {
                     name: (*name).to_owned(),
                     role: role.clone(),
+                    file: call.file.clone(),
                     returned: *returned,
                 };
                 moments.extend(ends.iter().map(call).map(Cause::Call));

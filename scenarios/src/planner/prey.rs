@@ -126,7 +126,7 @@ impl Prey {
 
     /// `kinds`; if they are all, and the system is one of programs, only those that can matter in it.
     pub(super) fn that_matter(&self, kinds: &[&'static Kind]) -> Vec<&'static Kind> {
-        let is_chosen = kinds.len() < kinds::KINDS.len() || self.is_empty();
+        let is_chosen = kinds.len() < kinds::open().count() || self.is_empty();
         let can_matter = |kind: &&'static Kind| match (kind.group, kind.word) {
             (Group::Names, _) => self.has_names,
             (_, "memory-pressure") => self.has_memory_limit,

@@ -2,9 +2,9 @@
 
 use super::{Key, OWN_NAME, Shape};
 use crate::expectation::{Expectation, OTHERS};
-use crate::kinds::{Field, FieldKind, FieldValue, Group, Hits, KINDS, Kind};
+use crate::kinds::{self, Field, FieldKind, FieldValue, Group, Hits, KINDS, Kind, Text};
 use crate::scenario::{
-    BYTE_SCALE_MAX, CLIENTS_MAX, CORES_MAX, DRIFT_MAX, MEMORY_MAX_BYTES, NODES_MAX, RATE_MAX_PER_S,
+    BYTE_SCALE_MAX, CLIENTS_MAX, CORES_MAX, DRIFT_MAX, MEMORY_MAX_BYTES, NODES_MAX, Part, RATE_MAX_PER_S,
     TIMES_MAX, bounds,
 };
 use crate::setting::{self, ANY};
@@ -142,6 +142,7 @@ fn disk() -> Key {
             "sector-bytes",
             "unit in which a power loss keeps or loses unsynced writes; the smaller, the more memory a run takes",
         ),
+        ("warm", "a warm start: all that is written until this time becomes durable then; `0s`: never"),
     ]);
     key("disk", "properties of healthy disks", keys, "disk = { sync = \"2ms\" }")
 }
@@ -333,8 +334,8 @@ fn of_setting(setting: &Setting) -> Key {
 }
 
 /// The keys of a struct with defaults.
-fn part<T: Default + serde::Serialize>(whys: &[(&str, &str)]) -> Shape {
-    let defaults = toml::Table::try_from(T::default()).expect("a plan's part is a table");
+fn part<T: Part>(whys: &[(&str, &str)]) -> Shape {
+    let defaults = T::defaults();
     let field = |(name, default): (String, toml::Value)| {
         let (least, most) = bounds(&name);
         #[expect(clippy::cast_precision_loss, reason = "small bounds")]
@@ -407,6 +408,7 @@ fn event() -> Vec<Key> {
         ),
         key("call", "a node makes a system call of this kind", Shape::Choice(calls), "call = \"fsync\""),
         cause("role", "with `call`: the role of that node", "role = \"queue\""),
+        cause("file", "with `call`: only calls on these files, by path or pattern", "file = \"*.log\""),
         key(
             "returned",
             "with `call`: at its end, and not before it has any effect",
@@ -441,7 +443,7 @@ fn trigger() -> Vec<Key> {
 }
 
 fn inject() -> Shape {
-    let mut words: Vec<String> = KINDS.iter().map(|kind| kind.word.to_owned()).collect();
+    let mut words: Vec<String> = kinds::open().map(|kind| kind.word.to_owned()).collect();
     words.extend(Group::ALL.map(|group| group.word().to_owned()));
     words.push("any".to_owned());
     let kinds = KINDS.iter().map(|kind| {
@@ -525,10 +527,14 @@ fn field(field: &Field) -> Key {
             written_or("a number, a range such as `0.1..0.5`, or `any`", Shape::Number(least, most))
         }
         FieldKind::Flag => Shape::Either(vec![Shape::Flag, Shape::Choice(vec!["any".to_owned()])]),
+        FieldKind::Text(Text::OneOf(words)) => {
+            Shape::Choice(words.iter().map(|word| (*word).to_owned()).collect())
+        }
+        FieldKind::Text(Text::Command | Text::Files) => Shape::Text,
     };
     let one = key(field.name, field.why, shape, field.example);
     match field.default {
-        None => one.needed(),
+        None | Some(FieldValue::Text) => one.needed(),
         Some(FieldValue::Duration(range)) => one.or(duration_text::format(range.least)),
         Some(FieldValue::SignedDuration(range)) => one.or(format!("{}ns", range.least)),
         Some(FieldValue::Number(range)) => one.or(range.least.to_string()),

@@ -3,10 +3,11 @@
 use super::World;
 use super::faults::{ANY, FaultSpec};
 use crate::diagnostics::{Diagnostic, nearest};
+use crate::kinds::{self, Text};
 use crate::section::{Section, unknown};
 use crate::target::Target;
 use crate::value::{self, Between};
-use sim::fault::{CALLS, Call, Cause, Load, Sequence, Trigger};
+use sim::fault::{CALLS, CALLS_OF_CONNECTIONS, Call, Cause, Load, Sequence, Trigger};
 use sim::history::Fact;
 use sim::stack::Stack;
 use std::collections::BTreeSet;
@@ -31,8 +32,8 @@ pub enum When {
 
 const KEYS: [&str; 9] = ["fault-start", "fault-end", "lead", "exit", "boot", "load", "mark", "fact", "call"];
 /// Keys that go with one kind of event.
-const DETAILS: [(&str, &str); 4] =
-    [("share", "load"), ("lasts", "load"), ("role", "call"), ("returned", "call")];
+const DETAILS: [(&str, &str); 5] =
+    [("share", "load"), ("lasts", "load"), ("role", "call"), ("file", "call"), ("returned", "call")];
 /// Maximum number of the event that counts.
 const NTH_MAX: u64 = 1_000_000_000;
 
@@ -75,6 +76,7 @@ fn event(table: &Section<'_>, stack: &dyn Stack, worlds: &[World]) -> Option<Cau
     let share = table.get("share", value::number(0.0, 1.0));
     let lasts = table.get("lasts", value::duration(0, value::DURATION_MAX_NS));
     let role = table.get("role", value::text);
+    let file = table.get("file", |value| kinds::text(Text::Files, value));
     let returned = table.get("returned", value::flag);
     let [key] = given[..] else {
         let label = format!("this names {}", given.len());
@@ -105,6 +107,7 @@ fn event(table: &Section<'_>, stack: &dyn Stack, worlds: &[World]) -> Option<Cau
         "call" => Cause::Call(Call {
             name: text,
             role: role.map(Spanned::into_inner),
+            file: file.map(Spanned::into_inner),
             returned: returned.is_some_and(Spanned::into_inner),
         }),
         _ => Cause::Load(Load {
@@ -148,6 +151,9 @@ fn check(table: &Section<'_>, name: &Spanned<String>, event: &Cause, stack: &dyn
         Cause::Call(call) if call.name != ANY && !CALLS.iter().any(|(known, _)| *known == call.name) => {
             let calls = CALLS.iter().map(|(known, _)| *known).chain([ANY]);
             table.log.push(unknown(span, "call", &call.name, "hogwash", calls));
+        }
+        Cause::Call(call) if call.file.is_some() && CALLS_OF_CONNECTIONS.contains(&call.name.as_str()) => {
+            table.log.push(Diagnostic::new(span, "this call has no `file`", "it is about a connection"));
         }
         Cause::Mark(mark) if mark == ANY && marks.iter().all(|mark| stack.client_marks().contains(mark)) => {
             let label = format!("the stack `{}` lists none", stack.name());

@@ -3,7 +3,7 @@
 use super::World;
 use super::cause::{self, When};
 use crate::diagnostics::Diagnostic;
-use crate::kinds::{self, FieldValue, Group, Hits, KINDS, Kind};
+use crate::kinds::{self, FieldKind, FieldValue, Group, Hits, Kind};
 use crate::section::{Section, unknown};
 use crate::target::Target;
 use crate::value::{self, Between, Wrong};
@@ -68,6 +68,8 @@ pub struct Injection {
     pub targets: Targets,
     /// All its fields.
     pub fields: Vec<(&'static str, FieldValue)>,
+    /// The values of its fields of text.
+    pub texts: Vec<(&'static str, String)>,
 }
 
 impl Injection {
@@ -78,7 +80,7 @@ impl Injection {
             Hits::Links => Targets::Between { from: vec![Target::Open], to: vec![Target::OpenPeers] },
         };
         let fields = kind.fields.iter().map(|field| (field.name, field.open)).collect();
-        Self { kind: kind.word, targets, fields }
+        Self { kind: kind.word, targets, fields, texts: Vec::new() }
     }
 
     /// Whether each of its nodes has a fault of its own; for links, each on the first side.
@@ -94,7 +96,7 @@ impl Injection {
             Targets::Between { to, .. } => Targets::Between { from: vec![target], to: to.clone() },
         };
         let fields = self.fields.iter().filter(|(name, _)| *name != EACH).copied().collect();
-        Self { kind: self.kind, targets, fields }
+        Self { kind: self.kind, targets, fields, texts: self.texts.clone() }
     }
 }
 
@@ -307,10 +309,13 @@ fn harm(section: &Section<'_>, worlds: &[World]) -> Option<Harm> {
     let mut wrong = words.is_empty();
     for (span, word) in words {
         let found: Vec<&'static Kind> =
-            KINDS.iter().filter(|kind| [ANY, kind.word, kind.group.word()].contains(&word)).collect();
+            kinds::open().filter(|kind| [ANY, kind.word, kind.group.word()].contains(&word)).collect();
         if found.is_empty() {
             let choices = kinds::words().chain(Group::ALL.map(Group::word)).chain([ANY]);
-            section.log.push(unknown(span, "fault", word, "hogwash", choices));
+            section.log.push(match kinds::find(word) {
+                Some(kind) => not_open(span, kind),
+                None => unknown(span, "fault", word, "hogwash", choices),
+            });
             wrong = true;
         }
         open.extend(
@@ -327,6 +332,13 @@ fn harm(section: &Section<'_>, worlds: &[World]) -> Option<Harm> {
         return None;
     }
     Some(Harm::Open(open))
+}
+
+/// The problem of leaving a kind open that has a field of text.
+fn not_open(span: Range<usize>, kind: &Kind) -> Diagnostic {
+    let fields: Vec<&str> = kind.fields.iter().map(|field| field.example).collect();
+    Diagnostic::new(span, format!("`{}` can't be left open", kind.word), "no seed can choose its fields")
+        .help(format!("write `inject.{} = {{ role = \"db\", {} }}`", kind.word, fields.join(", ")))
 }
 
 pub(super) fn inject(section: &Section<'_>, worlds: &[World]) -> Option<Injection> {
@@ -349,7 +361,10 @@ pub(super) fn inject(section: &Section<'_>, worlds: &[World]) -> Option<Injectio
         return None;
     };
     if is_any(value.get_ref()) {
-        return Some(Injection::open(kind));
+        if !kind.is_open() {
+            section.log.push(not_open(value.span(), kind));
+        }
+        return kind.is_open().then(|| Injection::open(kind));
     }
     let table = inner.table_of(kind.word, value, &format!("`{}`", kind.word))?;
     let targets = targets(&table, kind, worlds);
@@ -357,7 +372,12 @@ pub(super) fn inject(section: &Section<'_>, worlds: &[World]) -> Option<Injectio
     let each = table.get(EACH, value::flag).filter(|each| *each.get_ref());
     table.finish();
     let fields = fields?.into_iter().chain(each.map(|_| (EACH, FieldValue::Flag(true))));
-    Some(Injection { kind: kind.word, targets: targets?, fields: fields.collect() })
+    let text = |field: &kinds::Field| match field.kind {
+        FieldKind::Text(_) => Some((field.name, table.raw(field.name)?.get_ref().as_str()?.to_owned())),
+        _ => None,
+    };
+    let texts = kind.fields.iter().filter_map(text).collect();
+    Some(Injection { kind: kind.word, targets: targets?, fields: fields.collect(), texts })
 }
 
 fn targets(table: &Section<'_>, kind: &Kind, worlds: &[World]) -> Option<Targets> {
@@ -405,7 +425,8 @@ fn fields(table: &Section<'_>, kind: &Kind) -> Option<Vec<(&'static str, FieldVa
             Some(default) if table.raw(field.name).is_none() => Some(*default),
             _ => {
                 let read = |value: &DeValue<'_>| {
-                    if is_any(value) { Ok(field.open) } else { field.kind.read(value) }
+                    let is_open = is_any(value) && field.open != FieldValue::Text;
+                    if is_open { Ok(field.open) } else { field.kind.read(value) }
                 };
                 table.need(field.name, field.example, read).map(Spanned::into_inner)
             }

@@ -5,7 +5,31 @@ use crate::diagnostics::Diagnostic;
 use crate::section::Section;
 use crate::value::{self, Wrong};
 use serde::{Serialize, de::DeserializeOwned};
+use sim::plan::{DiskPlan, NetworkPlan};
 use toml::de::DeValue;
+
+/// A part of a plan that a table can change.
+pub(crate) trait Part: Default + Serialize + DeserializeOwned {
+    /// All its keys with their defaults.
+    fn defaults() -> toml::Table {
+        written(Self::default())
+    }
+}
+
+impl Part for NetworkPlan {}
+
+impl Part for DiskPlan {
+    /// Plans have `warm` only if it is set.
+    fn defaults() -> toml::Table {
+        let mut defaults = written(Self::default());
+        defaults.insert("warm".to_owned(), "0s".into());
+        defaults
+    }
+}
+
+fn written(part: impl Serialize) -> toml::Table {
+    toml::Table::try_from(part).expect("a plan's part is a table")
+}
 
 /// The least and the greatest value of the number called `key`.
 pub(crate) fn bounds(key: &str) -> (u64, u64) {
@@ -21,11 +45,8 @@ pub(crate) fn bounds(key: &str) -> (u64, u64) {
 
 /// The defaults of `T` with the changes in `section`. With `complete`, every field is required. `None` if a
 /// field is invalid.
-pub(crate) fn overlay<T>(section: &Section<'_>, complete: bool) -> Option<T>
-where
-    T: Default + Serialize + DeserializeOwned,
-{
-    let defaults = toml::Table::try_from(T::default()).expect("a plan's part is a table");
+pub(crate) fn overlay<T: Part>(section: &Section<'_>, complete: bool) -> Option<T> {
+    let defaults = T::defaults();
     let mut table = defaults.clone();
     let mut whole = true;
     for (key, default) in &defaults {

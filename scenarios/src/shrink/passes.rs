@@ -27,7 +27,7 @@ fn judges_shares(law: &str) -> bool {
 }
 
 /// Fields of faults that do less harm the smaller they are. A shorter battery or less bandwidth does more.
-const MILDER_IF_LESS: [&str; 10] = [
+const MILDER_IF_LESS: [&str; 11] = [
     "both-ways",
     "by",
     "down",
@@ -37,6 +37,7 @@ const MILDER_IF_LESS: [&str; 10] = [
     "parts-per-million",
     "probability",
     "share",
+    "stays",
     "undetected",
 ];
 
@@ -298,7 +299,9 @@ impl Shrinking<'_, '_> {
     fn ordinary(&mut self) {
         let plan = &self.plan;
         let network = Plan { network: NetworkPlan::default(), ..plan.clone() };
-        let disk = Plan { disk: DiskPlan::default(), ..plan.clone() };
+        // Without its warm start, it could fail for a file of the first start.
+        let disk =
+            Plan { disk: DiskPlan { warm_ns: plan.disk.warm_ns, ..DiskPlan::default() }, ..plan.clone() };
         let mut clocks = plan.clone();
         for node in &mut clocks.nodes {
             node.clock_offset_ns = 0;
@@ -493,11 +496,15 @@ mod tests {
             "battery",
             "bytes-per-second",
             "every",
+            "file",
             "grace",
+            "how",
             "lives",
             "once",
             "period",
             "poll",
+            "position",
+            "run",
             "spread",
             "up",
         ];

@@ -4,7 +4,7 @@ use hogwash_scenarios as scenarios;
 use scenarios::expectation::Judgement;
 use scenarios::runner::{self, Options};
 use scenarios::{library, planner};
-use sim::fault::{Cause, KINDS};
+use sim::fault::Cause;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use std::collections::BTreeSet;
@@ -26,7 +26,7 @@ fn plans(names: &[&str], seeds: u64) -> Vec<Plan> {
 fn every_kind_of_fault_is_aimed_at_every_tier() {
     let roles = ImageStack.roles().iter().map(|role| role.name);
     let mut empty: BTreeSet<_> =
-        roles.flat_map(|role| KINDS.iter().map(move |kind| (kind.word, role))).collect();
+        roles.flat_map(|role| scenarios::kinds::open().map(move |kind| (kind.word, role))).collect();
     let plans = plans(&["swarm/each-account", "swarm/each-front", "swarm/each-store"], SEEDS);
     for fault in plans.iter().flat_map(|plan| &plan.faults).filter(|fault| fault.after.is_none()) {
         // The other side of a link doesn't count.

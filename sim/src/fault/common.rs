@@ -1,6 +1,6 @@
 //! Shared by the files of all kinds: targets, and their descriptions.
 
-pub(super) use super::kind::{Field, Group, Hits, Kind, Outage, Range};
+pub(super) use super::kind::{Field, Group, Hits, Kind, Outage, Range, Text};
 use super::{LEADER_OF, WHERE_IT_HAPPENED};
 pub(super) use crate::duration_text::{self, readable as duration};
 pub(super) use crate::fault_effect::{Counted, Effect};

@@ -114,6 +114,19 @@ pub enum Range {
     Number(f64, f64),
     /// `true` or `false`. As a default, this value.
     Flag(bool),
+    /// Text, which no seed can choose.
+    Text(Text),
+}
+
+/// What a field of text holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Text {
+    /// A command line.
+    Command,
+    /// A [`FilePattern`](super::FilePattern).
+    Files,
+    /// One of these words.
+    OneOf(&'static [&'static str]),
 }
 
 impl Field {

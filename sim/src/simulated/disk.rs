@@ -7,6 +7,7 @@
 mod attributes;
 mod cached;
 mod content;
+mod damage;
 mod device;
 mod effects;
 mod file_system;

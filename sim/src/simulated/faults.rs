@@ -1,11 +1,13 @@
 //! Starts and ends the plan's faults, by time or by trigger.
 
 mod armed;
+pub(crate) mod commands;
 mod effect;
 mod injection;
 
 pub(crate) use armed::Armed;
-pub use armed::{at_call, waits_for_calls};
+pub use armed::{at_call, at_call_on, waits_for_calls};
+pub use commands::{has_commands, next_command};
 pub(crate) use effect::{counts_messages, sent, strikes};
 pub(crate) use injection::{Heal, Injectable, Injection, Schedule};
 

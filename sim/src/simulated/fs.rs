@@ -18,7 +18,7 @@
 use super::activity::{self, Activity};
 use super::disk::{Disk, Handle, Opening, Timed};
 use super::event_queue::QueuedEvent;
-use super::faults::{at_call, waits_for_calls};
+use super::faults::{at_call_on, waits_for_calls};
 use super::kernel;
 use crate::files::allow;
 use crate::history::{Fact, NodeIndex, WORLD};
@@ -47,7 +47,7 @@ impl OpenOptions {
         let opened = on_disk(|disk, now_ns| {
             let opened = disk.open(path, Opening { create, truncate }, now_ns);
             // Wrapped in a `File` at once, so it is closed even if the caller was dropped.
-            let result = opened.result.map(|handle| File { node, handle, read, write });
+            let result = opened.result.map(|handle| File { node, handle, path: path.into(), read, write });
             Timed { result, done_ns: opened.done_ns }
         });
         in_time(opened).await
@@ -59,6 +59,8 @@ impl OpenOptions {
 pub struct File {
     node: NodeIndex,
     handle: Handle,
+    /// Its name when it was opened; empty for one of [`volume`].
+    path: Box<str>,
     read: bool,
     write: bool,
 }
@@ -88,7 +90,8 @@ impl File {
     /// As [`File::write_at`].
     pub async fn write_pieces_at(&self, offset: u64, pieces: &[Bytes]) -> io::Result<()> {
         allow(self.write, "writing")?;
-        call("write", || on_disk(|disk, now_ns| disk.write(self.handle, offset, pieces, now_ns))).await
+        call("write", &self.path, || on_disk(|disk, now_ns| disk.write(self.handle, offset, pieces, now_ns)))
+            .await
     }
 
     /// Writes all of `bytes` at `offset` and makes all bytes of the file durable: [`File::write_at`] and
@@ -113,7 +116,7 @@ impl File {
                 failed => Timed { result: failed, done_ns },
             }
         };
-        call("fsync", || sync(write)).await
+        call("fsync", &self.path, || sync(write)).await
     }
 
     /// Cuts the file off at `length`, or extends it with zeros.
@@ -122,7 +125,8 @@ impl File {
     /// If the file wasn't opened for writing, or the length is too large.
     pub async fn set_len(&self, length: u64) -> io::Result<()> {
         allow(self.write, "writing")?;
-        call("truncate", || on_disk(|disk, now_ns| disk.set_length(self.handle, length, now_ns))).await
+        call("truncate", &self.path, || on_disk(|disk, now_ns| disk.set_length(self.handle, length, now_ns)))
+            .await
     }
 
     /// Its length in bytes.
@@ -138,7 +142,7 @@ impl File {
     /// # Errors
     /// If the disk fails. Then it is unknown what is durable.
     pub async fn sync_data(&self) -> io::Result<()> {
-        call("fsync", || sync(|disk, now_ns| disk.sync(self.handle, true, now_ns))).await
+        call("fsync", &self.path, || sync(|disk, now_ns| disk.sync(self.handle, true, now_ns))).await
     }
 
     /// As [`File::sync_data`]. On file systems with a journal, its name is durable, too.
@@ -146,7 +150,7 @@ impl File {
     /// # Errors
     /// As [`File::sync_data`].
     pub async fn sync_all(&self) -> io::Result<()> {
-        call("fsync", || sync(|disk, now_ns| disk.sync(self.handle, false, now_ns))).await
+        call("fsync", &self.path, || sync(|disk, now_ns| disk.sync(self.handle, false, now_ns))).await
     }
 }
 
@@ -169,7 +173,7 @@ pub async fn create_dir_all(path: &str) -> io::Result<()> {
 /// # Errors
 /// If `from` or the directory of `to` doesn't exist, or `to` is a directory that can't be replaced.
 pub async fn rename(from: &str, to: &str) -> io::Result<()> {
-    call("rename", || on_disk(|disk, now_ns| disk.rename(from, to, now_ns))).await
+    call("rename", to, || on_disk(|disk, now_ns| disk.rename(from, to, now_ns))).await
 }
 
 /// Removes the file `path`. Its content stays until it is closed everywhere.
@@ -177,7 +181,7 @@ pub async fn rename(from: &str, to: &str) -> io::Result<()> {
 /// # Errors
 /// If it doesn't exist or is a directory.
 pub async fn remove_file(path: &str) -> io::Result<()> {
-    call("unlink", || on_disk(|disk, now_ns| disk.remove_file(path, now_ns))).await
+    call("unlink", path, || on_disk(|disk, now_ns| disk.remove_file(path, now_ns))).await
 }
 
 /// Creates the hard link `to` to the file `from`.
@@ -244,7 +248,7 @@ pub async fn read_dir(path: &str) -> io::Result<Vec<String>> {
 /// # Errors
 /// If it doesn't exist or is a file, or the disk fails.
 pub async fn sync_dir(path: &str) -> io::Result<()> {
-    call("fsync", || sync(|disk, now_ns| disk.sync_directory(path, now_ns))).await
+    call("fsync", path, || sync(|disk, now_ns| disk.sync_directory(path, now_ns))).await
 }
 
 /// All bytes of the file called `path`.
@@ -320,14 +324,14 @@ fn sync(operation: impl FnOnce(&mut Disk, u64) -> Timed<()>) -> Timed<()> {
 }
 
 /// [`in_time`] for an operation that can trigger faults, as the system call `name`.
-async fn call<T>(name: &str, operation: impl FnOnce() -> Timed<T>) -> io::Result<T> {
+async fn call<T>(name: &str, path: &str, operation: impl FnOnce() -> Timed<T>) -> io::Result<T> {
     // Boxed, because few runs need it.
     if waits_for_calls() {
-        Box::pin(at_call(name, false)).await;
+        Box::pin(at_call_on(name, Some(path), false)).await;
     }
     let result = in_time(operation()).await;
     if waits_for_calls() && result.is_ok() {
-        Box::pin(at_call(name, true)).await;
+        Box::pin(at_call_on(name, Some(path), true)).await;
     }
     result
 }

@@ -5,6 +5,7 @@ use super::cpu::Cpu;
 use super::disk::Disk;
 use super::event_queue::{EventQueue, QueuedEvent};
 use super::executor;
+use super::faults::commands::Commands;
 use super::faults::{self, Armed};
 use super::names::Names;
 use super::net::{self, Network};
@@ -94,6 +95,8 @@ pub(crate) struct Node {
     pub(crate) open_files_most: Option<u32>,
     /// Restarts processes that end by themselves.
     pub(crate) supervisor: Supervisor,
+    /// What an operator wants to run on it.
+    pub(crate) commands: Commands,
 }
 
 impl Kernel {
@@ -126,6 +129,15 @@ impl Kernel {
             self.power_losses.push(super::disk::PowerLoss { at_ns, node, files });
         }
         bytes
+    }
+
+    /// Makes all that has been written durable.
+    pub(crate) fn settle_disks(&mut self) {
+        let now_ns = self.event_queue.now_ns();
+        for node in &mut self.nodes {
+            node.disk.write_back(now_ns);
+            node.disk.settle();
+        }
     }
 
     /// The node at `index`, which must not be [`WORLD`].
@@ -207,6 +219,7 @@ impl Node {
             stop_grace_ns: None,
             open_files_most: None,
             supervisor: Supervisor::default(),
+            commands: Commands::default(),
             plan: plan.clone(),
         }
     }

@@ -1,8 +1,9 @@
 //! Counts coverage marks in this thread's world.
 
 use super::{faults, kernel};
-use crate::coverage::{Case, Coverage, Situation};
+use crate::coverage::{Case, Coverage, MOMENTS_MAX, Moment, Situation, Step};
 use crate::history::{NodeIndex, WORLD};
+use crate::trigger::call::CALLS;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,6 +78,16 @@ pub(crate) fn tried(case: Case) {
     });
 }
 
+/// `node` makes a call while a fault waits for one.
+pub(crate) fn called(at_ns: u64, node: NodeIndex, name: &str, file: Option<&str>, returned: bool) {
+    let Some((name, _)) = CALLS.iter().find(|(known, _)| *known == name) else { return };
+    STATE.with_borrow_mut(|state| {
+        if let Some(state) = state {
+            state.add_moment(at_ns, node, || Step::Call { name, file: file.map(str::to_owned), returned });
+        }
+    });
+}
+
 /// Stops and returns the coverage.
 pub(crate) fn end() -> Coverage {
     let Some(State { mut coverage, situations, .. }) = STATE.take() else { return Coverage::default() };
@@ -127,6 +138,15 @@ impl State {
                 occurrences.at_ns.push(now_ns);
             }
         }
+        if is_awaited {
+            self.add_moment(now_ns, node, || Step::Mark(mark));
+        }
         is_awaited
+    }
+
+    fn add_moment(&mut self, at_ns: u64, node: NodeIndex, step: impl FnOnce() -> Step) {
+        if self.coverage.moments.len() < MOMENTS_MAX {
+            self.coverage.moments.push(Moment { at_ns, node, step: step() });
+        }
     }
 }

@@ -7,6 +7,7 @@ pub use super::limits::{CutOff, FreshChance, Limits};
 pub use super::open_world::{Interruption, OpenWorld, WorldId};
 pub use super::watch::Progress;
 
+use super::event_queue::QueuedEvent;
 use super::kernel::{self, Kernel};
 use super::limits::Budget;
 use super::net::tap;
@@ -230,6 +231,10 @@ async fn live(plan: Arc<Plan>, stack: Arc<dyn Stack>, deployment: Arc<Deployment
         kernel::start(NodeIndex(u32::try_from(index).expect("fewer than 2^32 nodes")));
     }
     kernel::with(|kernel| faults::schedule(kernel, &plan.faults));
+    if plan.disk.warm_ns > 0 {
+        let warm = QueuedEvent::Control(Box::new(|| kernel::with(Kernel::settle_disks)));
+        kernel::with(|kernel| kernel.event_queue.push(plan.disk.warm_ns, warm));
+    }
     load(Duration::from_nanos(plan.duration_ns)).await;
     // Faults end with the plan's duration; this lets their ends run first.
     task::yield_now().await;

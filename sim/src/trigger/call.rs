@@ -20,6 +20,9 @@ pub const CALLS: [(&str, &str); 10] = [
 /// How many of the first [`CALLS`] a service in Rust has.
 pub const CALLS_OF_FILES: usize = 5;
 
+/// Those of [`CALLS`] that are about a connection, and have no file.
+pub const CALLS_OF_CONNECTIONS: [&str; 4] = ["connect", "accept", "send", "answer"];
+
 /// [`Cause::Call`](super::Cause::Call).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -29,13 +32,20 @@ pub struct Call {
     /// The role of the node; without it, any node but the clients'.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
+    /// Only calls on these files count: a [`FilePattern`](crate::fault::FilePattern). For `rename`, it is the new name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
     /// Whether the fault begins when the call has returned, and not before it has any effect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub returned: bool,
 }
 
-/// What a node does in the call `name`, as the end of a sentence that begins with the node.
-pub(crate) fn describe(name: &str, returned: bool) -> String {
+/// What a node does in the call `name` on `file`, as the end of a sentence that begins with the node.
+pub(crate) fn describe(name: &str, file: Option<&str>, returned: bool) -> String {
     let does = CALLS.iter().find(|(known, _)| *known == name).map_or(name, |(_, does)| does);
-    format!("{does}, {}", if returned { "at the end of that call" } else { "at the start of that call" })
+    let file = file.map(|file| format!(" ({file})")).unwrap_or_default();
+    format!(
+        "{does}{file}, {}",
+        if returned { "at the end of that call" } else { "at the start of that call" }
+    )
 }

@@ -151,7 +151,7 @@ fn the_next_bill_begins_where_the_last_one_ended_though_nobody_has_the_last_one_
 fn a_wrong_time_makes_nothing_old_where_age_is_not_counted_by_dates() {
     let discards = |settings: &[(&str, &str)]| {
         let nodes = on(&ARCHIVE).nodes;
-        let ahead = Inject::ClockStep(ClockStep { nodes, by_ns: 3000 * DAY_NS });
+        let ahead = Inject::ClockStep(ClockStep { nodes, by_ns: 3000 * DAY_NS, stays: false });
         let settings = [&[("archive.retention", "2557d")], settings].concat();
         Bills::of(&run(1, &settings, vec![fault(20, 40, ahead)])).discarded.len()
     };

@@ -70,8 +70,11 @@ pub struct FuzzArgs {
     /// The variant of each to run
     #[arg(long)]
     pub variant: Option<String>,
-    /// Seeds per scenario
-    #[arg(long, default_value_t = 20)]
+    /// Strike each scenario at one moment after another: crashes and power losses at its system calls, also during recovery, clock steps and damaged files
+    #[arg(long, requires = "scenarios", conflicts_with_all = ["shard", "publish"])]
+    pub sweep: bool,
+    /// Seeds per scenario; with --sweep, each is a whole sweep, and the default is 1
+    #[arg(long, default_value_t = 20, default_value_if("sweep", "true", "1"))]
     pub seeds: u64,
     /// The first seed
     #[arg(long, default_value_t = 0)]

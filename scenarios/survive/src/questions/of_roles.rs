@@ -91,7 +91,9 @@ fn replicas(layout: &Layout<'_>, role: &Role) -> Vec<Question> {
 
 fn hosts(role: &Role) -> Vec<Question> {
     let nodes = || role.nodes.clone();
-    let step = |by_s: i64| Inject::ClockStep(ClockStep { nodes: nodes(), by_ns: by_s * 1_000_000_000 });
+    let step = |by_s: i64| {
+        Inject::ClockStep(ClockStep { nodes: nodes(), by_ns: by_s * 1_000_000_000, stays: false })
+    };
     let slow = Inject::SlowDisk(SlowDisk { nodes: nodes(), factor: 50.0 });
     let failing = Inject::DiskError(DiskError { nodes: nodes(), probability: 0.2, once: false });
     // Known products cope with clocks, and caches and proxies keep nothing.

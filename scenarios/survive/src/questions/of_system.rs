@@ -33,7 +33,7 @@ pub(super) fn all(layout: &Layout<'_>) -> Vec<Question> {
         all.push(question.set("workload.poison-at".to_owned(), Setting::Start));
     }
     if let Some((name, by_ns)) = certificates::first_to_expire(plan) {
-        let step = Inject::ClockStep(ClockStep { nodes: nodes.clone(), by_ns });
+        let step = Inject::ClockStep(ClockStep { nodes: nodes.clone(), by_ns, stays: false });
         let question = ask(Kind::ExpiredCertificate, &format!("the certificate {name} has expired for 20 s"));
         // Only new connections check it.
         let used = layout.own().filter(|role| layout.links.iter().any(|link| link.to == role.name));

@@ -8,7 +8,7 @@ use super::net::tcp::Tcp;
 use super::page::{PAGE_FD, STAND_IN_FD, call};
 use super::process::Process;
 use super::process::thread::{Call, Reply, Thread};
-use sim::fault::{at_call, waits_for_calls};
+use sim::fault::{at_call, at_call_on, waits_for_calls};
 use sim::fs::volume;
 use sim::history::{Fact, Gauge};
 use std::collections::BTreeSet;
@@ -28,9 +28,10 @@ impl Thread {
     /// Answers a call, and reports it to the faults that wait for one.
     pub(crate) async fn answer_observed(self: &Rc<Self>, call: Call) -> Answer<Reply> {
         let name = if waits_for_calls() { self.kind_of(call) } else { None };
+        let file = name.and_then(|_| self.changed_path(call));
         // Most attempts to accept find nobody, so only a success counts.
         if let Some(name) = name.filter(|name| *name != "accept") {
-            at_call(name, false).await;
+            at_call_on(name, file.as_deref(), false).await;
         }
         let answer = self.answer(call).await;
         match (name, &answer) {
@@ -38,7 +39,7 @@ impl Thread {
                 if name == "accept" {
                     at_call(name, false).await;
                 }
-                at_call(name, true).await;
+                at_call_on(name, file.as_deref(), true).await;
             }
             (_, Err(Errno(libc::ECONNRESET | libc::ETIMEDOUT))) => self.note_break(call),
             _ => {}
@@ -48,6 +49,23 @@ impl Thread {
             self.process.streams.borrow_mut().clear();
         }
         answer
+    }
+
+    /// The path of the file or folder that one of [`sim::fault::CALLS`] changes.
+    fn changed_path(&self, Call { number, args }: Call) -> Option<String> {
+        let here = libc::AT_FDCWD as u64;
+        match number {
+            call::sync | call::syncfs | call::msync => None,
+            call::unlink | call::truncate | call::creat | call::open => self.named(here, args[0]).ok(),
+            call::rename => self.named(here, args[1]).ok(),
+            call::unlinkat | call::openat => self.named(args[0], args[1]).ok(),
+            call::renameat | call::renameat2 => self.named(args[2], args[3]).ok(),
+            _ => match &self.open(args[0]).ok()?.kind {
+                FileKind::File(file) => Some(file.path.borrow().clone()),
+                FileKind::Folder(folder) => Some(folder.path.borrow().clone()),
+                _ => None,
+            },
+        }
     }
 
     /// Which of [`sim::fault::CALLS`] a call is.

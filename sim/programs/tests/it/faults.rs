@@ -34,6 +34,8 @@ fn fault(kind: &Kind) -> String {
             "probability" | "undetected" | "generator-fails" => json!(1.0),
             "battery" | "spread" => json!("0s"),
             "poll" | "lives" => json!("1s"),
+            "file" => json!("/f"),
+            "run" => json!("truncate -s 9 /f"),
             "both-ways" => json!(true),
             _ => serde_json::from_str(field.example.split_once(" = ").unwrap().1).unwrap(),
         };

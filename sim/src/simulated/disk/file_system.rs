@@ -33,7 +33,7 @@ impl FileSystem {
     }
 
     /// Age at which changes of names are committed: ext4's `commit`, XFS's `xfssyncd_centisecs`.
-    pub(crate) fn commit_age_ns(self) -> u64 {
+    pub fn commit_age_ns(self) -> u64 {
         match self {
             Self::Posix | Self::Ext4 => 5_000_000_000,
             Self::Xfs => 30_000_000_000,

@@ -1,10 +1,13 @@
 //! Faults that wait for a trigger.
 
 use super::{Injectable, effect, set_off};
+use crate::file_pattern::FilePattern;
 use crate::history::{Event, Fact, NodeIndex, WORLD};
 use crate::simulated::event_queue::QueuedEvent;
 use crate::simulated::kernel::{self, Kernel, Node};
-use crate::trigger::{Cause, Load, Trigger, call};
+use crate::simulated::reached;
+use crate::trigger::call::{self, Call};
+use crate::trigger::{Cause, Load, Trigger};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
@@ -24,6 +27,8 @@ pub(crate) struct Armed {
     names: Vec<String>,
     /// Whether all faults are over.
     is_healed: bool,
+    /// Whether any fault is a command.
+    pub(super) has_commands: bool,
 }
 
 /// A fault that waits for an event.
@@ -64,13 +69,18 @@ pub fn waits_for_calls() -> bool {
 /// The current node is about to make the call `name` of [`CALLS`](call::CALLS), or that has `returned`. Ends when the faults that
 /// this triggers without delay have begun.
 pub async fn at_call(name: &str, returned: bool) {
-    if waits_for_calls() && hear_call(name, returned) {
+    at_call_on(name, None, returned).await;
+}
+
+/// Like [`at_call`], with the absolute path of the call's file, if it has one.
+pub async fn at_call_on(name: &str, file: Option<&str>, returned: bool) {
+    if waits_for_calls() && hear_call(name, file, returned) {
         crate::time::sleep(std::time::Duration::from_nanos(1)).await;
     }
 }
 
 /// The current node makes a system call. Returns whether that triggered a fault.
-fn hear_call(called: &str, returned: bool) -> bool {
+fn hear_call(called: &str, file: Option<&str>, returned: bool) -> bool {
     let node = kernel::current();
     kernel::with(|kernel| {
         let now_ns = kernel.event_queue.now_ns();
@@ -78,9 +88,17 @@ fn hear_call(called: &str, returned: bool) -> bool {
         let is_cause = |cause: &Cause| {
             let Cause::Call(call) = cause else { return false };
             let is_here = call.role.as_ref().map_or(!plan.is_client(), |role| *role == plan.role);
-            is_here && call.name == called && call.returned == returned
+            let is_its_file = |pattern: &String| {
+                FilePattern::new(pattern).zip(file).is_some_and(|(pattern, file)| pattern.matches(file))
+            };
+            is_here && call.name == called && call.returned == returned && call.file.iter().all(is_its_file)
         };
-        let cause = || format!("{} {}", plan.name, call::describe(called, returned));
+        let is_named = |waiting: &Waiting| {
+            waiting.event.parts().any(|part| matches!(part, Cause::Call(Call { file: Some(_), .. })))
+        };
+        let shown = file.filter(|_| kernel.armed.waiting.iter().any(is_named));
+        let cause = || format!("{} {}", plan.name, call::describe(called, shown, returned));
+        reached::called(now_ns, node, called, file, returned);
         let due = set_off_by(&mut kernel.armed.waiting, now_ns, node, is_cause, cause);
         let waits = |waiting: &Waiting| {
             waiting.fault.schedule().end_ns > now_ns && waiting.event.parts().any(is_call)
@@ -105,6 +123,7 @@ impl Armed {
     /// Stores the names of the plan's faults.
     pub(super) fn know(&mut self, faults: &[impl Injectable]) {
         self.names = faults.iter().map(|fault| fault.schedule().name.to_owned()).collect();
+        self.has_commands = faults.iter().any(Injectable::is_command);
     }
 
     /// Whether all faults are over.

@@ -18,6 +18,8 @@ pub(crate) trait Injectable: Send + 'static {
     /// The name of its kind.
     fn word(&self) -> &'static str;
     fn effect(&self) -> Effect;
+    /// Whether it gives its nodes a [command](super::commands).
+    fn is_command(&self) -> bool;
     /// Names of the targets on both sides.
     fn targets(&self) -> Vec<&str>;
     /// Both sides of a fault of links.

@@ -76,13 +76,19 @@ pub fn create(path: &str, attributes: Attributes, content: Option<Bytes>, durabl
 pub fn open(path: &str) -> io::Result<File> {
     let node = node();
     let handle = with(|disk, _| disk.hold(path))?;
-    Ok(File { node, handle, read: true, write: true })
+    Ok(File { node, handle, path: Box::default(), read: true, write: true })
 }
 
 /// Creates a file without a name.
 pub fn open_nameless(attributes: Attributes) -> File {
     let node = node();
-    File { node, handle: with(|disk, _| disk.hold_nameless(attributes)), read: true, write: true }
+    File {
+        node,
+        handle: with(|disk, _| disk.hold_nameless(attributes)),
+        path: Box::default(),
+        read: true,
+        write: true,
+    }
 }
 
 /// Creates the name `to` for an open file.
@@ -177,7 +183,13 @@ pub fn attributes(inode: u64) -> Option<Attributes> {
 /// If its process has ended and nobody else has it.
 pub fn reopen(file: &File) -> io::Result<File> {
     let node = node();
-    Ok(File { node, handle: with(|disk, _| disk.hold_again(file.handle))?, read: true, write: true })
+    Ok(File {
+        node,
+        handle: with(|disk, _| disk.hold_again(file.handle))?,
+        path: Box::default(),
+        read: true,
+        write: true,
+    })
 }
 
 /// Capacity and free space in bytes.

@@ -1,0 +1,36 @@
+//! What a sweep covered, in words.
+
+use crate::forms::batch::target;
+use scenarios::fuzz::sweep::{Count, State, Swept};
+use sim::duration_text::readable;
+use sim::text::{counted, harmless};
+
+/// A line about the sweep, and one for each family of strikes.
+pub(crate) fn lines(swept: &Swept) -> Vec<String> {
+    let title = harmless(&format!("{}, seed {}", target(&swept.run), swept.run.seed));
+    let what = match swept.state {
+        State::NotCounted => "stopped before its calls were counted, so nothing was struck".to_owned(),
+        State::FailsAlone => "it fails without any strike, so nothing was struck".to_owned(),
+        _ if swept.roles.is_empty() => "it has only clients, so nothing was struck".to_owned(),
+        _ => {
+            let since = match swept.warm_ns {
+                0 => "without a warm start".to_owned(),
+                warm_ns => format!("after a warm start at {}", readable(warm_ns)),
+            };
+            format!("{} of {} {since}", counted(swept.moments, "moment"), swept.roles.join(", "))
+        }
+    };
+    let width = swept.strikes.keys().map(|family| family.words().len()).max().unwrap_or(0);
+    let families = swept
+        .strikes
+        .iter()
+        .map(|(family, count)| format!("  {:width$}  {}", family.words(), numbers(count)));
+    std::iter::once(format!("{title}: {what}")).chain(families).collect()
+}
+
+fn numbers(count: &Count) -> String {
+    let others =
+        [(count.failed, "failed"), (count.missed, "missed")].into_iter().filter(|(number, _)| *number > 0);
+    let others: String = others.map(|(number, what)| format!(", {number} {what}")).collect();
+    format!("{} of {} struck{others}", count.struck, count.planned)
+}

@@ -1,0 +1,166 @@
+//! `fuzz --sweep`, and the faults that came with it, on small programs with model-made bugs.
+#![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
+#![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
+
+use serde_json::Value;
+use std::process::Command;
+
+/// What all programs begin with: `add FILE` appends a byte and syncs it, `size FILE` prints its length, and `serve` stands for
+/// a request.
+const TOOLS: &str = r#"
+add() { printf x >>$1; sync $1; }
+size() { wc -c <$1; }
+serve() { echo "{\"fact\": \"submit\", \"id\": \"$1\"}"; echo "{\"fact\": \"receive\", \"id\": \"$1\", \"output\": \"ok\"}"; }
+fail() { echo "error: $1"; exit 1; }
+"#;
+
+struct Folder(tempfile::TempDir);
+
+impl Folder {
+    /// A folder whose `x.toml` has the node `db-1` with this script, and the `rest`.
+    fn new(script: &str, rest: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let scenario =
+            format!("name = 'x'\nduration = '2s'\ndrain = '1s'\n[nodes.db]\nrun = 'sh db.sh'\nfiles = 'db.sh'\n{rest}");
+        std::fs::write(folder.path().join("x.toml"), scenario).unwrap();
+        std::fs::write(folder.path().join("db.sh"), format!("{TOOLS}{script}")).unwrap();
+        Self(folder)
+    }
+
+    /// The exit code, and both outputs.
+    fn hogwash(&self, arguments: &str) -> (i32, String) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+        command.args(arguments.split(' ')).env("TOKEN", "it's Zq81 secret").current_dir(&self.0);
+        let output = command.output().unwrap();
+        (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    /// The exit code of a batch, and its lines of JSON.
+    fn fuzz(&self, arguments: &str) -> (i32, Vec<Value>) {
+        let (code, text) = self.hogwash(&format!("fuzz {arguments} --quiet --message-format json"));
+        (code, text.lines().map(|line| serde_json::from_str(line).expect(&text)).collect())
+    }
+}
+
+/// The faults of the runs that failed with this message.
+fn causes(lines: &[Value], message: &str) -> Vec<String> {
+    let failed = lines.iter().filter(|line| line["violations"].to_string().contains(message));
+    failed.map(|line| line["strike"]["faults"].to_string()).collect()
+}
+
+#[test]
+fn a_crash_between_two_syncs_is_found_replayed_and_shrunk() {
+    let script = "touch tasks effects done
+        while true; do
+          if [ $(size tasks) -gt $(size done) ]; then add effects; add done; fi
+          [ $(size effects) -le $(size tasks) ] || fail 'applied twice'
+          serve $(size tasks); sleep 1; add tasks
+        done";
+    let folder = Folder::new(script, "");
+    let (code, lines) = folder.fuzz("x.toml --sweep --fail-fast --jobs 1");
+    assert_eq!((code, causes(&lines, "applied twice").len()), (1, 1), "{lines:?}");
+    let command = lines.last().unwrap()["failures"][0]["reproduce"].as_str().unwrap();
+    let run = command.split_once(" replay ").unwrap().1;
+    let (code, text) = folder.hogwash(&format!("replay {run}"));
+    assert!(code == 1 && text.contains("applied twice") && text.contains("same history"), "{text}");
+    let (code, text) = folder.hogwash(&format!("shrink {run} --no-explain {}", crate::NO_LIMIT));
+    assert!(code == 0 && text.contains("applied twice"), "{text}");
+}
+
+#[test]
+fn late_power_losses_clocks_recoveries_and_first_starts_each_show_their_bug() {
+    let script = "[ -e id ] || { echo 7 >id; touch parts; }
+        [ -s id ] || fail 'no id'
+        [ ! -e mending ] || fail 'half mended'
+        [ ! -e busy ] || { touch mending; rm busy; rm mending; }
+        [ ! -e moved ] || [ -s moved ] || fail 'moved too early'
+        while true; do
+          [ $(date +%s) -ge 1767225600 ] || fail 'time went back'
+          serve $(date +%s%N); sleep 1
+          [ -e moved ] || { : >busy; echo data >new; mv new moved; rm busy; }
+        done";
+    let (code, lines) = Folder::new(script, "").fuzz("x.toml --sweep");
+    assert_eq!(code, 1);
+    let has = |message, words| causes(&lines, message).iter().any(|faults| faults.contains(words));
+    assert!(has("moved too early", "5.1 s after a db node renames a file (/moved)"), "{lines:?}");
+    assert!(has("time went back", "stepped back for good"), "{lines:?}");
+    assert!(has("half mended", "(/mending)") && has("no id", "loses power"), "{lines:?}");
+    let swept = &lines.last().unwrap()["sweeps"][0];
+    assert_eq!(swept["state"], "complete");
+    // The file of the first start hides nothing.
+    assert!(causes(&lines, "no id").len() as u64 <= swept["strikes"]["first-start"]["failed"].as_u64().unwrap());
+    for (family, count) in swept["strikes"].as_object().unwrap() {
+        assert_eq!(count["struck"], count["planned"], "{family}");
+    }
+}
+
+#[test]
+fn a_scenario_that_fails_by_itself_or_has_no_time_is_not_struck() {
+    let folder = Folder::new("serve 1; sleep 1; fail 'by itself'", "");
+    let (code, text) = folder.hogwash("fuzz x.toml --sweep");
+    assert!(code == 1 && text.contains("it fails without any strike") && text.contains(" run x.toml"), "{text}");
+    let (code, text) = folder.hogwash("fuzz x.toml --sweep --time-limit 0s");
+    assert!(code == 4 && text.contains("stopped before its calls were counted"), "{text}");
+}
+
+#[test]
+fn a_seed_whose_fault_never_happened_does_not_pass() {
+    let fault = "[[fault]]\nafter = { call = 'fsync', file = '*.log' }\nfor = '1s'\ninject.crash = { role = 'db' }";
+    let folder = Folder::new("while true; do add data; serve $(size data); sleep 1; done", fault);
+    let (_, text) = folder.hogwash("fuzz x.toml --seeds 2");
+    assert!(text.contains("2 runs: 0 failed, 0 passed, 2 without their fault"), "{text}");
+}
+
+#[test]
+fn only_the_named_file_is_damaged_and_in_the_named_way() {
+    let script = "[ -e a.log ] || { printf abcdefgh >a.log; printf other >b.txt; }
+        echo \"it has $(cat a.log b.txt 2>/dev/null | tr '\\0' 0).\"; serve $(date +%s%N); sleep 9";
+    for (how, left) in [("flip", "abcddfgh"), ("zero", "00000000"), ("truncate", "abcd"), ("delete", "abcdefgh")] {
+        let fault = format!("[[fault]]\nat = '1s'\nfor = '0.5s'\ninject.damage = {{ role = 'db', file = '*.log', how = '{how}' }}");
+        let folder = Folder::new(script, &fault);
+        assert_eq!(folder.hogwash("run x.toml").0, 0);
+        let (_, text) = folder.hogwash("events latest --from 1s");
+        assert!(text.contains(&format!("it has {left}other.")) && text.contains("damaged 1 file"), "{text}");
+    }
+}
+
+#[test]
+fn a_replica_that_trusts_a_damaged_file_is_found_and_a_single_node_is_spared() {
+    let script = "[ -e data ] || { echo right >data; sync; }
+        grep -q right data || [ ! -s data ] || echo '{\"fact\": \"check\", \"name\": \"wrong data\", \"ok\": false}'
+        serve $(date +%s%N); sleep 9";
+    let (_, lines) = Folder::new(script, "count = 3").fuzz("x.toml --sweep --fail-fast --jobs 1");
+    assert!(causes(&lines, "wrong data")[0].contains("a bit flips at 50 % of /data"), "{lines:?}");
+    let (code, lines) = Folder::new(script, "").fuzz("x.toml --sweep");
+    assert_eq!((code, &lines.last().unwrap()["sweeps"][0]["strikes"]["damage"]), (0, &Value::Null), "{lines:?}");
+}
+
+#[test]
+fn a_command_runs_beside_the_program_with_its_secret() {
+    let rest = r#"[secrets]
+        TOKEN = { password = true }
+        [[fault]]
+        at = '0.5s'
+        for = '1s'
+        inject.command = { role = 'db', run = "sh -c 'echo \"$1 got $2\"; printf %s \"$2\" >order' sh {node} {secret:TOKEN}" }"#;
+    let folder = Folder::new("serve 1; sleep 1; echo \"an order of $(size order) bytes\"; sleep 0.7; serve 2; sleep 9", rest);
+    let (code, text) = folder.hogwash("run x.toml");
+    assert_eq!(code, 0, "{text}");
+    let (_, text) = folder.hogwash("events latest");
+    assert!(text.contains("db-1 got {secret:TOKEN}") && text.contains("an order of 16 bytes"), "{text}");
+    assert!(!text.contains("Zq81"), "{text}");
+}
+
+#[test]
+fn kinds_with_text_are_never_left_open() {
+    for (inject, message) in [
+        ("inject = ['damage']", "`damage` can't be left open"),
+        ("inject.command = 'any'", "`command` can't be left open"),
+        ("inject.command = { role = 'db', run = 'echo \"a' }", "quotation marks"),
+        ("inject.damage = { role = 'db', file = '[a', how = 'flip' }", "a pattern"),
+        ("inject.damage = { role = 'db', file = 'a', how = 'any' }", "`truncate`"),
+    ] {
+        let (code, text) = Folder::new("", &format!("[[fault]]\nat = '1s'\nfor = '1s'\n{inject}")).hogwash("check x.toml");
+        assert!(code == 2 && text.contains(message), "{text}");
+    }
+}

@@ -1,0 +1,313 @@
+//! Sweeps: runs that strike a scenario at one moment after another.
+//!
+//! A run without strikes counts the calls and marks. Equivalent ones are merged into points, and each point gets a run with a
+//! crash or a power loss. Other runs step clocks, damage files or take nodes down. After strikes that the system survives, the
+//! calls are counted again, and struck too.
+#![expect(clippy::disallowed_types, reason = "batches have time limits")]
+
+mod census;
+mod files;
+mod pairs;
+mod points;
+mod queue;
+mod strike;
+mod system;
+mod timed;
+
+pub use strike::Family;
+
+use super::done::Done;
+use super::journal::{Entry, Journal};
+use super::tally::Tally;
+use super::work::{Made, Work, lock};
+use super::{Batch, Events, Run, RunResult, Struck, Summary, Target};
+use crate::error::ScenarioError;
+use crate::{describe, plan_file, planner, store};
+use census::{Census, Counter};
+use pairs::Pairs;
+use queue::{Job, Queue};
+use serde::Serialize;
+use sim::plan::Plan;
+use sim::stack::Stack;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
+use strike::Strike;
+use system::System;
+
+/// The least and the most jobs whose results the next ones wait for. They don't depend on the number of threads, so neither
+/// does the order of strikes.
+const ROUND: (usize, usize) = (4, 512);
+
+/// The folder of a store for the plans of failed strikes.
+const FOLDER: &str = ".sweep";
+
+/// What the sweep of one scenario and seed covered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Swept {
+    /// The scenario, variant and seed.
+    pub run: Run,
+    /// How far it got.
+    pub state: State,
+    /// The time of the warm start; 0 without one.
+    pub warm_ns: u64,
+    /// Number of calls and marks in the run without strikes.
+    pub moments: u64,
+    /// The roles that it struck.
+    pub roles: Vec<String>,
+    /// The strikes of each family that has any.
+    pub strikes: BTreeMap<Family, Count>,
+}
+
+/// How far a sweep got.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum State {
+    /// It was stopped before the calls were counted.
+    NotCounted,
+    /// The scenario fails without a strike, so none was tried.
+    FailsAlone,
+    /// It was stopped with strikes left, and perhaps with some that it doesn't know yet.
+    Stopped,
+    /// It tried all strikes.
+    Complete,
+}
+
+/// Numbers of strikes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Count {
+    /// All that are known.
+    pub planned: u64,
+    /// Those that happened, or failed their run anyway.
+    pub struck: u64,
+    /// Those of `struck` whose run failed.
+    pub failed: u64,
+    /// Those whose run never came to their moment, or had nothing to hit.
+    pub missed: u64,
+}
+
+impl Swept {
+    /// Number of known strikes without a run.
+    pub fn untried(&self) -> u64 {
+        self.strikes.values().map(|count| count.planned - count.struck - count.missed).sum()
+    }
+}
+
+/// Sweeps each target of `batch` with each of its seeds. Targets share the time limit evenly. Setting `stop` ends it after the
+/// current runs. It has no journal, regressions or shards: all its runs are in [`Summary::unwritten`].
+///
+/// # Errors
+/// If a target doesn't have its variant, or can't run.
+pub fn sweep(
+    batch: &Batch,
+    stack: &Arc<dyn Stack>,
+    events: &dyn Events,
+    stop: &AtomicBool,
+) -> Result<(Summary, Vec<Swept>), ScenarioError> {
+    let begun = Instant::now();
+    let end = batch.time_limit.and_then(|limit| begun.checked_add(limit));
+    batch.store.iter().for_each(store::Store::sweep);
+    let work = Work::new(batch, stack, events, Done::default(), (Tally::default(), Journal::none()));
+    let (mut all, mut runs, mut is_cut) = (Vec::new(), 0, false);
+    for seed in (0..batch.seeds).map(|round| batch.base.wrapping_add(round)) {
+        if !all.is_empty() && (stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end)) {
+            is_cut = true;
+            break;
+        }
+        for (index, Target { scenario, variant }) in batch.targets.iter().enumerate() {
+            let plan = planner::plan(scenario, stack.as_ref(), variant.as_deref(), seed, &batch.overrides)?;
+            let (now, sharers) =
+                (Instant::now(), u32::try_from(batch.targets.len() - index).unwrap_or(u32::MAX));
+            let end = end.map(|end| now + end.saturating_duration_since(now) / sharers);
+            let is_over = || stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end);
+            all.push(Sweep { work: &work, plan, is_over: &is_over }.run(&mut runs)?);
+        }
+    }
+    is_cut |= all.iter().any(|swept| matches!(swept.state, State::NotCounted | State::Stopped));
+    let interrupted = is_cut && stop.load(Ordering::Relaxed);
+    let (tally, _) = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let summary = tally.summary(begun.elapsed(), interrupted, is_cut && !interrupted);
+    Ok((Summary { lost: work.lost.into_inner(), ..summary }, all))
+}
+
+/// The sweep of one plan.
+struct Sweep<'a> {
+    work: &'a Work<'a>,
+    plan: Plan,
+    is_over: &'a (dyn Fn() -> bool + Sync),
+}
+
+/// What a job found out.
+enum Outcome {
+    Struck(Box<Entry>),
+    Counted(Census),
+    /// Time was up, or it couldn't run.
+    Nothing,
+}
+
+impl Sweep<'_> {
+    /// `runs` is the number of the batch's runs so far.
+    fn run(&self, runs: &mut u64) -> Result<Swept, ScenarioError> {
+        let mut swept = Swept {
+            run: Run::of(&self.plan.scenario, &self.plan),
+            state: State::NotCounted,
+            warm_ns: 0,
+            moments: 0,
+            roles: Vec::new(),
+            strikes: BTreeMap::new(),
+        };
+        let counter = self.counter();
+        let Some(start) = counter.first_start(&self.plan)? else { return Ok(swept) };
+        let mut warm = self.plan.clone();
+        if warm.disk.warm_ns == 0 {
+            warm.disk.warm_ns = start.served_ns.unwrap_or(0);
+        }
+        let listening = census::listening(&warm, warm.disk.warm_ns);
+        let Some(census) = counter.count(&listening)? else { return Ok(swept) };
+        // Counting changes the order of threads, so either run may be the only one that fails.
+        if census.has_failed && (self.fails(&self.plan, runs)? || self.fails(&listening, runs)?) {
+            return Ok(Swept { state: State::FailsAlone, ..swept });
+        }
+        let system = System::of(warm, &start, &census);
+        swept.warm_ns = system.plan.disk.warm_ns;
+        swept.moments = points::count(&system, &census);
+        swept.roles = system.roles.iter().map(|role| role.name.clone()).collect();
+        let mut queue = Queue::default();
+        let first = [points::first_start(&system, &start), points::steady(&system, &census)];
+        for strike in first.into_iter().flatten().chain(timed::all(&system)) {
+            queue.add(Job::Strike(strike));
+        }
+        swept.state = self.strike_all(&system, &mut Pairs::new(&census), &mut queue, runs);
+        swept.strikes = queue.counts;
+        Ok(swept)
+    }
+
+    fn counter(&self) -> Counter<'_> {
+        Counter { stack: self.work.stack, budget: self.work.batch.budget, is_over: self.is_over }
+    }
+
+    /// Whether `plan`, which has no strike, fails. Only then it is a run of the batch.
+    fn fails(&self, plan: &Plan, runs: &mut u64) -> Result<bool, ScenarioError> {
+        let Made { result, faults } = self.work.run(plan)?;
+        if !result.has_failed() {
+            return Ok(false);
+        }
+        let mut run = Run::of(&plan.scenario, plan);
+        if *plan != self.plan {
+            run.strike = Some(Struck { faults: Vec::new(), missed: false, plan: self.write(plan, &run) });
+        }
+        self.report(plan, Entry { batch_index: *runs, run, result, stored: None, faults });
+        *runs += 1;
+        Ok(true)
+    }
+
+    fn strike_all(&self, system: &System, pairs: &mut Pairs, queue: &mut Queue, runs: &mut u64) -> State {
+        let (mut done, mut known) = (0, BTreeSet::new());
+        loop {
+            let jobs: Vec<Job> =
+                std::iter::from_fn(|| queue.next()).take((done / 2).clamp(ROUND.0, ROUND.1)).collect();
+            if jobs.is_empty() {
+                return State::Complete;
+            }
+            let outcomes = self.round(system, &jobs, *runs);
+            done += jobs.len();
+            *runs += jobs.len() as u64;
+            let is_whole = !outcomes.iter().any(|outcome| matches!(outcome, Outcome::Nothing));
+            for (job, outcome) in jobs.into_iter().zip(outcomes) {
+                match (job, outcome) {
+                    (Job::Strike(strike), Outcome::Struck(entry)) => {
+                        queue.struck(strike.family, &entry, &mut known);
+                        pairs.after(strike, &entry).into_iter().for_each(|job| queue.add(job));
+                    }
+                    (Job::Count(first), Outcome::Counted(census)) if !census.has_failed => {
+                        pairs
+                            .seconds(system, &first, &census)
+                            .into_iter()
+                            .for_each(|second| queue.add(Job::Strike(second)));
+                    }
+                    _ => {}
+                }
+            }
+            if !is_whole && (self.is_over)() {
+                return State::Stopped;
+            }
+        }
+    }
+
+    /// Does `jobs` on all threads. The first has the index `first` in the batch.
+    fn round(&self, system: &System, jobs: &[Job], first: u64) -> Vec<Outcome> {
+        let next = AtomicUsize::new(0);
+        let outcomes = Mutex::new(Vec::from_iter(jobs.iter().map(|_| Outcome::Nothing)));
+        let take_jobs = || {
+            loop {
+                let index = next.fetch_add(1, Ordering::Relaxed);
+                let Some(job) = jobs.get(index).filter(|_| !(self.is_over)()) else { return };
+                let outcome = match job {
+                    Job::Strike(strike) => self.strike(system, strike, first + index as u64),
+                    Job::Count(strike) => {
+                        let census =
+                            self.counter().count(&census::listening(&strike.plan(system), strike.at_ns + 1));
+                        census.map(|census| census.map_or(Outcome::Nothing, Outcome::Counted))
+                    }
+                };
+                match outcome {
+                    Ok(outcome) => lock(&outcomes)[index] = outcome,
+                    Err(error) => self.work.lose(&Run::of(&self.plan.scenario, &self.plan), &error),
+                }
+            }
+        };
+        std::thread::scope(|scope| {
+            for _ in 0..self.work.batch.jobs.clamp(1, jobs.len()) {
+                scope.spawn(take_jobs);
+            }
+        });
+        outcomes.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn strike(&self, system: &System, strike: &Strike, batch_index: u64) -> Result<Outcome, ScenarioError> {
+        let plan = strike.plan(system);
+        let Made { result, faults } = self.work.run(&plan)?;
+        let own = &plan.faults[self.plan.faults.len()..];
+        let missed = own.iter().any(|fault| faults.idle.contains(&fault.name))
+            || own.last().is_some_and(|fault| faults.without_effect.contains(&fault.name));
+        let mut run = Run::of(&plan.scenario, &plan);
+        run.strike = Some(Struck {
+            faults: own.iter().map(|fault| describe::fault_in(&plan, fault)).collect(),
+            missed,
+            plan: result.has_failed().then(|| self.write(&plan, &run)).flatten(),
+        });
+        let entry = Entry { batch_index, run, result, stored: None, faults };
+        Ok(Outcome::Struck(Box::new(self.report(&plan, entry))))
+    }
+
+    fn report(&self, plan: &Plan, mut entry: Entry) -> Entry {
+        self.work.ended(plan, &mut entry);
+        lock(&self.work.state).0.keep_unwritten(&entry);
+        entry
+    }
+
+    /// Writes the plan of a failed run, which no seed gives. Returns its path.
+    fn write(&self, plan: &Plan, run: &Run) -> Option<String> {
+        let folder = self.work.batch.store.as_ref()?.folder().join(FOLDER);
+        let name = store::target_in_name(&plan.scenario, plan.variant.as_deref());
+        let path = folder.join(format!("{name}-{}.toml", &store::plan_digest(plan)[..12]));
+        let made = std::fs::create_dir_all(&folder).map_err(|error| store::cannot("write", &folder, &error));
+        let written = made.and_then(|()| store::write_file(&path, plan_file::write(plan).as_bytes()));
+        written.inspect_err(|error| self.work.lose(run, error)).ok().map(|()| path.display().to_string())
+    }
+}
+
+/// What tells failures apart: the fingerprints of their violations, or the empty one.
+fn fingerprints(result: &RunResult) -> Vec<&str> {
+    match result {
+        RunResult::Ended(summary) if !summary.violations.is_empty() => {
+            summary.violations.iter().map(|broken| broken.fingerprint.as_str()).collect()
+        }
+        _ => vec![""],
+    }
+}

@@ -1,0 +1,146 @@
+//! Runs that count: they have a fault that waits for all calls and marks, and never happens.
+//!
+//! A strike that begins to wait at the same time sees the same calls in the same order.
+
+use crate::error::ScenarioError;
+use crate::expectation::Judgement;
+use crate::fuzz::work::lock;
+use crate::sandbox::{self, Budget, Ending, Sandbox};
+use sim::coverage::Moment;
+use sim::fault::{After, Call, Cause, Fault, Inject, On, Sequence, WHERE_IT_HAPPENED};
+use sim::history::{Event, Fact, NodeIndex, Observer};
+use sim::plan::Plan;
+use sim::stack::{IMAGE, Stack};
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+const MILLISECOND: u64 = 1_000_000;
+
+/// What a run has counted.
+#[derive(Default)]
+pub(super) struct Census {
+    pub(super) moments: Vec<Moment>,
+    /// The marks that it reached, also before it began to count.
+    pub(super) marks: BTreeSet<String>,
+    /// The nodes that made requests.
+    pub(super) askers: BTreeSet<NodeIndex>,
+    /// Just after the first change was confirmed, or else the first read answered.
+    pub(super) served_ns: Option<u64>,
+    pub(super) has_failed: bool,
+}
+
+/// `plan` with a fault that counts from `from_ns` on.
+pub(super) fn listening(plan: &Plan, from_ns: u64) -> Plan {
+    let then = Cause::Call(Call { name: "fsync".to_owned(), role: None, file: None, returned: false });
+    let first = Cause::Mark("a mark that no program has".to_owned());
+    let event = Cause::Sequence(Box::new(Sequence { first, then, within_ns: 0 }));
+    let mut plan = plan.clone();
+    plan.faults.push(Fault {
+        name: "counts-calls".to_owned(),
+        start_ns: from_ns.min(plan.duration_ns - 1),
+        end_ns: plan.duration_ns,
+        after: Some(After { event, delay_ns: 0, length_ns: 1 }),
+        shared: None,
+        inject: Inject::Crash(On { nodes: vec![WHERE_IT_HAPPENED.to_owned()] }),
+    });
+    plan
+}
+
+/// Whether a role's disk is prepared before its program starts. Striking that would test the preparation, and repeat it in
+/// each run.
+fn is_prepared(plan: &Plan) -> bool {
+    let has = |role: &str, key: &str| {
+        plan.settings.get(&format!("{role}.{key}")).is_some_and(|text| !text.is_empty())
+    };
+    plan.nodes.iter().any(|node| has(&node.role, "setup") || has(&node.role, IMAGE))
+}
+
+/// Makes runs that count. They return `None` if time was up.
+pub(super) struct Counter<'a> {
+    pub(super) stack: &'a Arc<dyn Stack>,
+    pub(super) budget: Budget,
+    pub(super) is_over: &'a dyn Fn() -> bool,
+}
+
+impl Counter<'_> {
+    /// Runs `plan` until its first change is confirmed. It has no moments if disks are prepared.
+    pub(super) fn first_start(&self, plan: &Plan) -> Result<Option<Census>, ScenarioError> {
+        let census = self.run(&if is_prepared(plan) { plan.clone() } else { listening(plan, 0) }, true)?;
+        let is_in_time = |served_ns: &u64| *served_ns < plan.duration_ns;
+        Ok(census.map(|census| Census { served_ns: census.served_ns.filter(is_in_time), ..census }))
+    }
+
+    /// Runs a plan that is [`listening`].
+    pub(super) fn count(&self, plan: &Plan) -> Result<Option<Census>, ScenarioError> {
+        self.run(plan, false)
+    }
+
+    fn run(&self, plan: &Plan, stops: bool) -> Result<Option<Census>, ScenarioError> {
+        if (self.is_over)() {
+            return Ok(None);
+        }
+        let (seen, stop) = (Arc::new(Mutex::new(Seen::default())), Arc::new(AtomicBool::new(false)));
+        let observer = Requests { seen: seen.clone(), stop: stops.then(|| stop.clone()) };
+        let sandbox = Sandbox { budget: self.budget, ..Sandbox::default() };
+        let ending = sandbox::run_stoppable(
+            plan,
+            self.stack,
+            &sandbox,
+            vec![Box::new(observer)],
+            self.is_over,
+            &stop,
+        )?;
+        let Ending::Ended(report) = ending else {
+            return Ok((!(self.is_over)()).then(|| Census { has_failed: true, ..Census::default() }));
+        };
+        let Seen { askers, changed_ns, read_ns } = std::mem::take(&mut *lock(&seen));
+        let serves_nobody = report.nothing_served.is_some() && report.broken().is_empty();
+        Ok(Some(Census {
+            has_failed: serves_nobody || report.has(Judgement::Unexpected),
+            marks: report.coverage.marks.keys().map(|mark| (*mark).to_owned()).collect(),
+            moments: report.coverage.moments,
+            askers,
+            served_ns: changed_ns.or(read_ns).map(|at_ns| (at_ns / MILLISECOND + 1) * MILLISECOND),
+        }))
+    }
+}
+
+#[derive(Default)]
+struct Seen {
+    askers: BTreeSet<NodeIndex>,
+    changed_ns: Option<u64>,
+    read_ns: Option<u64>,
+}
+
+/// Notes who makes requests, and when the first ones succeed.
+struct Requests {
+    seen: Arc<Mutex<Seen>>,
+    /// Ends the run at the first change.
+    stop: Option<Arc<AtomicBool>>,
+}
+
+impl Observer for Requests {
+    fn observe(&mut self, event: &Event) {
+        match event.fact {
+            Fact::Submit { .. }
+            | Fact::Read { .. }
+            | Fact::Write { .. }
+            | Fact::Delete { .. }
+            | Fact::Add { .. }
+            | Fact::CompareAndSet { .. } => drop(lock(&self.seen).askers.insert(event.node)),
+            Fact::Written { .. } | Fact::Acknowledge { .. } | Fact::Receive { .. } => {
+                lock(&self.seen).changed_ns.get_or_insert(event.at_ns);
+                self.stop.iter().for_each(|stop| stop.store(true, Ordering::Relaxed));
+            }
+            Fact::Found { .. } | Fact::Sum { .. } => {
+                lock(&self.seen).read_ns.get_or_insert(event.at_ns);
+            }
+            _ => {}
+        }
+    }
+
+    fn is_patient(&self) -> bool {
+        self.stop.is_none()
+    }
+}

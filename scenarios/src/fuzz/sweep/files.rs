@@ -1,0 +1,108 @@
+//! Sorts files into kinds, so that `7.log` and `8.log` are one.
+
+use sim::coverage::{Moment, Step};
+use sim::fault::FilePattern;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// More names in one folder and with one extension are made up by the program.
+const NAMES_MAX: usize = 12;
+
+/// The pattern of each file's kind, by path.
+pub(super) fn kinds(moments: &[Moment]) -> BTreeMap<&str, String> {
+    let paths: BTreeSet<&str> = moments.iter().filter_map(path).collect();
+    let mut kinds: BTreeMap<&str, String> = paths.into_iter().map(|path| (path, pattern(path))).collect();
+    let mut siblings: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for pattern in kinds.values() {
+        siblings.entry(any_name(pattern)).or_default().insert(pattern.clone());
+    }
+    for pattern in kinds.values_mut() {
+        if siblings[&any_name(pattern)].len() > NAMES_MAX {
+            *pattern = any_name(pattern);
+        }
+    }
+    kinds
+}
+
+/// The file of a call.
+pub(super) fn path(moment: &Moment) -> Option<&str> {
+    match &moment.step {
+        Step::Call { file, .. } => file.as_deref(),
+        Step::Mark(_) => None,
+    }
+}
+
+/// Whether a file may be part of a program's state, unlike devices and Python's caches.
+pub(super) fn is_state(path: &str) -> bool {
+    !["/dev/", "/proc/"].iter().any(|folder| path.starts_with(folder)) && !path.contains("/__pycache__/")
+}
+
+/// `path` with `*` for each word that looks counted or random.
+fn pattern(path: &str) -> String {
+    let is_part = |letter: char| letter.is_alphanumeric();
+    let mut pattern = String::new();
+    let mut rest = path;
+    while !rest.is_empty() {
+        let (word, after) = rest.split_at(rest.find(|letter| !is_part(letter)).unwrap_or(rest.len()));
+        let (signs, after) = after.split_at(after.find(is_part).unwrap_or(after.len()));
+        let is_made_up = word.contains(|letter: char| letter.is_ascii_digit())
+            || word.len() > "tmp".len() && word.starts_with("tmp")
+            || word.len() >= 4 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if is_made_up {
+            // The parts of a date or a UUID are one word.
+            let joined = pattern.trim_end_matches(['-', '_']).len();
+            if pattern[..joined].ends_with('*') {
+                pattern.truncate(joined);
+            } else {
+                pattern.push('*');
+            }
+        } else {
+            pattern.push_str(word);
+        }
+        pattern.push_str(&FilePattern::escape(signs));
+        rest = after;
+    }
+    pattern
+}
+
+/// The pattern for all files in the folder of `pattern` with its extension.
+fn any_name(pattern: &str) -> String {
+    let (folder, name) = pattern.rsplit_once('/').unwrap_or(("", pattern));
+    let extension = name.rfind('.').map_or("", |dot| &name[dot..]);
+    format!("{folder}/*{extension}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim::history::NodeIndex;
+
+    #[test]
+    fn counted_and_random_names_are_one_kind() {
+        for (path, kind) in [
+            ("/data/000012.log", "/data/*.log"),
+            ("/data/MANIFEST-000004", "/data/MANIFEST-*"),
+            ("/data/tasks/data.mdb", "/data/tasks/data.mdb"),
+            ("/i/0b5e1c1a-beef-4c6b-9f3e-1d2c3b4a5f60/lock", "/i/*/lock"),
+            ("/db/.tmpAbCdEf", "/db/.*"),
+            ("/db/index.tmp", "/db/index.tmp"),
+            ("/a [b]/c*-1", "/a [[]b[]]/c[*]-*"),
+            ("/é/7", "/é/*"),
+        ] {
+            assert_eq!(pattern(path), kind);
+            assert!(FilePattern::new(kind).unwrap().matches(path), "{kind}");
+        }
+    }
+
+    #[test]
+    fn many_names_in_one_folder_are_one_kind() {
+        let call = |path: String| Moment {
+            at_ns: 0,
+            node: NodeIndex(0),
+            step: Step::Call { name: "write", file: Some(path), returned: false },
+        };
+        let paths = ('g'..='z').map(|name| format!("/keys/{name}.json")).chain(["/keys/index".to_owned()]);
+        let moments: Vec<Moment> = paths.map(call).collect();
+        let kinds: BTreeSet<String> = kinds(&moments).into_values().collect();
+        assert_eq!(Vec::from_iter(kinds), ["/keys/*.json", "/keys/index"]);
+    }
+}

@@ -1,0 +1,94 @@
+//! Second strikes: while a node recovers from the first, and at other points soon after it.
+
+use super::census::Census;
+use super::points::{self, Harm, Point};
+use super::queue::Job;
+use super::strike::{Family, SECOND, Strike};
+use super::system::System;
+use crate::fuzz::RunResult;
+use crate::fuzz::journal::Entry;
+use sim::coverage::{Moment, Step};
+use sim::history::NodeIndex;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// For how many strikes of one kind on one role the calls are counted again. Recoveries differ with what they find.
+const COUNTS_MAX: u32 = 3;
+/// A second strike comes within this time after the first is over.
+const SOON_NS: u64 = 10 * SECOND;
+/// A node that doesn't answer anybody counts as recovering for this time.
+const RECOVERY_NS: u64 = 3 * SECOND;
+/// Pairs are many, so only points up to this rank are second ones, unless their node recovers.
+const PAIR_RANK_MAX: u32 = 1;
+
+pub(super) struct Pairs {
+    /// The marks that any run has reached.
+    marks: BTreeSet<String>,
+    /// By kind and role of a strike, how often calls were counted after one.
+    counts: BTreeMap<(&'static str, String), u32>,
+    /// The same with the keys of second points.
+    tried: BTreeSet<(&'static str, String, bool, u64)>,
+}
+
+impl Pairs {
+    pub(super) fn new(census: &Census) -> Self {
+        Self { marks: census.marks.clone(), counts: BTreeMap::new(), tried: BTreeSet::new() }
+    }
+
+    /// The job that counts what follows `strike`, if the system has survived that, and may do something new afterwards.
+    pub(super) fn after(&mut self, strike: Strike, entry: &Entry) -> Option<Job> {
+        let RunResult::Ended(summary) = &entry.result else { return None };
+        if entry.result.has_failed() || entry.run.strike.as_ref().is_some_and(|struck| struck.missed) {
+            return None;
+        }
+        let known = self.marks.len();
+        self.marks.extend(summary.marks.keys().cloned());
+        let rank = match strike.family {
+            _ if self.marks.len() > known => 0,
+            Family::Recovery | Family::Pair | Family::Clock | Family::FirstStart => return None,
+            _ => {
+                let count = self.counts.entry((strike.kind(), strike.role.clone())).or_default();
+                *count += 1;
+                (*count <= COUNTS_MAX).then(|| *count - 1)?
+            }
+        };
+        Some(Job::Count(strike.then(strike.family, rank, &strike.role)))
+    }
+
+    /// The new strikes that follow `first`, whose run counted `census`.
+    pub(super) fn seconds(&mut self, system: &System, first: &Strike, census: &Census) -> Vec<Strike> {
+        let answers = census.moments.iter().rev().filter(|moment| {
+            moment.at_ns >= first.over_ns && matches!(moment.step, Step::Call { name: "answer", .. })
+        });
+        let answers_ns: BTreeMap<NodeIndex, u64> =
+            answers.map(|moment| (moment.node, moment.at_ns)).collect();
+        let is_recovering = |moment: &Moment| {
+            let until_ns = answers_ns.get(&moment.node).copied().unwrap_or(first.over_ns + RECOVERY_NS);
+            let is_down = |node: &sim::plan::NodePlan| first.down.contains(&node.name);
+            moment.at_ns < until_ns && system.plan.nodes.get(moment.node.0 as usize).is_some_and(is_down)
+        };
+        let is_soon = |moment: &Moment| moment.at_ns < first.over_ns + SOON_NS && !is_recovering(moment);
+        let (from_ns, mut strikes) = (first.at_ns + 1, Vec::new());
+        for (family, wanted) in
+            [(Family::Recovery, &is_recovering as &dyn Fn(&Moment) -> bool), (Family::Pair, &is_soon)]
+        {
+            let is_likely = |point: &Point<'_>| {
+                family == Family::Recovery
+                    || point.rank <= PAIR_RANK_MAX && point.harm != Harm::LatePowerLoss
+                    || point.harm == Harm::Cut
+            };
+            for point in points::merge(system, &census.moments, from_ns, wanted).into_iter().filter(is_likely)
+            {
+                // What other roles do after a fault seldom depends on it, unless that is rare enough for a mark.
+                let is_related = first.role.is_empty()
+                    || first.role == point.role.name
+                    || matches!(point.moment.step, Step::Mark(_));
+                let role = if is_related { first.role.clone() } else { String::new() };
+                if self.tried.insert((first.kind(), role, family == Family::Recovery, point.key)) {
+                    let strike = first.then(family, point.rank + u32::from(!is_related), &point.role.name);
+                    strikes.push(point.add_to(strike, from_ns, system));
+                }
+            }
+        }
+        strikes
+    }
+}

@@ -1,0 +1,334 @@
+//! Merges equivalent moments into points, and says what to strike each with.
+//!
+//! Two moments are equivalent if a role makes the same call on the same kind of file, between the same calls. The fewer of its
+//! neighbours it takes to tell a point from those before it, the lower its rank.
+
+use super::census::Census;
+use super::files;
+use super::strike::{DOWN_NS, Family, MILLISECOND, Strike};
+use super::system::{Role, System};
+use sim::coverage::{Moment, Step};
+use sim::fault::{After, Call, Cause, Cut, FilePattern, Inject, On, Trigger, WHERE_IT_HAPPENED};
+use sim::history::NodeIndex;
+use sim::rng::Stream;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+/// How many calls before and after it tell a point from others, at each level.
+const LEVELS: [(usize, usize); 4] = [(0, 0), (1, 1), (3, 3), (8, 6)];
+/// After a longer pause, a node's next call belongs to another piece of work.
+const PAUSE_NS: u64 = 20 * MILLISECOND;
+/// The most points for one call on one kind of file. Threads interleave in endless ways.
+const POINTS_MAX: u32 = 24;
+/// Time after which a sync has written some of its sectors.
+const SYNCING_NS: u64 = 50_000;
+/// Time after a commit of names at which that has surely happened.
+const COMMITTED_NS: u64 = 100 * MILLISECOND;
+
+/// What a strike does at a point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Harm {
+    Crash,
+    /// Of all nodes of the role, since others could repair what one loses.
+    PowerLoss,
+    PowerLossOfOne,
+    /// Within a sync, which tears what it writes.
+    PowerLossInSync,
+    /// When changed names are durable, and unsynced data isn't.
+    LatePowerLoss,
+    Cut,
+}
+
+/// Equal calls of a node in a row, or a mark.
+struct Group<'a> {
+    /// The indexes of its first and last moment.
+    first: usize,
+    last: usize,
+    role: &'a Role,
+    /// The call's name, or the mark.
+    name: &'static str,
+    is_mark: bool,
+    returned: bool,
+    /// The kind of its file.
+    file: Option<&'a str>,
+    /// Whether it syncs what the group before has written.
+    syncs_last_write: bool,
+    /// What it has in common with equivalent groups, at each level.
+    keys: Vec<u64>,
+}
+
+/// A moment that stands for all equivalent ones.
+pub(super) struct Point<'a> {
+    pub(super) moment: &'a Moment,
+    pub(super) role: &'a Role,
+    pub(super) harm: Harm,
+    pub(super) rank: u32,
+    /// The same for this call and harm between the same two calls, in every run.
+    pub(super) key: u64,
+    event: Cause,
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Number of calls and marks of the roles under test.
+pub(super) fn count(system: &System, census: &Census) -> u64 {
+    let counts = |moment: &&Moment| {
+        !matches!(moment.step, Step::Call { returned: true, .. }) && system.role_of(moment.node).is_some()
+    };
+    census.moments.iter().filter(counts).count() as u64
+}
+
+/// The strikes after the warm start.
+pub(super) fn steady(system: &System, census: &Census) -> Vec<Strike> {
+    let from_ns = system.plan.disk.warm_ns;
+    let strike = |point: Point<'_>| {
+        let family = match point.harm {
+            Harm::Crash => Family::Crash,
+            Harm::PowerLoss | Harm::PowerLossOfOne | Harm::PowerLossInSync => Family::PowerLoss,
+            Harm::LatePowerLoss => Family::LatePowerLoss,
+            Harm::Cut => Family::Outage,
+        };
+        point.add_to(Strike::new(family, point.rank, &point.role.name), from_ns, system)
+    };
+    merge(system, &census.moments, from_ns, &|_| true).into_iter().map(strike).collect()
+}
+
+/// Strikes without a warm start: crashes before a node accepts its first connection, since clients needn't survive a failure
+/// of their own first steps, and power losses afterwards.
+pub(super) fn first_start(system: &System, start: &Census) -> Vec<Strike> {
+    let (Some(served_ns), false) = (start.served_ns, start.moments.is_empty()) else { return Vec::new() };
+    let mut strikes = Vec::new();
+    for role in system.roles.iter().filter(|role| !role.files.is_empty()) {
+        for (rank, after_ns) in [(0, role.commit_ns + COMMITTED_NS), (1, COMMITTED_NS)] {
+            let inject = Inject::PowerLoss(On { nodes: role.nodes.clone() });
+            strikes.push(Strike::new(Family::FirstStart, rank, &role.name).at(
+                served_ns + after_ns,
+                DOWN_NS,
+                inject,
+            ));
+        }
+    }
+    let accepts =
+        start.moments.iter().rev().filter(|moment| matches!(moment.step, Step::Call { name: "accept", .. }));
+    let ready_ns: BTreeMap<NodeIndex, u64> = accepts.map(|moment| (moment.node, moment.at_ns)).collect();
+    let is_early = |moment: &Moment| moment.at_ns < ready_ns.get(&moment.node).copied().unwrap_or(served_ns);
+    let points = merge(system, &start.moments, 0, &is_early).into_iter();
+    let points = points.filter(|point| {
+        matches!(point.harm, Harm::Crash | Harm::PowerLoss) && files::path(point.moment).is_some()
+    });
+    strikes.extend(
+        points.map(|point| {
+            point.add_to(Strike::new(Family::FirstStart, point.rank, &point.role.name), 0, system)
+        }),
+    );
+    strikes
+}
+
+/// The points among those `moments` that are `wanted`, for faults that wait from `from_ns` on.
+pub(super) fn merge<'a>(
+    system: &'a System,
+    moments: &'a [Moment],
+    from_ns: u64,
+    wanted: &dyn Fn(&Moment) -> bool,
+) -> Vec<Point<'a>> {
+    let moments = &moments[moments.partition_point(|moment| moment.at_ns < from_ns)..];
+    let kinds = files::kinds(moments);
+    let mut groups: Vec<Group<'_>> =
+        [false, true].into_iter().flat_map(|returned| groups(system, moments, &kinds, returned)).collect();
+    groups.retain(|group| wanted(&moments[group.last]));
+    let rng = &mut Stream::named(system.plan.seed, "sweep/points");
+    rng.shuffle(&mut groups);
+    // The first of its class stands for it, so those that fit into the run come first.
+    groups.sort_by_key(|group| Strike::is_late(moments[group.last].at_ns + DOWN_NS, system.plan.duration_ns));
+    let (mut covered, mut taken, mut points) = (BTreeSet::new(), BTreeMap::<u64, u32>::new(), Vec::new());
+    let mut numbers = Numbers { system, moments, known: BTreeMap::new() };
+    for level in 0..=LEVELS.len() {
+        let mut chosen: Vec<&Group<'_>> = Vec::new();
+        for group in &groups {
+            let taken = taken.entry(group.keys[0]).or_default();
+            if *taken < POINTS_MAX && !covered.contains(&(level, group.keys[level])) {
+                *taken += 1;
+                covered.extend(group.keys.iter().copied().enumerate());
+                chosen.push(group);
+            }
+        }
+        // Otherwise frequent calls would come before rare ones.
+        rng.shuffle(&mut chosen);
+        for group in chosen {
+            for (index, harm, penalty) in group.harms(system) {
+                let moment = &moments[index];
+                let role = system.role_of(moment.node).expect("groups are of roles under test");
+                let (rank, key) = (
+                    u32::try_from(level).expect("few") + penalty,
+                    hash((group.keys[1], harm, index == group.last)),
+                );
+                points.push(Point { moment, role, harm, rank, key, event: numbers.event(group, index) });
+            }
+        }
+    }
+    points
+}
+
+/// The groups of calls at their start, or of those that have `returned` and of marks.
+fn groups<'a>(
+    system: &'a System,
+    moments: &[Moment],
+    kinds: &'a BTreeMap<&str, String>,
+    returned: bool,
+) -> Vec<Group<'a>> {
+    let mut by_node: BTreeMap<(NodeIndex, bool), Vec<Group<'a>>> = BTreeMap::new();
+    for (index, moment) in moments.iter().enumerate() {
+        let (name, is_mark) = match moment.step {
+            Step::Call { name, returned: has_returned, .. } if has_returned == returned => (name, false),
+            Step::Mark(mark) if returned => (mark, true),
+            _ => continue,
+        };
+        let path = files::path(moment);
+        let Some(role) = system.role_of(moment.node).filter(|_| path.is_none_or(files::is_state)) else {
+            continue;
+        };
+        let file = path.and_then(|path| kinds.get(path)).map(String::as_str);
+        let groups = by_node.entry((moment.node, is_mark)).or_default();
+        match groups
+            .last_mut()
+            .filter(|last| last.file == file && moment.at_ns - moments[last.last].at_ns <= PAUSE_NS)
+        {
+            Some(last) if last.name == name && name != "fsync" => last.last = index,
+            last => {
+                let syncs_last_write = last.is_some_and(|last| last.name == "write");
+                groups.push(Group {
+                    first: index,
+                    last: index,
+                    role,
+                    name,
+                    is_mark,
+                    returned,
+                    file,
+                    syncs_last_write,
+                    keys: Vec::new(),
+                });
+            }
+        }
+    }
+    let span_ns = moments.last().zip(moments.first()).map_or(0, |(last, first)| last.at_ns - first.at_ns) + 1;
+    for groups in by_node.values_mut() {
+        for work in
+            groups.chunk_by_mut(|one, next| moments[next.first].at_ns - moments[one.last].at_ns <= PAUSE_NS)
+        {
+            let own: Vec<u64> =
+                work.iter().map(|group| hash((&group.role.name, group.name, group.file, returned))).collect();
+            for (index, group) in work.iter_mut().enumerate() {
+                let around = |(before, after): (usize, usize)| {
+                    hash((
+                        &own[index.saturating_sub(before)..=index],
+                        &own[index..own.len().min(index + after + 1)],
+                    ))
+                };
+                group.keys = LEVELS.map(around).into();
+                // Files grow and fill, so the last level tries each point early, midway and late.
+                let third = (moments[group.last].at_ns - moments[0].at_ns) * 3 / span_ns;
+                group.keys.push(hash((group.keys[1], third)));
+            }
+        }
+    }
+    by_node.into_values().flatten().collect()
+}
+
+impl Group<'_> {
+    /// What to do at which of its moments, and by how many ranks that is less likely to find a bug.
+    ///
+    /// What a crash leaves changes with each call that returns. What a power loss leaves changes at a sync, so most is
+    /// promised and not durable just before the next one, or after an answer.
+    fn harms(&self, system: &System) -> Vec<(usize, Harm, u32)> {
+        let mut harms = match (self.name, self.returned) {
+            _ if self.is_mark => vec![(Harm::Crash, 0), (Harm::PowerLoss, 1), (Harm::Cut, 2)],
+            ("fsync", false) => vec![(Harm::PowerLoss, 0), (Harm::PowerLossInSync, 2)],
+            ("fsync", true) if self.syncs_last_write => vec![(Harm::PowerLoss, 1)],
+            ("fsync", true) => vec![(Harm::Crash, 1), (Harm::PowerLoss, 1)],
+            ("rename" | "unlink", false) => vec![(Harm::LatePowerLoss, 0)],
+            ("truncate" | "create", false) => vec![(Harm::LatePowerLoss, 1)],
+            ("rename" | "unlink" | "truncate" | "create", true) => vec![(Harm::Crash, 0)],
+            ("write", true) => vec![(Harm::Crash, 0), (Harm::PowerLoss, 2)],
+            ("answer", true) => vec![(Harm::Crash, 1), (Harm::PowerLoss, 0)],
+            ("send", true) => vec![(Harm::Crash, 1), (Harm::PowerLoss, 2)],
+            // Its work may be in another service, which no call of a file shows.
+            ("answer", false) if system.roles.len() > 1 => vec![(Harm::Crash, 1)],
+            _ => Vec::new(),
+        };
+        harms.retain(|(harm, _)| match harm {
+            Harm::Crash => true,
+            Harm::Cut => system.nodes().len() > 1,
+            _ => !self.role.files.is_empty(),
+        });
+        let of_one = harms.iter().find(|(harm, _)| *harm == Harm::PowerLoss && self.role.nodes.len() > 1);
+        harms.extend(of_one.map(|(_, penalty)| (Harm::PowerLossOfOne, penalty + 1)));
+        let mut harms: Vec<_> = harms.into_iter().map(|(harm, penalty)| (self.last, harm, penalty)).collect();
+        if self.first != self.last && self.returned && self.file.is_some() {
+            harms.push((self.first, Harm::Crash, 1));
+        }
+        harms
+    }
+}
+
+/// Finds the number that a trigger needs to get to a moment.
+struct Numbers<'a> {
+    system: &'a System,
+    moments: &'a [Moment],
+    /// By the first key of a group, the indexes of all moments that its trigger counts.
+    known: BTreeMap<u64, Vec<usize>>,
+}
+
+impl Numbers<'_> {
+    /// The trigger for moment `index` of `group`.
+    fn event(&mut self, group: &Group<'_>, index: usize) -> Cause {
+        let Self { system, moments, known } = self;
+        let counted = known.entry(group.keys[0]).or_insert_with(|| {
+            let (pattern, mut matches) = (group.file.and_then(FilePattern::new), BTreeMap::new());
+            let counts = |index: &usize| match &moments[*index].step {
+                Step::Mark(mark) => group.is_mark && *mark == group.name,
+                Step::Call { name, file, returned } => {
+                    (*name, *returned, false) == (group.name, group.returned, group.is_mark)
+                        && system
+                            .role_of(moments[*index].node)
+                            .is_some_and(|role| role.name == group.role.name)
+                        && pattern.as_ref().is_none_or(|pattern| {
+                            file.as_ref().is_some_and(|file| {
+                                *matches.entry(file).or_insert_with(|| pattern.matches(file))
+                            })
+                        })
+                }
+            };
+            (0..moments.len()).filter(counts).collect()
+        });
+        let event = if group.is_mark {
+            Cause::Mark(group.name.to_owned())
+        } else {
+            let (role, file) = (Some(group.role.name.clone()), group.file.map(str::to_owned));
+            Cause::Call(Call { name: group.name.to_owned(), role, file, returned: group.returned })
+        };
+        Trigger { event, nth: counted.partition_point(|other| *other <= index) as u64, every: false }.into()
+    }
+}
+
+impl Point<'_> {
+    /// `strike` with a fault at this point, which waits from `from_ns` on.
+    pub(super) fn add_to(&self, strike: Strike, from_ns: u64, system: &System) -> Strike {
+        let (here, all) = (vec![WHERE_IT_HAPPENED.to_owned()], self.role.nodes.clone());
+        let node = vec![system.plan.nodes[self.moment.node.0 as usize].name.clone()];
+        let power_loss = |nodes| Inject::PowerLoss(On { nodes });
+        let (inject, hit, delay_ns) = match self.harm {
+            Harm::Crash => (Inject::Crash(On { nodes: here }), node, 0),
+            Harm::PowerLoss => (power_loss(all.clone()), all, 0),
+            Harm::PowerLossOfOne => (power_loss(here), node, 0),
+            Harm::PowerLossInSync => (power_loss(all.clone()), all, SYNCING_NS),
+            Harm::LatePowerLoss => (power_loss(all.clone()), all, self.role.commit_ns + COMMITTED_NS),
+            Harm::Cut => (Inject::Cut(Cut { from: here, to: system.nodes(), both_ways: true }), node, 0),
+        };
+        let after = After { event: self.event.clone(), delay_ns, length_ns: DOWN_NS };
+        strike.after([from_ns, self.moment.at_ns], after, inject, hit)
+    }
+}

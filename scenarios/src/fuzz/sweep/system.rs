@@ -1,0 +1,98 @@
+//! The system that a sweep strikes, as its runs without strikes show it.
+
+use super::census::Census;
+use super::files;
+use sim::fs::FileSystem;
+use sim::history::NodeIndex;
+use sim::plan::{NodePlan, Plan};
+use sim::stack::{FILE_SYSTEM, program_roles};
+use std::collections::BTreeSet;
+
+pub(super) struct System {
+    /// The plan without strikes, with its warm start.
+    pub(super) plan: Plan,
+    /// The roles under test.
+    pub(super) roles: Vec<Role>,
+}
+
+pub(super) struct Role {
+    pub(super) name: String,
+    pub(super) nodes: Vec<String>,
+    /// The kinds of files that it changes.
+    pub(super) files: BTreeSet<String>,
+    /// Time after which a changed name is durable, and unsynced data isn't yet.
+    pub(super) commit_ns: u64,
+}
+
+impl System {
+    /// Clients are the test, and aren't struck. A program that makes its own requests is struck if it keeps files, as an
+    /// embedded store does, or if there is nothing else.
+    pub(super) fn of(plan: Plan, start: &Census, steady: &Census) -> Self {
+        let is_set = |role: &Role, key: &str| {
+            plan.settings.get(&format!("{}.{key}", role.name)).is_some_and(|value| value == "true")
+        };
+        let asks = |role: &Role| {
+            steady.askers.iter().any(|node| node_of(&plan, *node).is_some_and(|node| node.role == role.name))
+        };
+        let names: BTreeSet<&str> =
+            plan.nodes.iter().filter(|node| !node.is_client()).map(|node| node.role.as_str()).collect();
+        let roles = names.into_iter().map(|name| Role::of(name, &plan, [start, steady]));
+        let (servers, others): (Vec<Role>, Vec<Role>) = roles
+            .filter(|role| !is_set(role, "outside"))
+            .partition(|role| !is_set(role, "once") && (!asks(role) || !role.files.is_empty()));
+        let (embedded, others): (Vec<Role>, Vec<Role>) =
+            others.into_iter().partition(|role| asks(role) && !role.files.is_empty());
+        let roles =
+            [servers, embedded, others].into_iter().find(|roles| !roles.is_empty()).unwrap_or_default();
+        Self { plan, roles }
+    }
+
+    /// The role of `node`, if it is under test.
+    pub(super) fn role_of(&self, node: NodeIndex) -> Option<&Role> {
+        let node = node_of(&self.plan, node)?;
+        self.roles.iter().find(|role| role.name == node.role)
+    }
+
+    /// All nodes under test.
+    pub(super) fn nodes(&self) -> Vec<String> {
+        self.roles.iter().flat_map(|role| role.nodes.clone()).collect()
+    }
+
+    /// The time at this many percent between the warm start and the end of the load, in whole milliseconds.
+    pub(super) fn at(&self, percent: u64) -> u64 {
+        let warm_ns = self.plan.disk.warm_ns;
+        warm_ns + self.plan.duration_ns.saturating_sub(warm_ns) / 100 * percent / 1_000_000 * 1_000_000
+    }
+}
+
+fn node_of(plan: &Plan, node: NodeIndex) -> Option<&NodePlan> {
+    plan.nodes.get(node.0 as usize)
+}
+
+impl Role {
+    fn of(name: &str, plan: &Plan, censuses: [&Census; 2]) -> Self {
+        let mut kinds = BTreeSet::new();
+        for Census { moments, .. } in censuses {
+            let all = files::kinds(moments);
+            let own = moments
+                .iter()
+                .filter(|moment| node_of(plan, moment.node).is_some_and(|node| node.role == name));
+            let paths: BTreeSet<&str> = own.filter_map(files::path).collect();
+            kinds
+                .extend(paths.into_iter().filter(|path| files::is_state(path)).map(|path| all[path].clone()));
+        }
+        let usual = if program_roles(&plan.settings).any(|role| role == name) {
+            FileSystem::Ext4
+        } else {
+            FileSystem::Posix
+        };
+        let named =
+            plan.settings.get(&format!("{name}.{FILE_SYSTEM}")).and_then(|name| FileSystem::named(name));
+        Self {
+            name: name.to_owned(),
+            nodes: plan.nodes.iter().filter(|node| node.role == name).map(|node| node.name.clone()).collect(),
+            files: kinds,
+            commit_ns: named.unwrap_or(usual).commit_age_ns(),
+        }
+    }
+}
