@@ -20,8 +20,9 @@ impl Folder {
     /// A folder whose `x.toml` has the node `db-1` with this script, and the `rest`.
     fn new(script: &str, rest: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let scenario =
-            format!("name = 'x'\nduration = '2s'\ndrain = '1s'\n[nodes.db]\nrun = 'sh db.sh'\nfiles = 'db.sh'\n{rest}");
+        let scenario = format!(
+            "name = 'x'\nduration = '2s'\ndrain = '1s'\n[nodes.db]\nrun = 'sh db.sh'\nfiles = 'db.sh'\n{rest}"
+        );
         std::fs::write(folder.path().join("x.toml"), scenario).unwrap();
         std::fs::write(folder.path().join("db.sh"), format!("{TOOLS}{script}")).unwrap();
         Self(folder)
@@ -82,13 +83,19 @@ fn late_power_losses_clocks_recoveries_and_first_starts_each_show_their_bug() {
     let (code, lines) = Folder::new(script, "").fuzz("x.toml --sweep");
     assert_eq!(code, 1);
     let has = |message, words| causes(&lines, message).iter().any(|faults| faults.contains(words));
-    assert!(has("moved too early", "5.1 s after a db node renames a file (/moved)"), "{lines:?}");
-    assert!(has("time went back", "stepped back for good"), "{lines:?}");
-    assert!(has("half mended", "(/mending)") && has("no id", "loses power"), "{lines:?}");
+    assert!(
+        has("moved too early", "5.1s after a db node renames a file (/moved)"),
+        "{:?}",
+        causes(&lines, "error")
+    );
+    assert!(has("time went back", "stepped back for good"), "{:?}", causes(&lines, "error"));
+    assert!(has("half mended", "(/mending)") && has("no id", "loses power"), "{:?}", causes(&lines, "error"));
     let swept = &lines.last().unwrap()["sweeps"][0];
     assert_eq!(swept["state"], "complete");
     // The file of the first start hides nothing.
-    assert!(causes(&lines, "no id").len() as u64 <= swept["strikes"]["first-start"]["failed"].as_u64().unwrap());
+    assert!(
+        causes(&lines, "no id").len() as u64 <= swept["strikes"]["first-start"]["failed"].as_u64().unwrap()
+    );
     for (family, count) in swept["strikes"].as_object().unwrap() {
         assert_eq!(count["struck"], count["planned"], "{family}");
     }
@@ -98,14 +105,18 @@ fn late_power_losses_clocks_recoveries_and_first_starts_each_show_their_bug() {
 fn a_scenario_that_fails_by_itself_or_has_no_time_is_not_struck() {
     let folder = Folder::new("serve 1; sleep 1; fail 'by itself'", "");
     let (code, text) = folder.hogwash("fuzz x.toml --sweep");
-    assert!(code == 1 && text.contains("it fails without any strike") && text.contains(" run x.toml"), "{text}");
+    assert!(
+        code == 1 && text.contains("it fails without any strike") && text.contains(" run x.toml"),
+        "{text}"
+    );
     let (code, text) = folder.hogwash("fuzz x.toml --sweep --time-limit 0s");
     assert!(code == 4 && text.contains("stopped before its calls were counted"), "{text}");
 }
 
 #[test]
 fn a_seed_whose_fault_never_happened_does_not_pass() {
-    let fault = "[[fault]]\nafter = { call = 'fsync', file = '*.log' }\nfor = '1s'\ninject.crash = { role = 'db' }";
+    let fault =
+        "[[fault]]\nafter = { call = 'fsync', file = '*.log' }\nfor = '1s'\ninject.crash = { role = 'db' }";
     let folder = Folder::new("while true; do add data; serve $(size data); sleep 1; done", fault);
     let (_, text) = folder.hogwash("fuzz x.toml --seeds 2");
     assert!(text.contains("2 runs: 0 failed, 0 passed, 2 without their fault"), "{text}");
@@ -115,8 +126,12 @@ fn a_seed_whose_fault_never_happened_does_not_pass() {
 fn only_the_named_file_is_damaged_and_in_the_named_way() {
     let script = "[ -e a.log ] || { printf abcdefgh >a.log; printf other >b.txt; }
         echo \"it has $(cat a.log b.txt 2>/dev/null | tr '\\0' 0).\"; serve $(date +%s%N); sleep 9";
-    for (how, left) in [("flip", "abcddfgh"), ("zero", "00000000"), ("truncate", "abcd"), ("delete", "abcdefgh")] {
-        let fault = format!("[[fault]]\nat = '1s'\nfor = '0.5s'\ninject.damage = {{ role = 'db', file = '*.log', how = '{how}' }}");
+    for (how, left) in
+        [("flip", "abcddfgh"), ("zero", "00000000"), ("truncate", "abcd"), ("delete", "abcdefgh")]
+    {
+        let fault = format!(
+            "[[fault]]\nat = '1s'\nfor = '0.5s'\ninject.damage = {{ role = 'db', file = '*.log', how = '{how}' }}"
+        );
         let folder = Folder::new(script, &fault);
         assert_eq!(folder.hogwash("run x.toml").0, 0);
         let (_, text) = folder.hogwash("events latest --from 1s");
@@ -132,7 +147,11 @@ fn a_replica_that_trusts_a_damaged_file_is_found_and_a_single_node_is_spared() {
     let (_, lines) = Folder::new(script, "count = 3").fuzz("x.toml --sweep --fail-fast --jobs 1");
     assert!(causes(&lines, "wrong data")[0].contains("a bit flips at 50 % of /data"), "{lines:?}");
     let (code, lines) = Folder::new(script, "").fuzz("x.toml --sweep");
-    assert_eq!((code, &lines.last().unwrap()["sweeps"][0]["strikes"]["damage"]), (0, &Value::Null), "{lines:?}");
+    assert_eq!(
+        (code, &lines.last().unwrap()["sweeps"][0]["strikes"]["damage"]),
+        (0, &Value::Null),
+        "{lines:?}"
+    );
 }
 
 #[test]
@@ -143,7 +162,10 @@ fn a_command_runs_beside_the_program_with_its_secret() {
         at = '0.5s'
         for = '1s'
         inject.command = { role = 'db', run = "sh -c 'echo \"$1 got $2\"; printf %s \"$2\" >order' sh {node} {secret:TOKEN}" }"#;
-    let folder = Folder::new("serve 1; sleep 1; echo \"an order of $(size order) bytes\"; sleep 0.7; serve 2; sleep 9", rest);
+    let folder = Folder::new(
+        "serve 1; sleep 1; echo \"an order of $(size order) bytes\"; sleep 0.7; serve 2; sleep 9",
+        rest,
+    );
     let (code, text) = folder.hogwash("run x.toml");
     assert_eq!(code, 0, "{text}");
     let (_, text) = folder.hogwash("events latest");
@@ -160,7 +182,8 @@ fn kinds_with_text_are_never_left_open() {
         ("inject.damage = { role = 'db', file = '[a', how = 'flip' }", "a pattern"),
         ("inject.damage = { role = 'db', file = 'a', how = 'any' }", "`truncate`"),
     ] {
-        let (code, text) = Folder::new("", &format!("[[fault]]\nat = '1s'\nfor = '1s'\n{inject}")).hogwash("check x.toml");
+        let (code, text) =
+            Folder::new("", &format!("[[fault]]\nat = '1s'\nfor = '1s'\n{inject}")).hogwash("check x.toml");
         assert!(code == 2 && text.contains(message), "{text}");
     }
 }
