@@ -14,6 +14,8 @@ pub mod forms;
 #[cfg(not(live))]
 mod interrupt;
 mod log;
+#[cfg(not(live))]
+mod needs;
 mod options;
 #[cfg(not(live))]
 pub mod page;

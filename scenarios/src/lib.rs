@@ -82,6 +82,7 @@ pub mod explain;
 pub mod fuzz;
 #[cfg(not(live))]
 pub mod idle;
+pub mod incident;
 pub mod kinds;
 pub mod library;
 pub mod plan_file;

@@ -17,6 +17,8 @@ pub const REGRESSIONS: &str = "scenarios/regressions";
 const SCALE: &str = "scale/";
 /// Name prefix of scenarios that need installed programs.
 const PROGRAMS: &str = "programs/";
+/// Name prefix of the reported failures of public software, which need installed programs too.
+const GALLERY: &str = "gallery/";
 /// Maximum size of a scenario or plan file.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
@@ -55,6 +57,37 @@ built_in![
     "config/google-service-control-2025",
     "correlated/shared-power-loss",
     "disk/hpe-ssd-2020",
+    "gallery/apache-disabled-worker",
+    "gallery/apscheduler-missed-run",
+    "gallery/caddy-restart",
+    "gallery/celery-countdown-twice",
+    "gallery/celery-killed-worker",
+    "gallery/django-sqlite-locked",
+    "gallery/etcd-no-space",
+    "gallery/gunicorn-without-exec",
+    "gallery/haproxy-dns-outage",
+    "gallery/liveness-needs-database",
+    "gallery/mariadb-blocked-host",
+    "gallery/memcached-client-forked",
+    "gallery/mosquitto-retained-lost",
+    "gallery/nginx-host-not-found",
+    "gallery/nginx-no-live-upstreams",
+    "gallery/nginx-old-certificate",
+    "gallery/nginx-repeats-request",
+    "gallery/node-empty-json-file",
+    "gallery/node-keep-alive",
+    "gallery/paho-lost-subscription",
+    "gallery/patroni-without-etcd",
+    "gallery/pgbouncer-login-retry",
+    "gallery/php-fpm-max-children",
+    "gallery/postgres-forgotten-slot",
+    "gallery/postgres-lock-of-dead-client",
+    "gallery/pyjwt-clock-skew",
+    "gallery/pymemcache-cache-down",
+    "gallery/redis-misconf",
+    "gallery/redis-py-silent-subscriber",
+    "gallery/sqlalchemy-stale-pool",
+    "gallery/supervisor-gives-up",
     "gray/half-answers",
     "gray/lossy-link",
     "gray/slow-leader-disk",
@@ -201,6 +234,11 @@ fn index(name: &str) -> Option<usize> {
     BUILT_IN.iter().zip(FILES).position(|((built_in, _), file)| [*built_in, *file].contains(&name))
 }
 
+/// Whether the built-in scenario `name` runs installed programs, and not the image service.
+fn needs_programs(name: &str) -> bool {
+    [PROGRAMS, GALLERY].iter().any(|area| name.starts_with(area))
+}
+
 /// The file of the built-in scenario `name` in hogwash's repository.
 pub fn file(name: &str) -> Option<String> {
     Some(format!("scenarios/{}.toml", FILES[index(name)?]))
@@ -232,7 +270,7 @@ pub fn find(name: &str, stack: &dyn Stack) -> Result<Scenario, ScenarioError> {
         };
         return Err(ScenarioError::Unknown { sort: "scenario", name: name.to_owned(), hint });
     };
-    if !name.starts_with(PROGRAMS) {
+    if !needs_programs(name) {
         require_service(stack, &format!("the built-in scenario `{name}`"))?;
     }
     Scenario::parse(BUILT_IN[index].1.as_bytes(), &format!("scenarios/{}.toml", FILES[index]), stack)
@@ -258,18 +296,27 @@ pub fn all(stack: &dyn Stack) -> Result<Vec<Scenario>, ScenarioError> {
         return Ok(Vec::new());
     }
     let runs_programs = !stack.program_settings().is_empty();
-    let fits = |name: &str| runs_programs || !name.starts_with(PROGRAMS);
+    let fits = |name: &str| runs_programs || !needs_programs(name);
+    BUILT_IN.iter().filter(|(name, _)| fits(name)).map(|(name, _)| find(name, stack)).collect()
+}
+
+/// The gallery of reported failures, sorted by name. Empty if `stack` can't run programs.
+///
+/// # Errors
+/// As [`all`].
+pub fn gallery(stack: &dyn Stack) -> Result<Vec<Scenario>, ScenarioError> {
+    let fits = |name: &str| name.starts_with(GALLERY) && !stack.program_settings().is_empty();
     BUILT_IN.iter().filter(|(name, _)| fits(name)).map(|(name, _)| find(name, stack)).collect()
 }
 
 /// The scenarios of [`all`] that `fuzz` runs by default: all but those in `scale`, which take minutes per
-/// run.
+/// run, and those that need installed programs.
 ///
 /// # Errors
 /// As [`all`].
 pub fn of_batches(stack: &dyn Stack) -> Result<Vec<Scenario>, ScenarioError> {
     let mut scenarios = all(stack)?;
-    scenarios.retain(|scenario| ![SCALE, PROGRAMS].iter().any(|area| scenario.name.starts_with(area)));
+    scenarios.retain(|scenario| !scenario.name.starts_with(SCALE) && !needs_programs(&scenario.name));
     Ok(scenarios)
 }
 

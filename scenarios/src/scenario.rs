@@ -22,6 +22,7 @@ pub(crate) use {faults::TIMES_MAX, overlay::bounds};
 use crate::diagnostics::{Diagnostic, Diagnostics};
 use crate::error::ScenarioError;
 use crate::expectation::{Expectation, OTHERS};
+use crate::incident::{self, Incident};
 use crate::section::{self, Log, Section, unknown};
 use crate::setting;
 use crate::value::{self, DURATION_MAX_NS, Wrong};
@@ -53,6 +54,8 @@ pub struct Scenario {
     pub name: String,
     /// What it shows, in a sentence or two.
     pub why: String,
+    /// The public report that it reproduces.
+    pub incident: Option<Incident>,
     /// Duration of load and faults.
     pub duration_ns: u64,
     /// Time limit for the healed service to finish its work.
@@ -140,6 +143,7 @@ pub(crate) fn text_of<'a>(source: &'a [u8], origin: &str) -> Result<&'a str, Sce
 fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     let name = root.need("name", "name = \"area/what-happens\"", value::text);
     let why = root.get("why", value::text);
+    let incident = incident::read(root);
     let duration = root.need("duration", "duration = \"120s\"", value::duration(1, DURATION_MAX_NS));
     let drain = root.get("drain", value::duration(0, DURATION_MAX_NS));
     let programs = programs::roles(root, stack);
@@ -169,6 +173,7 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     Some(Scenario {
         name: name?.into_inner(),
         why: why.map(Spanned::into_inner).unwrap_or_default(),
+        incident,
         duration_ns: duration?.into_inner(),
         drain_ns: drain.map_or(DRAIN_NS, Spanned::into_inner),
         nodes,

@@ -82,6 +82,7 @@ pub(crate) fn select(stack: &dyn Stack, wanted: &[String], excluded: &[String]) 
             "no scenario is left: `hogwash list` shows the built-in ones; a folder needs .toml files with `[nodes]`"
         );
     }
+    crate::needs::require(&selection.scenarios)?;
     Ok(selection)
 }
 

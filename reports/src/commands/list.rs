@@ -1,5 +1,6 @@
 //! `hogwash list`: lists scenarios and variants, roles, faults, laws and settings.
 
+mod gallery;
 mod markdown;
 
 use crate::cli::ListArgs;
@@ -17,7 +18,7 @@ use sim::stack::SettingKind;
 
 pub(crate) fn list(program: &Program, arguments: &ListArgs) -> Result<Exit> {
     if let Some(page) = arguments.markdown {
-        print!("{}", markdown::page(page, program.stack.as_ref()));
+        print!("{}", markdown::page(page, program.stack.as_ref())?);
         return Ok(Exit::Success);
     }
     if arguments.schema {
@@ -29,15 +30,12 @@ pub(crate) fn list(program: &Program, arguments: &ListArgs) -> Result<Exit> {
         println!("{:#}", reference::schema_of(&keys, "a hogwash review"));
         return Ok(Exit::Success);
     }
+    if let Some(query) = &arguments.gallery {
+        return list_gallery(program, query);
+    }
     let scenarios = library::all(program.stack.as_ref())?;
     if program.json() {
-        for scenario in &scenarios {
-            let variants: Vec<_> = scenario.variants.iter().map(|variant| variant.name.as_str()).collect();
-            println!(
-                "{}",
-                json!({"v": 1, "type": "scenario", "scenario": scenario.name, "why": scenario.why, "variants": variants})
-            );
-        }
+        scenarios.iter().for_each(print_json);
         for role in program.stack.roles() {
             println!("{}", json!({"v": 1, "type": "role", "role": role.name, "why": role.why}));
         }
@@ -64,15 +62,38 @@ pub(crate) fn list(program: &Program, arguments: &ListArgs) -> Result<Exit> {
     Ok(Exit::Success)
 }
 
+fn list_gallery(program: &Program, query: &str) -> Result<Exit> {
+    let mut scenarios = library::gallery(program.stack.as_ref())?;
+    scenarios.retain(|scenario| gallery::matches(scenario, query));
+    if scenarios.is_empty() {
+        eprintln!("nothing in the gallery has these words: `hogwash list --gallery` shows all of it");
+    } else if program.json() {
+        scenarios.iter().for_each(print_json);
+    } else {
+        gallery::print(&scenarios, Paint(coloured(program.common.color, &std::io::stdout())));
+    }
+    Ok(Exit::Success)
+}
+
+fn print_json(scenario: &Scenario) {
+    let variants: Vec<_> = scenario.variants.iter().map(|variant| variant.name.as_str()).collect();
+    let mut line = json!({"v": 1, "type": "scenario", "scenario": scenario.name, "why": scenario.why, "variants": variants});
+    if let Some(incident) = &scenario.incident {
+        line["incident"] = gallery::json(incident);
+    }
+    println!("{line}");
+}
+
 fn print_all(program: &Program, scenarios: &[Scenario]) {
     let paint = Paint(coloured(program.common.color, &std::io::stdout()));
     println!("{}", paint.strong("Scenarios"));
-    for scenario in scenarios {
+    for scenario in scenarios.iter().filter(|scenario| scenario.incident.is_none()) {
         println!("  {}\n      {}", paint.strong(&scenario.name), scenario.why.trim());
         for variant in &scenario.variants {
             println!("    --variant {}\n      {}", paint.strong(&variant.name), variant.why.trim());
         }
     }
+    gallery::print(scenarios, paint);
     println!("{}", paint.strong("Roles"));
     for role in program.stack.roles() {
         println!("  {:<12} {}", role.name, role.why);

@@ -31,6 +31,7 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
         eprintln!("note: {note}");
     }
     let scenario = library::find(&arguments.scenario, program.stack.as_ref())?;
+    crate::needs::require([&scenario])?;
     let variant = arguments.variant.as_deref();
     let mut overrides = crate::cli::runs::overrides(&arguments.set, arguments.errors_for);
     overrides.extend(arguments.costs.iter().map(|path| (scenarios::costs::COSTS.to_owned(), path.clone())));

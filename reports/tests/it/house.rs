@@ -293,7 +293,9 @@ fn every_scenario_with_variants_has_one_that_must_break_a_law() {
     for (name, _) in library::BUILT_IN {
         let scenario = library::find(name, &stack).unwrap();
         let expected = scenario.variants.iter().flat_map(|variant| variant.expect.values());
+        // In the gallery the scenario itself fails, and its variant is the cure.
         let breaks = expected
+            .chain(scenario.expect.values().filter(|_| scenario.incident.is_some()))
             .map(ToString::to_string)
             .any(|expected| expected == "violated" || expected == "beyond-design");
         assert!(scenario.variants.is_empty() || breaks, "{name}: no variant must break a law");

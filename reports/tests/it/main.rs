@@ -23,6 +23,8 @@ mod evidence_logs;
 mod evidence_shapes;
 mod failing_runs;
 mod forms;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod gallery;
 mod house;
 mod images;
 mod kept;

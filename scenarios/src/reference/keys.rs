@@ -2,6 +2,7 @@
 
 use super::{Key, OWN_NAME, Shape};
 use crate::expectation::{Expectation, OTHERS};
+use crate::incident::SYMPTOMS;
 use crate::kinds::{Field, FieldKind, FieldValue, Group, Hits, KINDS, Kind};
 use crate::scenario::{
     BYTE_SCALE_MAX, CLIENTS_MAX, CORES_MAX, DRIFT_MAX, MEMORY_MAX_BYTES, NODES_MAX, RATE_MAX_PER_S,
@@ -74,7 +75,36 @@ pub fn keys(stack: &dyn Stack) -> Vec<Key> {
             "objectives = { availability = 0.99 }",
         ),
         variant(stack, settings),
+        incident(),
     ]
+}
+
+fn incident() -> Key {
+    let text = |name, why, example| key(name, why, Shape::Text, example);
+    let symptoms = Shape::Choice(SYMPTOMS.iter().map(|symptom| symptom.word.to_owned()).collect());
+    let keys = vec![
+        key("symptom", "what its users see", symptoms, "symptom = \"no-recovery\"").needed(),
+        text("program", "the program or library whose behaviour it shows", "program = \"nginx\"").needed(),
+        text("log", "a part of the message that it leaves in a log", "log = \"no live upstreams\""),
+        text(
+            "shared-cause",
+            "what the nodes that fail together have in common",
+            "shared-cause = \"one DNS server\"",
+        ),
+        text("source", "the address of the report", "source = \"https://example.com/issues/1\"").needed(),
+        key(
+            "packages",
+            "the Debian packages that it needs; `run` and `fuzz` name those that are missing",
+            Shape::Texts,
+            "packages = [\"nginx\"]",
+        ),
+    ];
+    key(
+        "incident",
+        "the reported failure that it reproduces, as in the gallery",
+        Shape::Table(keys),
+        "incident = { symptom = \"no-start\", program = \"nginx\", source = \"https://example.com/issues/1\" }",
+    )
 }
 
 fn secrets() -> Key {

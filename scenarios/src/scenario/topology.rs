@@ -107,6 +107,7 @@ fn bare(stack: &dyn Stack) -> Scenario {
     Scenario {
         name: "topology".to_owned(),
         why: String::new(),
+        incident: None,
         duration_ns: DRAIN_NS,
         drain_ns: DRAIN_NS,
         nodes: nodes::of_stack(stack, &BTreeMap::new(), &BTreeSet::new()),

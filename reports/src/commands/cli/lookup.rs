@@ -6,6 +6,9 @@ use std::path::PathBuf;
 /// `list`.
 #[derive(Debug, Args)]
 pub struct ListArgs {
+    /// List only the gallery of known failures by symptom; with TEXT, those with these words or this line in their log
+    #[arg(long, value_name = "TEXT", num_args = 0..=1, default_missing_value = "", conflicts_with_all = ["schema", "review_schema", "markdown"])]
+    pub gallery: Option<String>,
     /// Print a JSON schema of scenario files instead, for editors
     #[arg(long)]
     pub schema: bool,
@@ -32,6 +35,8 @@ pub enum ReferencePage {
     Laws,
     /// Settings of the service
     Settings,
+    /// Known failures of public software, by symptom
+    Gallery,
 }
 
 /// `check`.

@@ -4,6 +4,7 @@ use crate::cli::{Cli, ReferencePage};
 use clap::{Arg, Command, CommandFactory};
 use invariants::laws_of;
 use scenarios::reference::{self, Key};
+use scenarios::{ScenarioError, library};
 use sim::fault::KINDS;
 use sim::stack::Stack;
 use std::collections::BTreeSet;
@@ -15,7 +16,7 @@ const OWN_PAGE: [(&str, &str); 4] =
 /// Tables at the top of a scenario that other tables repeat.
 const REPEATED: [&str; 4] = ["nodes", "workload", "network", "disk"];
 
-pub(super) fn page(page: ReferencePage, stack: &dyn Stack) -> String {
+pub(super) fn page(page: ReferencePage, stack: &dyn Stack) -> Result<String, ScenarioError> {
     let mut text = String::new();
     let scenario = reference::keys(stack);
     match page {
@@ -25,8 +26,9 @@ pub(super) fn page(page: ReferencePage, stack: &dyn Stack) -> String {
         ReferencePage::Faults => faults(&mut text, inside(inside(&scenario, "fault"), "inject")),
         ReferencePage::Laws => laws(&mut text, stack),
         ReferencePage::Settings => settings(&mut text, inside(&scenario, "settings")),
+        ReferencePage::Gallery => super::gallery::markdown(&mut text, &library::gallery(stack)?),
     }
-    text
+    Ok(text)
 }
 
 /// The keys of the table `name`.
