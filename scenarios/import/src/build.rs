@@ -1,13 +1,14 @@
-//! Builds a Dockerfile without containers: each stage is a folder in the store, in which its [steps](crate::dockerfile::steps) run with this
-//! machine's [tools]. As with Docker, a step runs again only if it or an earlier one has changed.
+//! Builds a Dockerfile without containers: each stage is a folder, in which its [steps](crate::dockerfile::steps) run with this
+//! machine's [shell] and [tools]. As with Docker, a step runs again only if it or an earlier one has changed.
 #![expect(clippy::disallowed_methods, reason = "files are the machine's")]
 
+mod confined;
+mod shell;
 pub(crate) mod tools;
 
 use crate::dockerfile::Recipe;
-use crate::dockerfile::script::{self, Host};
-use crate::dockerfile::steps::{Run, Source, Step};
-use crate::files::{self, matching, within};
+use crate::dockerfile::steps::{Run, Source, Step, is_tool};
+use crate::files::{matching, within};
 use anyhow::{Context, Result, bail};
 use sim::history::Digest;
 use std::collections::BTreeMap;
@@ -19,6 +20,8 @@ use tools::Tools;
 /// Folders of a repository that its builds make anew, or don't need.
 const SKIPPED: [&str; 6] = [".git", "node_modules", ".venv", "venv", "__pycache__", "target"];
 
+const SKIPPED_FILE: &str = "skipped.json";
+
 /// A finished build.
 pub(super) struct Built {
     /// What the image has beyond its base.
@@ -27,12 +30,21 @@ pub(super) struct Built {
     pub(super) path: String,
     /// The folder of its gems, if it has any.
     pub(super) gems: Option<PathBuf>,
+    /// The commands that it has skipped, by script.
+    pub(super) skipped: BTreeMap<String, Vec<String>>,
+}
+
+/// The folders of hogwash, which no build copies.
+pub(super) struct Places {
+    pub(super) store: PathBuf,
+    /// It holds the builds. They have sources, `.env` and what was made of that, and people upload their stores.
+    pub(super) cache: PathBuf,
 }
 
 pub(super) struct Build<'a> {
     recipe: &'a Recipe,
     folder: PathBuf,
-    store: PathBuf,
+    places: &'a Places,
     tools: Tools<'a>,
     /// The digests of the stages that are up to date.
     done: BTreeMap<usize, String>,
@@ -44,26 +56,25 @@ impl<'a> Build<'a> {
     /// The build of `recipe` for `service`. Services with equal recipes share one.
     pub(super) fn new(
         recipe: &'a Recipe,
-        store: &Path,
+        places: &'a Places,
         service: &'a str,
         say: &'a dyn Fn(&str),
-    ) -> Result<Self> {
-        let store = files::cleaned(&std::path::absolute(store)?);
+    ) -> Self {
         let digest = digest(&format!("{} {}", recipe.context.display(), recipe.identity));
         let name = super::role_name(&recipe.context.file_name().unwrap_or_default().to_string_lossy())
             .unwrap_or_default();
-        let folder = store.join("build").join(format!("{name}-{}", &digest[..8]));
-        Ok(Self {
+        let folder = places.cache.join("builds").join(format!("{name}-{}", &digest[..8]));
+        Self {
             recipe,
             tools: Tools::new(&folder, recipe, service, say),
             folder,
-            store,
+            places,
             done: BTreeMap::new(),
             has_consent: false,
-        })
+        }
     }
 
-    /// Whether it was begun before, in files and folders of the store. Links in their place would have it write elsewhere.
+    /// Whether it was begun before, in files and folders of its own. Links in their place would have it write elsewhere.
     fn exists(&self) -> bool {
         let own = matching(&self.folder, "stage-*");
         self.root(self.recipe.stages.len() - 1).with_extension("steps").is_file()
@@ -76,6 +87,13 @@ impl<'a> Build<'a> {
         if !has_consent && !self.exists() {
             return Ok(None);
         }
+        // Commands with different stores share it.
+        let lock = self.folder.with_extension("lock");
+        let lock = fs::create_dir_all(&self.folder)
+            .and_then(|()| fs::OpenOptions::new().create(true).append(true).open(lock));
+        let lock =
+            lock.with_context(|| format!("`{}` can't be made: set XDG_CACHE_HOME", self.folder.display()))?;
+        lock.lock()?;
         if has_consent && self.tools.has_other_python() {
             // Every step may have used it.
             fs::remove_dir_all(&self.folder)
@@ -86,7 +104,14 @@ impl<'a> Build<'a> {
         if has_consent {
             self.tools.finish()?;
         }
-        Ok(Some(Built { root: self.root(last), path: self.tools.runtime_path(), gems: self.tools.gems() }))
+        let (path, gems) = (self.tools.runtime_path(), self.tools.gems());
+        Ok(Some(Built { root: self.root(last), path, gems, skipped: self.skipped() }))
+    }
+
+    /// What the scripts have skipped when they last ran.
+    fn skipped(&self) -> BTreeMap<String, Vec<String>> {
+        serde_json::from_slice(&fs::read(self.folder.join(SKIPPED_FILE)).unwrap_or_default())
+            .unwrap_or_default()
     }
 
     fn root(&self, stage: usize) -> PathBuf {
@@ -111,7 +136,7 @@ impl<'a> Build<'a> {
         for (number, step) in all.iter().enumerate() {
             let (inputs, files) = match step {
                 Step::Skipped(_) => continue,
-                Step::Run(_) | Step::Script { .. } => (String::new(), Vec::new()),
+                Step::Script(_) | Step::Folder(_) => (String::new(), Vec::new()),
                 Step::Copy { from: Source::Stage(other), .. } if recipe.is_for_browsers(*other) => continue,
                 Step::Copy { from: Source::Stage(other), patterns, .. } => (
                     self.stage(*other)?,
@@ -129,7 +154,7 @@ impl<'a> Build<'a> {
             if before.starts_with(&steps) {
                 continue;
             }
-            if !self.has_consent && !matches!(step, Step::Copy { .. }) {
+            if !self.has_consent && matches!(step, Step::Script(_)) {
                 bail!(
                     "it has changed since its build, and only `--build` runs its commands on this host again"
                 );
@@ -139,9 +164,14 @@ impl<'a> Build<'a> {
             copies.undo_from(number)?;
             match step {
                 Step::Skipped(_) => {}
-                Step::Run(run) => self.command(run, &root)?,
-                Step::Script { text, start, .. } => {
-                    script::follow(text, start, &mut InStage { build: self, root: &root })?
+                Step::Folder(folder) => {
+                    check_within(&root, &placed(&root, folder))?;
+                    fs::create_dir_all(placed(&root, folder))?;
+                }
+                Step::Script(script) => {
+                    let mut skipped = self.skipped();
+                    skipped.insert(script.text.clone(), shell::run(self, &root, script)?);
+                    fs::write(self.folder.join(SKIPPED_FILE), serde_json::to_string(&skipped)?)?;
                 }
                 Step::Copy { from, target, .. } => files
                     .iter()
@@ -168,9 +198,9 @@ impl<'a> Build<'a> {
     fn entries(&self, folder: &Path, is_repository: bool) -> Vec<PathBuf> {
         let entries = fs::read_dir(folder).into_iter().flatten().flatten();
         let is_source = |entry: &fs::DirEntry| {
-            entry.path() != self.store
+            ![&self.places.store, &self.places.cache].contains(&&entry.path())
                 && !self.recipe.ignored.has(&entry.path())
-                && !SKIPPED.iter().any(|name| entry.file_name() == *name)
+                && (!SKIPPED.iter().any(|name| entry.file_name() == *name) || entry.path().is_file())
         };
         let mut paths: Vec<PathBuf> =
             entries.filter(|entry| !is_repository || is_source(entry)).map(|entry| entry.path()).collect();
@@ -192,7 +222,7 @@ impl<'a> Build<'a> {
     /// Copies a file or folder, and returns the files that it has written.
     fn copy(&self, from: &Path, to: &Path, is_repository: bool) -> std::io::Result<Vec<PathBuf>> {
         let kind = from.symlink_metadata()?.file_type();
-        // Nothing is written through a link, which may lead out of the store.
+        // Nothing is written through a link, which may lead out of the build.
         if to.symlink_metadata().is_ok_and(|known| !known.is_dir()) {
             fs::remove_file(to)?;
         }
@@ -214,12 +244,9 @@ impl<'a> Build<'a> {
         Ok(vec![to.to_owned()])
     }
 
-    /// Runs a command in the stage at `root`, where all its absolute paths lead.
-    fn command(&self, run: &Run, root: &Path) -> Result<()> {
+    /// Runs a command in the stage at `root`, where all its absolute paths lead. Returns what it prints.
+    fn command(&self, run: &Run, root: &Path) -> Result<Vec<u8>> {
         let here = |path: &str| placed(root, &within(&run.folder, path));
-        if run.only_with.as_ref().is_some_and(|file| !here(file).exists()) {
-            return Ok(());
-        }
         let mut words = vec![run.words[0].clone()];
         for (number, word) in run.words.iter().enumerate().skip(1) {
             let (flag, path) =
@@ -229,7 +256,7 @@ impl<'a> Build<'a> {
                 if path.contains('*') { matching(root, &within(&run.folder, path)) } else { Vec::new() };
             if !is_script && !found.is_empty() {
                 words.extend(found.iter().map(|path| path.display().to_string()));
-            } else if !is_script && (path.starts_with('/') || (!run.is_tool() && path.contains(".."))) {
+            } else if !is_script && (path.starts_with('/') || (!is_tool(&run.words) && path.contains(".."))) {
                 words.push(format!(
                     "{flag}{}{}",
                     here(path).display(),
@@ -240,48 +267,8 @@ impl<'a> Build<'a> {
             }
         }
         fs::create_dir_all(here("."))?;
-        match self.tools.run(run, words, root, &here(".")) {
-            Ok(output) => Ok(run.output.as_ref().map_or(Ok(()), |file| fs::write(here(file), output))?),
-            Err(_) if run.is_optional => Ok(()),
-            Err(error) => bail!("{error:#}"),
-        }
+        self.tools.run(run, words, root, &here("."))
     }
-}
-
-/// A stage as the host of a script.
-struct InStage<'a> {
-    build: &'a Build<'a>,
-    root: &'a Path,
-}
-
-impl Host for InStage<'_> {
-    fn read(&self, path: &str) -> Option<String> {
-        files::read_text(&placed(self.root, path)).ok()
-    }
-
-    fn glob(&mut self, folder: &str, pattern: &str) -> Vec<String> {
-        let (whole, end) = (within(folder, pattern), if pattern.ends_with('/') { "/" } else { "" });
-        let written = |path: &PathBuf| {
-            let inner = Path::new("/").join(path.strip_prefix(self.root).ok()?);
-            let relative = inner.strip_prefix(within(folder, ".")).ok().filter(|_| !pattern.starts_with('/'));
-            let is_hidden =
-                files::name(inner.to_str()?).starts_with('.') && !files::name(&whole).starts_with('.');
-            (!is_hidden && (end.is_empty() || path.is_dir()))
-                .then(|| format!("{}{end}", relative.unwrap_or(&inner).display()))
-        };
-        matching(self.root, &whole).iter().filter_map(written).collect()
-    }
-
-    fn output(&mut self, words: &[String]) -> Option<String> {
-        Some(self.build.tools.query(words, self.root))
-    }
-
-    fn run(&mut self, run: Run) -> Result<()> {
-        self.build.command(&run, self.root)
-    }
-
-    /// The preview of the script has named it.
-    fn skip(&mut self, _: &str) {}
 }
 
 /// The files that the steps of a stage have copied, so that a deleted source leaves the build.
@@ -355,27 +342,4 @@ fn digest(text: &str) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_file_of_sed_is_told_from_its_scripts() {
-        let scripts = |line: &str| {
-            let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            let found = (2..words.len()).filter(|number| is_script_of_sed(&words, *number));
-            found.map(|number| words[number].clone()).collect::<Vec<_>>()
-        };
-        assert_eq!(scripts("sed -i /a/d /etc/one /etc/two"), ["/a/d"]);
-        assert_eq!(scripts("sed -i -e /a/d /etc/one -e /b/d /etc/two"), ["/a/d", "/b/d"]);
-    }
-
-    #[test]
-    fn nothing_is_copied_through_a_link_out_of_the_stage() {
-        let folder = tempfile::tempdir().unwrap();
-        let root = folder.path().join("stage");
-        fs::create_dir(&root).unwrap();
-        std::os::unix::fs::symlink(folder.path(), root.join("config")).unwrap();
-        assert!(check_within(&root, &root).is_ok() && check_within(&root, &root.join("new/file")).is_ok());
-        assert!(check_within(&root, &root.join("config/new/file")).is_err());
-    }
-}
+mod tests;

@@ -226,7 +226,7 @@ impl Scope<'_> {
             }
             Instruction::Workdir(folder) => {
                 stage.folder = within(&stage.folder, &self.word(&folder.arguments));
-                stage.steps.extend(script::steps("mkdir -p .", &stage.folder, &Variables::new()));
+                stage.steps.push(Step::Folder(stage.folder.clone()));
             }
             Instruction::Stopsignal(signal) => stage.stop_signal = Some(self.word(&signal.arguments)),
             Instruction::User(user) => stage.user = self.word(&user.arguments),
@@ -294,9 +294,19 @@ impl Scope<'_> {
     fn run(&mut self, run: &RunInstruction<'_>, stage: &mut Stage) {
         let mounts = self.values(&run.options, "mount");
         stage.steps.extend(mounts.iter().filter_map(|mount| self.bound(mount, &stage.folder)));
-        let line = crate::shell::line(&self.command(&run.arguments, None));
+        let mut line = crate::shell::line(&self.command(&run.arguments, None));
         let script = match &run.here_docs[..] {
-            [] => &*line,
+            [] => {
+                // The text of a command's here-document is gone.
+                let has_document = |command: &str| command.contains("<<") && !command.contains("((");
+                for (span, _) in crate::shell::spans(&line).into_iter().rev() {
+                    if has_document(&line[span.clone()]) {
+                        stage.steps.push(Step::Skipped(line[span.clone()].to_owned()));
+                        line.replace_range(span, "true");
+                    }
+                }
+                &*line
+            }
             [document] if ["", "sh", "bash"].contains(&line.as_str()) => &document.value,
             // Another program reads them.
             _ => return stage.steps.push(Step::Skipped(format!("{line} {DOCUMENT}"))),

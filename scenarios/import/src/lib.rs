@@ -151,13 +151,27 @@ impl Project {
         })
     }
 
-    /// Builds the services without an image below `store`. Unless `is_asked`, no command runs: only earlier builds are used,
-    /// with fresh copies of their sources. Returns the names of the services that have none.
+    /// Builds the services without an image in the user's cache, and without the files of `store`. Unless `is_asked`, no command
+    /// runs: only earlier builds are used, with fresh copies of their sources. Returns the names of the services that have none.
     pub fn build(&mut self, store: &Path, is_asked: bool, say: &dyn Fn(&str)) -> Result<Vec<String>> {
+        let places = images::user_cache().map(|cache| build::Places { store: files::whole(store), cache });
+        self.build_in(places.as_ref(), is_asked, say)
+    }
+
+    fn build_in(
+        &mut self,
+        places: Option<&build::Places>,
+        is_asked: bool,
+        say: &dyn Fn(&str),
+    ) -> Result<Vec<String>> {
         let (mut unbuilt, say) = (Vec::new(), &|text: &str| say(&self.hidden.conceal(text)));
         for service in &mut self.services {
             if let Some(recipe) = service.to_build() {
-                let built = build::Build::new(recipe, store, &service.name, say)?.run(is_asked);
+                let built = match places {
+                    Some(places) => build::Build::new(recipe, places, &service.name, say).run(is_asked),
+                    None if is_asked => bail!("there is no folder to build in: set XDG_CACHE_HOME"),
+                    None => Ok(None),
+                };
                 match built.with_context(|| format!("`{}` can't be built", service.name))? {
                     Some(built) => service.use_build(built),
                     None => unbuilt.push(service.name.clone()),

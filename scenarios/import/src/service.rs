@@ -58,6 +58,8 @@ pub(super) struct Service {
     pub(super) setup: Vec<String>,
     /// The folders of the programs that its build installed.
     pub(super) installed: Option<String>,
+    /// What that build has skipped, by script.
+    pub(super) skipped: Option<BTreeMap<String, Vec<String>>>,
     pub(super) folder: String,
     pub(super) user: String,
     pub(super) deployment: Deployment,
@@ -204,7 +206,7 @@ impl Service {
 
     pub(super) fn use_build(&mut self, built: Built) {
         self.files = vec![(built.root, "/".to_owned())];
-        self.installed = Some(built.path);
+        (self.installed, self.skipped) = (Some(built.path), Some(built.skipped));
         if let Some(gems) = built.gems {
             self.environment.remove("BUNDLE_PATH");
             self.environment.insert("GEM_HOME".to_owned(), gems.display().to_string());
@@ -216,13 +218,13 @@ impl Service {
     pub(super) fn to_build(&self) -> Option<&Recipe> {
         self.recipe
             .as_ref()
-            .filter(|recipe| !self.is_shipped() && (recipe.has_work() || recipe.edits_files()))
+            .filter(|recipe| !self.is_shipped() && (recipe.has_work() || !recipe.edits().is_empty()))
     }
 
     /// The steps of its Dockerfile that the host skips, apart from [those of a build](Self::to_build).
     pub(super) fn skipped_steps(&self) -> Vec<String> {
         let recipe = self.recipe.as_ref().filter(|_| !self.is_shipped());
-        recipe.map(|recipe| recipe.skipped(self.installed.is_some())).unwrap_or_default()
+        recipe.map(|recipe| recipe.skipped(self.skipped.as_ref())).unwrap_or_default()
     }
 
     /// Makes the folders of volumes that start empty, as Docker does. Entrypoints of known images make their own.

@@ -98,21 +98,26 @@ fn token_length(text: &str) -> usize {
     at
 }
 
-/// `command` with each `$(…)` and each command in backquotes replaced by its `output`; `None` if one has none.
-pub(super) fn substituted(command: &str, mut output: impl FnMut(&str) -> Option<String>) -> Option<String> {
-    let (mut result, mut rest, mut is_quoted) = (String::new(), command, false);
-    while let Some(letter) = rest.chars().next() {
-        is_quoted ^= letter == '"';
-        let is_plain = letter == '"' || is_quoted && letter == '\'';
-        let (token, after) = rest.split_at(if is_plain { 1 } else { token_length(rest) });
-        let inner = token.strip_prefix("$(").and_then(|inner| inner.strip_suffix(')'));
-        match inner.or_else(|| token.strip_prefix('`')?.strip_suffix('`')) {
-            Some(inner) => result.push_str(&output(inner)?),
-            None => result.push_str(token),
-        }
-        rest = after;
+/// The length of the word that `text` begins with.
+pub(super) fn word_length(text: &str) -> usize {
+    let mut at = 0;
+    while at < text.len() && !text[at..].starts_with([' ', '\t', '\n', ';', '&', '|', '(', ')', '<', '>']) {
+        at += token_length(&text[at..]);
     }
-    Some(result)
+    at
+}
+
+/// The word of a simple command that names its program, as it is written; empty if it has none.
+pub(super) fn first_word(mut command: &str) -> &str {
+    let is_name =
+        |text: &str| text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_+[]".contains(letter));
+    loop {
+        let (word, rest) = command.split_at(word_length(command));
+        if !word.split_once('=').is_some_and(|(name, _)| is_name(name)) {
+            return word;
+        }
+        command = rest.trim_start();
+    }
 }
 
 #[cfg(test)]
@@ -129,8 +134,8 @@ mod tests {
     }
 
     #[test]
-    fn commands_are_substituted_but_not_within_single_quotes() {
-        let upper = |inner: &str| Some(inner.to_uppercase());
-        assert_eq!(substituted(r#"a `b` "it's $(c)" '$(d)'"#, upper).unwrap(), r#"a B "it's C" '$(d)'"#);
+    fn a_program_follows_its_assignments() {
+        assert_eq!(first_word(r#"A='b c' D=$(e f) "$G"/h i=j"#), r#""$G"/h"#);
+        assert_eq!([first_word("A=/b"), first_word("A=(/b c)"), first_word("((a=$b))")], [""; 3]);
     }
 }

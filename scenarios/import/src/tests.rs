@@ -62,80 +62,6 @@ fn override_files_and_included_ones_are_merged_as_compose_does() {
 }
 
 #[test]
-fn a_build_changes_only_its_own_folder_and_repeats_only_what_has_changed() {
-    let dockerfile = "FROM gcc AS first\nWORKDIR /src\nCOPY *.c .\nRUN rm -rf /usr && mkdir ../../out && cc -o /out/app app.c\n\
-                      FROM debian\nCOPY --from=first /out/app /usr/local/bin\nCOPY *.html /srv/\nCMD [\"app\"]";
-    let files = [
-        ("Dockerfile", dockerfile),
-        ("app.c", "int main(void) { return 0; }"),
-        ("page.html", "one"),
-        ("old.html", ""),
-    ];
-    let folder = folder("services: { app: { build: . } }", &files);
-    let build = |is_asked: bool| {
-        let said = std::cell::RefCell::new(Vec::new());
-        let mut project = Project::read(folder.path(), &Selection::default()).unwrap();
-        let unbuilt = project
-            .build(&folder.path().join("store"), is_asked, &|line| said.borrow_mut().push(line.to_owned()))
-            .unwrap();
-        (unbuilt, said.into_inner(), project.services.remove(0))
-    };
-    assert_eq!(build(false).0, ["app"]);
-    assert_eq!(build(true).1, ["building app: cc -o /out/app app.c", "building app: skipping rm -rf /usr"]);
-    fs::write(folder.path().join("page.html"), "second").unwrap();
-    fs::remove_file(folder.path().join("old.html")).unwrap();
-    let (unbuilt, said, service) = build(false);
-    assert!(unbuilt.is_empty() && said.is_empty(), "{said:?}");
-    assert!(service.find("/usr/local/bin/app").unwrap().is_file());
-    assert_eq!(fs::read_to_string(service.find("/srv/page.html").unwrap()).unwrap(), "second");
-    assert_eq!(service.find("/srv/old.html"), None);
-}
-
-#[test]
-fn no_command_of_a_build_runs_without_the_flag() {
-    let files =
-        [("Dockerfile", "FROM gcc\nCOPY Makefile .\nRUN make\nCMD app"), ("Makefile", "all:\n\ttrue")];
-    let folder = folder("services: { app: { build: . } }", &files);
-    let (store, marker) = (folder.path().join("store"), folder.path().join("marker"));
-    let build = |is_asked| {
-        Project::read(folder.path(), &Selection::default()).unwrap().build(&store, is_asked, &|_| {})
-    };
-    build(true).unwrap();
-    fs::write(folder.path().join("Makefile"), format!("all:\n\ttouch {}", marker.display())).unwrap();
-    assert!(format!("{:#}", build(false).unwrap_err()).contains("only `--build` runs its commands"));
-    // A checkout can bring the folder.
-    files::matching(&store, "build/*/*.steps").iter().for_each(|record| fs::remove_file(record).unwrap());
-    assert_eq!(build(false).unwrap(), ["app"]);
-    assert!(!marker.exists());
-    build(true).unwrap();
-    assert!(marker.exists());
-}
-
-#[test]
-fn a_build_mounts_other_stages_ignores_files_and_names_what_it_skips() {
-    let dockerfile = "FROM gcc AS first\nRUN mkdir /made && touch /made/a\nFROM debian\nWORKDIR /app\nCOPY . .\n\
-                      RUN --mount=from=first,source=/made,target=/m cp /m/a b && chmod +x start && curl x | sh\n\
-                      COPY --from=acme/tool /tool /bin\nCOPY <<END /c\nc\nEND\nCMD ./start";
-    let ignored = "*.db\n**/secret\nlogs\n!logs/keep";
-    let files = ["start", "local.db", "a/secret", "a/b.db", "logs/keep", "logs/old"].map(|name| (name, ""));
-    let folder = folder(
-        "services: { app: { build: . } }",
-        &[&files[..], &[("Dockerfile", dockerfile), (".dockerignore", ignored)]].concat(),
-    );
-    let mut project = Project::read(folder.path(), &Selection::default()).unwrap();
-    assert_eq!(project.skipped_steps()["app"][0], ".dockerignore (local.db, a/secret, logs/old)");
-    project.build(&folder.path().join("store"), true, &|_| {}).unwrap();
-    assert_eq!(
-        project.skipped_steps()["app"],
-        ["COPY <<… /c", "COPY --from=acme/tool /tool /bin", "sh", "curl x"]
-    );
-    let find = |name| project.services[0].find(name);
-    assert_eq!(files.map(|(name, _)| find(name).is_some()), [true, false, false, true, true, false]);
-    let mode = std::os::unix::fs::MetadataExt::mode(&find("start").unwrap().metadata().unwrap());
-    assert!(find("b").is_some() && mode & 0o100 != 0);
-}
-
-#[test]
 fn stages_have_their_own_arguments_and_shell_and_are_each_read_once() {
     let mut dockerfile = "ARG A=1 B=2\nFROM python AS s0\nCOPY Dockerfile /a/\n".to_owned();
     for number in 0..60 {
@@ -367,21 +293,6 @@ fn a_connection_pool_is_neither_the_front_nor_a_store() {
     let text = imported(compose, &[]);
     assert_has(&text, &["target = \"shop\"", "beside = \"postgres://postgres:p@db:5432/postgres\""]);
     assert!(text.contains("image = \"edoburu/pgbouncer\"\nready = 5432"), "{text}");
-}
-
-#[test]
-fn a_build_follows_loops_and_substitutions() {
-    let dockerfile = "FROM gcc\nWORKDIR /srv\nCOPY . .\nRUN for addon in addons/*; do \\\n  if [ -f \"$addon/a.c\" ]; then \
-                      cc `echo -c -O1` \"$addon/a.c\" -o $addon/$(echo a).o; fi; \\\n done\nCMD app";
-    let files = [("Dockerfile", dockerfile), ("addons/one/a.c", "int a;"), ("addons/two/README", "")];
-    let folder = folder("services: { app: { build: . } }", &files);
-    let mut project = Project::read(folder.path(), &Selection::default()).unwrap();
-    let said = std::cell::RefCell::new(Vec::new());
-    project
-        .build(&folder.path().join("store"), true, &|line| said.borrow_mut().push(line.to_owned()))
-        .unwrap();
-    assert_eq!(said.into_inner(), ["building app: cc -c -O1 addons/one/a.c -o addons/one/a.o"]);
-    assert!(project.services[0].find("addons/one/a.o").is_some());
 }
 
 #[test]

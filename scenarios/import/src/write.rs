@@ -254,7 +254,7 @@ fn user(service: &Service, folder: &Path) -> Result<Option<String>, String> {
         path.ancestors().all(|above| above.metadata().is_ok_and(|above| above.permissions().mode() & 1 != 0))
     };
     let are_open = is_open(folder)
-        && tools::machine_path().split(':').map(Path::new).all(|path| !path.exists() || is_open(path));
+        && path(service, "").split(':').map(Path::new).all(|path| !path.exists() || is_open(path));
     if matches!(name, "" | "root" | "0") || service.known().is_some() {
         Ok(None)
     } else if !programs::catalog::is_root() {

@@ -28,14 +28,18 @@ const SEAL: &str = "seal";
 #[derive(Clone, Debug)]
 pub struct Cache(PathBuf);
 
+/// `~/.cache/hogwash`, or that below `XDG_CACHE_HOME`; `None` if the user has neither.
+pub fn user_cache() -> Option<PathBuf> {
+    let of = |name| std::env::var_os(name).map(PathBuf::from).filter(|folder| folder.is_absolute());
+    Some(of("XDG_CACHE_HOME").or_else(|| Some(of("HOME")?.join(".cache")))?.join("hogwash"))
+}
+
 impl Cache {
     /// `~/.cache/hogwash/images`, or that below `XDG_CACHE_HOME`.
     pub fn of_user() -> io::Result<Self> {
-        let of = |name| std::env::var_os(name).map(PathBuf::from).filter(|folder| folder.is_absolute());
-        let cache = of("XDG_CACHE_HOME").or_else(|| Some(of("HOME")?.join(".cache")));
-        let cache = cache
+        let cache = user_cache()
             .ok_or_else(|| io::Error::other("there is no folder to unpack it in: set XDG_CACHE_HOME"))?;
-        Ok(Self(cache.join("hogwash/images")))
+        Ok(Self(cache.join("images")))
     }
 
     /// The image `digest`, if it is here and whole.

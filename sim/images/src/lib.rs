@@ -12,7 +12,7 @@ mod layout;
 mod name;
 mod sources;
 
-pub use cache::Cache;
+pub use cache::{Cache, user_cache};
 pub use config::Config;
 pub use engine::{Build, Dockerfile, Engine};
 pub use error::Error;

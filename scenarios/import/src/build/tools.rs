@@ -2,7 +2,7 @@
 //! environment, and gems and global packages of npm beside it.
 #![expect(clippy::disallowed_methods, reason = "programs and files are the machine's")]
 
-use crate::dockerfile::steps::Run;
+use crate::dockerfile::steps::{Run, is_tool};
 use crate::dockerfile::{Recipe, image_name};
 use crate::files::matching;
 use anyhow::{Result, bail};
@@ -73,7 +73,7 @@ impl<'a> Tools<'a> {
 
     /// Runs `words`, which are those of `run` for the stage at `root`, in `folder`. Returns what it prints.
     pub(super) fn run(&self, run: &Run, words: Vec<String>, root: &Path, folder: &Path) -> Result<Vec<u8>> {
-        if run.is_tool() {
+        if is_tool(&run.words) {
             (self.say)(&format!("building {}: {}", self.service, run.words.join(" ")));
             self.provide(&words[0])?;
         }
@@ -114,12 +114,6 @@ impl<'a> Tools<'a> {
         }
     }
 
-    /// What `words` print in `folder`, on one line. A shell goes on with nothing if they fail.
-    pub(super) fn query(&self, words: &[String], folder: &Path) -> String {
-        let output = self.command(words, folder).output().map(|output| output.stdout).unwrap_or_default();
-        String::from_utf8_lossy(&output).split_whitespace().collect::<Vec<_>>().join(" ")
-    }
-
     fn command(&self, words: &[impl AsRef<str>], folder: &Path) -> Command {
         let program = words[0].as_ref();
         let mut command =
@@ -146,7 +140,7 @@ impl<'a> Tools<'a> {
             .env("SOURCE_DATE_EPOCH", "1735689600")
             .env("UV_COMPILE_BYTECODE", "1")
             .env("PIP_DISABLE_PIP_VERSION_CHECK", "1");
-        // The folder is in the repository, whose hooks aren't the build's to change.
+        // The folder may be in a repository, whose hooks aren't the build's to change.
         command.env("HUSKY", "0").env("GIT_CEILING_DIRECTORIES", &self.folder);
         command
     }

@@ -1,18 +1,38 @@
 //! The steps of a build that this machine can repeat: copies, and the commands of package managers and compilers. Others, such as
 //! `apt-get` and `useradd`, would change the machine itself.
 
+use super::script::Script;
 use crate::files::name;
 use crate::variables::Variables;
 use std::path::PathBuf;
 
 /// Package managers and compilers.
-pub(super) const TOOLS: [&str; 26] = [
+const TOOLS: [&str; 26] = [
     "pip", "uv", "poetry", "pipenv", "pdm", "npm", "npx", "yarn", "pnpm", "bun", "tsc", "go", "cargo",
     "make", "mvn", "mvnw", "gradle", "gradlew", "bundle", "gem", "composer", "dotnet", "mix", "gcc", "cc",
     "rustc",
 ];
 /// Commands that only change the files that they name.
 const FILES: [&str; 6] = ["mkdir", "cp", "mv", "chmod", "touch", "sed"];
+/// Programs that change no file, and whose output a script may use.
+pub(crate) const READERS: [&str; 16] = [
+    "basename",
+    "cat",
+    "cut",
+    "dirname",
+    "grep",
+    "head",
+    "ls",
+    "mysql_config",
+    "nproc",
+    "pg_config",
+    "pkg-config",
+    "python3-config",
+    "tail",
+    "tr",
+    "uname",
+    "wc",
+];
 /// Second words with which a tool changes the user's settings or caches, or only checks.
 const IDLE: &[&str] = &[
     "config",
@@ -44,14 +64,9 @@ pub(crate) enum Step {
         patterns: Vec<String>,
         target: String,
     },
-    Run(Run),
-    /// A script whose commands depend on files or on the output of others. It begins as `start` says. `preview` has its commands
-    /// with these left open.
-    Script {
-        text: String,
-        start: Run,
-        preview: Vec<Run>,
-    },
+    Script(Script),
+    /// Makes the folder of a `WORKDIR`.
+    Folder(String),
     /// A command or instruction that only an engine can run.
     Skipped(String),
 }
@@ -63,24 +78,15 @@ pub(crate) enum Source {
 }
 
 /// One command of a `RUN`.
-#[derive(Clone, Debug, Default)]
 pub(crate) struct Run {
     pub(crate) words: Vec<String>,
     pub(crate) folder: String,
     pub(crate) environment: Variables,
-    /// The file that gets its output.
-    pub(crate) output: Option<String>,
-    /// Whether the build continues if it fails.
-    pub(crate) is_optional: bool,
-    /// A file without which it doesn't run.
-    pub(crate) only_with: Option<String>,
 }
 
-impl Run {
-    /// Whether it installs or compiles something.
-    pub(crate) fn is_tool(&self) -> bool {
-        TOOLS.contains(&name(&self.words[0]))
-    }
+/// Whether the command `words` installs or compiles something.
+pub(crate) fn is_tool(words: &[String]) -> bool {
+    words.first().is_some_and(|program| TOOLS.contains(&name(program)))
 }
 
 /// Whether a program on the host does as well without the skipped `command`.
@@ -92,12 +98,11 @@ pub(crate) fn is_chore(command: &str) -> bool {
 }
 
 /// `words` as this machine runs them; `None` if it doesn't.
-pub(super) fn repeated(mut words: Vec<String>, mut run: Run) -> Option<Run> {
-    if let Some(at) = words.iter().position(|word| word == ">") {
-        run.output = words.get(at + 1).filter(|file| !file.starts_with("/dev/")).cloned();
-        words.truncate(at);
+pub(crate) fn repeated(mut words: Vec<String>) -> Option<Vec<String>> {
+    // A tool gets no input here.
+    if words.iter().any(|word| word == "/dev/stdin") {
+        return None;
     }
-    words.retain(|word| !word.starts_with("2>") && !word.starts_with(">/dev/"));
     if name(words.first()?).starts_with("python") && words.get(1)? == "-m" {
         words.drain(..2);
     }
@@ -109,7 +114,7 @@ pub(super) fn repeated(mut words: Vec<String>, mut run: Run) -> Option<Run> {
     if FILES.contains(&program.as_str()) {
         let is_edit = program != "sed" || words.get(1).is_some_and(|word| word == "-i");
         words[0] = program;
-        return is_edit.then_some(Run { words, is_optional: true, ..run });
+        return is_edit.then_some(words);
     }
     if !TOOLS.contains(&program.as_str()) || words.get(1).is_some_and(|word| IDLE.contains(&word.as_str())) {
         return None;
@@ -131,7 +136,7 @@ pub(super) fn repeated(mut words: Vec<String>, mut run: Run) -> Option<Run> {
     // The machine's own npm will do.
     let is_npm =
         words[0] == "npm" && words.last().is_some_and(|last| last == "npm" || last.starts_with("npm@"));
-    (!is_npm).then_some(Run { words, ..run })
+    (!is_npm).then_some(words)
 }
 
 /// A command of a Python tool without the flags that say where it installs, since a build has one virtual environment.

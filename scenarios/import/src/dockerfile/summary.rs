@@ -1,9 +1,10 @@
 //! What the steps of a recipe come to: its commands, what the host skips, and its files.
 
-use super::steps::{Run, Source, Step};
+use super::script::Script;
+use super::steps::{Source, Step, is_tool};
 use super::{Recipe, Stage, image_name};
 use crate::files::{matching, within};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The number of ignored files that are named.
@@ -37,19 +38,21 @@ impl Recipe {
         steps
     }
 
+    fn scripts(&self) -> impl Iterator<Item = &Script> {
+        self.steps()
+            .into_iter()
+            .filter_map(|step| if let Step::Script(script) = step { Some(script) } else { None })
+    }
+
     /// The commands that a build on the host runs, and that `counts`; each once.
-    fn commands(&self, counts: impl Fn(&Run) -> bool) -> Vec<String> {
-        let runs = self.steps().into_iter().flat_map(|step| match step {
-            Step::Run(run) => std::slice::from_ref(run),
-            Step::Script { preview, .. } => preview,
-            Step::Copy { .. } | Step::Skipped(_) => &[],
-        });
-        distinct(runs.filter(|run| counts(run)).map(|run| run.words.join(" ")))
+    fn commands(&self, counts: impl Fn(&[String]) -> bool) -> Vec<String> {
+        let commands = self.scripts().flat_map(|script| &script.commands);
+        distinct(commands.filter(|words| counts(words)).map(|words| words.join(" ")))
     }
 
     /// The commands that install or compile something.
     pub(crate) fn work(&self) -> Vec<String> {
-        self.commands(Run::is_tool)
+        self.commands(is_tool)
     }
 
     /// Whether it installs or compiles anything.
@@ -57,24 +60,27 @@ impl Recipe {
         !self.work().is_empty()
     }
 
-    /// Whether it changes files that it has copied, as by `chmod +x`.
-    pub(crate) fn edits_files(&self) -> bool {
-        !self.commands(|run| !run.is_tool() && run.words[0] != "mkdir").is_empty()
+    /// The commands that change or write files, such as `chmod +x`.
+    pub(crate) fn edits(&self) -> Vec<String> {
+        let writes = self.scripts().flat_map(|script| script.writes.clone());
+        self.commands(|words| !is_tool(words) && words[0] != "mkdir").into_iter().chain(writes).collect()
     }
 
-    /// What its image has and the host lacks, but for its [work](Self::work). `WORKDIR` needs no build for its folder.
-    pub(crate) fn skipped(&self, is_built: bool) -> Vec<String> {
-        let skipped = self.steps().into_iter().filter_map(|step| match step {
-            Step::Skipped(command) => Some(command.clone()),
-            Step::Copy { from: Source::Stage(other), patterns, target } if self.is_for_browsers(*other) => {
-                Some(format!("COPY --from={} {} {target}", self.stages[*other].name, patterns.join(" ")))
+    /// What its image has and the host lacks, but for its [work](Self::work). `built` has what a build has skipped, by script.
+    pub(crate) fn skipped(&self, built: Option<&BTreeMap<String, Vec<String>>>) -> Vec<String> {
+        let skipped = self.steps().into_iter().flat_map(|step| match step {
+            Step::Skipped(command) => vec![command.clone()],
+            Step::Script(script) => {
+                built.and_then(|built| built.get(&script.text)).unwrap_or(&script.skipped).clone()
             }
-            _ => None,
+            Step::Copy { from: Source::Stage(other), patterns, target } if self.is_for_browsers(*other) => {
+                vec![format!("COPY --from={} {} {target}", self.stages[*other].name, patterns.join(" "))]
+            }
+            Step::Copy { .. } | Step::Folder(_) => Vec::new(),
         });
-        let folders = self.commands(|run| run.words[0] == "mkdir" && run.words != ["mkdir", "-p", "."]);
-        let edits = self.commands(|run| !run.is_tool() && run.words[0] != "mkdir");
-        let of_build = folders.into_iter().chain(edits).chain(self.not_ignored());
-        distinct(skipped.chain(of_build.filter(|_| !is_built)))
+        let folders = self.commands(|words| words[0] == "mkdir");
+        let of_build = folders.into_iter().chain(self.edits()).chain(self.not_ignored());
+        distinct(skipped.chain(of_build.filter(|_| built.is_none())))
     }
 
     /// Names the files that are on a node without a build, although `.dockerignore` keeps them from the image.
