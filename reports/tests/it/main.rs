@@ -27,6 +27,8 @@ mod forms;
 mod gallery;
 mod house;
 mod images;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod inspect;
 mod kept;
 mod manual;
 mod metastable;

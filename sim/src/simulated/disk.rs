@@ -11,6 +11,7 @@ mod damage;
 mod device;
 mod effects;
 mod file_system;
+mod files;
 mod image;
 mod journal;
 mod loss;
@@ -20,6 +21,7 @@ mod tree;
 pub use attributes::{Attributes, Status};
 pub(crate) use effects::DiskEffect;
 pub use file_system::FileSystem;
+pub use files::{File, Files};
 pub use loss::{LostFile, PowerLoss};
 
 use crate::files::Metadata;
