@@ -99,6 +99,11 @@ fn watches_are_as_on_linux() {
 }
 
 #[test]
+fn all_descriptors_of_a_connection_read_and_write_in_order() {
+    passes_in_both("cc", "duplicates.c");
+}
+
+#[test]
 fn segments_order_and_errors_of_datagrams_are_as_on_linux() {
     passes_in_both("cc", "datagrams.c");
 }

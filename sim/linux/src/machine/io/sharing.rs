@@ -29,9 +29,15 @@ impl Process {
         let host = &self.host;
         let mut context = Context::from_waker(&host.waker);
         let descriptors = self.descriptors.borrow();
+        let mut duplicated = Vec::new();
         for index in &*self.streams.borrow() {
             let Some(open) = descriptors.get(index).map(|descriptor| &descriptor.open) else { continue };
             let FileKind::Tcp(socket) = &open.kind else { continue };
+            // Two buffers for one connection would reorder its bytes. Calls on its other descriptors go to the world.
+            if duplicated.contains(&Rc::as_ptr(open)) {
+                continue;
+            }
+            duplicated.extend((Rc::strong_count(open) > 1).then_some(Rc::as_ptr(open)));
             // Received data; `None` if the world must answer.
             let arrived = socket.with_connection(|connection| {
                 let arrived = connection.take(&mut context, ROOM);
