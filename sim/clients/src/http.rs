@@ -266,7 +266,9 @@ impl Connection {
             let is_same =
                 matches!(answer.status, 307 | 308) || (answer.is_read && matches!(answer.status, 301..=303));
             let has_value = value::named(&answer.location, self.value_bytes).is_some();
-            let Some(path) = self.path_of(&answer.location).filter(|_| is_same && !has_value) else { break };
+            let from = answer.redirected_to.as_deref().or(question.split(' ').nth(1)).unwrap_or("/");
+            let path = self.path_of(&answer.location).or_else(|| relative_to(from, &answer.location));
+            let Some(path) = path.filter(|_| is_same && !has_value) else { break };
             if followed == REDIRECTIONS_MOST {
                 return Ok(Answer { is_loop: true, ..answer });
             }
@@ -301,6 +303,10 @@ impl Connection {
             }
         }
         self.closes |= KNOWN.with_borrow(|known| known.closers.contains(&self.endpoint.node));
+        if self.closes {
+            // A server may wait for that before it takes another connection, as gunicorn's synchronous workers do.
+            self.wire.close();
+        }
         self.answered = Some(Instant::now());
         answer
     }
@@ -404,6 +410,28 @@ struct Head {
     location: String,
 }
 
+/// The path that a relative `location` means on the page `from` (RFC 3986, 5.2); `None` if it isn't relative.
+fn relative_to(from: &str, location: &str) -> Option<String> {
+    let (path, query) = location.split_at(location.find(['?', '#']).unwrap_or(location.len()));
+    if location.is_empty() || path.starts_with('/') || path.split('/').next()?.contains(':') {
+        return None;
+    }
+    let from = from.split('?').next()?;
+    if path.is_empty() {
+        return Some(format!("{from}{query}"));
+    }
+    let mut parts: Vec<&str> = from.rsplit_once('/')?.0.split('/').skip(1).collect();
+    for part in path.split('/') {
+        match part {
+            "." => {}
+            ".." => drop(parts.pop()),
+            _ => parts.push(part),
+        }
+    }
+    parts.extend(matches!(path.rsplit('/').next(), Some("." | "..")).then_some(""));
+    Some(format!("/{}{query}", parts.join("/")))
+}
+
 /// The type of a request's body.
 fn kind(body: &str) -> &'static str {
     let is_field = |field: &str| {
@@ -466,6 +494,17 @@ mod tests {
 
     fn done(status: u32, is_read: bool, location: &str) -> Result<String, Trouble> {
         Answer { status, location: location.to_owned(), is_read, ..Answer::default() }.done()
+    }
+
+    #[test]
+    fn a_relative_location_starts_at_the_folder_of_its_page() {
+        let paths = ["c/d?e=/", "../../c", "..", "?c", "./"]
+            .map(|location| relative_to("/a/b?q=/", location).unwrap());
+        assert_eq!(paths, ["/a/c/d?e=/", "/c", "/", "/a/b?c", "/a/"]);
+        assert_eq!(
+            ["", "https://a/b", "//a/b"].map(|location| relative_to("/", location)),
+            [None, None, None]
+        );
     }
 
     #[test]

@@ -14,7 +14,8 @@ const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// A connection with its receive buffer.
 #[derive(Debug)]
 pub(super) struct Wire {
-    stream: TcpStream,
+    /// `None` once it is closed.
+    stream: Option<TcpStream>,
     received: Vec<u8>,
 }
 
@@ -23,11 +24,19 @@ impl Wire {
         let stream = TcpStream::connect(&endpoint.node, endpoint.port).await.map_err(|error| {
             io::Error::new(error.kind(), format!("{}:{}: {error}", endpoint.node, endpoint.port))
         })?;
-        Ok(Self { stream, received: Vec::new() })
+        Ok(Self { stream: Some(stream), received: Vec::new() })
+    }
+
+    pub(super) fn close(&mut self) {
+        self.stream = None;
+    }
+
+    fn stream(&mut self) -> io::Result<&mut TcpStream> {
+        self.stream.as_mut().ok_or(ErrorKind::NotConnected.into())
     }
 
     pub(super) async fn send(&mut self, bytes: impl Into<Bytes>) -> io::Result<()> {
-        self.stream.send(bytes.into()).await
+        self.stream()?.send(bytes.into()).await
     }
 
     /// The next line, without its end.
@@ -71,7 +80,8 @@ impl Wire {
 
     /// Whether nothing has arrived since the last answer, not even the end, so that it can be reused.
     pub(super) fn is_idle(&mut self) -> bool {
-        let next = pin!(self.stream.receive());
+        let Some(stream) = &mut self.stream else { return false };
+        let next = pin!(stream.receive());
         self.received.is_empty() && next.poll(&mut Context::from_waker(Waker::noop())).is_pending()
     }
 
@@ -79,7 +89,7 @@ impl Wire {
         if self.received.len() > ANSWER_BYTES_MAX {
             return Err(too_long());
         }
-        match self.stream.receive().await? {
+        match self.stream()?.receive().await? {
             Some(bytes) => self.received.extend_from_slice(&bytes),
             None => {
                 let why = "the connection was closed without an answer; does the program listen on 127.0.0.1 alone?";

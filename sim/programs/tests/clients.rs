@@ -143,6 +143,13 @@ fn http_clients_create_what_is_missing_and_read_where_a_redirection_leads() {
 }
 
 #[test]
+fn http_clients_close_when_asked_so_that_a_single_worker_serves_them_all() {
+    let plan = plan(0, 1, &[("workload.client", "http"), ("toy.keeps", "turns")], Vec::new());
+    assert_held(&plan, &ALL);
+    assert!(!run(&plan).1.iter().any(|event| matches!(event.fact, Fact::Failure { .. })));
+}
+
+#[test]
 fn http_clients_have_headers_and_read_by_queries() {
     let settings = [
         ("workload.client", "http"),

@@ -16,7 +16,7 @@ static SETTINGS: LazyLock<Vec<Setting>> = LazyLock::new(|| {
     let own = [
         Setting::choice("toy.acknowledges", "when a write is acknowledged", &["from-disk", "from-memory"]),
         Setting::choice("toy.serves", "whether it answers at all after a crash", &["always", "once"]),
-        Setting::choice("toy.keeps", "what its HTTP is like", &["values", "addresses", "queries"]),
+        Setting::choice("toy.keeps", "what its HTTP is like", &["values", "addresses", "queries", "turns"]),
     ];
     clients::SETTINGS.iter().copied().chain(own).collect()
 });
@@ -69,6 +69,8 @@ struct Store {
     redirects: bool,
     /// Whether it answers queries for keys, and requires a token.
     is_queried: bool,
+    /// Whether it serves one connection at a time, and waits until the client closes it.
+    takes_turns: bool,
     is_first: bool,
 }
 
@@ -80,6 +82,7 @@ async fn serve(process: Process) -> io::Result<()> {
         is_synced: process.deployment.setting("toy.acknowledges") == "from-disk",
         redirects: process.deployment.setting("toy.keeps") == "addresses",
         is_queried: process.deployment.setting("toy.keeps") == "queries",
+        takes_turns: process.deployment.setting("toy.keeps") == "turns",
         is_first: process.node.name == "store-1",
     };
     let copy = store.clone();
@@ -107,6 +110,10 @@ async fn serve(process: Process) -> io::Result<()> {
     loop {
         let (stream, _) = listener.accept().await?;
         let (store, protocol) = (store.clone(), protocol.clone());
+        if store.takes_turns {
+            let _ = store.http(stream).await;
+            continue;
+        }
         sim::task::spawn(async move {
             // Ignore clients that disconnect.
             let _ = match protocol.as_str() {
@@ -211,7 +218,8 @@ impl Store {
                 }
                 (_, None) => "HTTP/1.1 404 Not Found\r\nContent-Length: 4\r\n\r\nnone".to_owned(),
             };
-            stream.write_all(answer.as_bytes()).await?;
+            let closes = usize::from(self.takes_turns);
+            stream.write_all(answer.replacen("\r\n", "\r\nConnection: close\r\n", closes).as_bytes()).await?;
         }
     }
 
