@@ -1,6 +1,7 @@
 //! Scenarios: TOML files with nodes, a workload, faults with open choices, and expected verdicts.
 
 mod cause;
+mod date;
 mod faults;
 mod nodes;
 mod overlay;
@@ -144,7 +145,7 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     let drain = root.get("drain", value::duration(0, DURATION_MAX_NS));
     let programs = programs::roles(root, stack);
     let changes = nodes::changes(root, stack, &programs);
-    let nodes = nodes::of_stack(stack, &changes.roles, &programs);
+    let mut nodes = nodes::of_stack(stack, &changes.roles, &programs);
     let (workload, clients) =
         workload(root, duration.as_ref().map(|duration| *duration.get_ref()), stack, !programs.is_empty());
     let network = root.section("network", "the network").map(|section| overlay(&section, false));
@@ -157,7 +158,10 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     let secrets = crate::secrets::read(root);
     let expect = expectations(root);
     let objectives = objectives(root);
-    let variants = variants_of(root, "variant", stack, &programs);
+    let mut variants = variants_of(root, "variant", stack, &programs);
+    if let Some(date) = root.get("start-date", date::offset_ns) {
+        date::start_at(date.into_inner(), &mut nodes, &mut variants);
+    }
     for settings in std::iter::once(&settings).chain(variants.iter().map(|variant| &variant.settings)) {
         programs::check(root, settings, stack, &programs);
     }

@@ -4,6 +4,8 @@
 use crate::env_file::{self, Variables};
 use crate::section::Section;
 use crate::value;
+use base64::Engine;
+use serde::Deserialize;
 use sim::secrets::{Mask, Secret, Secrets, Value, references};
 use toml::Spanned;
 
@@ -23,6 +25,7 @@ pub(crate) fn read(root: &Section<'_>) -> Secrets {
         let secret = Secret {
             file: path("file"),
             env_file: path("env-file"),
+            manifest: path("manifest"),
             variable: text("variable"),
             raw: section.get("raw", flag).is_some_and(Spanned::into_inner),
             password: section.get("password", flag).is_some_and(Spanned::into_inner),
@@ -65,6 +68,9 @@ fn value_of(name: &str, secret: &Secret, mask: &Mask) -> Option<String> {
         return text_of(file).map(|text| text.trim_end().to_owned());
     }
     let variable = secret.variable.as_deref().unwrap_or(name);
+    if let Some(file) = &secret.manifest {
+        return in_manifest(&text_of(file)?, variable);
+    }
     let outer = |name: &str| secret.with.get(name).map(|text| mask.reveal(text));
     let entry = secret.env_file.as_deref().and_then(text_of).and_then(|text| {
         let entries = if secret.raw {
@@ -80,6 +86,21 @@ fn value_of(name: &str, secret: &Secret, mask: &Mask) -> Option<String> {
         Some(entry) => entry.value.ok().filter(|_| is_ready),
         None => std::env::var(variable).ok(),
     }
+}
+
+/// The value of `SECRET/KEY` in the Kubernetes manifest `text`.
+fn in_manifest(text: &str, variable: &str) -> Option<String> {
+    let (name, key) = variable.split_once('/')?;
+    let documents = yaml_serde::Deserializer::from_str(text);
+    let documents = documents.map_while(|document| serde_json::Value::deserialize(document).ok());
+    let mut objects =
+        documents.flat_map(|document| document["items"].as_array().cloned().unwrap_or(vec![document]));
+    let secret = objects.find(|object| object["kind"] == "Secret" && object["metadata"]["name"] == name)?;
+    let value = secret["stringData"][key].as_str().map(str::to_owned).or_else(|| {
+        let encoded = secret["data"][key].as_str()?.replace(char::is_whitespace, "");
+        String::from_utf8(base64::engine::general_purpose::STANDARD.decode(encoded).ok()?).ok()
+    })?;
+    Some(value.trim_end().to_owned())
 }
 
 fn text_of(path: &str) -> Option<String> {

@@ -208,6 +208,36 @@ pub fn bring_up(node: NodeIndex) {
     kernel::uncrash(node, FIRST_EFFECT);
 }
 
+/// Whether `node` has power.
+pub fn is_powered(node: NodeIndex) -> bool {
+    kernel::with(|kernel| kernel.node(node).powered())
+}
+
+/// Cuts the power of `node` until [`power_on`].
+pub fn power_off(node: NodeIndex) {
+    kernel::power_off(node, FIRST_EFFECT);
+}
+
+/// Ends a [`power_off`].
+pub fn power_on(node: NodeIndex) {
+    kernel::power_on(node, FIRST_EFFECT);
+}
+
+/// Makes the supervisor of `node` forget how often its process has ended.
+pub fn forgive(node: NodeIndex) {
+    kernel::with(|kernel| kernel.node(node).supervisor = crate::restart::Supervisor::default());
+}
+
+/// Gives `node` an empty disk. No program may be running there.
+pub fn replace_disk(node: NodeIndex) {
+    kernel::with(|kernel| kernel.node(node).disk.replace());
+}
+
+/// The CPU time that `node` has used so far.
+pub fn cpu_time(node: NodeIndex) -> Duration {
+    Duration::from_nanos(kernel::with(|kernel| kernel.node(node).cpu.busy_ns()))
+}
+
 /// Ends the load now, before the plan's duration. For clients that follow a script of unknown length.
 pub fn end_load() {
     world::end_load();

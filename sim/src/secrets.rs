@@ -24,7 +24,7 @@ const START_BYTES_MIN: usize = 8;
 /// The secrets of a plan, by name.
 pub type Secrets = BTreeMap<String, Secret>;
 
-/// Where a value comes from: a file, an env file, or else the environment.
+/// Where a value comes from: a file, an env file, a manifest, or else the environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Secret {
@@ -34,6 +34,9 @@ pub struct Secret {
     /// The env file with its variable. If that lacks it, the environment counts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub env_file: Option<String>,
+    /// The Kubernetes manifest with its Secret. Its variable is `SECRET/KEY` then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub manifest: Option<String>,
     /// Its variable, unless that has the secret's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub variable: Option<String>,
@@ -61,7 +64,10 @@ impl Secret {
         match (&self.file, &self.env_file) {
             (Some(file), _) => format!("the file `{file}`"),
             (None, Some(file)) => format!("`{variable}` in `{file}` or the environment"),
-            (None, None) => format!("`{variable}` in the environment"),
+            (None, None) => match &self.manifest {
+                Some(file) => format!("the Secret `{variable}` in `{file}`"),
+                None => format!("`{variable}` in the environment"),
+            },
         }
     }
 }

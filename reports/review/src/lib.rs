@@ -13,6 +13,7 @@ pub mod answer;
 #[cfg(not(live))]
 pub mod batch;
 pub mod calc;
+pub mod cluster;
 #[cfg(not(live))]
 pub mod compose;
 pub mod evidence;

@@ -1,4 +1,4 @@
-//! `hogwash import`: writes a scenario file for a compose file.
+//! `hogwash import`: writes a scenario file for a compose file or manifests.
 #![expect(clippy::disallowed_methods, reason = "the file is written to the machine's disk")]
 
 use crate::cli::ComposeArgs;
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 /// `import`.
 #[derive(Debug, Args)]
 pub struct ImportArgs {
-    /// The compose file, or its folder
+    /// The compose file, the manifests, or their folder; `-` reads manifests from standard input
     #[arg(default_value = ".")]
     pub file: PathBuf,
     /// The scenario file to write [default: beside the compose file, with the project's name]

@@ -1,6 +1,8 @@
 //! `hogwash review`: reviews reliability claims such as P^N < R.
 #![expect(clippy::disallowed_methods, reason = "plans of the worst runs are kept on the machine's disk")]
 
+mod cluster;
+
 use crate::batch::progress::Progress;
 use crate::cli::ReviewArgs;
 use crate::exit::Exit;
@@ -20,6 +22,13 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 
 pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> {
+    if import::is_kubernetes(&arguments.file) {
+        return cluster::review(program, arguments);
+    }
+    anyhow::ensure!(
+        arguments.frequencies.is_none(),
+        "`--frequencies` is for manifests: a review file has its own"
+    );
     let stack = program.stack.as_ref();
     let source = library::find(&arguments.file)?;
     if !arguments.file.exists() {

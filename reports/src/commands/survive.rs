@@ -37,9 +37,9 @@ use survive::start::{Failure, Start};
 use survive::system::{self, System};
 
 /// `survive`.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct SurviveArgs {
-    /// A compose file or its folder, or a scenario, whose faults are left out
+    /// A compose file, Kubernetes manifests (`-`: standard input), their folder, or a scenario, whose faults are left out
     #[arg(default_value = ".")]
     pub system: String,
     /// Ask only the question with this ID, such as `crash:db`, or those with these words, such as `"loses power"`
@@ -119,13 +119,20 @@ struct Described {
     costs: (Source, bool),
 }
 
-fn say(program: &Program, text: &str) {
+pub(super) fn say(program: &Program, text: &str) {
     if !program.common.quiet {
         eprintln!("{text}");
     }
 }
 
 pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit> {
+    let story = import::Story::at(Path::new(&arguments.system)).map(|(story, _)| story);
+    story.iter().for_each(|story| say(program, &story.why()));
+    let only = story
+        .filter(|_| arguments.only.is_empty() && !arguments.all)
+        .map(|story| vec![story.question.to_owned()]);
+    let arguments =
+        &SurviveArgs { only: only.unwrap_or_else(|| arguments.only.clone()), ..arguments.clone() };
     let before = arguments.baseline.as_deref().map(read_baseline).transpose()?;
     let described = described(program, arguments)?;
     let plan = &described.plan;
@@ -134,14 +141,51 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
         list(program, chosen(questions::guessed(plan), questions::possible(plan, None), arguments, None));
         return Ok(Exit::Success);
     }
-    if let Some(why) = &described.missing_application {
+    make_folders(&files_of(arguments))?;
+    run(program, arguments, described, before.as_deref())
+}
+
+/// Reads the system of `arguments` and starts it, or says why that fails.
+pub(super) fn started<'a>(
+    program: &'a Program,
+    arguments: &SurviveArgs,
+) -> Result<Result<(System<'a>, Start), Exit>> {
+    start(program, arguments, described(program, arguments)?)
+}
+
+fn start<'a>(
+    program: &'a Program,
+    arguments: &SurviveArgs,
+    described: Described,
+) -> Result<Result<(System<'a>, Start), Exit>> {
+    let Described { plan, unbuilt, skipped, missing_application, costs: (costs, is_guessed), .. } = described;
+    if let Some(why) = missing_application {
         eprintln!(
             "error: the application can't run: {why}\nto ask only the rest, leave it out with `--without`"
         );
-        return Ok(Exit::NothingRan);
+        return Ok(Err(Exit::NothingRan));
     }
-    make_folders(&files_of(arguments))?;
-    run(program, arguments, described, before.as_deref())
+    let mut system = System {
+        stack: &program.stack,
+        plan,
+        store: program.store(),
+        jobs: program.jobs(arguments.jobs),
+        idle: BTreeSet::new(),
+        stop: interrupt::flag("the answers so far follow")?,
+        deadline: arguments
+            .time_limit
+            .and_then(|limit_ns| Instant::now().checked_add(Duration::from_nanos(limit_ns))),
+    };
+    say(program, "starting the system without faults …");
+    let mut start = match system.start()? {
+        _ if system.stop.load(Ordering::Relaxed) => return Ok(Err(Exit::Interrupted)),
+        Ok(start) => start,
+        Err(failure) => return Ok(Err(not_served(program, &failure, &unbuilt, &skipped))),
+    };
+    start.warnings.extend(builds::warnings(&unbuilt, &skipped));
+    write_rules(arguments, &start)?;
+    system.charge(&mut start, costs, is_guessed)?;
+    Ok(Ok((system, start)))
 }
 
 fn run(
@@ -150,26 +194,11 @@ fn run(
     described: Described,
     before: Option<&[Answer]>,
 ) -> Result<Exit> {
-    let Described { plan, notes, unbuilt, skipped, costs: (costs, is_guessed), .. } = described;
-    let begun = Instant::now();
-    let mut system = System {
-        stack: &program.stack,
-        plan,
-        store: program.store(),
-        jobs: program.jobs(arguments.jobs),
-        idle: BTreeSet::new(),
-        stop: interrupt::flag("the answers so far follow")?,
-        deadline: arguments.time_limit.and_then(|limit_ns| begun.checked_add(Duration::from_nanos(limit_ns))),
+    let (begun, notes) = (Instant::now(), described.notes.clone());
+    let (system, start) = match start(program, arguments, described)? {
+        Ok(started) => started,
+        Err(exit) => return Ok(exit),
     };
-    say(program, "starting the system without faults …");
-    let mut start = match system.start()? {
-        _ if system.stop.load(Ordering::Relaxed) => return Ok(Exit::Interrupted),
-        Ok(start) => start,
-        Err(failure) => return Ok(not_served(program, &failure, &unbuilt, &skipped)),
-    };
-    start.warnings.extend(builds::warnings(&unbuilt, &skipped));
-    write_rules(arguments, &start)?;
-    system.charge(&mut start, costs, is_guessed)?;
     let all = questions::questions(&system.plan, &system.idle, &start);
     let known = all.len();
     let all = chosen(all, questions::possible(&system.plan, Some(&start)), arguments, before);
@@ -294,7 +323,8 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
     let mut skipped = BTreeMap::new();
     let mut is_guessed = false;
-    let scenario = if import::is_compose(path) {
+    let is_imported = import::is_compose(path) || import::is_kubernetes(path);
+    let scenario = if is_imported {
         let mut project = arguments.compose.project(path, &program.images, !arguments.list)?;
         project.notes.iter().for_each(|note| say(program, &format!("note: {note}")));
         if !arguments.list {
@@ -306,8 +336,10 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
         let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
         skipped = project.skipped_steps();
         is_guessed = !project.has_rate();
+        let mut scenario = Scenario::parse(text.as_bytes(), &origin.display().to_string(), stack)?;
+        project.fill_secrets(&mut scenario.secrets);
         (notes, missing_application) = (project.notes, project.missing_application);
-        Scenario::parse(text.as_bytes(), &origin.display().to_string(), stack)?
+        scenario
     } else if path.is_dir() && arguments.system.starts_with(['.', '/']) {
         bail!(import::no_compose_file(path));
     } else {
@@ -330,7 +362,7 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     }
     let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
-    notes.extend(crate::survive::origins::notes(&plan, import::is_compose(path)));
+    notes.extend(crate::survive::origins::notes(&plan, is_imported));
     Ok(Described { plan: system::prepared(plan), notes, unbuilt, skipped, missing_application, costs })
 }
 
@@ -351,6 +383,8 @@ fn again(program: &Program, arguments: &SurviveArgs) -> String {
         compose.files.iter().map(|file| ("--file", file.display().to_string())).collect();
     flags.extend(compose.profile.iter().map(|profile| ("--profile", profile.clone())));
     flags.extend(compose.without.iter().map(|service| ("--without", service.clone())));
+    flags.extend(compose.hosts.map(|hosts| ("--hosts", hosts.to_string())));
+    flags.extend(compose.zones.map(|zones| ("--zones", zones.to_string())));
     flags.extend(arguments.set.iter().map(|(key, value)| ("--set", format!("{key}={value}"))));
     flags.extend(arguments.data_loss.map(|writes| ("--data-loss", writes.to_string())));
     flags.extend(arguments.back_after.map(|back_ns| ("--back-after", sim::duration_text::format(back_ns))));

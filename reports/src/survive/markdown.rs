@@ -25,6 +25,12 @@ pub(crate) fn markdown(survey: &Survey<'_>) -> String {
             "    ",
             details.map(|line| prose(&line)).chain([code(&survey.command(finding.answers[0]))]),
         );
+        if let Some(patch) = words::patch(&finding) {
+            // Indented code can't be ended by what it holds.
+            text.push_str("\n    The patch:\n\n");
+            text.extend(patch.lines().map(|line| format!("        {line}\n")));
+            text.push('\n');
+        }
     }
     for group in survey.groups() {
         let _ = write!(text, "\n<details><summary>{} ({})</summary>\n\n", group.title, group.answers.len());

@@ -66,6 +66,9 @@ fn finding(list: &mut Markup, survey: &Survey<'_>, finding: &Finding<'_>) {
         for tried in finding.safeguards {
             paragraph(item, if tried.survived { "helps" } else { "" }, &words::tried(tried));
         }
+        if let Some(patch) = words::patch(finding) {
+            item.leaf("pre", &[], patch);
+        }
         item.leaf("code", &[("class", &"command")], survey.command(finding.answers[0]));
     });
 }

@@ -16,7 +16,11 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
         let _ = writeln!(text, "{rank:2}. {headline}  [{}]", words::class(finding.class));
         let tried = finding.safeguards.iter().map(words::tried);
         let details = [words::when(&finding)].into_iter().chain(finding.evidence.clone()).chain(tried);
-        lines(&mut text, "      ", details.chain([survey.command(finding.answers[0])]));
+        let patch = words::patch(&finding)
+            .into_iter()
+            .flat_map(str::lines)
+            .map(|line| format!("    {}", sim::text::harmless(line)));
+        lines(&mut text, "      ", details.chain(patch).chain([survey.command(finding.answers[0])]));
     }
     let is_counted = |answer: &Answer| {
         !is_verbose && answer.is_aimed && matches!(answer.outcome, Outcome::Survived | Outcome::Failed)

@@ -23,7 +23,7 @@ fn setting<'a>(plan: &'a Plan, name: &str) -> &'a str {
 
 /// A role with its number of nodes.
 pub(super) fn role(role: &Role) -> String {
-    if role.nodes.len() > 1 { format!("{} ×{}", role.name, role.nodes.len()) } else { role.name.clone() }
+    if role.replicas > 1 { format!("{} ×{}", role.name, role.replicas) } else { role.name.clone() }
 }
 
 pub(super) fn class(class: Class) -> &'static str {
@@ -66,6 +66,11 @@ pub(super) fn tried(tried: &Tried) -> String {
         tried.with,
         tried.then
     )
+}
+
+/// The patch of the manifests that cures `finding`, if one does.
+pub(super) fn patch<'a>(finding: &Finding<'a>) -> Option<&'a str> {
+    finding.safeguards.iter().find_map(|tried| tried.patch.as_deref())
 }
 
 /// The cells for [`COLUMNS`].
@@ -151,7 +156,7 @@ pub(super) fn caveats(plan: &Plan, start: &Start, answers: &[Answer]) -> Vec<Str
             .map(|names| format!("all that the application writes to {names} expires, so it may lose data")),
         names(&|role| role.restart == Restart::Never)
             .map(|names| format!("nothing restarts {names}: after a stop or power loss, `back after` counts from a start by hand")),
-        names(&|role| entrances.contains(&role.name) && role.nodes.len() > 1 && !role.is_store())
+        names(&|role| entrances.contains(&role.name) && role.nodes.len() > 1 && !role.is_store() && !survive::cluster::is_cluster(plan))
             .map(|names| format!("users ask each {names} in turn, without a load balancer that avoids a failed one")),
         start.costs.profile.as_ref().map(|(_, path)| format!("requests and restarts take the CPU time in {}", path.display())),
         (!survive::costs::are_charged(plan) && roles.iter().all(|role| role.is_program && role.start_ns.is_none())).then(|| {
@@ -169,7 +174,13 @@ fn targets(plan: &Plan) -> String {
     let Targets { data_loss, back_after_ns, errors_for_ns, .. } = Targets::of(plan);
     let (lost, back) = (counted(data_loss, "confirmed write"), sim::duration_text::format(back_after_ns));
     let outage = errors_for_ns.map_or_else(
-        || "no long outage for want of a cache or replica".to_owned(),
+        || match survive::cluster::is_cluster(plan) {
+            true => {
+                "no failed request in a rollout or drain, and no longer outage than a lost host must cause"
+                    .to_owned()
+            }
+            false => "no long outage for want of a cache or replica".to_owned(),
+        },
         |most_ns| format!("no outage of more than {}", sim::duration_text::format(most_ns)),
     );
     format!("targets: at most {lost} lost, back within {back} after the fault, {outage}")

@@ -107,6 +107,7 @@ pub(super) fn read(path: &Path, files: &[PathBuf], notes: &mut Vec<String>) -> R
         workload: forms::own_keys(&document),
         ignored: ignored::of_project(&document),
         outside,
+        cluster: None,
     })
 }
 

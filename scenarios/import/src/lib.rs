@@ -1,4 +1,4 @@
-//! Turns a compose file into a scenario file: the services, what their Dockerfiles add and
+//! Turns a compose file or Kubernetes manifests into a scenario file: the services, what their Dockerfiles add and
 //! build, what users send, and the file that a team then owns.
 //!
 //! An importer, such as `compose`, fills the types of `model`. All that follows is the same for every format.
@@ -9,6 +9,7 @@ mod command;
 mod compose;
 mod dockerfile;
 mod files;
+mod kubernetes;
 mod model;
 mod notes;
 mod outside;
@@ -22,6 +23,7 @@ mod variables;
 mod workload;
 mod write;
 
+pub use kubernetes::{STORIES, Story};
 pub use shipped::Images;
 
 use anyhow::{Context, Result, bail};
@@ -34,12 +36,16 @@ use std::path::{Path, PathBuf};
 /// Which files and services of a project to read.
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
-    /// Compose files to merge into the first, in place of its override file.
+    /// Compose files to merge into the first, in place of its override file; for manifests, patches or values files.
     pub files: Vec<PathBuf>,
     /// Profiles whose services are added.
     pub profile: Vec<String>,
     /// Services to leave out.
     pub without: Vec<String>,
+    /// The number of a cluster's hosts.
+    pub hosts: Option<u32>,
+    /// The number of its zones.
+    pub zones: Option<u32>,
 }
 
 /// The services of a compose file that can run here.
@@ -51,6 +57,8 @@ pub struct Project {
     /// The compose file.
     pub path: PathBuf,
     services: Vec<Service>,
+    /// What manifests add to the services.
+    cluster: Option<kubernetes::Cluster>,
     /// Host names of the other services, and why each is left out.
     absent: Vec<(Vec<String>, String)>,
     /// The keys of `x-hogwash`.
@@ -65,6 +73,11 @@ pub struct Project {
 pub fn is_compose(path: &Path) -> bool {
     let has_one = path.is_dir() && !compose::files(path, &[]).is_empty();
     has_one || path.extension().is_some_and(|extension| extension == "yml" || extension == "yaml")
+}
+
+/// Whether `path` names Kubernetes manifests: a file, a folder, a chart, an overlay, `-` or a [`Story`].
+pub fn is_kubernetes(path: &Path) -> bool {
+    kubernetes::are_manifests(path)
 }
 
 /// The error for a `folder` without a compose file of a usual name, with those that it has nearby.
@@ -88,12 +101,9 @@ impl Project {
 
     /// Like [`Self::read`]. The services whose images `images` has run from those.
     pub fn read_with(path: &Path, arguments: &Selection, images: Option<Images<'_>>) -> Result<Self> {
-        let files = compose::files(path, &arguments.files);
-        let Some(first) = files.first().cloned() else { bail!(no_compose_file(path)) };
         let mut notes = Vec::new();
-        let System { name, project, containers, profiles, workload, ignored, outside } =
-            compose::read(path, &files, &mut notes)?;
-        let path = first;
+        let (system, path) = declared(path, arguments, &mut notes)?;
+        let System { name, project, containers, profiles, workload, ignored, outside, mut cluster } = system;
         let profiles = if arguments.profile.is_empty() { &profiles } else { &arguments.profile };
         let finder = images.map(|images| shipped::Finder::new(images, &project));
         let (mut finder, count) = (finder.transpose()?, containers.len());
@@ -106,7 +116,8 @@ impl Project {
         let mut known = BTreeSet::new();
         notes.retain(|note| known.insert(note.clone()));
         let missing_application = select::missing_application(&services, profiles, &arguments.without);
-        let (services, absent) = select::select(services, profiles, &arguments.without, &mut notes)?;
+        let (mut services, absent) = select::select(services, profiles, &arguments.without, &mut notes)?;
+        cluster.iter_mut().try_for_each(|cluster| cluster.fit(&mut services, &mut notes))?;
         service::check_roles(&services)?;
         notes.extend(notes::differences(&services, &ignored));
         services.iter().for_each(|service| service.note_env_file(&outside));
@@ -114,7 +125,7 @@ impl Project {
         notes
             .iter_mut()
             .for_each(|note| *note = sim::text::harmless(&hidden.conceal(note).replace('\n', " ")));
-        let folder = std::path::absolute(&path)?
+        let folder = files::whole(&path)
             .parent()
             .and_then(Path::file_name)
             .map(|name| name.to_string_lossy().into_owned());
@@ -125,6 +136,7 @@ impl Project {
             hidden,
             path,
             services,
+            cluster,
             absent,
             workload,
             notes,
@@ -182,10 +194,28 @@ impl Project {
         self.services.iter().map(of).filter(|(_, steps)| !steps.is_empty()).collect()
     }
 
+    /// Gives the `secrets` of its scenario the values that no file has, such as those that a chart has printed.
+    pub fn fill_secrets(&self, secrets: &mut sim::secrets::Secrets) {
+        self.hidden.fill(secrets);
+    }
+
     /// The scenario file, for a place in `folder`.
     pub fn scenario(&self, folder: &Path) -> String {
         write::scenario(self, folder)
     }
+}
+
+/// What the files at `path` declare, and the file beside which their scenario belongs.
+fn declared(path: &Path, arguments: &Selection, notes: &mut Vec<String>) -> Result<(System, PathBuf)> {
+    if is_kubernetes(path) {
+        let beside =
+            if path.exists() { files::whole(path) } else { path.file_name().unwrap_or_default().into() };
+        let beside = beside.strip_prefix(files::whole(Path::new("."))).map_or(beside.clone(), Path::to_owned);
+        return Ok((kubernetes::read(path, arguments, notes)?, beside));
+    }
+    let files = compose::files(path, &arguments.files);
+    let Some(first) = files.first().cloned() else { bail!(no_compose_file(path)) };
+    Ok((compose::read(path, &files, notes)?, first))
 }
 
 /// `name` as a host name; `None` if nothing is left of it.

@@ -22,6 +22,8 @@ pub(super) struct System {
     /// Keys beside the containers that have no effect here.
     pub(super) ignored: Vec<String>,
     pub(super) outside: Outside,
+    /// What runs the containers, unless Docker does.
+    pub(super) cluster: Option<crate::kubernetes::Cluster>,
 }
 
 /// A container as it is declared. Where a field is `None`, its image decides.
@@ -72,6 +74,8 @@ pub(super) struct Deployment {
     /// It runs only with one of these profiles; with any if there are none.
     pub(super) profiles: Vec<String>,
     pub(super) own: Keys,
+    /// Whether it has rights at the API server of its cluster.
+    pub(super) needs_api: bool,
 }
 
 /// What the engine does with a container. Where a field is `None`, its image or the engine decides.

@@ -27,3 +27,11 @@ pub(super) fn differences(services: &[Service], ignored: &[String]) -> Vec<Strin
     }));
     notes
 }
+
+/// The first few of `names`, and the number of the others.
+pub(super) fn some_of(names: &[String]) -> String {
+    const NAMED_MOST: usize = 8;
+    let more = names.len().saturating_sub(NAMED_MOST);
+    names[..names.len() - more].join(", ")
+        + &if more > 0 { format!(", and {more} more") } else { String::new() }
+}

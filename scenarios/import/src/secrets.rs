@@ -107,6 +107,13 @@ impl Hidden {
         own.map_or_else(|| self.conceal(value), |named| reference(&named.name))
     }
 
+    /// Gives those of `secrets` that have no value the one that was read.
+    pub(super) fn fill(&self, secrets: &mut Secrets) {
+        for (name, secret) in secrets.iter_mut().filter(|(_, secret)| secret.value.is_none()) {
+            secret.value = self.secrets.get(name).and_then(|own| own.value.clone());
+        }
+    }
+
     /// The table `secrets` for the rest of a `scenario` in `folder`, or nothing.
     pub(super) fn table(&self, scenario: &str, folder: &Path) -> String {
         let used: BTreeSet<&str> = references(scenario).map(|(_, name)| name).collect();
@@ -115,7 +122,7 @@ impl Hidden {
             self.names.iter().filter(|named| named.is_needed || used.contains(&*named.name))
         {
             let mut secret = self.secrets[name].clone();
-            for path in secret.file.iter_mut().chain(&mut secret.env_file) {
+            for path in secret.file.iter_mut().chain(&mut secret.env_file).chain(&mut secret.manifest) {
                 *path = crate::files::relative(Path::new(path), folder);
             }
             let source = toml::Value::try_from(secret).expect("a source is a table");

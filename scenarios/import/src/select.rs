@@ -68,10 +68,7 @@ pub(super) fn select(
     }
     add_migration(&mut kept, notes);
     if absent.is_empty() && kept.iter().all(|service| !service.may_serve_http()) {
-        notes.push(
-            "the compose file has only stores: add your application to it, so that it is asked, too"
-                .to_owned(),
-        );
+        notes.push("there are only stores: add your application, so that it is asked, too".to_owned());
     }
     Ok((kept, absent))
 }
@@ -142,6 +139,9 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
             Excluded::Unwanted(format!("`--profile {}` adds it", service.deployment.profiles[0]))
         }
         () if service.deployment.replicas == 0 => Excluded::Unwanted("it has no replicas".to_owned()),
+        () if service.deployment.needs_api && service.known().is_none() => {
+            Excluded::Unwanted("it has rights at the API server, which isn't modelled".to_owned())
+        }
         () if service.is_shipped() => return None,
         () if is(TOOLS)
             || service.recipe.is_none() && TOOLS.split_whitespace().any(|tool| tool == service.name)

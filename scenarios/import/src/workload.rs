@@ -11,6 +11,8 @@ use programs::catalog::{Login, PRODUCTS, Product, Protocol, UrlOption};
 const FRONTS: [&str; 7] = ["proxy", "gateway", "api", "backend", "web", "app", "server"];
 /// Requests per second to each store.
 const RATE: usize = 10;
+/// The same in a cluster, whose questions take minutes.
+const CLUSTER_RATE: usize = 5;
 
 impl Project {
     /// Whether the file says how many requests its users send. Otherwise that is a guess.
@@ -23,8 +25,14 @@ impl Project {
 pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     let mut keys = Vec::new();
     let mut key = |key: &str, value: String, comment| keys.push((key.to_owned(), value, comment));
-    let mut stores: Vec<Store> =
-        project.services.iter().filter_map(|service| Store::of(service, &project.services)).collect();
+    let serves =
+        |service: &&Service| project.cluster.as_ref().is_none_or(|cluster| cluster.serves(&service.name));
+    let mut stores: Vec<Store> = project
+        .services
+        .iter()
+        .filter(serves)
+        .filter_map(|service| Store::of(service, &project.services))
+        .collect();
     let given = |key: &str| {
         project.workload.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
     };
@@ -53,21 +61,13 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         if let Some(file) = description(project) {
             key("description", quoted(&file), "In `survive`, users send all its operations.");
         }
+        if project.cluster.is_some() {
+            let why = "Each request is that of another user, for whom the balancer chooses a pod.";
+            key("http-headers", quoted("connection: close"), why);
+        }
         stores.retain(|store| store.role != front.role());
     } else if let Some(first) = stores.iter().position(Store::can_be_target) {
-        let first = stores.remove(first);
-        for (name, value) in [
-            ("client", first.product.protocol.scheme()),
-            ("target", &first.role),
-            ("user", &first.login.user),
-            ("password", &first.login.password),
-            ("database", &first.login.database),
-        ] {
-            if !value.is_empty() {
-                key(name, quoted(value), "");
-            }
-        }
-        key("port", first.port.to_string(), "");
+        stores.remove(first).target_keys().into_iter().for_each(|(name, value)| key(name, value, ""));
     } else {
         stores.retain(|_| given("client").is_some());
     }
@@ -84,7 +84,8 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         key("absent", quoted(&absent.join(" ")), "");
     }
     key("clients", (2 * (stores.len() + 1)).to_string(), "");
-    key("rate", quoted(&format!("{}/s", RATE * (stores.len() + 1))), "");
+    let rate = if project.cluster.is_some() { CLUSTER_RATE } else { RATE };
+    key("rate", quoted(&format!("{}/s", rate * (stores.len() + 1))), "");
     keys.retain(|(key, ..)| given(key).is_none());
     keys.extend(project.workload.iter().map(|(key, value)| (key.clone(), value.clone(), "")));
     keys
@@ -146,7 +147,9 @@ pub(super) fn configurations(service: &Service) -> Vec<String> {
     let files = own.flat_map(|(source, _)| {
         [vec![source.clone()], matching(source, "*"), matching(source, "*/*")].concat()
     });
-    files.filter_map(|file| read_text(&file).ok()).collect()
+    let texts =
+        service.texts.iter().filter(|(target, _)| is_for_server(target)).map(|(_, text)| text.clone());
+    files.filter_map(|file| read_text(&file).ok()).chain(texts).collect()
 }
 
 /// The port on which a known image listens.
@@ -175,6 +178,20 @@ impl Store {
         });
         let url = product.durable_url(&url).filter(|_| is_durable).unwrap_or(url);
         Some(Self { product, role, port: instance.port()?, login: instance.login()?, url })
+    }
+
+    /// The keys that make it the clients' target.
+    fn target_keys(&self) -> Vec<(&'static str, String)> {
+        let Login { user, password, database } = &self.login;
+        let texts = [
+            ("client", self.product.protocol.scheme()),
+            ("target", &self.role),
+            ("user", user),
+            ("password", password),
+            ("database", database),
+        ];
+        let given = texts.into_iter().filter(|(_, value)| !value.is_empty());
+        given.map(|(name, value)| (name, quoted(value))).chain([("port", self.port.to_string())]).collect()
     }
 
     /// Whether its protocol can be `workload.client`, and not only in `workload.beside`.

@@ -13,6 +13,8 @@ use std::path::Path;
 
 /// The keys of a role in which `{node}` and `{number}` have a meaning.
 const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
+/// Keys for what the objects of a cluster say themselves.
+const OF_DOCKER: [&str; 4] = ["container", "restart", "ready", "aliases"];
 /// Keys with names and paths, which are needed before secrets are filled in.
 const NAMES: &str = "image digest product volumes files folder folders aliases after networks tmpfs shared restart filesystem memory domains \
     stop-signal answers client target replicas absent caches description rules";
@@ -38,6 +40,7 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
     for service in all {
         write_service(&mut text, service, &around);
     }
+    text.extend(project.cluster.as_ref().map(|cluster| cluster.tables(&project.hidden)));
     text.push_str(&outside::table(project));
     text.push_str("\n[workload]\n");
     for (key, value, why) in workload::keys(project).into_iter().filter(|(key, ..)| key != outside::KEY) {
@@ -103,6 +106,9 @@ fn write_service(text: &mut String, service: &Service, around: &Around<'_>) {
         service.aliases.iter().filter(|alias| !around.roles.contains(*alias)).cloned().collect();
     aliases.push(format!("{}-{}-{{number}}", project.prefix, service.name));
     keys.push(("aliases", quoted(&aliases.join(" "))));
+    if project.cluster.is_some() {
+        keys.retain(|(key, _)| !OF_DOCKER.contains(key));
+    }
     let user = user(service, folder);
     keys.extend(user.iter().flatten().map(|user| ("user", user.clone())));
     keys.retain(|(key, _)| service.deployment.own.iter().all(|(own, _)| own != key));
@@ -287,7 +293,7 @@ pub(super) fn quoted_key(text: &str) -> String {
 }
 
 /// A list, or a text if no word needs quotation marks.
-fn listed(words: &[impl AsRef<str>]) -> String {
+pub(super) fn listed(words: &[impl AsRef<str>]) -> String {
     let is_plain = |word: &str| {
         !word.is_empty()
             && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./:=@%+,~".contains(&byte))

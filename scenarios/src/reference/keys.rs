@@ -33,6 +33,12 @@ pub fn keys(stack: &dyn Stack) -> Vec<Key> {
         .needed(),
         key("drain", "time limit to finish all work afterwards", duration, "drain = \"60s\""),
         key(
+            "start-date",
+            "what all wall clocks show at the start, in UTC; by default 1 January 2026",
+            Shape::Text,
+            "start-date = \"2028-02-28T23:59:00\"",
+        ),
+        key(
             "nodes",
             "the nodes of each role, and what they share",
             nodes(stack),
@@ -85,6 +91,11 @@ fn secrets() -> Key {
             "env-file",
             "the env file with its variable; by default the environment has it",
             "env-file = \".env\"",
+        ),
+        text(
+            "manifest",
+            "the Kubernetes manifest with it; its variable is `SECRET/KEY` then",
+            "manifest = \"secrets.yaml\"",
         ),
         text("variable", "its variable, if that has another name", "variable = \"DB_PASSWORD\""),
         key(

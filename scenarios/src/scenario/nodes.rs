@@ -64,7 +64,7 @@ pub struct RoleChange {
     cores: Option<u32>,
     memory_bytes: Option<u64>,
     domains: BTreeMap<String, Placement>,
-    clock_offset_ns: Option<Between<i64>>,
+    pub(super) clock_offset_ns: Option<Between<i64>>,
     clock_drift_parts_per_million: Option<Between<f64>>,
 }
 

@@ -153,6 +153,9 @@ pub struct Tried {
     pub survived: bool,
     /// What happens with it, in short.
     pub then: String,
+    /// The change as a patch of the manifests, if it helps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub patch: Option<String>,
 }
 
 fn count(number: impl TryInto<usize>) -> usize {
@@ -285,6 +288,18 @@ impl Answer {
             (Some(back_ns), _) => format!("back after {}", seconds(back_ns)),
             (None, Some(waited_ns)) => format!("not back in {} s", waited_ns / SECOND_NS),
             (None, None) => "never back".to_owned(),
+        }
+    }
+
+    /// The answer by its failed requests, unless it has worse to tell.
+    pub(crate) fn as_users_see_it(&self) -> String {
+        let failed: usize = self.failed.values().sum();
+        match self.outage {
+            _ if !self.lost.is_empty() || !self.broken.is_empty() || !self.is_back_in_time => self.brief(),
+            Some(outage) if outage.length_ns > 10 * SECOND_NS => {
+                format!("{} % of requests fail for {}", outage.failed_percent(), seconds(outage.length_ns))
+            }
+            _ => format!("{failed} of {} fail", counted(self.requests, "request")),
         }
     }
 

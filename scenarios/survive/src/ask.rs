@@ -3,6 +3,7 @@
 mod aimed;
 mod alone;
 mod leaks;
+mod operated;
 
 use super::answer::{Answer, Outcome};
 use super::capacity::Study;
@@ -268,6 +269,10 @@ impl Work<'_> {
 
     /// Asks one question in a run of its own. `before` is its answer in a shared run.
     fn alone(&self, index: usize, before: Option<&Answer>) -> Result<()> {
+        if let Some(concern) = &self.questions[index].concern {
+            self.answered(self.operated(&self.questions[index], concern)?);
+            return Ok(());
+        }
         if let Some(answer) = self.study.answer(&self.questions[index])? {
             self.answered(answer);
             return Ok(());

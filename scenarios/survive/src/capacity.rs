@@ -250,7 +250,7 @@ impl<'a> Study<'a> {
                     (false, "requests fail even without the fault".to_owned())
                 }
             };
-            safeguards.push(Tried { with, survived, then });
+            safeguards.push(Tried { with, survived, then, patch: None });
         }
         Ok(Answer {
             outcome: Outcome::Failed,

@@ -63,6 +63,13 @@ pub enum Cause {
         /// Why they should.
         spare: Spare,
     },
+    /// A cluster's manifests leave a shared cause open.
+    Cluster {
+        /// Which one.
+        risk: crate::cluster::Risk,
+        /// The workload, ConfigMap or Secret that has it.
+        subject: String,
+    },
     /// An outage is longer than `--errors-for` allows.
     LongOutage,
     /// A process ends, and nothing starts it again.
@@ -95,6 +102,7 @@ impl Cause {
             Self::Stuck { role, pattern } => format!("stuck:{role}:{pattern}"),
             Self::Outage { role, .. } => format!("outage:{role}"),
             Self::Overload { by } => format!("overload:{}", by.key()),
+            Self::Cluster { risk, subject } => format!("{}:{subject}", risk.word()),
             Self::LongOutage => "long-outage".to_owned(),
             Self::NoRestart { .. } => "no-restart".to_owned(),
             Self::NotDurable { role } => format!("not-durable:{role}"),

@@ -172,6 +172,7 @@ fn describe(sign: &Sign<'_>, roles: &str) -> (Class, String) {
             };
             (Class::Outage, format!("Requests fail {without}"))
         }
+        Cause::Cluster { risk, subject } => risk.describe(subject),
         Cause::LongOutage => (Class::Outage, "Requests fail for longer than the target allows".to_owned()),
         Cause::NoRestart { .. } => (Class::Configuration, format!("Nothing restarts {roles}")),
         Cause::NotDurable { role } => {
@@ -185,6 +186,8 @@ fn extent(Sign { answer, broken, symptom }: &Sign<'_>) -> String {
     match (&symptom.cause, broken) {
         (_, Some(Broken { count, of: of @ 1.., .. })) => format!("{count} of {of}"),
         (Cause::Law { .. }, _) => String::new(),
+        (Cause::Cluster { .. }, _) if answer.failed.is_empty() => String::new(),
+        (Cause::Cluster { .. }, _) => answer.as_users_see_it(),
         (Cause::Overload { .. }, _) => answer.brief(),
         (Cause::Lost { .. } | Cause::NotDurable { .. } | Cause::OneDisk { .. }, _) => answer.data(),
         (Cause::Outage { .. } | Cause::LongOutage, _) => answer.outage.map_or_else(String::new, |outage| {

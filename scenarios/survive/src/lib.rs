@@ -12,6 +12,7 @@ mod caches;
 pub mod capacity;
 pub mod cause;
 mod certificates;
+pub mod cluster;
 pub mod costs;
 pub mod finding;
 mod inputs;

@@ -78,6 +78,11 @@ impl Logs {
         self.nodes.get(event.node.0 as usize).map_or("", |node| &node.name)
     }
 
+    /// The role of the node of `event`.
+    pub(crate) fn role_of(&self, event: &Event) -> &str {
+        self.nodes.get(event.node.0 as usize).map_or("", |node| &node.role)
+    }
+
     /// Takes note of an event of a node that isn't a client.
     pub(crate) fn note(&mut self, event: &Event) {
         let Some(node) = self.nodes.get_mut(event.node.0 as usize) else { return };
@@ -93,7 +98,7 @@ impl Logs {
                 node.exit = event.fact.program_end();
                 self.lines.add(event.node, event.at_ns, text);
             }
-            Fact::Unsupported { .. } | Fact::InvalidFact { .. } => {
+            Fact::Unsupported { .. } | Fact::InvalidFact { .. } | Fact::Unhealthy { .. } => {
                 node.lines.extend(event.fact.message().map(|text| (event.at_ns, text.into_owned())));
             }
             Fact::Exit { cause: Down::Crash } if !node.has_supervisor => {

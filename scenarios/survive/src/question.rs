@@ -39,6 +39,28 @@ macro_rules! kinds {
 kinds! {
     /// Unusual requests, or a fault at one step of one request. Its ID is that of its aim.
     Aimed "aimed" Other,
+    /// A host of a cluster is without power.
+    HostLost "host-lost" EndsProcesses,
+    /// A workload's pods are replaced.
+    Rollout "rollout" EndsProcesses,
+    /// A dependency is slow while probes run.
+    SlowDependency "slow-dependency" Other,
+    /// A workload's hosts are drained one by one.
+    Drain "drain" EndsProcesses,
+    /// A workload gets a version that never answers.
+    BadImage "bad-image" EndsProcesses,
+    /// A zone of a cluster is without power.
+    ZoneLost "zone-lost" EndsProcesses,
+    /// A ConfigMap gets wrong values for a while.
+    BadConfigMap "bad-configmap" Other,
+    /// A Secret gets new values.
+    RotatedSecret "rotated-secret" EndsProcesses,
+    /// All hosts of a cluster restart.
+    ClusterRestart "cluster-restart" EndsProcesses,
+    /// A host of a cluster is cut off.
+    HostCutOff "host-cut-off" DropsPackets,
+    /// A zone of a cluster is cut off.
+    ZoneCutOff "zone-cut-off" DropsPackets,
     /// A role is stopped and started again.
     Restart "restart" EndsProcesses,
     /// A role is stopped for long.
@@ -170,6 +192,8 @@ pub struct Question {
     pub(crate) harms: Vec<Harm>,
     /// What users try in place of a steady load.
     pub(crate) aim: Option<Aim>,
+    /// What it asks of a cluster.
+    pub(crate) concern: Option<crate::cluster::Concern>,
     /// Settings of its run.
     pub(crate) settings: Vec<(String, Setting)>,
     /// The load while it lasts, as a multiple of the usual one.
@@ -197,6 +221,8 @@ pub(crate) enum Setting {
     Start,
     /// The span of this many seconds from its start.
     Span(u64),
+    /// What an operator does, this many seconds after its start.
+    Script(Vec<(u64, programs::cluster::Action)>),
 }
 
 impl Question {
@@ -215,6 +241,7 @@ impl Question {
             spare: None,
             harms: Vec::new(),
             aim: None,
+            concern: None,
             settings: Vec::new(),
             load: 1,
             length_ns: 0,
@@ -288,6 +315,10 @@ impl Question {
 
     /// Whether one of its faults has a node of `role` as a target.
     pub(crate) fn hits(&self, role: &Role) -> bool {
+        if self.concern.is_some() {
+            // Its targets are hosts.
+            return self.roles.is_empty() || self.roles.contains(&role.name);
+        }
         let mut targets = self.harms.iter().flat_map(|harm| harm.inject.targets());
         targets.any(|target| role.nodes.iter().any(|node| node == target))
     }

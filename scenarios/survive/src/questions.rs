@@ -20,6 +20,8 @@ struct Layout<'a> {
     plan: &'a Plan,
     roles: &'a [Role],
     links: &'a BTreeSet<Link>,
+    /// When the system serves; 0 if no run has shown that.
+    ready_ns: u64,
 }
 
 impl Layout<'_> {
@@ -44,6 +46,9 @@ impl Layout<'_> {
     }
 
     fn questions(&self) -> Vec<Question> {
+        if crate::cluster::is_cluster(self.plan) {
+            return crate::cluster::all(self.plan, self.links, self.ready_ns);
+        }
         let mut all: Vec<Question> = self.roles.iter().flat_map(|role| of_roles::all(self, role)).collect();
         all.extend(self.own().flat_map(|role| of_links::all(self, role)));
         all.extend(of_system::all(self));
@@ -54,7 +59,9 @@ impl Layout<'_> {
 
 /// All questions for a system that has started, the likeliest to show a defect first. Roles in `idle` aren't asked.
 pub fn questions(plan: &Plan, idle: &BTreeSet<String>, start: &Start) -> Vec<Question> {
-    let mut all = Layout { plan, roles: &roles::serving(plan, idle), links: &start.links }.questions();
+    let mut all =
+        Layout { plan, roles: &roles::serving(plan, idle), links: &start.links, ready_ns: start.ready_ns }
+            .questions();
     all.iter_mut().for_each(|question| mark_untested(plan, start, question));
     start.aims.iter().map(Question::aimed).chain(all).collect()
 }
@@ -67,7 +74,7 @@ pub fn may_aim(plan: &Plan) -> bool {
 /// The questions as far as they are known without a run: their links are guessed from settings.
 pub fn guessed(plan: &Plan) -> Vec<Question> {
     let roles = roles::serving(plan, &BTreeSet::new());
-    Layout { plan, roles: &roles, links: &roles::guessed_links(&roles) }.questions()
+    Layout { plan, roles: &roles, links: &roles::guessed_links(&roles), ready_ns: 0 }.questions()
 }
 
 /// The questions for all links that could exist. With `start`, those that its users' requests don't test are marked.
@@ -75,7 +82,7 @@ pub fn possible(plan: &Plan, start: Option<&Start>) -> Vec<Question> {
     let roles = roles::serving(plan, &BTreeSet::new());
     let mut links = roles::possible_links(&roles);
     links.extend(roles.iter().map(|role| Link::new(&role.name, &role.name)));
-    let mut all = Layout { plan, roles: &roles, links: &links }.questions();
+    let mut all = Layout { plan, roles: &roles, links: &links, ready_ns: 0 }.questions();
     if let Some(start) = start {
         all.iter_mut().for_each(|question| mark_untested(plan, start, question));
     }
@@ -99,7 +106,12 @@ fn mark_untested(plan: &Plan, start: &Start, question: &mut Question) {
     let may_lose = matches!(question.kind.effect(), Effect::EndsProcesses | Effect::LosesDisk);
     let may_spread = matches!(
         question.kind,
-        Kind::Down | Kind::Unreachable | Kind::DomainPowerLoss | Kind::DomainCrash | Kind::DomainCutOff
+        Kind::Down
+            | Kind::Unreachable
+            | Kind::SlowDependency
+            | Kind::DomainPowerLoss
+            | Kind::DomainCrash
+            | Kind::DomainCutOff
     );
     question.is_skipped = !(is_probed && may_lose || has_traffic && may_spread);
     question.untested = Some(why);

@@ -2,6 +2,7 @@
 
 use super::setting;
 use programs::catalog::{Instance, Kind};
+use programs::cluster::{self, Setup};
 use serde::{Deserialize, Serialize};
 use sim::fault::On;
 use sim::plan::Plan;
@@ -28,6 +29,8 @@ pub struct Role {
     pub name: String,
     /// The names of its nodes.
     pub nodes: Vec<String>,
+    /// How many of them run at once. In a cluster, the others are room for further pods.
+    pub replicas: usize,
     /// The known product that it runs.
     pub instance: Option<Instance>,
     /// Whether it is a cache: by its configuration, its name, or `workload.caches`.
@@ -70,6 +73,7 @@ impl Role {
         Self {
             name: name.to_owned(),
             nodes: plan.nodes.iter().filter(|node| node.role == name).map(|node| node.name.clone()).collect(),
+            replicas: plan.nodes.iter().filter(|node| node.role == name).count(),
             is_cache: instance.as_ref().map(Instance::kind).is_some_and(is_cache)
                 || setting(plan, "workload.caches").split_whitespace().any(|cache| cache == name),
             instance,
@@ -96,6 +100,20 @@ impl Role {
             has_next_version: !key("next").is_empty(),
             sources: ["image", "files", "volumes"].map(|name| key(name).to_owned()),
         }
+    }
+
+    /// Takes over what a cluster's objects say of it.
+    fn join(&mut self, setup: &Setup) {
+        let Some(workload) = setup.objects.workload_of(&self.name) else { return };
+        let is_init = |container: &cluster::Container| {
+            container.role == self.name && container.stage == cluster::Stage::Init
+        };
+        self.is_once = workload.kind.ends() || workload.containers.iter().any(is_init);
+        if workload.kind != cluster::Kind::DaemonSet {
+            self.replicas = workload.replicas as usize;
+        }
+        let services = setup.objects.services.iter().filter(|service| service.roles.contains(&self.name));
+        self.aliases.extend(services.map(|service| service.name.clone()));
     }
 
     /// Whether it is a known product that keeps data for other roles.
@@ -168,7 +186,12 @@ fn shares(text: &str) -> Vec<String> {
 pub fn all(plan: &Plan) -> Vec<Role> {
     let (mut known, revealed) = (BTreeSet::new(), plan.revealed_settings());
     let nodes = plan.nodes.iter().filter(|node| !node.is_client() && known.insert(&node.role));
-    nodes.map(|node| Role::read(plan, &revealed, &node.role)).collect()
+    let mut roles: Vec<Role> = nodes.map(|node| Role::read(plan, &revealed, &node.role)).collect();
+    if let Some(setup) = Setup::of(plan) {
+        roles.retain(|role| ![cluster::HOST, cluster::CONTROL_PLANE].contains(&role.name.as_str()));
+        roles.iter_mut().for_each(|role| role.join(&setup));
+    }
+    roles
 }
 
 /// The roles that serve: neither programs that run once, nor those in `idle`.

@@ -79,13 +79,19 @@ impl Safeguard {
     }
 }
 
+/// What may save the data that a failure has lost.
+pub(crate) fn durable(case: &Case<'_>, plan: &Plan) -> Safeguard {
+    let mut safeguard = Safeguard::default();
+    if case.targets.is_too_much(case.answer) {
+        case.unsafe_stores().for_each(|store| safeguard.make_durable(store, plan));
+    }
+    safeguard
+}
+
 /// The safeguards that fit a failure, in the order in which they are tried. Each has what may save the data, too.
 pub(crate) fn fitting(case: &Case<'_>, plan: &Plan, links: &BTreeSet<Link>) -> Vec<Safeguard> {
     let Case { roles, question, seen, answer, .. } = case;
-    let mut base = Safeguard::default();
-    if case.targets.is_too_much(answer) {
-        case.unsafe_stores().for_each(|store| base.make_durable(store, plan));
-    }
+    let mut base = durable(case, plan);
     let is_down = |role: &&Role| seen.down.iter().any(|ending| ending.role == role.name);
     for role in roles.iter().filter(is_down).filter(|role| role.restart != Restart::Always) {
         base.set("restart: always", role, "restart", "docker".to_owned());

@@ -37,6 +37,10 @@ pub(crate) struct Seen {
     pub(crate) sent: u64,
     pub(crate) failed: BTreeMap<FailureKind, u64>,
     pub(crate) outages: Vec<Outage>,
+    /// When each of them was.
+    pub(crate) spans: Vec<std::ops::Range<u64>>,
+    /// What a cluster reports.
+    pub(crate) cluster: crate::cluster::Reports,
     /// From the start of the first outage to the end of the last.
     pub(crate) out_ns: u64,
     /// From the end of the faults until all requests succeed, also probes; `None` if that never happened.
@@ -161,12 +165,18 @@ impl Watching {
             Fact::FaultEffect { times: 0, .. }
             | Fact::Gauge { .. }
             | Fact::Overstay { .. }
+            | Fact::Replicas { .. }
+            | Fact::Blocked { .. }
             | Fact::Uses { .. }
             | Fact::Discover { .. }
             | Fact::Lesson { .. }
             | Fact::LoggedOut { .. }
             | Fact::Unanswered { .. }
             | Fact::RunError { .. } => self.events.push(event.clone()),
+            Fact::Unhealthy { .. } => {
+                self.events.push(event.clone());
+                self.logs.note(event);
+            }
             _ if self.are_clients.get(event.node.0 as usize) == Some(&true) => {}
             _ => self.logs.note(event),
         }
@@ -274,6 +284,7 @@ impl Watching {
             outages: outages
                 .map(|one| Outage { length_ns: one.length_ns(), sent: one.sent, failed: one.failed })
                 .collect(),
+            spans: users.outages.iter().map(|one| one.from_ns..one.to_ns).collect(),
             out_ns: users
                 .outages
                 .first()
@@ -288,6 +299,7 @@ impl Watching {
             ..Seen::default()
         };
         for event in self.events.iter().filter(|event| event.at_ns <= window.to_ns) {
+            seen.cluster.note(event, self.logs.role_of(event), event.at_ns >= window.from_ns);
             match &event.fact {
                 Fact::RunError { reason } => drop(seen.error.get_or_insert_with(|| reason.clone())),
                 _ if event.at_ns < window.from_ns => {}

@@ -135,7 +135,8 @@ impl System<'_> {
         let mut without_waits = self.plan.settings.clone();
         loop {
             let mut plan = self.plan.clone();
-            (plan.duration_ns, plan.drain_ns) = (START_NS, SECOND_NS);
+            (plan.duration_ns, plan.drain_ns) =
+                (if crate::cluster::is_cluster(&plan) { 2 * START_NS } else { START_NS }, SECOND_NS);
             let stop = Arc::new(AtomicBool::new(false));
             let watching = Watching::new(&plan, Vec::new(), &self.idle, stop.clone());
             let (watching, report) = self.run(&plan, watching, &stop, true)?;
@@ -157,7 +158,8 @@ impl System<'_> {
                 self.measure(&mut start)?;
                 return Ok(Ok(start));
             }
-            if waits.is_empty() && !self.is_stopped() {
+            // Nothing in a cluster waits for others.
+            if waits.is_empty() && !self.is_stopped() && !crate::cluster::is_cluster(&plan) {
                 waits = self.wait_for_stores(&watching);
                 if !waits.is_empty() {
                     continue;

@@ -7,6 +7,7 @@ use super::roles::{self, Restart};
 use super::{SECOND_NS, setting, stores};
 use invariants::outage::Window;
 use invariants::tolerances::CALM_NS;
+use programs::cluster::Script;
 use sim::fault::{Fault, Inject};
 use sim::plan::{Plan, Step};
 use std::time::Duration;
@@ -78,6 +79,11 @@ pub(crate) fn plan(base: &Plan, questions: &[&Question], ready_ns: u64, wait_ns:
                 Setting::Text(text) => text.clone(),
                 Setting::Start => format!("{at_ns}ns"),
                 Setting::Span(seconds) => format!("{at_ns}ns..{}ns", at_ns + seconds * SECOND_NS),
+                Setting::Script(actions) => {
+                    let at = |after: &u64| Duration::from_nanos(at_ns + after * SECOND_NS);
+                    Script(actions.iter().map(|(after, action)| (at(after), action.clone())).collect())
+                        .to_string()
+                }
             };
             plan.settings.insert(name.clone(), text);
         }

@@ -43,6 +43,9 @@ pub fn rehearse(
     run(program, names, me, say)
 }
 
+#[cfg(not(live))]
+pub use rehearse as run_until;
+
 pub(crate) fn supported() -> Result<(), Refusal> {
     Err(refusal())
 }
@@ -87,4 +90,22 @@ pub fn enter_image(_: &images::Image, _: &str, _: &mut Program) -> Result<(), Re
 #[cfg(not(live))]
 pub fn check_start(program: &Program) -> Result<(), Refusal> {
     check(&program.command)
+}
+
+/// No program runs here, so nothing is inside one.
+#[cfg(not(live))]
+pub mod inside {
+    use crate::{End, Refusal};
+    use std::collections::BTreeMap;
+
+    /// Refuses, as programs can't run here.
+    pub fn execute(_: Vec<String>) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
+        std::future::ready(Err(super::refusal()))
+    }
+
+    /// Does nothing.
+    pub fn replace_texts(_: &BTreeMap<String, String>) {}
+
+    /// Does nothing.
+    pub fn replace_disk() {}
 }

@@ -24,8 +24,11 @@ mod signal;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 use elsewhere as machine;
 #[cfg(not(live))]
+pub use machine::inside;
+#[cfg(not(live))]
 pub use machine::{
     check_in_image, check_start, command_in_image, complete_in_image, enter_image, open_image, rehearse,
+    run_until,
 };
 pub use refusal::Refusal;
 pub use signal::{signal_name, signal_number};
@@ -55,6 +58,8 @@ pub struct Program {
     pub folders: Vec<String>,
     /// Further files on the node's disk: their content by path.
     pub texts: BTreeMap<String, String>,
+    /// Its host name; by default the node's.
+    pub hostname: Option<String>,
     /// The most processes that it may have at a time; by default [`PROCESSES`]. One more ends the run with an error.
     pub processes: Option<u32>,
     /// The user that it runs as; by default that of hogwash.

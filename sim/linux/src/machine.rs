@@ -10,6 +10,7 @@ mod errno;
 mod here;
 mod host;
 mod image;
+pub mod inside;
 mod io;
 mod ipc;
 mod memory;
@@ -55,6 +56,17 @@ pub(crate) fn run(
     Here::new(live(program, names, me, Box::new(say), sim::node::stopping()))
 }
 
+/// Like [`crate::run`], but it is asked to stop after `stopping`, and not when its node is.
+pub fn run_until(
+    program: Program,
+    names: Vec<String>,
+    me: usize,
+    say: impl Fn(Line<'_>) + 'static,
+    stopping: impl Future<Output = ()> + 'static,
+) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
+    Here::new(live(program, names, me, Box::new(say), stopping))
+}
+
 /// Like [`crate::run`], for a step of a rehearsal. It is asked to stop after `stopping`, and then the simulated disk has all
 /// that it wrote.
 pub fn rehearse(
@@ -84,8 +96,9 @@ async fn live(
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     let running = Running(host.clone());
+    inside::note(&host, &program);
     host.costs.start().await;
-    let first = launch::launch(&host, &program, &executable)?;
+    let first = launch::launch(&host, &program, &executable, 0)?;
     host.begin_thread(first);
     let _watching = sim::task::spawn(Here::new(footprint::watch_limit(Rc::downgrade(&host))));
     host.run_beside(observe::record_gauges(Rc::downgrade(&host)));

@@ -162,7 +162,7 @@ pub struct Product {
     /// The user that it runs as, if it refuses to run as root.
     user: Option<u32>,
     /// Whether it makes its files at its first start, and has all its data there when it has stopped.
-    pub(crate) is_database: bool,
+    pub is_database: bool,
     /// The signal that stops it, unless that is SIGTERM: the image's `STOPSIGNAL`.
     pub(crate) stop_signal: Option<i32>,
     /// A shell script that gets the command's words as arguments. That of a database ends with `start`, not `exec`.

@@ -30,10 +30,12 @@ pub(crate) fn has_image<'a>(key: impl Fn(&str) -> &'a str) -> bool {
 
 /// The origin of each role that runs a program, by a plan's `settings`.
 pub fn origins(settings: &BTreeMap<String, String>) -> Vec<(&str, Origin<'_>)> {
+    let is_cluster = settings.contains_key(&cluster::Setup::setting(cluster::OBJECTS));
     let origin = |role| {
         let key = |key: &str| settings.get(&format!("{role}.{key}")).map_or("", String::as_str);
         let origin = match key(IMAGE) {
             _ if key(outside::KEY) == "true" => return None,
+            _ if [cluster::CONTROL_PLANE, cluster::HOST].contains(&role) && is_cluster => return None,
             image if has_image(key) => Origin::Image(image),
             "" => Origin::Host,
             image => Origin::HostFor(image),

@@ -137,6 +137,39 @@ pub(crate) const PROGRAM: &[Setting] = &[
         default: "3",
         kind: SettingKind::Number { least: 1, most: 1_000 },
     },
+    text(
+        crate::probe::READINESS,
+        "the same for a readiness probe: the role's name and the built-in clients lead only to nodes that pass it",
+    ),
+    duration("readiness-after", "0s", "the time from each start until these probes begin"),
+    duration("readiness-every", "10s", "the time between them"),
+    duration("readiness-timeout", "1s", "the time for which each waits"),
+    Setting {
+        name: "readiness-failures",
+        why: "the number of failed probes in a row after which the node isn't ready",
+        default: "3",
+        kind: SettingKind::Number { least: 1, most: 1_000 },
+    },
+    Setting {
+        name: "new-address",
+        why: "whether it comes back with another address after each restart; the old one gets no answer",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
+    duration(
+        "nat-timeout",
+        "0s",
+        "a NAT or balancer in front of it forgets connections that are idle for this long, and drops their packets; 0s: never",
+    ),
+    text(
+        cluster::OBJECTS,
+        "for the role `control-plane`: a cluster's workloads, Services and budgets, as `import` writes them",
+    ),
+    text(cluster::ACTIONS, "for that role: what operators do, such as `30s roll-out api, 90s drain host-2`"),
+    text(
+        cluster::PACKED,
+        "for that role: the workload whose first pods share hosts and zones as far as its rules allow",
+    ),
     Setting {
         name: "ready",
         why: "the port that it answers on once it is ready; 0: ready at its start. Without it, `after` waits for the port of a known image that has no command or files of its own",

@@ -17,10 +17,14 @@ pub mod images;
 #[cfg(not(live))]
 mod keys;
 #[cfg(not(live))]
-mod lessons;
+mod kube;
 #[cfg(not(live))]
-mod liveness;
+mod lessons;
 pub mod packages;
+#[cfg(not(live))]
+mod probe;
+#[cfg(not(live))]
+mod readiness;
 #[cfg(not(live))]
 mod rollout;
 #[cfg(not(live))]
@@ -29,6 +33,7 @@ mod stack;
 mod starts;
 
 pub use clients;
+pub use cluster;
 #[cfg(not(live))]
 pub use command::words;
 #[cfg(not(live))]
@@ -37,6 +42,6 @@ pub use effects;
 pub use linux::FileSystem;
 pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supported, supports_images};
 #[cfg(not(live))]
-pub use liveness::LIVENESS;
+pub use probe::LIVENESS;
 #[cfg(not(live))]
 pub use stack::{Alone, Hosting};

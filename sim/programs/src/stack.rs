@@ -8,8 +8,8 @@ mod stand_in;
 use crate::command::Target;
 use crate::facts;
 use crate::keys::PROGRAM;
-use crate::lessons;
 use crate::starts::{Extent, Preparation, Starts};
+use crate::{kube, lessons};
 use program::Keys;
 use sim::fs::FileSystem;
 use sim::node;
@@ -119,6 +119,7 @@ impl<S: Stack> Stack for Hosting<S> {
 
     fn check(&self, deployment: &Deployment) -> Result<(), CannotRun> {
         self.own.check(deployment)?;
+        kube::setup(deployment)?;
         if lessons::has_users(deployment) {
             effects::check(deployment)?;
         }
@@ -145,6 +146,10 @@ impl<S: Stack> Stack for Hosting<S> {
 
     fn boot(&self, process: Process) -> Task {
         let role = &process.node.role;
+        kube::begin(&process.deployment);
+        if kube::is_built_in(&process.deployment, role) {
+            return Box::pin(std::future::pending());
+        }
         let restart = container::restart(&process.deployment, role);
         let file_system = process.deployment.program(role, FILE_SYSTEM).and_then(FileSystem::named);
         let program = self.keys(&process.deployment, &process.node).program(Extent::Whole);
@@ -165,7 +170,9 @@ impl<S: Stack> Stack for Hosting<S> {
             }
             None => self.own.boot(process),
             Some(Err(error)) => Box::pin(async move { panic!("{error}") }),
-            Some(Ok(program)) => Box::pin(life::run(program, process)),
+            Some(Ok(program)) => {
+                kube::boot(program, &process).unwrap_or_else(|program| Box::pin(life::run(*program, process)))
+            }
         };
         if restart.is_none() && file_system.is_none() {
             return process;

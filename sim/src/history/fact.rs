@@ -148,6 +148,34 @@ facts! {
         /// The time since its stop signal, in nanoseconds.
         grace_ns: u64
     }
+    /// The node's process is stopped, since its liveness or startup probe has failed too often.
+    Unhealthy = 231 "unhealthy" {
+        /// Why the last probe failed.
+        why: String
+    }
+    /// A cluster's control plane counts another number of ready pods for a workload.
+    Replicas = 232 "replicas" {
+        /// The workload's role.
+        role: String,
+        /// The pods that get new connections.
+        ready: u32
+    }
+    /// A pod is bound to a host.
+    Place = 233 "place" {
+        /// The pod's name.
+        pod: String,
+        /// Its workload's role.
+        role: String,
+        /// The host's name.
+        host: String
+    }
+    /// A pod, a drain or a rollout has waited for long.
+    Blocked = 234 "blocked" {
+        /// The workload's role.
+        role: String,
+        /// What waits, and for what.
+        why: String
+    }
     /// A node waits until the program of another node answers on a port.
     Await = 13 "await" {
         /// The other node's name.

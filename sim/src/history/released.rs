@@ -101,6 +101,7 @@ impl Fact {
             Self::Overstay { grace_ns } => {
                 format!("killed {} after its stop signal", crate::duration_text::format(*grace_ns))
             }
+            Self::Unhealthy { why } => format!("stopped, since {why}"),
             Self::InvalidFact { why, line } => format!("{INVALID}{why}: {line}"),
             Self::Unsupported { caller, call, program, effect } => {
                 format!("{caller} calls `{call}` in {program}{UNSUPPORTED}{effect}")

@@ -9,7 +9,7 @@ use crate::plan::NodePlan;
 use crate::rng::Stream;
 use std::collections::BTreeMap;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 /// A fault's effect on a node's name resolution.
@@ -68,6 +68,29 @@ pub(crate) enum Address {
 /// `NotFound` for an unknown name; `NetworkUnreachable` for an address outside the simulation.
 pub(crate) async fn lookup_all(name: &str) -> io::Result<Vec<Address>> {
     let asker = kernel::current();
+    wait_for_answer(asker, name).await;
+    kernel::with(|kernel| resolve(kernel, asker, name))
+}
+
+/// What the current node's resolver makes of the addresses that were `found` for `name`.
+pub(crate) async fn with_faults(name: &str, found: Vec<Ipv4Addr>) -> Vec<Ipv4Addr> {
+    let asker = kernel::current();
+    wait_for_answer(asker, name).await;
+    kernel::with(|kernel| {
+        let mut effects = kernel.node(asker).names.0.iter();
+        let Some((fault, effect)) = effects.find(|(_, effect)| !matches!(effect, NameEffect::Late { .. }))
+        else {
+            return found;
+        };
+        faults::strikes(*fault);
+        match (effect, address::to(Address::Nobody, 0).ip()) {
+            (NameEffect::Stale | NameEffect::Wrong { .. }, IpAddr::V4(nobody)) => vec![nobody],
+            _ => Vec::new(),
+        }
+    })
+}
+
+async fn wait_for_answer(asker: NodeIndex, name: &str) {
     let late_ns = match asker {
         WORLD => 0,
         _ => kernel::with(|kernel| kernel.node(asker).names.late_ns(name)),
@@ -75,7 +98,6 @@ pub(crate) async fn lookup_all(name: &str) -> io::Result<Vec<Address>> {
     if late_ns > 0 {
         time::sleep(Duration::from_nanos(late_ns)).await;
     }
-    kernel::with(|kernel| resolve(kernel, asker, name))
 }
 
 /// Like [`lookup_all`], but only the first address.

@@ -11,6 +11,7 @@ mod keepalive;
 mod link;
 mod listener;
 mod network;
+pub mod overlay;
 mod ports;
 pub mod socket;
 mod stream;

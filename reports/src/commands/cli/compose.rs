@@ -5,13 +5,13 @@ use import::{Images, Project, Selection};
 use std::path::{Path, PathBuf};
 
 /// Flags for compose files.
-#[derive(Debug, Default, Args)]
-#[command(next_help_heading = "Compose files")]
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Compose files and manifests")]
 pub struct ComposeArgs {
     /// Build the images with Docker or Podman; without these, run the Dockerfiles' package managers and compilers on this host
     #[arg(long)]
     pub build: bool,
-    /// Merge this compose file into the first, in place of its override file
+    /// Merge this compose file into the first, in place of its override file; for a chart a values file, for manifests a patch
     #[arg(short = 'f', long = "file", value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// Add the services of this profile
@@ -20,6 +20,12 @@ pub struct ComposeArgs {
     /// Leave out this service
     #[arg(long, value_name = "SERVICE")]
     pub without: Vec<String>,
+    /// The number of the cluster's hosts [default: 6]
+    #[arg(long, value_name = "COUNT")]
+    pub hosts: Option<u32>,
+    /// The number of its zones [default: 3]
+    #[arg(long, value_name = "COUNT")]
+    pub zones: Option<u32>,
 }
 
 impl ComposeArgs {
@@ -30,9 +36,14 @@ impl ComposeArgs {
         sources: &images::Sources,
         is_to_run: bool,
     ) -> anyhow::Result<Project> {
-        let Self { files, profile, without, build } = self;
-        let selection =
-            Selection { files: files.clone(), profile: profile.clone(), without: without.clone() };
+        let Self { files, profile, without, build, hosts, zones } = self;
+        let selection = Selection {
+            files: files.clone(),
+            profile: profile.clone(),
+            without: without.clone(),
+            hosts: *hosts,
+            zones: *zones,
+        };
         Project::read_with(path, &selection, Some(Images { sources, may_build: *build && is_to_run }))
     }
 }

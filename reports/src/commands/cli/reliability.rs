@@ -8,14 +8,20 @@ use std::path::PathBuf;
 #[cfg(not(live))]
 #[derive(Debug, Args)]
 pub struct ReviewArgs {
-    /// The review: a .toml file, or the built-in `queue` or `region`
+    /// The review: a .toml file, the built-in `queue` or `region`, or Kubernetes manifests
     pub file: PathBuf,
-    /// Seeds per event [default: the file's]
+    /// Seeds per event [default: the file's; 6 for manifests]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub seeds: Option<u64>,
     /// Runs at once [default: the number of cores]
     #[arg(long)]
     pub jobs: Option<usize>,
+    /// For manifests: replace the default frequencies by those of this .toml file or incident log
+    #[arg(long, value_name = "FILE")]
+    pub frequencies: Option<PathBuf>,
+    /// Flags for manifests.
+    #[command(flatten)]
+    pub compose: super::ComposeArgs,
 }
 
 /// `calc`.

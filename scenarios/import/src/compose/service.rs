@@ -227,6 +227,7 @@ fn deployment(name: &str, service: &Value, document: &Value) -> Result<Deploymen
     )]
     let whole = |cores: f64| cores.ceil().max(1.0) as u64;
     Ok(Deployment {
+        needs_api: false,
         after: after(service, document)?,
         rules: rules::read(name, service, document)?,
         ignored: ignored::of_service(service),

@@ -70,7 +70,12 @@ impl Work<'_> {
             let survived = !matches!(then.outcome, Outcome::Failed | Outcome::Undecided);
             // It was asked about the failure, whether or not users depend on the role.
             let then = if survived { Answer { outcome: Outcome::Survived, ..then } } else { then };
-            tried.push(Tried { with: safeguard.with.join(" and "), survived, then: then.brief() });
+            tried.push(Tried {
+                with: safeguard.with.join(" and "),
+                survived,
+                then: then.brief(),
+                patch: None,
+            });
         }
         let headlines = answer.broken.iter().map(|broken| broken.headline.clone());
         answer.causes =

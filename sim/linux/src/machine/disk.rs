@@ -122,6 +122,18 @@ impl Disk {
         Ok(disk)
     }
 
+    /// The current node's disk, if a program has used it since it last lost power.
+    pub(crate) fn in_use() -> Option<Rc<Self>> {
+        let known = DISKS.with_borrow(|disks| disks.get(&sim::node::name()).cloned());
+        known.filter(|disk| disk.cycle.get() == sim::fs::power_cycle())
+    }
+
+    /// Forgets the current node's disk.
+    pub(crate) fn forget() {
+        let name = sim::node::name();
+        drop(DISKS.with_borrow_mut(|disks| disks.remove(&name)));
+    }
+
     fn new(program: &Program) -> io::Result<Self> {
         let base = leftovers::new_folder();
         let root = base.join("disk");

@@ -35,6 +35,7 @@ pub(crate) struct Host {
     /// All nodes of the world, and the index of this one.
     pub(crate) names: Vec<String>,
     pub(crate) me: usize,
+    pub(crate) hostname: String,
     pub(crate) disk: Rc<Disk>,
     pub(crate) changes: Arc<Changes>,
     /// Wakes all tasks that wait for a change.
@@ -106,6 +107,7 @@ impl Host {
             costs,
             shared,
             plan: sim::node::plan(),
+            hostname: program.hostname.clone().unwrap_or_else(|| names[me].clone()),
             names,
             me,
             disk,

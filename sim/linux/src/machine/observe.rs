@@ -12,7 +12,7 @@ use sim::fault::{at_call, waits_for_calls};
 use sim::fs::volume;
 use sim::history::{Fact, Gauge};
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::rc::{Rc, Weak};
 use std::task::Context;
 use std::time::Duration;
@@ -99,8 +99,8 @@ impl Thread {
         let peer =
             self.with_tcp(args[0], |socket| socket.with_connection(|one| (one.addresses[1].ip(), one.made)));
         let Some((IpAddr::V4(peer), made)) = peer.flatten() else { return };
-        let index = peer.to_bits().wrapping_sub(Ipv4Addr::new(10, 0, 0, 1).to_bits());
-        if let Some(peer) = self.process.host.names.get(index as usize).cloned() {
+        let index = super::net::sockets::node_at(peer);
+        if let Some(peer) = index.and_then(|index| self.process.host.names.get(index)).cloned() {
             // It may have broken unnoticed at any time since it was made.
             let age_ns = u64::try_from(made.elapsed().as_nanos()).unwrap_or(u64::MAX);
             sim::node::record(Fact::Setback { what: "a connection breaks".to_owned(), peer, age_ns });

@@ -102,7 +102,7 @@ impl Thread {
 
     /// `uname`.
     fn name_machine(&self, at: u64) {
-        let texts = ["Linux", self.process.host.name(), "6.1.0", "#1 SMP", "x86_64", "(none)"];
+        let texts = ["Linux", self.process.host.hostname.as_str(), "6.1.0", "#1 SMP", "x86_64", "(none)"];
         let mut bytes = vec![0; 65 * texts.len()];
         for (field, text) in bytes.chunks_exact_mut(65).zip(texts) {
             let length = text.len().min(64);

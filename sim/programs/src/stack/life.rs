@@ -1,7 +1,7 @@
 //! A node's process: it waits for other roles, runs its program, and records how that ended.
 
 use super::container;
-use crate::liveness::Probe;
+use crate::probe::{LIVENESS, Probe};
 use crate::starts::Start;
 use crate::{End, Line, Program, facts, health};
 use sim::history::{Fact, ProgramEnd};
@@ -25,6 +25,7 @@ pub(super) async fn run(program: Program, process: Process) {
     let option = |key| deployment.program(role, key).unwrap_or_default();
     let start = Start::of(&process);
     container::stop_grace(deployment, role).into_iter().for_each(node::set_stop_grace);
+    connect(&process);
     let running = linux::aliases::Running::new(&process.node.name);
     if let Some(start) = &start {
         start.replay(&program).await;
@@ -38,8 +39,9 @@ pub(super) async fn run(program: Program, process: Process) {
         health::all_passed(deployment, &after).await;
     }
     linux::aliases::publish(deployment);
-    let probe = Probe::of(deployment, role).ok().flatten().filter(|_| option("once") != "true");
+    let probe = Probe::of(deployment, role, LIVENESS).ok().flatten().filter(|_| option("once") != "true");
     let _probing = probe.map(|probe| sim::task::spawn(probe.watch()));
+    let _readiness = crate::readiness::watch(deployment, role);
     if let Ok(nanoseconds) = sim::duration_text::parse(option("start")) {
         time::sleep(Duration::from_nanos(nanoseconds)).await;
     }
@@ -85,6 +87,18 @@ pub(super) async fn run(program: Program, process: Process) {
     node::record(end.into());
 }
 
+/// Gives the node what its role says about its address.
+fn connect(process: &Process) {
+    let option = |key| process.deployment.program(&process.node.role, key).unwrap_or_default();
+    let Some(node) = sim::control::current() else { return };
+    if option("new-address") == "true" && process.incarnation > 1 {
+        sim::net::overlay::change_address(node);
+    }
+    if let Ok(limit_ns @ 1..) = sim::duration_text::parse(option("nat-timeout")) {
+        sim::net::overlay::forget_idle_connections(node, Duration::from_nanos(limit_ns));
+    }
+}
+
 /// Whether `/dev/null` works, which programs share with the host.
 fn has_null_device() -> bool {
     use std::os::unix::fs::{FileTypeExt, PermissionsExt};
@@ -93,7 +107,8 @@ fn has_null_device() -> bool {
 }
 
 /// Waits until all programs with `ready` answer there.
-pub(super) async fn all_ready(deployment: &Deployment) {
+pub(super) async fn all_ready(deployment: &std::sync::Arc<Deployment>) {
+    crate::kube::until_started(deployment).await;
     let port = |role: &str| deployment.program(role, "ready").and_then(|port| port.parse().ok()).unwrap_or(0);
     all_answer(deployment, port).await;
 }

@@ -5,7 +5,7 @@ use crate::catalog::{PRODUCTS, Product};
 use crate::command::{self, Target};
 use crate::keys::{DIGEST, ENTRYPOINT, PRODUCT};
 use crate::starts::Extent;
-use crate::{Program, Refusal, health, rollout};
+use crate::{Program, Refusal, health, probe, rollout};
 use images::{Image, Sources};
 use sim::fs::FileSystem;
 use sim::stack::{CannotRun, Deployment, FILE_SYSTEM, FILES, IMAGE, RUN, is_image_path};
@@ -41,7 +41,8 @@ impl Keys<'_> {
 
     /// The node's program, if it runs one.
     pub(super) fn program(&self, extent: Extent) -> Option<Result<Program, CannotRun>> {
-        if outside::is_stand_in(self.deployment, self.target.role) {
+        let (deployment, role) = (self.deployment, self.target.role);
+        if outside::is_stand_in(deployment, role) || crate::kube::is_built_in(deployment, role) {
             return None;
         }
         let run = rollout::command(self.deployment, self.target.role)?;
@@ -142,7 +143,9 @@ impl Keys<'_> {
         self.check_keys()?;
         if self.has_image() { self.image(sources).map(drop) } else { self.check_package(sources) }?;
         crate::costs::check(self.deployment, self.target.role)?;
-        crate::liveness::Probe::of(self.deployment, self.target.role)?;
+        for name in [probe::LIVENESS, probe::READINESS] {
+            probe::Probe::of(self.deployment, self.target.role, name)?;
+        }
         command::check_assignments(self.get("env"), self.target.role)?;
         let Some(mut program) = self.program(Extent::Whole).transpose()? else { return Ok(()) };
         program.command = health::unwatched(&program.command).to_vec();

@@ -1,12 +1,51 @@
 //! Addresses: the first node is 10.0.0.1 and fd00::a00:1, the next 10.0.0.2 and fd00::a00:2, and so on.
+//!
+//! The second byte counts how often a node has changed its address. The addresses of services are in 10.250.0.0/16.
 
 use crate::history::NodeIndex;
 use crate::simulated::names::Address;
+use std::cell::RefCell;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 const FIRST: u32 = u32::from_be_bytes([10, 0, 0, 1]);
 /// The first half of the IPv6 addresses, which end with the IPv4 address.
 const V6: u128 = 0xfd00 << 112;
+
+/// After this many changes, a node has its first address again.
+const CHANGES: u32 = 200;
+
+thread_local! {
+    /// By node, how often it has changed its address. Each world has its own thread.
+    static CHANGED: RefCell<Vec<u32>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Gives `node` its next address.
+pub(super) fn change(node: NodeIndex) {
+    CHANGED.with_borrow_mut(|changed| {
+        let index = node.0 as usize;
+        changed.resize(changed.len().max(index + 1), 0);
+        changed[index] = (changed[index] + 1) % CHANGES;
+    });
+}
+
+/// The present address of `node`.
+pub(super) fn v4_of(node: NodeIndex) -> Ipv4Addr {
+    let changes = CHANGED.try_with(|changed| changed.borrow().get(node.0 as usize).copied());
+    Ipv4Addr::from_bits(
+        FIRST.saturating_add(node.0).saturating_add(changes.ok().flatten().unwrap_or(0) << 16),
+    )
+}
+
+/// The node that has `address` now, if the world has that many nodes.
+pub fn node_at(address: Ipv4Addr) -> Option<NodeIndex> {
+    let node = NodeIndex(address.to_bits().checked_sub(FIRST)? & 0xFFFF);
+    (v4_of(node) == address).then_some(node)
+}
+
+/// The address of the service with this `number`, which no node has.
+pub fn service_address(number: u16) -> Ipv4Addr {
+    Ipv4Addr::from_bits(u32::from_be_bytes([10, 250, 0, 1]) + u32::from(number))
+}
 
 /// Whether `address` belongs to the simulated network, 10.0.0.0/8 or fd00::/96.
 pub(crate) fn is_simulated(address: IpAddr) -> bool {
@@ -15,7 +54,7 @@ pub(crate) fn is_simulated(address: IpAddr) -> bool {
 
 /// The address of `port` on `node`.
 pub(crate) fn of(node: NodeIndex, port: u16) -> SocketAddr {
-    SocketAddr::new(Ipv4Addr::from_bits(FIRST.saturating_add(node.0)).into(), port)
+    SocketAddr::new(v4_of(node).into(), port)
 }
 
 /// Like [`of`]; an address that no node has for nobody.
@@ -31,13 +70,12 @@ pub(crate) fn node(address: IpAddr, asker: NodeIndex, count: usize) -> Option<No
     if address.is_loopback() || address.is_unspecified() {
         return Some(asker);
     }
-    let number = v4(address)?.to_bits().checked_sub(FIRST)?;
-    ((number as usize) < count).then_some(NodeIndex(number))
+    node_at(v4(address)?).filter(|node| (node.0 as usize) < count)
 }
 
 /// The address from which `node` calls `to`, in the same family.
 pub(crate) fn source(node: NodeIndex, to: IpAddr) -> IpAddr {
-    let IpAddr::V4(own) = of(node, 0).ip() else { unreachable!("addresses of nodes are IPv4") };
+    let own = v4_of(node);
     match to {
         IpAddr::V4(to) if to.is_loopback() => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(to) if to.is_loopback() => to.into(),

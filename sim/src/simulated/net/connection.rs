@@ -31,6 +31,9 @@ pub(super) struct Connection {
     pub(super) ips: [IpAddr; 2],
     /// Whether no node has the address that was called.
     pub(super) is_void: bool,
+    /// Whether its packets get lost for good, and when the last one passed.
+    pub(super) is_forgotten: bool,
+    pub(super) carried_ns: u64,
     /// The listener that answered.
     pub(super) listener: Option<Place>,
     /// Whether the caller's acknowledgement has arrived. Only then can the connection be accepted.
@@ -224,6 +227,8 @@ impl Connection {
             from_port,
             ips: [from_ip, ip],
             is_void: false,
+            is_forgotten: false,
+            carried_ns: 0,
             listener: None,
             confirmed: false,
             closed_first: None,

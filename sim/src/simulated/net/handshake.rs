@@ -47,7 +47,7 @@ impl Network {
         let Attempt { from, from_ip, to, ip, port, .. } = *attempt;
         let now_ns = event_queue.now_ns();
         let (to, is_void) = match to {
-            Address::Node(to) => (to, false),
+            Address::Node(to) => (self.listening_mate(to, (ip, port)), false),
             Address::Nobody => (from, true),
         };
         let ports = &mut self.host(from).ports;
@@ -146,6 +146,7 @@ impl Network {
         let Some(connection) = self.connection(token) else { return };
         if connection.state == State::Answered {
             connection.state = State::Established;
+            connection.carried_ns = event_queue.now_ns();
             connection.caller.take().into_iter().for_each(Waker::wake);
         }
         if connection.state != State::Established || connection.confirmed {

@@ -70,7 +70,7 @@ impl Network {
         }
         keepalive.unanswered += 1;
         self.messages += 1;
-        let arrives = self.passes(from, to) && !self.links.get(from, to).loses();
+        let arrives = self.carries(token, (from, to), now_ns) && !self.links.get(from, to).loses();
         if arrives && is_gone {
             self.send_reset(event_queue, token, 1 - side);
         } else if arrives && self.passes(to, from) && !self.links.get(to, from).loses() {

@@ -54,6 +54,8 @@ pub(crate) struct Network {
     pub(super) messages: u64,
     /// Whether a [tap](super::tap) sees each write.
     pub(super) is_tapped: bool,
+    /// Whether any node is [on a host](super::overlay::put_on).
+    pub(super) has_homes: bool,
     bandwidth_bytes_per_s: u64,
     pub(super) buffer_bytes: usize,
     pub(super) connect_timeout_ns: u64,
@@ -71,6 +73,11 @@ pub(super) struct Host {
     pub(super) listeners: Bound<Listener>,
     pub(super) sockets: Bound<Socket>,
     pub(super) ports: Ports,
+    /// The node that it runs on, and those with which it shares its ports.
+    pub(super) home: Option<NodeIndex>,
+    pub(super) mates: Vec<NodeIndex>,
+    /// After this time, its NAT forgets an idle connection.
+    pub(super) idle_limit_ns: Option<u64>,
 }
 
 impl Host {
@@ -83,6 +90,9 @@ impl Host {
             listeners: Bound::default(),
             sockets: Bound::default(),
             ports: Ports::new(node.is_client()),
+            home: None,
+            mates: Vec::new(),
+            idle_limit_ns: None,
         }
     }
 }
@@ -117,6 +127,7 @@ impl Network {
             corked: Vec::new(),
             messages: 0,
             is_tapped: super::tap::has_reader(),
+            has_homes: false,
             bandwidth_bytes_per_s: plan.network.bandwidth_bytes_per_s.max(1),
             buffer_bytes: usize::try_from(plan.network.buffer_bytes).unwrap_or(usize::MAX).max(1),
             connect_timeout_ns: plan.network.connect_timeout_ns,
@@ -155,7 +166,9 @@ impl Network {
     /// Whether a packet from `from` reaches `to`'s kernel now.
     #[inline]
     pub(super) fn passes(&mut self, from: NodeIndex, to: NodeIndex) -> bool {
-        self.host(to).powered && !self.links.get(from, to).cut
+        self.host(to).powered
+            && !self.links.get(from, to).cut
+            && (!self.has_homes || self.passes_homes(from, to))
     }
 
     /// The typical round-trip time.

@@ -86,7 +86,7 @@ impl Stream {
         to: SocketAddr,
         patience: Patience,
     ) -> io::Result<Self> {
-        let node = kernel::current();
+        let (node, route) = (kernel::current(), super::overlay::route(to));
         kernel::with(|kernel| {
             kernel.may_open(node)?;
             let target = names::locate(kernel, node, to.ip())?;
@@ -100,8 +100,9 @@ impl Stream {
                 port: to.port(),
                 timeout_ns: patience.calls_ns(linear),
             };
+            let attempt = attempt.on(route, kernel);
             let token = kernel.net.call(&mut kernel.event_queue, &attempt)?;
-            if target == Address::Node(node)
+            if attempt.to == Address::Node(node)
                 && let Some(connection) = kernel.net.connection(token)
             {
                 for pipe in &mut connection.pipes {

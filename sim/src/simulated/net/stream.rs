@@ -58,8 +58,10 @@ impl TcpStream {
         if node == "localhost" || node.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback()) {
             (attempt.from_ip, attempt.ip) = (Ipv4Addr::LOCALHOST.into(), Ipv4Addr::LOCALHOST.into());
         }
+        let route = super::overlay::route((attempt.ip, port).into());
         let called = kernel::with(|kernel| {
             kernel.may_open(from)?;
+            let attempt = attempt.on(route, kernel);
             kernel.net.call(&mut kernel.event_queue, &attempt)
         });
         let token = called?;

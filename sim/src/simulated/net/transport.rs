@@ -177,7 +177,7 @@ impl Network {
             let receiver = &connection.ends[1 - side];
             let is_refused = receiver.error.is_some() || !receiver.open && first.length > 0;
             let (is_lost, is_confirmed) = (first.lost.is_some(), connection.confirmed);
-            if !self.passes(from, to) {
+            if !self.carries(token, (from, to), now_ns) {
                 return self.stall(event_queue, token, side, None);
             }
             if is_lost {
@@ -338,7 +338,8 @@ impl Network {
         let Some(one) = self.connection(connection) else { return false };
         let (from, to) = (one.ends[side].node, one.ends[1 - side].node);
         self.messages += 1;
-        let passes = self.passes(from, to) && !self.links.get(from, to).loses();
+        let passes =
+            self.carries(connection, (from, to), event_queue.now_ns()) && !self.links.get(from, to).loses();
         if passes {
             let behind_ns = self.connection(connection).map_or(0, |one| one.pipes[side].last_arrival_ns);
             let arrives_ns = self.arrival_ns(event_queue.now_ns(), from, to, 0).max(behind_ns);

@@ -4,7 +4,7 @@ use super::Account;
 use super::kinds::{self, HEAD_BYTES, Kinds};
 use crate::cost::Message;
 use crate::machine::host::Host;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::rc::Rc;
 
 pub(crate) struct Talk {
@@ -24,7 +24,7 @@ impl Talk {
         host.costs.follows_messages().then(|| {
             let node = match peer.to_canonical() {
                 IpAddr::V4(peer) => {
-                    host.names.get(peer.to_bits().wrapping_sub(Ipv4Addr::new(10, 0, 0, 1).to_bits()) as usize)
+                    crate::machine::net::sockets::node_at(peer).and_then(|node| host.names.get(node))
                 }
                 IpAddr::V6(_) => None,
             };

@@ -6,11 +6,17 @@ use crate::inputs::{self, Use};
 use crate::{Program, Refusal};
 use sim::fs::volume;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::{fs, io};
 
 /// Folders of dependencies and tools. They have thousands of files that no service changes, so they are linked, not copied.
 const LINKED: [&str; 6] = ["node_modules", ".git", ".venv", "venv", "target", "vendor"];
+
+/// The mode of a file among `texts`: scripts can be run.
+fn mode_of(text: &str) -> u32 {
+    libc::S_IFREG | if text.starts_with("#!") { 0o755 } else { 0o644 }
+}
 
 impl Disk {
     /// Adds the volumes of `program` in order, and its texts. Later files replace earlier ones.
@@ -31,7 +37,7 @@ impl Disk {
             made.map_err(|error| Refusal::new(format!("the folder `{folder}` in `folders`: {error}")))?;
         }
         for (path, text) in &program.texts {
-            let (path, attributes) = (join("/", path), self.attributes(libc::S_IFREG | 0o644));
+            let (path, attributes) = (join("/", path), self.attributes(mode_of(text)));
             // A volume may have it too.
             let _ = volume::remove(&path);
             let added = self
@@ -51,6 +57,19 @@ impl Disk {
         }
         volume::settle();
         Ok(())
+    }
+
+    /// Replaces the file `path` at once, also for running programs. Those that have it open keep the old one.
+    pub(in crate::machine) fn replace_text(&self, path: &str, text: &str) -> io::Result<()> {
+        let path = join("/", path);
+        if fs::read_to_string(self.real(&path)).is_ok_and(|old| old == text) {
+            return Ok(());
+        }
+        self.copy_directories(parent(&path))?;
+        let _ = (volume::remove(&path), fs::remove_file(self.real(&path)));
+        volume::create(&path, self.attributes(mode_of(text)), Some(text.to_owned().into()), true)?;
+        super::write(&self.real(&path), text.as_bytes())?;
+        fs::set_permissions(self.real(&path), fs::Permissions::from_mode(mode_of(text) & 0o777))
     }
 
     /// Where the folder `path` is. The machine may have a link there, as `/bin` is one to `/usr/bin`.

@@ -136,6 +136,9 @@ async fn addresses(name: &str) -> Vec<(u16, Vec<u8>)> {
     if name.parse::<IpAddr>().is_ok() {
         return Vec::new();
     }
+    if let Some(found) = sim::net::overlay::lookup(name).await {
+        return found.iter().take(RECORDS_MOST).map(|ip| (A, ip.octets().to_vec())).collect();
+    }
     let mut records = Vec::new();
     for target in aliases::resolve(name) {
         let host = format!("{target}:0");

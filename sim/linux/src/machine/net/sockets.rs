@@ -19,12 +19,12 @@ use std::task::{Context, Poll};
 
 /// The address of a node: the first one has 10.0.0.1.
 pub(crate) fn ip(node: usize) -> Ipv4Addr {
-    Ipv4Addr::from_bits(NETWORK + 1 + node as u32)
+    sim::net::overlay::address_of(sim::history::NodeIndex(node as u32))
 }
 
 /// The node with this address.
 pub(crate) fn node_at(ip: Ipv4Addr) -> Option<usize> {
-    ip.to_bits().checked_sub(NETWORK + 1).map(|node| node as usize)
+    sim::net::overlay::node_at(ip).map(|node| node.0 as usize)
 }
 
 /// Where packets for `peer` go: to nobody if it is a container in other networks, since Docker drops them.
@@ -46,7 +46,6 @@ fn is_local(ip: std::net::IpAddr) -> bool {
 /// Linux delivers a packet within a node before the call returns, and its answer too. Here they take this long.
 pub(crate) const LOCAL_ROUND: std::time::Duration = std::time::Duration::from_micros(12);
 
-const NETWORK: u32 = 10 << 24;
 /// Linux's `somaxconn`.
 const BACKLOG_MOST: usize = 4096;
 

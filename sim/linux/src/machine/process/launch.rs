@@ -109,11 +109,12 @@ pub(crate) fn memory_file(name: &CStr, bytes: &[u8]) -> Result<File, i32> {
     Ok(file)
 }
 
-/// Starts `program`, which then waits before its first instruction.
+/// Starts `program` in a free `slot`. It then waits before its first instruction.
 pub(crate) fn launch(
     host: &Rc<Host>,
     program: &Program,
     executable: &Executable,
+    slot: usize,
 ) -> Result<Rc<Thread>, Refusal> {
     let name = &program.command[0];
     let failed =
@@ -144,7 +145,11 @@ pub(crate) fn launch(
         }
     }
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    host.shared.slot(0, |slot| slot.small_stacks = executable.is_go.into());
+    host.shared.with(|page| page.loading = slot as u32);
+    host.shared.slot(slot, |slot| {
+        (slot.small_stacks, slot.ignored, slot.blocked, slot.alternate) =
+            (executable.is_go.into(), 0, 0, [0; 3]);
+    });
     let files = [&host.shared.file, library().map_err(failed)?, bare::file().map_err(failed)?]
         .map(AsRawFd::as_raw_fd);
     let is_bare = executable.is_bare;
@@ -160,7 +165,7 @@ pub(crate) fn launch(
     };
     let process = Process::first(host, standard_descriptors());
     process.folder.replace(folder);
-    let thread = Thread::new(&process, 0);
+    let thread = Thread::new(&process, slot);
     process.pid.set(command.spawn().map_err(failed)?.id() as i32);
     if is_bare {
         bare::begin(process.pid.get(), BARE_FD).map_err(failed)?;

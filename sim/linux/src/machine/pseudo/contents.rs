@@ -311,9 +311,9 @@ impl Thread {
             "hosts" => Some(format!(
                 "127.0.0.1 localhost\n::1 ip6-localhost ip6-loopback\n{} {}\n",
                 crate::machine::net::sockets::ip(host.me),
-                host.name()
+                host.hostname
             )),
-            "hostname" => Some(format!("{}\n", host.name())),
+            "hostname" => Some(format!("{}\n", host.hostname)),
             "machine-id" => Some(format!("{:032x}\n", host.me + 1)),
             _ => ETC.iter().find(|(fixed, _)| *fixed == path).map(|(_, text)| (*text).to_owned()),
         }
@@ -375,7 +375,7 @@ impl Thread {
         ];
         let line = |(name, value): (&str, u64)| format!("{:<16}{value:>8} kB\n", format!("{name}:"));
         add("/proc/meminfo".to_owned(), figures.into_iter().map(line).collect());
-        add("/proc/sys/kernel/hostname".to_owned(), format!("{}\n", host.name()));
+        add("/proc/sys/kernel/hostname".to_owned(), format!("{}\n", host.hostname));
         add("/proc/sys/kernel/random/boot_id".to_owned(), number_text(host.figures.boot));
         let list = if cores == 1 { "0\n".to_owned() } else { format!("0-{}\n", cores - 1) };
         for name in ["online", "possible", "present"] {

@@ -1,0 +1,126 @@
+//! Reads Kubernetes manifests into the [model](crate::model): each container becomes one, and the rest becomes the cluster's objects.
+
+mod configs;
+mod container;
+mod document;
+mod fit;
+mod network;
+mod placement;
+mod sources;
+mod stories;
+#[cfg(test)]
+mod tests;
+mod workload;
+
+pub(super) use fit::Cluster;
+pub(super) use sources::are_manifests;
+pub use stories::{STORIES, Story};
+
+use crate::Selection;
+use crate::model::{Keys, System};
+use crate::secrets::Outside;
+use anyhow::{Result, ensure};
+use document::Object;
+use programs::cluster::Objects;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use workload::Declared;
+
+/// Kinds that are read with the workloads, or that change nothing in a run.
+const KNOWN: &str = "Service Ingress HTTPRoute ConfigMap Secret PersistentVolumeClaim PersistentVolume StorageClass PodDisruptionBudget \
+    HorizontalPodAutoscaler Namespace ServiceAccount Role RoleBinding ClusterRole ClusterRoleBinding CustomResourceDefinition \
+    IngressClass PodSecurityPolicy ServiceMonitor PodMonitor PrometheusRule Kustomization";
+/// Kinds of Kubernetes itself that would change a run.
+const NOT_MODELLED: &str = "NetworkPolicy PriorityClass LimitRange ResourceQuota Endpoints EndpointSlice APIService \
+    MutatingWebhookConfiguration ValidatingWebhookConfiguration";
+/// What annotations for hogwash begin with, and those of them that are keys of `[workload]`.
+const ANNOTATION: &str = "hogwash/";
+const OF_USERS: &str = "workload.";
+
+/// What all objects are read with.
+struct Context<'a> {
+    objects: &'a [Object],
+    workloads: &'a [Declared<'a>],
+    outside: &'a Outside,
+    notes: &'a mut Vec<String>,
+}
+
+impl<'a> Context<'a> {
+    fn of_kind(&self, kind: &'a str) -> impl Iterator<Item = &'a Object> + use<'a> {
+        self.objects.iter().filter(move |object| object.kind == kind)
+    }
+
+    fn find(&self, kind: &'a str, namespace: &str, name: &str) -> Option<&'a Object> {
+        self.of_kind(kind).find(|object| object.namespace == namespace && object.name == name)
+    }
+}
+
+/// The system of the manifests at `path`.
+pub(super) fn read(path: &Path, selection: &Selection, notes: &mut Vec<String>) -> Result<System> {
+    let (objects, outside) = (sources::read(path, &selection.files, notes)?, Outside::default());
+    let workloads = workload::declared(&objects)?;
+    ensure!(
+        !workloads.is_empty(),
+        "`{}` has no Deployment, StatefulSet, DaemonSet, Job or CronJob{}",
+        path.display(),
+        { Vec::from_iter(others(&objects).iter().map(|note| format!("\n  {note}"))).concat() }
+    );
+    notes.extend(others(&objects));
+    let mut context = Context { objects: &objects, workloads: &workloads, outside: &outside, notes };
+    let mut cluster = Objects {
+        services: network::services(&mut context)?,
+        budgets: placement::budgets(&context)?,
+        ..Objects::default()
+    };
+    let mut containers = Vec::new();
+    for declared in &workloads {
+        let (workload, own) = workload::read(declared, &mut context, &mut cluster)?;
+        cluster.workloads.push(workload);
+        containers.extend(own);
+    }
+    let name = sources::name(path);
+    let users = objects
+        .iter()
+        .flat_map(annotations)
+        .filter_map(|(key, value)| Some((key.strip_prefix(OF_USERS)?.to_owned(), value)));
+    Ok(System {
+        project: name.clone(),
+        name: Some(name),
+        containers,
+        workload: users.collect::<BTreeMap<_, _>>().into_iter().collect(),
+        cluster: Some(Cluster::new(cluster, selection)?),
+        outside,
+        ..System::default()
+    })
+}
+
+/// The annotations of `object` that are keys of a scenario, with their values in TOML.
+fn annotations(object: &Object) -> Keys {
+    let own = |(key, text): (String, String)| {
+        let is_plain = text.parse::<u64>().is_ok() || text.parse::<bool>().is_ok();
+        Some((
+            key.strip_prefix(ANNOTATION)?.to_owned(),
+            if is_plain { text } else { crate::write::quoted(&text) },
+        ))
+    };
+    object.root().at("metadata.annotations").labels().into_iter().filter_map(own).collect()
+}
+
+/// Notes about the objects that are left out.
+fn others(objects: &[Object]) -> Vec<String> {
+    let is = |kinds: &str, object: &Object| kinds.split_whitespace().any(|kind| kind == object.kind);
+    let named = |is_own: bool| {
+        let left = objects.iter().filter(|object| !is(KNOWN, object) && workload::kind(object).is_none());
+        let names: BTreeSet<String> =
+            left.filter(|object| is(NOT_MODELLED, object) == is_own).map(Object::title).collect();
+        (!names.is_empty()).then(|| crate::notes::some_of(&Vec::from_iter(names)))
+    };
+    let own = named(true).map(|names| format!("not modelled, and left out: {names}"));
+    own.into_iter()
+        .chain(
+            named(false).map(|names| {
+                format!("left out, since only an operator or a controller acts on them: {names}")
+            }),
+        )
+        .collect()
+}

@@ -1,0 +1,337 @@
+//! Reads a container: its command, variables, volumes, probes and hooks.
+
+use super::configs::Reference;
+use super::document::Field;
+use super::workload::Declared;
+use super::{Context, network};
+use crate::files;
+use crate::model::{self, Health, Volume};
+use crate::variables::Variables;
+use crate::write::listed;
+use anyhow::Result;
+use programs::cluster::{self, Check, Container, Kind, Objects, Probe, Stage, Workload};
+
+/// A container that is being read.
+struct Reader<'a, 'b> {
+    declared: &'b Declared<'a>,
+    field: &'b Field<'a>,
+    context: &'b mut Context<'a>,
+    workload: &'b mut Workload,
+    cluster: &'b mut Objects,
+    program: model::Container,
+    container: Container,
+}
+
+/// What the container in `field` runs, and what its kubelet does with it.
+pub(super) fn read<'a>(
+    (role, stage, field): (&str, Stage, &Field<'a>),
+    declared: &Declared<'a>,
+    context: &mut Context<'a>,
+    (workload, cluster): (&mut Workload, &mut Objects),
+) -> Result<(model::Container, Container)> {
+    let user = |of: &Field<'_>| of.at("securityContext.runAsUser").number();
+    let mut program = model::Container {
+        name: role.to_owned(),
+        image: field.at("image").needed()?,
+        is_never_pulled: field.at("imagePullPolicy").is("Never"),
+        folder: field.at("workingDir").text()?,
+        user: user(field)?.or(user(&declared.pod)?).map(|user| user.to_string()),
+        health: Health::Disabled,
+        ..model::Container::default()
+    };
+    let (limits, deployment) = (field.at("resources.limits"), &mut program.deployment);
+    let cpu_millis =
+        limits.at("cpu").quantity(1000.0)?.filter(|millis| *millis > 0).map(|millis| millis.min(1_024_000));
+    deployment.cores = cpu_millis.map(|millis| millis.div_ceil(1000));
+    deployment.cpus = cpu_millis
+        .filter(|millis| millis % 1000 != 0)
+        .and_then(|millis| u32::try_from(millis).ok())
+        .map(|millis| f64::from(millis) / 1000.0);
+    deployment.memory = limits
+        .at("memory")
+        .quantity(1.0)?
+        .filter(|bytes| *bytes > 0)
+        .map(|bytes| format!("{}MiB", bytes.div_ceil(1 << 20)));
+    deployment.rules.has_init = declared.pod.at("shareProcessNamespace").is("true");
+    deployment.rules.stop_signal = field.at("lifecycle.stopSignal").text()?;
+    let container =
+        Container { role: role.to_owned(), name: field.at("name").needed()?, stage, ..Container::default() };
+    let mut reader = Reader { declared, field, context, workload, cluster, program, container };
+    reader.variables()?;
+    reader.volumes()?;
+    reader.probes()?;
+    let Reader { mut program, container, .. } = reader;
+    let expand = |words: Vec<String>| words.iter().map(|word| expanded(word, &program.environment)).collect();
+    (program.entrypoint, program.command) =
+        (field.at("command").words()?.map(expand), field.at("args").words()?.map(expand));
+    Ok((program, container))
+}
+
+/// `text` with the values of `$(NAME)`. Unknown names stay, and `$$` is `$`.
+fn expanded(text: &str, variables: &Variables) -> String {
+    let (mut result, mut rest) = (String::new(), text);
+    while let Some((before, after)) = rest.split_once('$') {
+        let named = after.strip_prefix('(').and_then(|inner| inner.split_once(')'));
+        let known = named.and_then(|(name, rest)| Some((variables.get(name)?.as_str(), rest)));
+        let value;
+        (value, rest) = known.unwrap_or(("$", after.strip_prefix('$').unwrap_or(after)));
+        result.extend([before, value]);
+    }
+    result + rest
+}
+
+impl<'a> Reader<'a, '_> {
+    fn used(&mut self, reference: &Reference<'_>) -> &mut cluster::Use {
+        let annotations = self.declared.object.root();
+        let keys = ["spec.template.metadata.annotations", "metadata.annotations"]
+            .map(|path| annotations.at(path).labels());
+        let rolls =
+            keys.iter().flatten().any(|(key, _)| key.contains("checksum") || key.contains("reloader"));
+        reference.used_by(&mut self.container, self.cluster, rolls || self.declared.kind.ends())
+    }
+
+    /// The ConfigMap or Secret that `field` names with one of these keys.
+    fn reference(&self, field: &Field<'a>, keys: [&str; 2]) -> Result<Option<(Reference<'a>, Field<'a>)>> {
+        let found = keys
+            .into_iter()
+            .zip([false, true])
+            .find_map(|(key, is_secret)| Some((field.at(key).given()?, is_secret)));
+        found
+            .map(|(field, is_secret)| Ok((Reference::new(&field, is_secret, self.context)?, field)))
+            .transpose()
+    }
+
+    fn variables(&mut self) -> Result<()> {
+        for source in self.field.at("envFrom").items()? {
+            let Some((reference, _)) = self.reference(&source, ["configMapRef", "secretRef"])? else {
+                continue;
+            };
+            let prefix = source.at("prefix").text()?.unwrap_or_default();
+            for (key, value) in reference.values(self.context)? {
+                self.used(&reference).variables.push(format!("{prefix}{key}"));
+                self.program.environment.insert(format!("{prefix}{key}"), value);
+            }
+        }
+        for variable in self.field.at("env").items()? {
+            let (name, from) = (variable.at("name").needed()?, variable.at("valueFrom"));
+            self.container.uses.iter_mut().for_each(|used| used.variables.retain(|other| *other != name));
+            let value = if let Some((reference, field)) =
+                self.reference(&from, ["configMapKeyRef", "secretKeyRef"])?
+            {
+                let Some(value) = reference.value(&field.at("key"), self.context)? else { continue };
+                self.used(&reference).variables.push(name.clone());
+                value
+            } else if let Some(path) = from.at("fieldRef.fieldPath").text()? {
+                self.pod_field(&name, &path)
+            } else if let Some(field) = from.at("resourceFieldRef").given() {
+                self.resource(&field)?.to_string()
+            } else {
+                expanded(&variable.at("value").text()?.unwrap_or_default(), &self.program.environment)
+            };
+            self.program.environment.insert(name, value);
+        }
+        Ok(())
+    }
+
+    /// The value of the variable `name`, which has the pod's field at `path`. The kubelet fills in what differs between pods.
+    fn pod_field(&mut self, name: &str, path: &str) -> String {
+        let label = path.strip_prefix("metadata.labels[").map(|key| key.trim_matches(['\'', '"', ']']));
+        let field = match (path, label) {
+            ("metadata.name" | "metadata.uid", _) | (_, Some("statefulset.kubernetes.io/pod-name")) => {
+                cluster::Field::Name
+            }
+            (_, Some("apps.kubernetes.io/pod-index")) => cluster::Field::Index,
+            ("status.podIP" | "status.podIPs", _) => cluster::Field::Address,
+            ("status.hostIP" | "status.hostIPs", _) => cluster::Field::HostAddress,
+            ("spec.nodeName", _) => cluster::Field::Host,
+            ("metadata.namespace", _) => return self.workload.namespace.clone(),
+            (_, label) => {
+                return label.and_then(|key| self.declared.labels.get(key)).cloned().unwrap_or_default();
+            }
+        };
+        self.container.fields.insert(name.to_owned(), field);
+        format!("$({name})")
+    }
+
+    /// A limit or request, in the unit that `field` asks for. Without one, it is a small host's.
+    fn resource(&self, field: &Field<'_>) -> Result<u64> {
+        let resource = field.at("resource").needed()?;
+        let amount = self.field.at("resources").at(&resource).quantity(1000.0)?;
+        let of_host =
+            1000 * if resource.ends_with("cpu") { super::fit::CORES } else { super::fit::MEMORY_BYTES };
+        Ok(amount
+            .unwrap_or(of_host)
+            .div_ceil(field.at("divisor").quantity(1000.0)?.filter(|divisor| *divisor > 0).unwrap_or(1000)))
+    }
+
+    fn volumes(&mut self) -> Result<()> {
+        let (volumes, mut folders, mut shared) =
+            (self.declared.pod.at("volumes").items()?, Vec::new(), Vec::new());
+        let templates = self.declared.object.root().at("spec.volumeClaimTemplates").items()?;
+        for mount in self.field.at("volumeMounts").items()? {
+            let (name, path) =
+                (mount.at("name").needed()?, files::within("/", &mount.at("mountPath").needed()?));
+            let part = mount.at("subPath").text()?.filter(|part| !part.is_empty());
+            if templates.iter().any(|template| template.at("metadata.name").is(&name)) {
+                self.workload.has_claim = true;
+                folders.push(path);
+                continue;
+            }
+            let volume = volumes.iter().find(|volume| volume.at("name").is(&name));
+            let volume = volume.ok_or_else(|| {
+                mount.at("name").error(&format!("names `{name}`, which isn't among the pod's volumes"))
+            })?;
+            let mut is_file = false;
+            for source in volume.at("projected.sources").items()?.iter().chain([volume]) {
+                is_file |= self.files(source, &path, part.as_deref())?;
+            }
+            if let Some(claim) = volume.at("persistentVolumeClaim.claimName").text()? {
+                if self.is_shared(&claim)? {
+                    shared.push(format!("{claim}:{path}"))
+                } else {
+                    self.workload.has_claim = true
+                }
+            } else if let Some(source) = volume.at("hostPath.path").text()? {
+                self.program.left_out.push(format!("the host's `{source}`"));
+                is_file = files::name(&source).contains('.');
+            } else if (volume.at("emptyDir").given().is_some() || volume.entries().len() == 1)
+                && self.is_mounted_by_others(&name)
+                && path != "/"
+            {
+                self.container
+                    .empty_dirs
+                    .insert(path.clone(), format!("{name}/{}", part.unwrap_or_default()));
+            }
+            folders.extend((!is_file).then_some(path));
+        }
+        let keys =
+            [("folders", folders), ("shared", shared)].into_iter().filter(|(_, words)| !words.is_empty());
+        self.program.deployment.own.extend(keys.map(|(key, words)| (key.to_owned(), listed(&words))));
+        Ok(())
+    }
+
+    fn is_mounted_by_others(&self, volume: &str) -> bool {
+        let mounts = |container: &Field<'_>| {
+            container
+                .at("volumeMounts")
+                .items()
+                .is_ok_and(|all| all.iter().any(|mount| mount.at("name").is(volume)))
+        };
+        self.declared
+            .containers
+            .iter()
+            .any(|(role, _, container)| *role != self.container.role && mounts(container))
+    }
+
+    /// Whether several pods use the volume of `claim` at once.
+    fn is_shared(&self, claim: &str) -> Result<bool> {
+        let object = self.context.find("PersistentVolumeClaim", &self.workload.namespace, claim);
+        let modes = object.map(|object| object.root().at("spec.accessModes").words()).transpose()?.flatten();
+        let is_single =
+            matches!(self.workload.kind, Kind::Deployment | Kind::StatefulSet) && self.workload.replicas <= 1;
+        Ok(!is_single
+            || self.workload.autoscaler.is_some()
+            || modes.unwrap_or_default().iter().any(|mode| mode.ends_with("Many")))
+    }
+
+    /// Adds the files of `source` below `path`, or only its `part` at `path`. Returns whether that is one file.
+    fn files(&mut self, source: &Field<'a>, path: &str, part: Option<&str>) -> Result<bool> {
+        let Some((reference, field)) = self.reference(source, ["configMap", "secret"])? else {
+            return Ok(false);
+        };
+        let items = field.at("items").items()?;
+        let mut texts =
+            if items.is_empty() { Vec::from_iter(reference.values(self.context)?) } else { Vec::new() };
+        for item in items {
+            texts.extend(item.at("path").text()?.zip(reference.value(&item.at("key"), self.context)?));
+        }
+        let is_file = texts.iter().any(|(name, _)| Some(name.as_str()) == part);
+        for (name, text) in texts {
+            let Ok(below) = std::path::Path::new(&name).strip_prefix(part.unwrap_or_default()) else {
+                continue;
+            };
+            let target = files::within(path, &below.to_string_lossy());
+            let used = self.used(&reference);
+            if part.is_some() { &mut used.fixed_files } else { &mut used.files }.push(target.clone());
+            self.program.volumes.push((target, Volume::Text(text)));
+        }
+        Ok(is_file)
+    }
+
+    fn probes(&mut self) -> Result<()> {
+        self.container.startup = self.probe("startupProbe")?;
+        self.container.readiness = self.probe("readinessProbe")?;
+        self.container.liveness = self.probe("livenessProbe")?;
+        self.container.post_start = self.check(&self.field.at("lifecycle.postStart"))?;
+        self.container.pre_stop = self.check(&self.field.at("lifecycle.preStop"))?;
+        Ok(())
+    }
+
+    fn probe(&mut self, key: &str) -> Result<Option<Probe>> {
+        let field = self.field.at(key);
+        let Some(usual) = self.check(&field)?.map(Probe::new) else {
+            return if field.entries().is_empty() {
+                Ok(None)
+            } else {
+                Err(field.error("needs `httpGet`, `tcpSocket`, `exec` or `grpc`"))
+            };
+        };
+        // The API server takes 0 for the default.
+        let number = |key, usual: u32| {
+            field.at(key).number().map(|number| number.filter(|number| *number > 0).unwrap_or(usual))
+        };
+        Ok(Some(Probe {
+            delay_seconds: number("initialDelaySeconds", 0)?,
+            period_seconds: number("periodSeconds", usual.period_seconds)?,
+            timeout_seconds: number("timeoutSeconds", usual.timeout_seconds)?,
+            failures: number("failureThreshold", usual.failures)?,
+            successes: number("successThreshold", usual.successes)?,
+            ..usual
+        }))
+    }
+
+    fn check(&mut self, field: &Field<'a>) -> Result<Option<Check>> {
+        if let Some(words) = field.at("exec.command").words()? {
+            return Ok(Some(Check::Exec(words)));
+        }
+        if let Some(seconds) = field.at("sleep.seconds").number()? {
+            return Ok(Some(Check::Sleep(seconds)));
+        }
+        let Some((key, call)) =
+            ["httpGet", "tcpSocket", "grpc"].into_iter().find_map(|key| Some((key, field.at(key).given()?)))
+        else {
+            return Ok(None);
+        };
+        let port = network::port(&call.at("port"), [self.field])?
+            .ok_or_else(|| call.at("port").error("names no port of its container"))?;
+        let is_encrypted = call.at("scheme").is("HTTPS");
+        if is_encrypted || key == "grpc" {
+            self.program
+                .left_out
+                .push("the requests of HTTPS and gRPC probes, which only connect here".to_owned());
+        }
+        if is_encrypted || key != "httpGet" {
+            return Ok(Some(Check::Tcp(port)));
+        }
+        let header = |header: &Field<'_>| {
+            Ok(format!("{}: {}", header.at("name").needed()?, header.at("value").text()?.unwrap_or_default()))
+        };
+        let headers = call.at("httpHeaders").items()?.iter().map(header).collect::<Result<_>>()?;
+        let path = call.at("path").text()?.unwrap_or_default();
+        Ok(Some(Check::Http { port, path: format!("/{}", path.trim_start_matches('/')), headers }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_known_variables_are_expanded() {
+        let variables = [("A".to_owned(), "1".to_owned())].into();
+        assert_eq!(
+            expanded("$(A) $$(A) $(B) $(hostname) $A $$ $", &variables),
+            "1 $(A) $(B) $(hostname) $A $ $"
+        );
+    }
+}

@@ -1,0 +1,170 @@
+//! Fits a cluster to the containers that can run here, gives it hosts, and writes its roles.
+
+use crate::Selection;
+use crate::build::tools;
+use crate::secrets::Hidden;
+use crate::service::Service;
+use crate::write::quoted;
+use anyhow::{Result, ensure};
+use programs::catalog::Protocol;
+use programs::cluster::{CONTROL_PLANE, Check, Container, HOST, OBJECTS, Objects, Topology, Workload};
+
+/// The default cluster, and the least size of its hosts.
+const ZONES: u32 = 3;
+const HOSTS: u32 = 6;
+pub(super) const CORES: u64 = 4;
+pub(super) const MEMORY_BYTES: u64 = 16 << 30;
+const HOSTS_MAX: u32 = 200;
+
+/// What manifests add to their containers.
+#[derive(Debug)]
+pub(crate) struct Cluster {
+    objects: Objects,
+    /// As the team says.
+    hosts: Option<u32>,
+    zones: u32,
+}
+
+impl Cluster {
+    pub(super) fn new(objects: Objects, Selection { hosts, zones, .. }: &Selection) -> Result<Self> {
+        let zones = zones.unwrap_or(ZONES.min(hosts.unwrap_or(ZONES)));
+        ensure!(
+            hosts.is_none_or(|hosts| (1..=HOSTS_MAX).contains(&hosts)),
+            "a cluster has 1 to {HOSTS_MAX} hosts"
+        );
+        ensure!(
+            (1..=hosts.unwrap_or(HOSTS_MAX)).contains(&zones),
+            "a cluster has at least one zone, and a host in each"
+        );
+        Ok(Self { objects, hosts: *hosts, zones })
+    }
+
+    /// Whether `role` is that of a workload that serves, and not of a Job or of another container of a pod.
+    pub(crate) fn serves(&self, role: &str) -> bool {
+        self.objects.workloads.iter().any(|workload| workload.role == role && !workload.kind.ends())
+    }
+
+    /// Keeps the workloads whose main container is among `services`, and of those the containers that are.
+    pub(crate) fn fit(&mut self, services: &mut Vec<Service>, notes: &mut Vec<String>) -> Result<()> {
+        let objects = &mut self.objects;
+        objects.workloads.retain(|workload| services.iter().any(|service| service.name == workload.role));
+        services.retain(|service| objects.workload_of(&service.name).is_some());
+        ensure!(
+            objects.workloads.iter().any(|workload| !workload.kind.ends()),
+            "no service can run here:\n  {}",
+            notes.join("\n  ")
+        );
+        let roles: Vec<String> = objects.workloads.iter().map(|workload| workload.role.clone()).collect();
+        let ports: Vec<Option<u16>> = roles.iter().map(|role| objects.port_of(role)).collect();
+        for (workload, port) in objects.workloads.iter_mut().zip(ports) {
+            workload.containers.retain_mut(|container| {
+                let service = services.iter_mut().find(|service| service.name == container.role);
+                service
+                    .map(|service| {
+                        fit_checks(container, service, port.filter(|_| container.role == workload.role))
+                    })
+                    .is_some()
+            });
+            // Pods that don't run would keep others waiting.
+            workload.affinities.retain(|term| term.roles.iter().any(|role| roles.contains(role)));
+        }
+        let hosts = self.host_count();
+        for service in services {
+            service.deployment.replicas =
+                self.objects.workload_of(&service.name).map_or(1, |workload| workload.slots(hosts)).into();
+        }
+        let zones = sim::text::counted(self.zones, "zone");
+        notes.push(format!(
+            "the cluster has {} in {zones}: `--hosts` and `--zones` change that",
+            sim::text::counted(hosts, "host")
+        ));
+        Ok(())
+    }
+
+    /// By default, there is room for a rollout even of pods that refuse to share hosts.
+    fn host_count(&self) -> u32 {
+        let is_alone = |workload: &&Workload| {
+            workload
+                .affinities
+                .iter()
+                .any(|term| term.is_anti && term.weight.is_none() && term.topology == Topology::Host)
+        };
+        let needed =
+            self.objects.workloads.iter().filter(is_alone).map(|workload| workload.replicas + 1).max();
+        self.hosts.unwrap_or(needed.unwrap_or(0).max(HOSTS).next_multiple_of(self.zones))
+    }
+
+    /// What a host has of a resource, of which a pod `requests` some: twice its share, and twice the largest pod.
+    fn size(&self, requests: impl Fn(&Workload) -> u64) -> u64 {
+        let all = self.objects.workloads.iter();
+        let sum = all.clone().fold(0_u64, |sum, workload| {
+            sum.saturating_add(requests(workload).saturating_mul(workload.replicas.into()))
+        });
+        (sum / u64::from(self.host_count())).max(all.map(&requests).max().unwrap_or(0)).saturating_mul(2)
+    }
+
+    /// The tables of the hosts and the control plane.
+    pub(crate) fn tables(&self, hidden: &Hidden) -> String {
+        let cores = self.size(|workload| workload.cpu_millis).div_ceil(1000).clamp(CORES, 1024);
+        let gibibytes =
+            self.size(|workload| workload.memory_bytes).max(MEMORY_BYTES).div_ceil(1 << 30).min(1 << 20);
+        let mut objects = self.objects.clone();
+        for check in
+            objects.workloads.iter_mut().flat_map(|workload| &mut workload.containers).flat_map(checks)
+        {
+            if let Check::Exec(texts) | Check::Http { headers: texts, .. } = check {
+                texts.iter_mut().for_each(|text| *text = hidden.conceal(text));
+            }
+        }
+        format!(
+            "\n# Faults of a host hit its pods. The `count` of a container's role is the most pods that can exist at once.\n\
+             [nodes.{HOST}]\nrun = \"kubelet\"\ncount = {}\ncores = {cores}\nmemory = \"{gibibytes}GiB\"\ndomains = {{ zone = \"spread:{}\" }}\n\n\
+             [nodes.{CONTROL_PLANE}]\nrun = \"control-plane\"\n{OBJECTS} = {}\n",
+            self.host_count(),
+            self.zones,
+            quoted(&objects.json())
+        )
+    }
+}
+
+fn checks(container: &mut Container) -> impl Iterator<Item = &mut Check> {
+    let Container { startup, readiness, liveness, post_start, pre_stop, .. } = container;
+    let probes = [startup, readiness, liveness].into_iter().flatten().map(|probe| &mut probe.check);
+    probes.chain(post_start).chain(pre_stop)
+}
+
+/// Replaces the commands of probes and hooks that only the container's image has. Probes then ask its `port`.
+fn fit_checks(container: &mut Container, service: &mut Service, port: Option<u16>) {
+    if service.is_shipped() {
+        return;
+    }
+    if service.known().is_some_and(|product| product.protocol == Protocol::Postgres) && service.runs_server()
+    {
+        // The host's server has its socket there.
+        service.environment.entry("PGHOST".to_owned()).or_insert_with(|| "/tmp".to_owned());
+    }
+    let mut missing = Vec::new();
+    let mut is_missing = |check: &Check| {
+        let Check::Exec(words) = check else { return false };
+        let script = crate::shell::script(words).and_then(programs::words).unwrap_or_default();
+        let called = script.iter().find(|word| *word != "exec").filter(|word| word.starts_with('/'));
+        let exists = |program: &String| {
+            tools::is_installed(program) || service.texts.iter().any(|(path, _)| path == program)
+        };
+        let can_run = words.first().into_iter().chain(called).all(exists)
+            && service.known().is_none_or(|product| (product.can_run_check)(&words.join(" ")));
+        missing
+            .extend((!can_run).then(|| format!("`{}`, which needs its image", called.unwrap_or(&words[0]))));
+        !can_run
+    };
+    for probe in [&mut container.startup, &mut container.readiness, &mut container.liveness] {
+        if let Some(old) = probe.take_if(|probe| is_missing(&probe.check)) {
+            *probe = port.map(|port| programs::cluster::Probe { check: Check::Tcp(port), ..old });
+        }
+    }
+    for hook in [&mut container.post_start, &mut container.pre_stop] {
+        hook.take_if(|hook| is_missing(hook));
+    }
+    missing.dedup();
+    service.left_out.extend(missing);
+}

@@ -1,0 +1,186 @@
+//! Where manifests come from: files, folders, standard input, and the team's own `helm` and `kustomize`.
+
+use super::document::{self, Object, Source};
+use super::stories::Story;
+use crate::files;
+use anyhow::{Context, Result, bail, ensure};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+/// The path that stands for standard input.
+const STDIN: &str = "-";
+const CHART: &str = "Chart.yaml";
+const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+/// How deep folders are searched.
+const DEPTH_MAX: usize = 5;
+/// Maximum length of a manifest. Those of operators have megabytes of schemas.
+const BYTES_MAX: u64 = 64 << 20;
+
+/// Whether `path` names manifests, and no compose file.
+pub(crate) fn are_manifests(path: &Path) -> bool {
+    if path.is_dir() {
+        let found = || search(path, 0);
+        return is_rendered(path) || crate::compose::files(path, &[]).is_empty() && !found().is_empty();
+    }
+    path == Path::new(STDIN) || Story::at(path).is_some() || is_manifest(path)
+}
+
+fn is_rendered(folder: &Path) -> bool {
+    KUSTOMIZATIONS.iter().chain([&CHART]).any(|name| folder.join(name).is_file())
+}
+
+/// Whether `file` has the keys that all objects begin with, even if it is broken.
+fn is_manifest(file: &Path) -> bool {
+    let is_yaml = file
+        .extension()
+        .is_some_and(|extension| ["yaml", "yml", "json"].iter().any(|known| extension == *known));
+    let has = |text: &str, key: &str| {
+        text.lines().any(|line| line.starts_with(&format!("{key}:"))) || text.contains(&format!("\"{key}\":"))
+    };
+    is_yaml
+        && text_of(file)
+            .is_ok_and(|text| has(&text, "apiVersion") && (has(&text, "kind") || has(&text, "metadata")))
+}
+
+#[expect(clippy::disallowed_methods, reason = "a project's files are the host's")]
+fn text_of(file: &Path) -> Result<String> {
+    let cannot = || format!("`{}` can't be read", file.display());
+    ensure!(file.metadata().with_context(cannot)?.is_file(), "{}: it isn't a file", cannot());
+    limited(std::fs::File::open(file).with_context(cannot)?).with_context(cannot)
+}
+
+fn limited(reader: impl Read) -> Result<String> {
+    let mut bytes = Vec::new();
+    ensure!(
+        reader.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 <= BYTES_MAX,
+        "it has more than 64 MiB"
+    );
+    Ok(sim::encoding::lines(&bytes))
+}
+
+/// The manifests below `folder`, and the folders there that a tool renders.
+fn search(folder: &Path, depth: usize) -> Vec<PathBuf> {
+    let is_skipped = |path: &PathBuf| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with('.') || ["node_modules", "vendor", "target"].contains(&&*name)
+    };
+    let below = |path: PathBuf| match path.is_dir() {
+        true if is_rendered(&path) => vec![path],
+        true if depth < DEPTH_MAX => search(&path, depth + 1),
+        _ => Vec::from_iter(is_manifest(&path).then_some(path)),
+    };
+    files::matching(folder, "*").into_iter().filter(|path| !is_skipped(path)).flat_map(below).collect()
+}
+
+/// What the system at `path` is called.
+pub(super) fn name(path: &Path) -> String {
+    let whole = files::whole(path);
+    let name = if path.is_dir() { whole.file_name() } else { whole.file_stem() };
+    name.and_then(|name| crate::role_name(&name.to_string_lossy())).unwrap_or_else(|| "cluster".to_owned())
+}
+
+/// The objects at `path`. For a chart, `others` are values files; else they are patches, or further objects.
+pub(super) fn read(path: &Path, others: &[PathBuf], notes: &mut Vec<String>) -> Result<Vec<Object>> {
+    let is_chart = path.join(CHART).is_file();
+    let (sources, mut patches) = match Story::at(path) {
+        Some((story, is_fixed)) => story.sources(is_fixed),
+        None if is_chart => (vec![helm(path, others)?], Vec::new()),
+        None => (sources(path, notes)?, Vec::new()),
+    };
+    for file in others.iter().filter(|_| !is_chart) {
+        patches.push(of_file(file)?);
+    }
+    let mut objects: Vec<Object> = Vec::new();
+    for (source, is_patch) in
+        sources.into_iter().map(|one| (one, false)).chain(patches.into_iter().map(|one| (one, true)))
+    {
+        for object in document::objects(source)? {
+            match objects.iter_mut().find(|known| known.is(&object, is_patch) && !object.name.is_empty()) {
+                Some(known) if is_patch => known.patch(&object),
+                Some(known) => {
+                    notes.push(format!(
+                        "{} is declared twice: that of {} counts",
+                        object.title(),
+                        object.source.name
+                    ));
+                    *known = object;
+                }
+                None => objects.push(object),
+            }
+        }
+    }
+    // Helm runs these only on request, or at the end of a release.
+    let is_dormant = |hooks: &String| {
+        hooks.split(',').all(|hook| ["test", "delete", "rollback"].iter().any(|word| hook.contains(word)))
+    };
+    objects.retain(|object| {
+        !object.root().at("metadata.annotations").labels().get("helm.sh/hook").is_some_and(is_dormant)
+    });
+    Ok(objects)
+}
+
+fn of_file(file: &Path) -> Result<Source> {
+    Ok(Source { name: file.display().to_string(), file: Some(files::whole(file)), text: text_of(file)? })
+}
+
+fn sources(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Source>> {
+    if path == Path::new(STDIN) {
+        let text = limited(std::io::stdin()).context("standard input can't be read")?;
+        return Ok(vec![Source { name: "standard input".to_owned(), file: None, text }]);
+    }
+    if !path.is_dir() {
+        return Ok(vec![of_file(path)?]);
+    }
+    if is_rendered(path) {
+        return Ok(vec![kustomize(path)?]);
+    }
+    let (rendered, plain): (Vec<PathBuf>, Vec<PathBuf>) =
+        search(path, 0).into_iter().partition(|path| path.is_dir());
+    let names =
+        crate::notes::some_of(&Vec::from_iter(rendered.iter().map(|folder| folder.display().to_string())));
+    ensure!(!plain.is_empty(), "`{}` has only charts or overlays: name one of {names}", path.display());
+    notes.extend(
+        (!rendered.is_empty())
+            .then(|| format!("charts and overlays are read only if they are named: {names}")),
+    );
+    plain.iter().map(|file| of_file(file)).collect()
+}
+
+fn helm(chart: &Path, values: &[PathBuf]) -> Result<Source> {
+    let mut command = Command::new("helm");
+    command.arg("template").arg(name(chart).replace('_', "-")).arg(files::whole(chart));
+    for file in values {
+        command.arg("--values").arg(file);
+    }
+    rendered(&mut command, "helm template")?
+        .context("a chart needs `helm`, which isn't installed; or pipe its output into `-`")
+}
+
+fn kustomize(folder: &Path) -> Result<Source> {
+    let folder = files::whole(folder);
+    match rendered(Command::new("kustomize").arg("build").arg(&folder), "kustomize build")? {
+        Some(source) => Ok(source),
+        None => rendered(Command::new("kubectl").arg("kustomize").arg(&folder), "kubectl kustomize")?
+            .context("an overlay needs `kustomize` or `kubectl`, and neither is installed"),
+    }
+}
+
+/// What `command` prints; `None` if it isn't installed.
+fn rendered(command: &mut Command, name: &str) -> Result<Option<Source>> {
+    // Without a configuration, it can't contact a cluster.
+    let output = match command.env("KUBECONFIG", "/dev/null").stdin(Stdio::null()).output() {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        output => output.with_context(|| format!("`{name}` can't be started"))?,
+    };
+    if !output.status.success() {
+        let said = String::from_utf8_lossy(&output.stderr);
+        let lines = said.lines().filter(|line| !line.trim().is_empty() && !line.starts_with("WARNING"));
+        bail!("`{name}` fails:\n  {}", Vec::from_iter(lines.map(sim::text::harmless)).join("\n  "));
+    }
+    Ok(Some(Source {
+        name: format!("the output of `{name}`"),
+        file: None,
+        text: limited(&output.stdout[..])?,
+    }))
+}

@@ -1,0 +1,122 @@
+//! Asks an operator's question about a cluster, and tries the cures that fit its answer.
+
+use super::Work;
+use crate::answer::{Answer, Outcome, Tried};
+use crate::cause::{Cause, Symptom};
+use crate::cluster::{self, Concern};
+use crate::question::Question;
+use crate::seen::Seen;
+use crate::{SECOND_NS, safeguards, timetable};
+use anyhow::{Context, Result};
+use invariants::tolerances::CALM_NS;
+use programs::cluster::Setup;
+use sim::plan::Plan;
+
+/// How long a first run waits for users to be served again.
+const WAIT_NS: u64 = 25 * SECOND_NS;
+
+/// A question's run.
+struct Asked {
+    question: Question,
+    seen: Seen,
+    answer: Answer,
+    /// What is wrong with the manifests.
+    symptom: Option<Symptom>,
+}
+
+impl Work<'_> {
+    /// The answer to `question`, with causes and cures if it fails.
+    pub(super) fn operated(&self, question: &Question, concern: &Concern) -> Result<Answer> {
+        let plan = &self.system.plan;
+        let Asked { question, seen, mut answer, symptom } =
+            self.until_known(plan, (question, concern), true)?;
+        let case = self.case(&question, &seen, &answer);
+        if !answer.has_failed() {
+            let why = seen.error.iter().map(|error| format!("its run had an error: {error}"));
+            answer.causes = why
+                .chain(question.untested.clone().filter(|_| answer.outcome == Outcome::NotTested))
+                .collect();
+            return Ok(answer);
+        }
+        let mut symptoms = case.symptoms();
+        // What the manifests explain needs no second cause.
+        symptoms.retain(|other| {
+            symptom.is_none() || matches!(other.cause, Cause::Lost { .. } | Cause::NotDurable { .. })
+        });
+        let mut candidates: Vec<(Plan, String, Option<String>)> = Vec::new();
+        let mut base = plan.clone();
+        let durable = safeguards::durable(&case, plan);
+        base.settings.extend(durable.settings.clone());
+        if let Some(Symptom { cause: Cause::Cluster { risk, subject }, .. }) = &symptom {
+            for (plan, cures, patch) in
+                risk.cures(subject, &concern.role).iter().filter_map(|cures| cluster::cured(&base, cures))
+            {
+                let with = durable.with.iter().cloned().chain([cluster::named(&cures)]);
+                candidates.push((plan, Vec::from_iter(with).join(" and "), Some(patch)));
+            }
+        } else if !durable.with.is_empty() {
+            candidates.push((base, durable.with.join(" and "), None));
+        }
+        let mut tried: Vec<Tried> = Vec::new();
+        for (plan, with, patch) in candidates {
+            let is_done = self.system.is_late() || tried.iter().any(|one| one.survived);
+            if is_done || tried.iter().any(|one| one.with == with) {
+                continue;
+            }
+            let then = self.until_known(&plan, (&question, concern), false)?.answer;
+            let survived = !matches!(then.outcome, Outcome::Failed | Outcome::Undecided);
+            tried.push(Tried {
+                with,
+                survived,
+                then: then.as_users_see_it(),
+                patch: patch.filter(|_| survived),
+            });
+        }
+        symptoms.extend(symptom);
+        let headlines = answer.broken.iter().map(|broken| broken.headline.clone());
+        answer.causes =
+            headlines.chain(symptoms.iter().flat_map(|symptom| symptom.evidence.clone())).collect();
+        (answer.symptoms, answer.safeguards) = (symptoms, tried);
+        Ok(answer)
+    }
+
+    /// Asks briefly. If users aren't back by then, or hosts take them down, only a longer run tells for how long.
+    fn until_known(&self, plan: &Plan, asked: (&Question, &Concern), is_stored: bool) -> Result<Asked> {
+        let first = self.operate(plan, asked, false, is_stored)?;
+        let is_open =
+            first.answer.back_ns.is_none() || is_stored && first.symptom.is_some() && asked.1.takes_hosts();
+        if is_open && first.answer.has_failed() && !self.system.is_stopped() {
+            self.operate(plan, asked, true, is_stored)
+        } else {
+            Ok(first)
+        }
+    }
+
+    fn operate(
+        &self,
+        base: &Plan,
+        (original, concern): (&Question, &Concern),
+        is_long: bool,
+        is_stored: bool,
+    ) -> Result<Asked> {
+        let setup = Setup::of(base).context("a cure has broken the cluster")?;
+        let question =
+            concern.question(base, self.start.ready_ns, is_long).context("a cure has broken the cluster")?;
+        let question = Question { untested: original.untested.clone(), ..question };
+        let wait_ns = if is_long { self.targets.back_after_ns + 2 * CALM_NS } else { WAIT_NS };
+        // Pods with a cure may take longer to get ready.
+        let ready_ns = self.start.ready_ns + if is_stored { 0 } else { WAIT_NS };
+        let (mut plan, slots) = timetable::plan(base, &[&question], ready_ns, wait_ns);
+        plan.variant = Some(question.name.clone());
+        let (mut seen, run) = self.system.seen(&plan, &slots, is_stored)?;
+        // A fault of a host meets its pods.
+        let seen = Seen { met_nothing: false, ..seen.remove(0) };
+        let mut answer = Answer { run, ..Answer::new(&self.targets, &question, &seen) };
+        let symptom =
+            concern.symptom((&setup, base.seed), &seen, &answer, self.targets.errors_for_ns.is_some());
+        if symptom.is_some() && answer.outcome != Outcome::Undecided {
+            (answer.outcome, answer.is_out_too_long) = (Outcome::Failed, answer.outage.is_some());
+        }
+        Ok(Asked { question, seen, answer, symptom })
+    }
+}

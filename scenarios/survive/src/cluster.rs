@@ -1,0 +1,78 @@
+//! An operator's questions about a Kubernetes cluster, what they show, and the changes of manifests that cure it.
+
+mod questions;
+mod risk;
+mod trial;
+
+pub(crate) use questions::all;
+pub use risk::Risk;
+pub use trial::{Event, Loss};
+
+use crate::question::Kind;
+use programs::cluster::{Cure, Setup};
+use sim::history::{Event as Happening, Fact};
+use sim::plan::Plan;
+use std::collections::BTreeMap;
+
+/// A question before it is aimed at hosts. A cure moves pods, so it is aimed again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Concern {
+    pub(crate) kind: Kind,
+    /// The workload that it is about; empty if none.
+    pub(crate) role: String,
+    /// Its dependency, its ConfigMap or Secret, or else the host or zone; empty if the workload's placement decides.
+    pub(crate) other: String,
+    /// Whether the workload has the worst placement that its rules allow.
+    pub(crate) is_worst: bool,
+}
+
+/// What the control plane and the kubelets report during a question.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reports {
+    /// By workload, the fewest ready pods, and those at the end.
+    pub(crate) ready: BTreeMap<String, (u32, u32)>,
+    /// The containers that their probes have stopped: the role of each, and why.
+    pub(crate) unhealthy: Vec<(String, String)>,
+    /// What waits for long: its workload, and why.
+    pub(crate) blocked: Vec<(String, String)>,
+}
+
+impl Reports {
+    /// Takes note of `event` on a node of `role`. Before the question has begun, only the numbers of ready pods count.
+    pub(crate) fn note(&mut self, event: &Happening, role: &str, has_begun: bool) {
+        match &event.fact {
+            Fact::Replicas { role, ready } => {
+                let (fewest, last) = self.ready.entry(role.clone()).or_default();
+                (*fewest, *last) = (if has_begun { *ready.min(fewest) } else { *ready }, *ready);
+            }
+            Fact::Unhealthy { why } if has_begun => self.unhealthy.push((role.to_owned(), why.clone())),
+            Fact::Blocked { role, why } if has_begun => self.blocked.push((role.clone(), why.clone())),
+            _ => {}
+        }
+    }
+
+    /// Whether `role` had no ready pod at some time.
+    fn was_empty(&self, role: &str) -> bool {
+        self.ready.get(role).is_some_and(|(fewest, _)| *fewest == 0)
+    }
+}
+
+/// Whether `plan` is that of a cluster.
+pub fn is_cluster(plan: &Plan) -> bool {
+    plan.settings.contains_key(&Setup::setting(programs::cluster::OBJECTS))
+}
+
+/// `plan` with those of `cures` that fit it, these, and their patch. `None` if none fits.
+pub fn cured(plan: &Plan, cures: &[Cure]) -> Option<(Plan, Vec<Cure>, String)> {
+    let mut objects = Setup::of(plan)?.objects;
+    let (fitting, patches): (Vec<Cure>, Vec<String>) =
+        cures.iter().filter_map(|cure| Some((cure.clone(), cure.apply(&mut objects)?))).unzip();
+    let mut plan = plan.clone();
+    plan.settings.insert(Setup::setting(programs::cluster::OBJECTS), objects.json());
+    (!fitting.is_empty()).then(|| (plan, fitting, patches.join("---\n")))
+}
+
+/// `cures` as a phrase.
+pub fn named(cures: &[Cure]) -> String {
+    Vec::from_iter(cures.iter().map(Cure::to_string)).join(" and ")
+}

@@ -1,0 +1,152 @@
+//! Runs for a review: what one event costs users, with a seed and perhaps with cures.
+
+use super::Concern;
+use super::questions::{domain, topology};
+use crate::answer::Answer;
+use crate::cause::Cause;
+use crate::question::Kind;
+use crate::start::Start;
+use crate::system::System;
+use crate::targets::Targets;
+use crate::{SECOND_NS, costs, timetable};
+use anyhow::{Context, Result, bail};
+use invariants::tolerances::CALM_NS;
+use programs::cluster::{Cure, Setup};
+use sim::plan::Plan;
+use std::collections::BTreeSet;
+
+/// Something that happens to a cluster now and then.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Event {
+    /// Its kind.
+    pub kind: Kind,
+    /// What happens, as a sentence.
+    pub name: String,
+    /// Its forms, which seeds take by turns: one for each host or zone that it may hit, or else one.
+    forms: Vec<Concern>,
+}
+
+impl Event {
+    /// The number of hosts or zones that have it each by itself; 1 for other events.
+    pub fn places(&self) -> usize {
+        self.forms.len()
+    }
+}
+
+/// What one event has cost users.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Loss {
+    /// The failed requests, as seconds of a full outage.
+    pub seconds: f64,
+    /// The seconds for which its cause lasted in the run, and the share of requests that still failed then.
+    pub lasted_seconds: f64,
+    /// See [`Self::lasted_seconds`].
+    pub lasting_share: f64,
+    /// The cures that fit what the run showed, each as a set.
+    pub cures: Vec<Vec<Cure>>,
+}
+
+impl System<'_> {
+    /// The events of a review of this cluster.
+    pub fn events(&self, start: &Start) -> Vec<Event> {
+        let Some(setup) = Setup::of(&self.plan) else { return Vec::new() };
+        let everywhere = |kind, name: &str| {
+            let places: BTreeSet<&str> =
+                setup.hosts.iter().map(|host| domain(host, topology(kind))).collect();
+            Event {
+                kind,
+                name: name.to_owned(),
+                forms: places.into_iter().map(|place| Concern::new(kind, "", place)).collect(),
+            }
+        };
+        let mut events =
+            vec![everywhere(Kind::HostLost, "a host is lost"), everywhere(Kind::ZoneLost, "a zone is lost")];
+        let kinds = [
+            Kind::Drain,
+            Kind::Rollout,
+            Kind::BadImage,
+            Kind::BadConfigMap,
+            Kind::SlowDependency,
+            Kind::ClusterRestart,
+        ];
+        for question in crate::questions::questions(&self.plan, &self.idle, start)
+            .into_iter()
+            .filter(|question| !question.is_skipped)
+        {
+            let concern =
+                question.concern.filter(|concern| kinds.contains(&concern.kind) && !concern.is_worst);
+            events.extend(concern.map(|concern| Event {
+                kind: concern.kind,
+                name: question.name,
+                forms: vec![concern],
+            }));
+        }
+        events
+    }
+
+    /// What `event` costs in the run with this `number`, with the `plan` of this system or a cured one.
+    pub fn trial(&self, plan: &Plan, start: &Start, event: &Event, number: u64) -> Result<Loss> {
+        let plan = Plan { seed: plan.seed.wrapping_add(number), ..plan.clone() };
+        let setup = Setup::of(&plan).context("only a cluster has events")?;
+        let concern = &event.forms[usize::try_from(number % event.forms.len() as u64)?];
+        if concern.takes_hosts() {
+            let (cluster, name) = concern.placed(&setup, plan.seed);
+            let mut hosts = cluster.pods.iter().filter_map(|pod| pod.host).map(|host| &cluster.hosts[host]);
+            if hosts.all(|host| domain(host, topology(concern.kind)) != name) {
+                return Ok(Loss::default());
+            }
+        }
+        let loss = self.measure_loss(&plan, start, (concern, &setup), false)?;
+        // Only a longer run shows whether pods are replaced.
+        if loss.lasting_share > 0.0 && concern.takes_hosts() {
+            self.measure_loss(&plan, start, (concern, &setup), true)
+        } else {
+            Ok(loss)
+        }
+    }
+
+    fn measure_loss(
+        &self,
+        base: &Plan,
+        start: &Start,
+        (concern, setup): (&Concern, &Setup),
+        is_long: bool,
+    ) -> Result<Loss> {
+        let targets = Targets::of(base);
+        // Another seed may start more slowly.
+        let ready_ns = start.ready_ns + 15 * SECOND_NS;
+        let question =
+            concern.question(base, start.ready_ns, is_long).context("only a cluster has events")?;
+        let (plan, slots) =
+            timetable::plan(base, &[&question], ready_ns, targets.back_after_ns + 2 * CALM_NS);
+        let seen = self.seen(&plan, &slots, false)?.0.remove(0);
+        if let Some(error) = &seen.error {
+            bail!("the run in which {} had an error: {error}", question.name);
+        }
+        let answer = Answer::new(&targets, &question, &seen);
+        let window = slots[0].window;
+        let seconds = |nanoseconds: u64| costs::real(nanoseconds) / costs::real(SECOND_NS);
+        let lasted_ns =
+            concern.bad_seconds().map_or(window.healed_ns - window.from_ns, |bad| bad * SECOND_NS);
+        let has_cause = !question.harms.is_empty() || concern.bad_seconds().is_some();
+        let end_ns = window.from_ns + lasted_ns;
+        let lasting = seen
+            .spans
+            .iter()
+            .zip(&seen.outages)
+            .find(|(span, _)| has_cause && span.start < end_ns && end_ns <= span.end + CALM_NS);
+        let cures =
+            match concern.symptom((setup, base.seed), &seen, &answer, false).map(|symptom| symptom.cause) {
+                Some(Cause::Cluster { risk, subject }) => risk.cures(&subject, &concern.role),
+                _ => Vec::new(),
+            };
+        Ok(Loss {
+            seconds: seconds(window.to_ns - window.from_ns) * costs::real(seen.failed.values().sum())
+                / costs::real(seen.sent.max(1)),
+            lasted_seconds: seconds(lasted_ns),
+            lasting_share: lasting
+                .map_or(0.0, |(_, outage)| costs::real(outage.failed) / costs::real(outage.sent.max(1))),
+            cures,
+        })
+    }
+}

@@ -1,0 +1,57 @@
+//! The controllers of workloads: one file for each kind.
+
+mod autoscaler;
+pub(crate) mod cron;
+mod daemon_set;
+mod deployment;
+mod job;
+mod stateful_set;
+
+use crate::objects::{Kind, Workload};
+use crate::state::Cluster;
+use std::time::Duration;
+
+/// What the controllers remember about a workload.
+#[derive(Default)]
+pub(crate) struct Progress {
+    pub(crate) replicas: u32,
+    /// Its version, the one before, and the highest so far.
+    pub(crate) revision: u32,
+    pub(crate) previous: u32,
+    pub(crate) last_revision: u32,
+    /// The number of its pods so far.
+    pub(crate) made: u32,
+    /// The ReplicaSets of a Deployment, the oldest first: version, and pods wanted.
+    sets: Vec<(u32, u32)>,
+    /// The Jobs that haven't ended.
+    pub(crate) jobs: Vec<job::Run>,
+    /// The last minute that a CronJob has looked at, and whether it owes a Job.
+    minute: u64,
+    is_due: bool,
+    /// The autoscaler's input, its next turn, and its recent advice.
+    pub(crate) usage_millis: Option<u64>,
+    next_scaling: Duration,
+    advice: Vec<(Duration, u32)>,
+}
+
+impl Progress {
+    pub(crate) fn new(workload: &Workload) -> Self {
+        let jobs = Vec::from_iter((workload.kind == Kind::Job).then(job::Run::default));
+        Self { replicas: workload.replicas, sets: vec![(0, workload.replicas)], jobs, ..Self::default() }
+    }
+}
+
+/// Lets the controllers of `workload` act.
+pub(crate) fn step(cluster: &mut Cluster, workload: usize) {
+    autoscaler::step(cluster, workload);
+    match cluster.workload(workload).kind {
+        Kind::Deployment => deployment::step(cluster, workload),
+        Kind::StatefulSet => stateful_set::step(cluster, workload),
+        Kind::DaemonSet => daemon_set::step(cluster, workload),
+        Kind::Job => job::step(cluster, workload),
+        Kind::CronJob => {
+            cron::step(cluster, workload);
+            job::step(cluster, workload);
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! The rules of Kubernetes' control plane as pure logic.
+//!
+//! A [`Cluster`] holds the [`Objects`] of a team's manifests, hosts and pods. Its caller is the kubelet: it tells the time, sends
+//! heartbeats, and reports what pods do. [`Cluster::step`] creates, places and deletes pods as Kubernetes does by default.
+
+mod action;
+mod budget;
+mod controllers;
+mod cure;
+mod ideal;
+mod lifecycle;
+mod names;
+mod objects;
+mod plan;
+mod scheduler;
+mod state;
+
+pub use action::{Action, Script};
+pub use controllers::cron::Schedule;
+pub use cure::Cure;
+pub use names::Named;
+pub use objects::*;
+pub use plan::{ACTIONS, CONTROL_PLANE, HOST, OBJECTS, PACKED, Setup};
+pub use state::{Cluster, Host, Pod, PodId};

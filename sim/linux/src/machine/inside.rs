@@ -1,0 +1,86 @@
+//! What a container's runtime does to the current node's program: it runs commands beside it, and replaces its files.
+
+use super::disk::Disk;
+use super::here::Here;
+use super::host::Host;
+use super::process::{Process, elf, launch};
+use crate::{End, Program, Refusal};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::{Rc, Weak};
+use std::task::Poll;
+
+/// Runs its arguments without output, which would fill the log.
+const QUIETLY: [&str; 4] = ["sh", "-c", r#"exec "$@" >/dev/null 2>&1"#, "exec"];
+
+thread_local! {
+    /// By node, its last host and program. Each world has its own thread.
+    static RUNNING: RefCell<BTreeMap<String, (Weak<Host>, Program)>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+/// Notes that `program` runs on the current node.
+pub(super) fn note(host: &Rc<Host>, program: &Program) {
+    RUNNING.with_borrow_mut(|all| all.insert(host.name().to_owned(), (Rc::downgrade(host), program.clone())));
+}
+
+/// Runs `command` among the processes of the program, with its environment and user, as `kubectl exec` does. Dropping the future
+/// kills it.
+///
+/// # Errors
+/// If no program runs, or the command can't start.
+pub fn execute(command: Vec<String>) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
+    Here::new(async move {
+        let ended = || Refusal::new("the program has ended");
+        let (host, program) =
+            RUNNING.with_borrow(|all| all.get(&sim::node::name()).cloned()).ok_or_else(ended)?;
+        let host = host.upgrade().filter(|host| !host.is_over()).ok_or_else(ended)?;
+        let quiet = QUIETLY.map(str::to_owned).into_iter().chain(command.iter().cloned()).collect();
+        let mut program = Program { command: quiet, ..program };
+        // An image may have no shell.
+        let executable = elf::find(&program, &host.disk).or_else(|_| {
+            program.command = command;
+            elf::find(&program, &host.disk)
+        })?;
+        let slot = host.free_slot().ok_or_else(|| Refusal::new("the program has too many threads"))?;
+        let thread = launch::launch(&host, &program, &executable, slot)?;
+        let process = Killed(thread.process.clone());
+        host.begin_thread(thread);
+        std::future::poll_fn(|context| match process.0.end.get() {
+            Some(end) => Poll::Ready(Ok(end)),
+            None if host.is_over() => Poll::Ready(Err(ended())),
+            None => {
+                host.changes.add(context.waker());
+                Poll::Pending
+            }
+        })
+        .await
+    })
+}
+
+/// Kills a process when it is dropped.
+struct Killed(Rc<Process>);
+
+impl Drop for Killed {
+    fn drop(&mut self) {
+        // The node itself may be ending, with all its tasks.
+        let is_alive = sim::control::current().and_then(sim::control::process).is_some();
+        if is_alive && self.0.end.get().is_none() && !self.0.host.is_over() {
+            self.0.signal(libc::SIGKILL);
+        }
+    }
+}
+
+/// Gives files of the disk these contents, by path. A disk that no program has used gets them from [`Program::texts`].
+pub fn replace_texts(texts: &BTreeMap<String, String>) {
+    let Some(disk) = Disk::in_use() else { return };
+    for (path, text) in texts {
+        // On a full or broken disk, the old file stays.
+        let _ = disk.replace_text(path, text);
+    }
+}
+
+/// Gives the node an empty disk, which the next program fills as at a first start.
+pub fn replace_disk() {
+    Disk::forget();
+    sim::control::current().into_iter().for_each(sim::control::replace_disk);
+}

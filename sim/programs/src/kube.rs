@@ -1,0 +1,77 @@
+//! Runs the pods of a [cluster](cluster::Cluster) as programs: kubelets, kube-proxy, DNS, and what operators do.
+//!
+//! Each container of a workload is a role. The nodes with the same number in these roles are a slot, which holds one pod at a
+//! time. Hosts are nodes too, so any fault can hit them, and their pods share their fate.
+
+mod cell;
+mod container;
+mod kubelet;
+mod operator;
+mod proxy;
+mod state;
+
+use crate::Program;
+use cluster::{CONTROL_PLANE, HOST, OBJECTS, Setup};
+use sim::history::WORLD;
+use sim::stack::{CannotRun, Deployment, Process, Task};
+use sim::{control, time};
+use state::State;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The interval in which kubelets and the control plane look at what has changed.
+const TICK: Duration = Duration::from_millis(100);
+/// Users wait at most this long for all workloads to be ready.
+const START: Duration = Duration::from_secs(120);
+
+/// Whether `deployment` is a cluster.
+pub(crate) fn is_cluster(deployment: &Deployment) -> bool {
+    deployment.program(CONTROL_PLANE, OBJECTS).is_some()
+}
+
+/// Whether `role` is a part of the cluster itself, which runs no program.
+pub(crate) fn is_built_in(deployment: &Deployment, role: &str) -> bool {
+    [CONTROL_PLANE, HOST].contains(&role) && is_cluster(deployment)
+}
+
+/// The cluster of `deployment`, if it has one.
+pub(crate) fn setup(deployment: &Deployment) -> Result<Option<Setup>, CannotRun> {
+    Setup::read(&deployment.nodes, |key| deployment.program(CONTROL_PLANE, key))
+        .map_err(|reason| CannotRun { program: CONTROL_PLANE.to_owned(), reason })
+}
+
+/// Starts the cluster of `deployment` in this world, unless it runs or there is none.
+pub(crate) fn begin(deployment: &Arc<Deployment>) {
+    if !is_cluster(deployment) || state::exists() {
+        return;
+    }
+    let Ok(Some(setup)) = setup(deployment) else { return };
+    state::install(State::new(setup, deployment.clone()));
+    sim::net::overlay::install(Rc::new(proxy::Proxy));
+    // No fault of a node stops this task.
+    drop(control::spawn(WORLD, async {
+        loop {
+            state::with(State::tick);
+            time::sleep(TICK).await;
+        }
+    }));
+}
+
+/// The process of a node of a slot; otherwise `program` comes back.
+pub(crate) fn boot(program: Program, process: &Process) -> Result<Task, Box<Program>> {
+    match control::current()
+        .filter(|node| state::exists() && state::with(|state| state.cells.contains_key(node)))
+    {
+        Some(node) => Ok(Box::pin(container::run(program, process.clone(), node))),
+        None => Err(program.into()),
+    }
+}
+
+/// Waits until all workloads are ready, and users can reach them.
+pub(crate) async fn until_started(deployment: &Arc<Deployment>) {
+    begin(deployment);
+    while state::exists() && control::now() < START && !state::with(|state| state.has_started()) {
+        time::sleep(TICK).await;
+    }
+}

@@ -1,0 +1,199 @@
+//! What operators do: rollouts, changes of configurations, and drains.
+
+use super::state::{BLOCKED, State};
+use crate::Program;
+use cluster::{Action, Container, Kind, Objects, PodId, Script};
+use sim::history::Fact;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+/// How often `kubectl drain` tries an eviction again.
+const EVICTION_RETRY: Duration = Duration::from_secs(5);
+/// A file of a bad ConfigMap, which no usual format accepts.
+const GARBAGE: &str = "}{ not: valid: [\n";
+
+pub(super) struct Operator {
+    script: VecDeque<(Duration, Action)>,
+    /// The ConfigMaps and Secrets that are changed now, and those that were at the rollout of a workload's version.
+    changed: BTreeSet<String>,
+    versions: BTreeMap<(usize, u32), BTreeSet<String>>,
+    bad_images: BTreeSet<(usize, u32)>,
+    /// The hosts that are left to drain, each with the only workload that is evicted there.
+    drains: VecDeque<(usize, Option<usize>)>,
+    /// When the first one began, and when it is tried again.
+    drain_begun: Option<Duration>,
+    next_eviction: Duration,
+    is_reported: bool,
+}
+
+/// The changed ConfigMaps and Secrets that a pod sees: by id, whether it is a Secret.
+pub(super) struct Changes(BTreeMap<String, bool>);
+
+impl Operator {
+    pub(super) fn new(script: Script) -> Self {
+        Self {
+            script: script.0.into(),
+            changed: BTreeSet::new(),
+            versions: BTreeMap::new(),
+            bad_images: BTreeSet::new(),
+            drains: VecDeque::new(),
+            drain_begun: None,
+            next_eviction: Duration::ZERO,
+            is_reported: false,
+        }
+    }
+
+    pub(super) fn is_bad_image(&self, workload: usize, revision: u32) -> bool {
+        self.bad_images.contains(&(workload, revision))
+    }
+
+    pub(super) fn changes(&self, objects: &Objects, workload: usize, revision: u32) -> Changes {
+        let of_version = self.versions.get(&(workload, revision));
+        let seen = objects.configs.iter().filter(|config| {
+            if config.is_versioned { of_version } else { Some(&self.changed) }
+                .is_some_and(|ids| ids.contains(&config.id))
+        });
+        Changes(seen.map(|config| (config.id.clone(), config.is_secret)).collect())
+    }
+}
+
+impl Changes {
+    /// Changes the variables and files of a `container` that starts.
+    pub(super) fn apply(&self, container: &Container, program: &mut Program) {
+        for (used, is_secret) in
+            container.uses.iter().filter_map(|used| Some((used, *self.0.get(&used.config)?)))
+        {
+            for name in &used.variables {
+                let Some(old) = program.environment.get(name).cloned() else { continue };
+                let new = if is_secret { rotated(&old) } else { format!("wrong-{old}") };
+                // Arguments and URLs may have got it through `$(NAME)`.
+                for text in program
+                    .command
+                    .iter_mut()
+                    .skip(1)
+                    .filter(|word| **word == old || word.ends_with(&format!("={old}")))
+                {
+                    *text = format!("{}{new}", &text[..text.len() - old.len()]);
+                }
+                for text in program.environment.values_mut() {
+                    *text = text.replace(&format!(":{old}@"), &format!(":{new}@"));
+                }
+                program.environment.insert(name.clone(), new);
+            }
+            for path in used.files.iter().chain(&used.fixed_files) {
+                program.texts.entry(path.clone()).and_modify(|text| *text = changed_file(text, is_secret));
+            }
+        }
+    }
+
+    /// The files of a running `container` that follow their ConfigMaps and Secrets. `texts` are those of the manifests.
+    pub(super) fn mounted(
+        &self,
+        container: &Container,
+        texts: &BTreeMap<String, String>,
+    ) -> BTreeMap<String, String> {
+        let files = container
+            .uses
+            .iter()
+            .flat_map(|used| used.files.iter().map(|path| (path, self.0.get(&used.config))));
+        let present = |(path, change): (&String, Option<&bool>)| {
+            let text = texts.get(path)?;
+            Some((path.clone(), change.map_or(text.clone(), |is_secret| changed_file(text, *is_secret))))
+        };
+        files.filter_map(present).collect()
+    }
+}
+
+fn rotated(secret: &str) -> String {
+    format!("new{secret}")
+}
+
+fn changed_file(text: &str, is_secret: bool) -> String {
+    if is_secret { rotated(text) } else { GARBAGE.to_owned() }
+}
+
+impl State {
+    /// Does what is due.
+    pub(super) fn operate(&mut self) {
+        while self.operator.script.front().is_some_and(|(at, _)| *at <= self.now) {
+            let due = Script(Vec::from_iter(self.operator.script.pop_front()));
+            sim::control::note(format!("an operator acts: {due}"));
+            due.0.iter().for_each(|(_, action)| self.act(action));
+        }
+        self.drain();
+    }
+
+    fn act(&mut self, action: &Action) {
+        match (action, self.cluster.objects.index_of(action.subject())) {
+            (Action::Change(id) | Action::Restore(id), _) => {
+                self.operator.changed.remove(id);
+                self.operator.changed.extend(matches!(action, Action::Change(_)).then(|| id.clone()));
+                let objects = &self.cluster.objects;
+                let rolls = objects.configs.iter().any(|config| config.id == *id && config.rolls_users);
+                let users =
+                    objects.users_of(id).filter(|_| rolls).filter_map(|user| objects.index_of(&user.role));
+                users.collect::<Vec<_>>().into_iter().for_each(|user| _ = self.roll_out(user));
+            }
+            (Action::RollOut(_), Some(workload)) => _ = self.roll_out(workload),
+            (Action::BadImage(_), Some(workload)) => {
+                let version = self.roll_out(workload);
+                self.operator.bad_images.insert(version);
+            }
+            (Action::RollBack(_), Some(workload)) => self.cluster.roll_back(workload),
+            (Action::Drain(_), Some(workload)) => {
+                let hosts: BTreeSet<usize> =
+                    self.cluster.pods_of(workload).filter_map(|pod| pod.host).collect();
+                self.operator.drains.extend(hosts.into_iter().map(|host| (host, Some(workload))));
+            }
+            (_, None) => {
+                let host = self.cluster.hosts.iter().position(|host| host.name == action.subject());
+                self.operator.drains.extend(host.map(|host| (host, None)));
+            }
+        }
+    }
+
+    fn roll_out(&mut self, workload: usize) -> (usize, u32) {
+        let version = (workload, self.cluster.roll_out(workload));
+        self.operator.versions.insert(version, self.operator.changed.clone());
+        version
+    }
+
+    /// Evicts pods from the first host that is to be drained. Once they are gone, it takes pods again.
+    fn drain(&mut self) {
+        let Some((host, only)) = self.operator.drains.front().copied() else { return };
+        let workloads = &self.cluster.objects.workloads;
+        let leaves = |workload: usize| {
+            only.is_none_or(|only| only == workload) && workloads[workload].kind != Kind::DaemonSet
+        };
+        let pods = self.cluster.pods.iter().filter(|pod| pod.host == Some(host) && leaves(pod.workload));
+        let pods: Vec<(PodId, String)> =
+            pods.map(|pod| (pod.id, workloads[pod.workload].role.clone())).collect();
+        self.cluster.hosts[host].is_cordoned = !pods.is_empty();
+        let (operator, now) = (&mut self.operator, self.now);
+        if pods.is_empty() {
+            operator.drains.pop_front();
+            (operator.drain_begun, operator.next_eviction, operator.is_reported) = (None, now, false);
+        } else if operator.next_eviction <= now {
+            operator.next_eviction = now + EVICTION_RETRY;
+            for (id, role) in pods {
+                let was_active = self.cluster.pod(id).is_some_and(cluster::Pod::is_active);
+                match self.cluster.evict(id) {
+                    // The drain makes progress.
+                    Ok(()) if was_active => operator.drain_begun = None,
+                    Err(budget)
+                        if *operator.drain_begun.get_or_insert(now) + BLOCKED <= now
+                            && !operator.is_reported =>
+                    {
+                        operator.is_reported = true;
+                        let why = format!(
+                            "the budget {budget} blocks the drain of {}",
+                            self.cluster.hosts[host].name
+                        );
+                        sim::node::record(Fact::Blocked { role, why });
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Probes, as Kubernetes makes them. A process whose liveness probe fails several times in a row is killed.
+
+use crate::End;
+use cluster::Check;
+use sim::history::Fact;
+use sim::net::TcpStream;
+use sim::stack::{CannotRun, Deployment};
+use sim::time::{self, Instant};
+use sim::{duration_text, node};
+use std::io;
+use std::time::Duration;
+
+/// The key of a role with its liveness probe.
+pub const LIVENESS: &str = "liveness";
+/// The same for its readiness probe.
+pub(crate) const READINESS: &str = "readiness";
+
+/// A probe of the current node's program.
+pub(crate) struct Probe {
+    check: Check,
+    every: Duration,
+    timeout: Duration,
+    failures: u32,
+    successes: u32,
+    after: Duration,
+}
+
+impl From<&cluster::Probe> for Probe {
+    fn from(probe: &cluster::Probe) -> Self {
+        let seconds = |seconds: u32| Duration::from_secs(seconds.into());
+        Self {
+            check: probe.check.clone(),
+            every: seconds(probe.period_seconds.max(1)),
+            timeout: seconds(probe.timeout_seconds.max(1)),
+            failures: probe.failures,
+            successes: probe.successes,
+            after: seconds(probe.delay_seconds),
+        }
+    }
+}
+
+impl Probe {
+    /// The probe of `role` with the key `name`, if it has one.
+    pub(crate) fn of(deployment: &Deployment, role: &str, name: &str) -> Result<Option<Self>, CannotRun> {
+        let Some(text) = deployment.program(role, name).filter(|text| !matches!(*text, "" | "none")) else {
+            return Ok(None);
+        };
+        let wrong = |reason| CannotRun { program: role.to_owned(), reason };
+        let (port, path) = text.split_at(text.find('/').unwrap_or(text.len()));
+        let port = port.parse().ok().filter(|port| *port > 0 && !path.contains(char::is_whitespace));
+        let port = port
+            .ok_or_else(|| wrong(format!("its `{name}` must be a port and a path, such as `8080/health`")))?;
+        let value = |part: &str| {
+            let key = format!("{name}-{part}");
+            let default = crate::keys::PROGRAM
+                .iter()
+                .find(|setting| setting.name == key)
+                .map(|setting| setting.default);
+            deployment.program(role, &key).or(default).unwrap_or_default()
+        };
+        let duration = |part| Duration::from_nanos(duration_text::parse(value(part)).unwrap_or(0));
+        let (after, every, timeout) = (duration("after"), duration("every"), duration("timeout"));
+        if every.min(timeout) < Duration::from_millis(10) {
+            return Err(wrong(format!("its `{name}-every` and `{name}-timeout` must be at least 10ms")));
+        }
+        let check = match path {
+            "" => Check::Tcp(port),
+            path => Check::Http { port, path: path.to_owned(), headers: Vec::new() },
+        };
+        Ok(Some(Self {
+            check,
+            every,
+            timeout,
+            failures: value("failures").parse().unwrap_or(1),
+            successes: 1,
+            after,
+        }))
+    }
+
+    /// The time of the first try for a program that was launched at `begun`. `name` names the random stream.
+    pub(crate) fn first(&self, name: &str, begun: Instant) -> Instant {
+        // The kubelet's ticks don't depend on when a container starts.
+        (begun + self.after).max(Instant::now()) + node::stream(name).duration(Duration::ZERO..self.every)
+    }
+
+    /// Probes the current node's program, which has just been launched, until it has to be killed.
+    pub(crate) async fn watch(self) {
+        let why = self.until_failed(&mut self.first(LIVENESS, Instant::now())).await;
+        node::record(Fact::Note { text: format!("hogwash: error: the liveness probe {why}") });
+        node::abort();
+    }
+
+    /// Calls `tell` whenever the program becomes ready, or ceases to be.
+    pub(crate) async fn watch_readiness(self, begun: Instant, tell: impl Fn(bool)) {
+        let mut due = self.first(READINESS, begun);
+        loop {
+            let mut successes = 0;
+            while successes < self.successes {
+                successes = if self.next(&mut due).await.is_ok() { successes + 1 } else { 0 };
+            }
+            tell(true);
+            self.until_failed(&mut due).await;
+            tell(false);
+        }
+    }
+
+    /// Tries from `due` on, until too many tries in a row have failed. Returns that in words.
+    pub(crate) async fn until_failed(&self, due: &mut Instant) -> String {
+        loop {
+            if let Err(why) = self.until_passed(due).await {
+                return why;
+            }
+        }
+    }
+
+    /// The same, but one success ends it too.
+    pub(crate) async fn until_passed(&self, due: &mut Instant) -> Result<(), String> {
+        let mut failures = 0;
+        loop {
+            let Err(why) = self.next(due).await else { return Ok(()) };
+            failures += 1;
+            if failures >= self.failures {
+                return Err(format!("has failed {failures} times in a row: {why}"));
+            }
+        }
+    }
+
+    /// Tries at the time `due`, and moves that on.
+    async fn next(&self, due: &mut Instant) -> Result<(), String> {
+        time::sleep_until(*due).await;
+        // A paused node holds this task too, and would have failed the probes that it has missed.
+        let left = self.timeout.saturating_sub(due.elapsed());
+        let answer = if left.is_zero() {
+            None
+        } else {
+            time::timeout(left, perform(&self.check, self.timeout)).await.ok()
+        };
+        // Probes don't overlap.
+        *due += self.every.max(if left.is_zero() { self.timeout } else { due.elapsed() });
+        answer.unwrap_or_else(|| Err("no answer in time".to_owned()))
+    }
+}
+
+/// Does what a probe or hook says. The rest of an answer is read for at most `timeout`.
+pub(crate) async fn perform(check: &Check, timeout: Duration) -> Result<(), String> {
+    match check {
+        Check::Tcp(port) => {
+            TcpStream::connect(&node::name(), *port).await.map(drop).map_err(|error| error.to_string())
+        }
+        Check::Http { port, path, headers } => {
+            let status = status(*port, path, headers, timeout).await.map_err(|error| error.to_string())?;
+            if status.starts_with(['2', '3']) { Ok(()) } else { Err(format!("status {status}")) }
+        }
+        Check::Exec(command) => match linux::inside::execute(command.clone()).await {
+            Ok(End::Exited(0)) => Ok(()),
+            Ok(End::Exited(code)) => Err(format!("exit code {code}")),
+            Ok(End::Signalled(signal)) => Err(linux::signal_name(signal)),
+            Err(refusal) => Err(refusal.to_string()),
+        },
+        Check::Sleep(seconds) => {
+            time::sleep(Duration::from_secs((*seconds).into())).await;
+            Ok(())
+        }
+    }
+}
+
+async fn status(port: u16, path: &str, headers: &[String], timeout: Duration) -> io::Result<String> {
+    let mut stream = TcpStream::connect(&node::name(), port).await?;
+    let mut request = format!("GET {path} HTTP/1.1\r\n");
+    if !headers.iter().any(|header| header.to_ascii_lowercase().starts_with("host:")) {
+        request += &format!("Host: {}\r\n", node::name());
+    }
+    request.extend(headers.iter().map(|header| format!("{header}\r\n")));
+    stream.send((request + "Connection: close\r\n\r\n").into()).await?;
+    let mut answer = Vec::new();
+    while answer.len() < 12 {
+        answer.extend(stream.receive().await?.ok_or(io::ErrorKind::UnexpectedEof)?);
+    }
+    // Closing with unread data would reset the connection, which servers log.
+    let rest = async move { while let Ok(Some(_)) = stream.receive().await {} };
+    drop(sim::task::spawn(time::timeout(timeout, rest)));
+    Ok(String::from_utf8_lossy(&answer[9..12]).into_owned())
+}
