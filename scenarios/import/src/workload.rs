@@ -93,6 +93,8 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
 
 /// The project's one OpenAPI description, relative to the compose file. Of several, none is taken: the service may serve its own.
 fn description(project: &Project) -> Option<String> {
+    // Nothing is beside a story, or standard input.
+    super::files::whole(&project.path).exists().then_some(())?;
     let folder = project
         .path
         .parent()

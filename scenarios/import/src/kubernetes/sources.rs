@@ -40,7 +40,7 @@ fn is_manifest(file: &Path) -> bool {
     };
     is_yaml
         && text_of(file)
-            .is_ok_and(|text| has(&text, "apiVersion") && (has(&text, "kind") || has(&text, "metadata")))
+            .is_ok_and(|text| has(&text, "apiVersion") && !text.lines().any(|line| line.starts_with("services:")) && (has(&text, "kind") || has(&text, "metadata")))
 }
 
 #[expect(clippy::disallowed_methods, reason = "a project's files are the host's")]

@@ -29,7 +29,7 @@ pub(crate) fn all(plan: &Plan, links: &BTreeSet<Link>, ready_ns: u64) -> Vec<Que
         concerns.push(Concern::new(Kind::Poison, "", ""));
     }
     for workload in setup.objects.workloads.iter().filter(|workload| !workload.kind.ends()) {
-        concerns.extend(of_placement(&setup, plan.seed, workload));
+        concerns.extend(of_placement(&setup, workload));
         concerns.push(Concern::new(Kind::Rollout, &workload.role, ""));
         concerns.extend(can_roll(workload).then(|| Concern::new(Kind::BadImage, &workload.role, "")));
         let is_used = |other: &&Workload| other.role != workload.role && connects(links, workload, other);
@@ -79,10 +79,9 @@ fn deep_probes(workload: &Workload) -> impl Iterator<Item = &cluster::Probe> {
     probes.filter(|probe| !matches!(probe.check, Check::Tcp(_)))
 }
 
-/// The questions whose answers depend on where the pods of `workload` are. The worst placement is asked if it differs.
-fn of_placement(setup: &Setup, seed: u64, workload: &Workload) -> Vec<Concern> {
-    let (role, index) = (workload.role.as_str(), setup.objects.index_of(&workload.role));
-    let [likely, worst] = [None, index].map(|packed| Setup { packed, ..setup.clone() }.started(seed));
+/// The questions whose answers depend on where the pods of `workload` are.
+fn of_placement(setup: &Setup, workload: &Workload) -> Vec<Concern> {
+    let role = workload.role.as_str();
     let has_zones = setup.hosts.iter().any(|host| host.zone != setup.hosts[0].zone) && workload.replicas > 1;
     let kinds = [Kind::HostLost, Kind::HostCutOff, Kind::Drain, Kind::ZoneLost, Kind::ZoneCutOff];
     let mut concerns = Vec::new();
@@ -91,8 +90,7 @@ fn of_placement(setup: &Setup, seed: u64, workload: &Workload) -> Vec<Concern> {
             continue;
         }
         concerns.push(Concern::new(kind, role, ""));
-        let [likely, worst] = [&likely, &worst].map(|cluster| fullest(cluster, role, topology(kind)).1);
-        concerns.extend((worst > likely).then(|| Concern { is_worst: true, ..Concern::new(kind, role, "") }));
+        concerns.extend((workload.replicas > 1).then(|| Concern { is_worst: true, ..Concern::new(kind, role, "") }));
     }
     concerns
 }
@@ -189,6 +187,9 @@ impl Concern {
         question.is_rare = matches!(kind, Kind::HostCutOff | Kind::ZoneCutOff);
         question.roles.extend((!role.is_empty()).then(|| role.clone()));
         if self.is_worst {
+            let most = |is_worst| fullest(&Self { is_worst, ..self.clone() }.placed(&setup, plan.seed).0, role, topology(*kind)).1;
+            // The manifests may allow nothing worse than what is likely.
+            question.is_rare |= most(true) <= most(false);
             question = question.set(Setup::setting(PACKED), Setting::Text(role.clone()));
         }
         let hosts = |counts: &dyn Fn(&cluster::Host) -> bool| {
