@@ -28,6 +28,7 @@ pub mod duration_text;
 pub mod encoding;
 pub mod fault;
 mod fault_effect;
+mod file_pattern;
 mod files;
 #[cfg(feature = "hyper")]
 pub mod hyper;
@@ -62,7 +63,7 @@ mod simulated;
 #[cfg(live)]
 pub use live::{cpu, fs, memory, net, node, server, task, time};
 #[cfg(not(live))]
-pub use simulated::{cpu, fs, memory, net, node, task, time, world};
+pub use simulated::{cpu, fs, inspect, memory, net, node, task, time, world};
 
 /// Whether this build is simulated, and not live.
 pub const IS_SIMULATED: bool = cfg!(not(live));

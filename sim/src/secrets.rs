@@ -5,7 +5,7 @@
 
 mod rule;
 
-pub use rule::is_harmless;
+pub use rule::{is_harmless, password_fields};
 
 use crate::history::Fact;
 use crate::text::{escape_placeholders, quoted};
@@ -243,6 +243,11 @@ impl Mask {
         if !name.rsplit_once('.').is_some_and(|(role, key)| role != "workload" && WORDS.contains(&key)) {
             return self.reveal(text);
         }
+        self.reveal_command(text)
+    }
+
+    /// Like [`Self::reveal`], for words as a shell has them.
+    pub(crate) fn reveal_command(&self, text: &str) -> String {
         self.fill(text, |before, value| {
             let (quote, word) =
                 (open_quote(before).map(String::from).unwrap_or_default(), escape_placeholders(value));

@@ -65,6 +65,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "images",
             "registry",
             "programs",
+            "decode",
             "system",
             "invariants",
             "scenarios",

@@ -27,6 +27,8 @@ mod forms;
 mod gallery;
 mod house;
 mod images;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod inspect;
 mod kept;
 mod manual;
 mod metastable;
@@ -56,6 +58,8 @@ mod shipped;
 mod skip;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod survive;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod sweeps;
 mod templates;
 mod verdicts;
 mod watching;

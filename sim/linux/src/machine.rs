@@ -11,6 +11,7 @@ mod here;
 mod host;
 mod image;
 pub mod inside;
+pub(crate) mod inspect;
 mod io;
 mod ipc;
 mod memory;
@@ -96,7 +97,7 @@ async fn live(
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     let running = Running(host.clone());
-    inside::note(&host, &program);
+    inspect::note(&host, &program);
     host.costs.start().await;
     let first = launch::launch(&host, &program, &executable, 0)?;
     host.begin_thread(first);

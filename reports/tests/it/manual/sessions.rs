@@ -19,6 +19,7 @@ const NEEDS: &[(&str, &[&str])] = &[
     ("k8s.yaml", &["nginx"]),
     ("kubernetes/", &["python3"]),
     ("nat.toml", &["python3"]),
+    ("haproxy-checks", &["haproxy", "python3", "redis-server"]),
     ("notes.py", &["python3"]),
     ("clients/libraries", &["python3"]),
     ("curl ", &["curl"]),

@@ -1,4 +1,4 @@
-//! Starting a node's first process.
+//! Starts a process that has no parent on its node.
 
 use super::Process;
 use super::bare;
@@ -145,10 +145,10 @@ pub(crate) fn launch(
         }
     }
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    host.shared.with(|page| page.loading = slot as u32);
+    let slot = host.free_slot().ok_or_else(|| failed(io::Error::from_raw_os_error(libc::EAGAIN)))?;
+    host.shared.with(|page| (page.loading, page.running) = (slot as u32, slot as u32));
     host.shared.slot(slot, |slot| {
-        (slot.small_stacks, slot.ignored, slot.blocked, slot.alternate) =
-            (executable.is_go.into(), 0, 0, [0; 3]);
+        (slot.small_stacks, slot.ignored, slot.blocked) = (executable.is_go.into(), 0, 0);
     });
     let files = [&host.shared.file, library().map_err(failed)?, bare::file().map_err(failed)?]
         .map(AsRawFd::as_raw_fd);
