@@ -11,6 +11,8 @@ use toml::Spanned;
 
 /// Maximum length of a file with secrets.
 const FILE_BYTES_MAX: u64 = 1 << 20;
+/// The same for a manifest, which has other objects too.
+const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 
 /// The secrets that a file declares, with the values that this host has.
 pub(crate) fn read(root: &Section<'_>) -> Secrets {
@@ -69,7 +71,7 @@ fn value_of(name: &str, secret: &Secret, mask: &Mask) -> Option<String> {
     }
     let variable = secret.variable.as_deref().unwrap_or(name);
     if let Some(file) = &secret.manifest {
-        return in_manifest(&text_of(file)?, variable);
+        return in_manifest(&read_text(file, MANIFEST_BYTES_MAX)?, variable);
     }
     let outer = |name: &str| secret.with.get(name).map(|text| mask.reveal(text));
     let entry = secret.env_file.as_deref().and_then(text_of).and_then(|text| {
@@ -96,7 +98,8 @@ fn in_manifest(text: &str, variable: &str) -> Option<String> {
     let mut objects =
         documents.flat_map(|document| document["items"].as_array().cloned().unwrap_or(vec![document]));
     let secret = objects.find(|object| object["kind"] == "Secret" && object["metadata"]["name"] == name)?;
-    let value = secret["stringData"][key].as_str().map(str::to_owned).or_else(|| {
+    let plain = Some(&secret["stringData"][key]).filter(|value| !value.is_null());
+    let value = plain.map(|value| value.as_str().map_or(value.to_string(), str::to_owned)).or_else(|| {
         let encoded = secret["data"][key].as_str()?.replace(char::is_whitespace, "");
         String::from_utf8(base64::engine::general_purpose::STANDARD.decode(encoded).ok()?).ok()
     })?;
@@ -104,7 +107,11 @@ fn in_manifest(text: &str, variable: &str) -> Option<String> {
 }
 
 fn text_of(path: &str) -> Option<String> {
-    std::fs::metadata(path).ok().filter(|file| file.is_file() && file.len() <= FILE_BYTES_MAX)?;
+    read_text(path, FILE_BYTES_MAX)
+}
+
+fn read_text(path: &str, bytes_most: u64) -> Option<String> {
+    std::fs::metadata(path).ok().filter(|file| file.is_file() && file.len() <= bytes_most)?;
     Some(sim::encoding::lines(&std::fs::read(path).ok()?))
 }
 

@@ -107,10 +107,10 @@ impl Hidden {
         own.map_or_else(|| self.conceal(value), |named| reference(&named.name))
     }
 
-    /// Gives those of `secrets` that have no value the one that was read.
+    /// Gives `secrets` the values that were read. A variable of the same name may hold something else.
     pub(super) fn fill(&self, secrets: &mut Secrets) {
-        for (name, secret) in secrets.iter_mut().filter(|(_, secret)| secret.value.is_none()) {
-            secret.value = self.secrets.get(name).and_then(|own| own.value.clone());
+        for (name, secret) in secrets {
+            secret.value = self.secrets.get(name).and_then(|own| own.value.clone()).or(secret.value.take());
         }
     }
 

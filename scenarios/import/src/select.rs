@@ -140,7 +140,12 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
         }
         () if service.deployment.replicas == 0 => Excluded::Unwanted("it has no replicas".to_owned()),
         () if service.deployment.needs_api && service.known().is_none() => {
-            Excluded::Unwanted("it has rights at the API server, which isn't modelled".to_owned())
+            let why = "it has rights at the API server, which isn't modelled; the annotation `hogwash/uses-api: 'false'` runs it";
+            if service.is_published {
+                Excluded::CannotRun(why.to_owned())
+            } else {
+                Excluded::Unwanted(why.to_owned())
+            }
         }
         () if service.is_shipped() => return None,
         () if is(TOOLS)

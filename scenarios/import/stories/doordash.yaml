@@ -8,7 +8,7 @@ spec:
     spec:
       containers:
         - name: api
-          env: [{name: BACKEND, value: backend}, {name: ONLY_HEALTH_ASKS, value: "yes"}]
+          env: [{name: BACKEND, value: backend}, {name: BACKEND_IS_OPTIONAL, value: "yes"}]
           readinessProbe: {httpGet: {path: /health}}
 ---
 apiVersion: apps/v1

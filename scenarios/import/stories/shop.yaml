@@ -32,7 +32,10 @@ data:
             return False
         if setting("WANTS_TOKEN"):
             return path == "/" + setting("WANTS_TOKEN")
-        if not setting("BACKEND") or path == "/" and setting("ONLY_HEALTH_ASKS"):
+        if path == "/" and setting("BACKEND_IS_OPTIONAL"):
+            threading.Thread(target=ask_backend).start()
+            return True
+        if not setting("BACKEND"):
             return path in ("/", "/health")
         return path in ("/", "/health") and ask_backend()
 

@@ -2,15 +2,13 @@
 
 mod questions;
 mod risk;
-mod trial;
 
-pub(crate) use questions::all;
+pub(crate) use questions::{all, domain, topology};
 pub use risk::Risk;
-pub use trial::{Event, Loss};
 
 use crate::question::Kind;
 use programs::cluster::{Cure, Setup};
-use sim::history::{Event as Happening, Fact};
+use sim::history::{Event, Fact};
 use sim::plan::Plan;
 use std::collections::BTreeMap;
 
@@ -35,11 +33,13 @@ pub(crate) struct Reports {
     pub(crate) unhealthy: Vec<(String, String)>,
     /// What waits for long: its workload, and why.
     pub(crate) blocked: Vec<(String, String)>,
+    /// Whether the rollout or drain is complete.
+    pub(crate) is_operated: bool,
 }
 
 impl Reports {
     /// Takes note of `event` on a node of `role`. Before the question has begun, only the numbers of ready pods count.
-    pub(crate) fn note(&mut self, event: &Happening, role: &str, has_begun: bool) {
+    pub(crate) fn note(&mut self, event: &Event, role: &str, has_begun: bool) {
         match &event.fact {
             Fact::Replicas { role, ready } => {
                 let (fewest, last) = self.ready.entry(role.clone()).or_default();
@@ -47,6 +47,7 @@ impl Reports {
             }
             Fact::Unhealthy { why } if has_begun => self.unhealthy.push((role.to_owned(), why.clone())),
             Fact::Blocked { role, why } if has_begun => self.blocked.push((role.clone(), why.clone())),
+            Fact::Operated {} => self.is_operated = true,
             _ => {}
         }
     }
@@ -67,6 +68,10 @@ pub fn cured(plan: &Plan, cures: &[Cure]) -> Option<(Plan, Vec<Cure>, String)> {
     let mut objects = Setup::of(plan)?.objects;
     let (fitting, patches): (Vec<Cure>, Vec<String>) =
         cures.iter().filter_map(|cure| Some((cure.clone(), cure.apply(&mut objects)?))).unzip();
+    // The rest of such a set only serves the second replica.
+    if cures.iter().any(|cure| matches!(cure, Cure::SecondReplica(_)) && !fitting.contains(cure)) {
+        return None;
+    }
     let mut plan = plan.clone();
     plan.settings.insert(Setup::setting(programs::cluster::OBJECTS), objects.json());
     (!fitting.is_empty()).then(|| (plan, fitting, patches.join("---\n")))

@@ -30,6 +30,7 @@ pub mod stores;
 pub mod system;
 pub mod targets;
 mod timetable;
+pub mod trial;
 pub mod usage;
 
 const SECOND_NS: u64 = 1_000_000_000;

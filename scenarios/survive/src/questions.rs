@@ -82,7 +82,9 @@ pub fn possible(plan: &Plan, start: Option<&Start>) -> Vec<Question> {
     let roles = roles::serving(plan, &BTreeSet::new());
     let mut links = roles::possible_links(&roles);
     links.extend(roles.iter().map(|role| Link::new(&role.name, &role.name)));
-    let mut all = Layout { plan, roles: &roles, links: &links, ready_ns: start.map_or(0, |start| start.ready_ns) }.questions();
+    let mut all =
+        Layout { plan, roles: &roles, links: &links, ready_ns: start.map_or(0, |start| start.ready_ns) }
+            .questions();
     if let Some(start) = start {
         all.iter_mut().for_each(|question| mark_untested(plan, start, question));
     }

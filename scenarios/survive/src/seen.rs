@@ -167,6 +167,7 @@ impl Watching {
             | Fact::Overstay { .. }
             | Fact::Replicas { .. }
             | Fact::Blocked { .. }
+            | Fact::Operated {}
             | Fact::Uses { .. }
             | Fact::Discover { .. }
             | Fact::Lesson { .. }

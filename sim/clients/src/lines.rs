@@ -55,6 +55,7 @@ const OF_THE_WORLD: &[&str] = &[
     "replicas",
     "place",
     "blocked",
+    "operated",
     "ready",
     "value",
     "killed",

@@ -68,7 +68,7 @@ impl Cure {
                     objects.configs.iter_mut().find(|config| config.id == *id && !config.is_versioned)?;
                 config.is_versioned = true;
                 Some(
-                    head("v1", "ConfigMap", &config.name)
+                    head("v1", "ConfigMap", &config.name, &config.namespace)
                         + "immutable: true  # and a new name for each change\n",
                 )
             }
@@ -127,12 +127,8 @@ impl Cure {
                     selector(workload)
                 )))
             }
-            Self::SecondReplica(_) if is_free && workload.replicas == 1 => {
+            Self::SecondReplica(_) if is_free && workload.replicas == 1 && workload.autoscaler.is_none() => {
                 workload.replicas = 2;
-                workload
-                    .autoscaler
-                    .iter_mut()
-                    .for_each(|scaler| (scaler.least, scaler.most) = (2, scaler.most.max(2)));
                 Some("replicas: 2".to_owned())
             }
             Self::Surge(_) if is_free => {
@@ -222,19 +218,26 @@ fn budget(objects: &mut Objects, role: &str) -> Option<String> {
     (old.as_ref() != Some(&new)).then_some(())?;
     let without =
         if old.is_some_and(|old| old.min_available.is_some()) { "  minAvailable: null\n" } else { "" };
-    let patch = head("policy/v1", "PodDisruptionBudget", &new.name)
+    let patch = head("policy/v1", "PodDisruptionBudget", &new.name, &workload.namespace)
         + &format!("spec:\n{without}  maxUnavailable: 1\n  selector: {}\n", selector(&workload));
     objects.budgets.retain(|budget| budget.roles.iter().all(|one| one != role));
     objects.budgets.push(new);
     Some(patch)
 }
 
-fn head(version: &str, kind: &str, name: &str) -> String {
-    format!("apiVersion: {version}\nkind: {kind}\nmetadata: {{name: {name}}}\n")
+fn head(version: &str, kind: &str, name: &str, namespace: &str) -> String {
+    let namespace = if ["", "default"].contains(&namespace) {
+        String::new()
+    } else {
+        format!(", namespace: {namespace}")
+    };
+    format!("apiVersion: {version}\nkind: {kind}\nmetadata: {{name: {name}{namespace}}}\n")
 }
 
 fn of_workload(workload: &Workload, spec: &str) -> String {
-    head("apps/v1", &format!("{:?}", workload.kind), &workload.name) + "spec:\n" + &indented(spec, 2)
+    head("apps/v1", &format!("{:?}", workload.kind), &workload.name, &workload.namespace)
+        + "spec:\n"
+        + &indented(spec, 2)
 }
 
 fn of_pod(spec: &str) -> String {

@@ -9,10 +9,13 @@ impl Cluster {
     /// and zones as far as their rules allow.
     pub fn started(objects: Objects, hosts: Vec<Host>, seed: u64, packed: Option<usize>) -> Self {
         let mut cluster = Self::new(objects, hosts, seed);
-        let late =
-            packed.map(|workload| (workload, std::mem::take(&mut cluster.progress[workload].replicas)));
+        let late = packed.map(|workload| {
+            let autoscaler = cluster.objects.workloads[workload].autoscaler.take();
+            (workload, std::mem::take(&mut cluster.progress[workload].replicas), autoscaler)
+        });
         cluster.settle();
-        if let Some((workload, replicas)) = late {
+        if let Some((workload, replicas, autoscaler)) = late {
+            cluster.objects.workloads[workload].autoscaler = autoscaler;
             (cluster.progress[workload].replicas, cluster.progress[workload].made) = (replicas, 0);
             cluster.packed = packed;
             cluster.settle();

@@ -335,6 +335,8 @@ object! {
         id: String,
         /// Its name in the manifests.
         name: String,
+        /// Its namespace.
+        namespace: String,
         /// Whether it is a Secret.
         is_secret: bool,
         /// Whether each change makes a new object, which only the pods of a rollout get.
@@ -464,6 +466,14 @@ impl Workload {
     /// Its first main container.
     pub fn main(&self) -> Option<&Container> {
         self.containers.iter().find(|container| container.role == self.role)
+    }
+
+    /// Whether a new version replaces any of its pods by itself.
+    pub fn replaces_pods(&self) -> bool {
+        match self.strategy {
+            Strategy::Rolling { partition, .. } => partition < self.replicas,
+            strategy => strategy == Strategy::Recreate,
+        }
     }
 
     /// The number of nodes that each of its roles needs among `hosts`: pods that are stopping or lost hold on to theirs.

@@ -2,7 +2,7 @@
 
 use crate::controllers::{self, Progress};
 use crate::lifecycle::Lifecycle;
-use crate::objects::{Kind, Objects, Workload};
+use crate::objects::{Kind, Objects, Strategy, Workload};
 use sim::rng::Stream;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -151,7 +151,13 @@ impl Cluster {
 
     /// Whether a workload has all its pods ready, in its latest version. A Job must have ended.
     pub fn is_rolled_out(&self, workload: usize) -> bool {
-        let is_new = |pod: &Pod| pod.is_ready() && pod.revision == self.revision(workload);
+        let partition = match self.workload(workload).strategy {
+            Strategy::Rolling { partition, .. } => partition,
+            _ => 0,
+        };
+        let is_new = |pod: &Pod| {
+            pod.is_ready() && (pod.revision == self.revision(workload) || pod.ordinal < partition)
+        };
         match self.workload(workload).kind {
             Kind::Job => self.progress[workload].jobs.is_empty(),
             Kind::CronJob => true,

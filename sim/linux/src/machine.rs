@@ -99,7 +99,7 @@ async fn live(
     let running = Running(host.clone());
     inspect::note(&host, &program);
     host.costs.start().await;
-    let first = launch::launch(&host, &program, &executable, 0)?;
+    let first = launch::launch(&host, &program, &executable)?;
     host.begin_thread(first);
     let _watching = sim::task::spawn(Here::new(footprint::watch_limit(Rc::downgrade(&host))));
     host.run_beside(observe::record_gauges(Rc::downgrade(&host)));

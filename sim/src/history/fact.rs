@@ -169,6 +169,8 @@ facts! {
         /// The host's name.
         host: String
     }
+    /// All drains and rollouts that operators have begun are complete.
+    Operated = 235 "operated" {}
     /// A pod, a drain or a rollout has waited for long.
     Blocked = 234 "blocked" {
         /// The workload's role.

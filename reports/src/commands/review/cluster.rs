@@ -11,10 +11,11 @@ use review::cluster::{Frequencies, Runs, SEEDS_LEAST, Sample, Trial};
 use serde_json::json;
 use sim::plan::Plan;
 use std::sync::atomic::Ordering;
-use survive::cluster::{self, Event, Loss};
+use survive::cluster;
 use survive::roles;
 use survive::start::Start;
 use survive::system::System;
+use survive::trial::{Event, Loss};
 
 /// With the default cluster, each host is lost once.
 const SEEDS: u64 = 6;

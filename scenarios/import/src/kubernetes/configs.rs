@@ -38,6 +38,7 @@ impl<'a> Reference<'a> {
                 if has_twins { format!(".{namespace}") } else { String::new() }
             ),
             name,
+            namespace: namespace.clone(),
             is_secret,
             is_versioned: is_generated
                 || object.is_some_and(|object| object.root().at("immutable").is("true")),
@@ -51,7 +52,7 @@ impl<'a> Reference<'a> {
         let Some(object) = self.object else {
             let id = &self.config.id;
             context.notes.extend((!self.is_optional).then(|| {
-                format!("{id} isn't in the manifests, so its values are made up: `-f` adds a file")
+                format!("{id} isn't in the manifests, so keys that are named get made-up values, and others none: `-f` adds a file")
             }));
             return Ok(BTreeMap::new());
         };

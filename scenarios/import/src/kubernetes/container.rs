@@ -174,6 +174,7 @@ impl<'a> Reader<'a, '_> {
             let part = mount.at("subPath").text()?.filter(|part| !part.is_empty());
             if templates.iter().any(|template| template.at("metadata.name").is(&name)) {
                 self.workload.has_claim = true;
+                self.share_within_pod(&name, &path, part.as_deref());
                 folders.push(path);
                 continue;
             }
@@ -189,18 +190,18 @@ impl<'a> Reader<'a, '_> {
                 if self.is_shared(&claim)? {
                     shared.push(format!("{claim}:{path}"))
                 } else {
-                    self.workload.has_claim = true
+                    self.workload.has_claim = true;
+                    self.share_within_pod(&name, &path, part.as_deref());
                 }
             } else if let Some(source) = volume.at("hostPath.path").text()? {
                 self.program.left_out.push(format!("the host's `{source}`"));
                 is_file = files::name(&source).contains('.');
-            } else if (volume.at("emptyDir").given().is_some() || volume.entries().len() == 1)
-                && self.is_mounted_by_others(&name)
-                && path != "/"
+            } else if volume
+                .entries()
+                .into_iter()
+                .all(|(key, value)| ["name", "emptyDir"].contains(&&*key) || value.given().is_none())
             {
-                self.container
-                    .empty_dirs
-                    .insert(path.clone(), format!("{name}/{}", part.unwrap_or_default()));
+                self.share_within_pod(&name, &path, part.as_deref());
             }
             folders.extend((!is_file).then_some(path));
         }
@@ -210,17 +211,20 @@ impl<'a> Reader<'a, '_> {
         Ok(())
     }
 
-    fn is_mounted_by_others(&self, volume: &str) -> bool {
-        let mounts = |container: &Field<'_>| {
-            container
-                .at("volumeMounts")
-                .items()
-                .is_ok_and(|all| all.iter().any(|mount| mount.at("name").is(volume)))
-        };
-        self.declared
-            .containers
-            .iter()
-            .any(|(role, _, container)| *role != self.container.role && mounts(container))
+    /// Shares the `part` of `volume` at `path` with the other containers of the pod that mount it. Each part is a volume here.
+    fn share_within_pod(&mut self, volume: &str, path: &str, part: Option<&str>) {
+        let others = self.declared.containers.iter().filter(|(role, ..)| *role != self.container.role);
+        let mounts =
+            others.flat_map(|(.., container)| container.at("volumeMounts").items().unwrap_or_default());
+        for mount in mounts.filter(|mount| mount.at("name").is(volume) && path != "/") {
+            let theirs = mount.at("subPath").text().ok().flatten().unwrap_or_default();
+            let (path, part) = match part {
+                None => (files::within(path, &theirs), theirs),
+                Some(part) if theirs.is_empty() || theirs == part => (path.to_owned(), part.to_owned()),
+                Some(_) => continue,
+            };
+            self.container.empty_dirs.insert(path, format!("{volume}/{part}"));
+        }
     }
 
     /// Whether several pods use the volume of `claim` at once.
@@ -229,7 +233,14 @@ impl<'a> Reader<'a, '_> {
         let modes = object.map(|object| object.root().at("spec.accessModes").words()).transpose()?.flatten();
         let is_single =
             matches!(self.workload.kind, Kind::Deployment | Kind::StatefulSet) && self.workload.replicas <= 1;
+        let names = |volume: &Field<'_>| volume.at("persistentVolumeClaim.claimName").is(claim);
+        let has_it = |other: &&Declared<'_>| {
+            other.object.namespace == self.workload.namespace
+                && !other.kind.ends()
+                && other.pod.at("volumes").items().is_ok_and(|volumes| volumes.iter().any(names))
+        };
         Ok(!is_single
+            || self.context.workloads.iter().filter(has_it).count() > 1
             || self.workload.autoscaler.is_some()
             || modes.unwrap_or_default().iter().any(|mode| mode.ends_with("Many")))
     }
@@ -276,6 +287,12 @@ impl<'a> Reader<'a, '_> {
                 Err(field.error("needs `httpGet`, `tcpSocket`, `exec` or `grpc`"))
             };
         };
+        let check = match usual.check {
+            Check::Exec(words) => {
+                Check::Exec(words.iter().map(|word| expanded(word, &self.program.environment)).collect())
+            }
+            other => other,
+        };
         // The API server takes 0 for the default.
         let number = |key, usual: u32| {
             field.at(key).number().map(|number| number.filter(|number| *number > 0).unwrap_or(usual))
@@ -286,7 +303,7 @@ impl<'a> Reader<'a, '_> {
             timeout_seconds: number("timeoutSeconds", usual.timeout_seconds)?,
             failures: number("failureThreshold", usual.failures)?,
             successes: number("successThreshold", usual.successes)?,
-            ..usual
+            check,
         }))
     }
 

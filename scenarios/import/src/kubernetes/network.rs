@@ -41,12 +41,13 @@ pub(super) fn services(context: &mut Context<'_>) -> Result<Vec<Service>> {
         context.of_kind("Service").filter(|object| object.root().at("spec.template").given().is_none())
     {
         let spec = object.root().at("spec");
-        let mut selector = spec.at("selector").labels();
-        if selector.is_empty() {
+        if spec.at("type").is("ExternalName") {
             context
                 .notes
-                .push(format!("{} selects no pods, so connections to it are refused", object.title()));
+                .push(format!("{} is left out: it names a host outside the cluster", object.title()));
+            continue;
         }
+        let mut selector = spec.at("selector").labels();
         let (is_selecting, pod) = (!selector.is_empty(), selector.remove(POD_NAME).unwrap_or_default());
         let selects = |workload: &&Declared<'_>| {
             is_selecting
@@ -54,6 +55,11 @@ pub(super) fn services(context: &mut Context<'_>) -> Result<Vec<Service>> {
                 && has_all(&workload.labels, &selector)
         };
         let selected: Vec<&Declared<'_>> = context.workloads.iter().filter(selects).collect();
+        if selected.is_empty() {
+            context
+                .notes
+                .push(format!("{} selects no pods, so connections to it are refused", object.title()));
+        }
         let mut ports = Vec::new();
         for field in spec.at("ports").items()?.iter().filter(|port| is_tcp(port)) {
             let target = field

@@ -20,8 +20,8 @@ const BYTES_MAX: u64 = 64 << 20;
 /// Whether `path` names manifests, and no compose file.
 pub(crate) fn are_manifests(path: &Path) -> bool {
     if path.is_dir() {
-        let found = || search(path, 0);
-        return is_rendered(path) || crate::compose::files(path, &[]).is_empty() && !found().is_empty();
+        return crate::compose::files(path, &[]).is_empty()
+            && (is_rendered(path) || !search(path, 0).is_empty());
     }
     path == Path::new(STDIN) || Story::at(path).is_some() || is_manifest(path)
 }
@@ -39,8 +39,11 @@ fn is_manifest(file: &Path) -> bool {
         text.lines().any(|line| line.starts_with(&format!("{key}:"))) || text.contains(&format!("\"{key}\":"))
     };
     is_yaml
-        && text_of(file)
-            .is_ok_and(|text| has(&text, "apiVersion") && !text.lines().any(|line| line.starts_with("services:")) && (has(&text, "kind") || has(&text, "metadata")))
+        && text_of(file).is_ok_and(|text| {
+            has(&text, "apiVersion")
+                && !text.lines().any(|line| line.starts_with("services:"))
+                && (has(&text, "kind") || has(&text, "metadata"))
+        })
 }
 
 #[expect(clippy::disallowed_methods, reason = "a project's files are the host's")]
@@ -80,15 +83,17 @@ pub(super) fn name(path: &Path) -> String {
     name.and_then(|name| crate::role_name(&name.to_string_lossy())).unwrap_or_else(|| "cluster".to_owned())
 }
 
-/// The objects at `path`. For a chart, `others` are values files; else they are patches, or further objects.
+/// The objects at `path`. The `others` are patches or further objects, or for a chart values files.
 pub(super) fn read(path: &Path, others: &[PathBuf], notes: &mut Vec<String>) -> Result<Vec<Object>> {
     let is_chart = path.join(CHART).is_file();
+    let (values, others): (Vec<PathBuf>, Vec<PathBuf>) =
+        others.iter().cloned().partition(|file| is_chart && !is_manifest(file));
     let (sources, mut patches) = match Story::at(path) {
         Some((story, is_fixed)) => story.sources(is_fixed),
-        None if is_chart => (vec![helm(path, others)?], Vec::new()),
+        None if is_chart => (vec![helm(path, &values)?], Vec::new()),
         None => (sources(path, notes)?, Vec::new()),
     };
-    for file in others.iter().filter(|_| !is_chart) {
+    for file in &others {
         patches.push(of_file(file)?);
     }
     let mut objects: Vec<Object> = Vec::new();

@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const REPLICAS_MAX: u32 = 8;
 /// The length of a role's name, with room for a number.
 const ROLE_LETTERS_MAX: usize = 37;
+/// The annotation that says whether a workload needs the API server.
+const USES_API: &str = "uses-api";
 /// The taint of a host whose heartbeats are missing, and how long pods tolerate it by default.
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const TOLERATION_SECONDS: u32 = 300;
@@ -140,13 +142,7 @@ pub(super) fn read<'a>(
     (workload.cpu_millis, workload.memory_bytes) =
         (requested(declared, "cpu", 1000.0)?, requested(declared, "memory", 1.0)?);
     workload.autoscaler = autoscaler(&workload, context)?;
-    if let Some(Autoscaler { least, most, .. }) = workload.autoscaler {
-        workload.replicas = workload.replicas.min(most).max(least);
-    }
-    if workload.replicas > REPLICAS_MAX {
-        context.notes.push(format!("{role} runs {REPLICAS_MAX} of its {} replicas", workload.replicas));
-        workload.replicas = REPLICAS_MAX;
-    }
+    limit_replicas(&mut workload, context, cluster);
     placement::read(declared, context, &mut workload)?;
     let mut containers = Vec::new();
     for (role, stage, field) in &declared.containers {
@@ -159,12 +155,50 @@ pub(super) fn read<'a>(
             program.deployment.own.extend(
                 super::annotations(object).into_iter().filter(|(key, _)| !key.starts_with(super::OF_USERS)),
             );
-            program.deployment.needs_api = needs_api(declared, context)?;
+            let said = program
+                .deployment
+                .own
+                .iter()
+                .position(|(key, _)| key == USES_API)
+                .map(|at| program.deployment.own.remove(at).1);
+            program.deployment.needs_api =
+                said.map_or_else(|| needs_api(declared, context), |said| Ok(said == "true"))?;
         }
         workload.containers.push(container);
         containers.push(program);
     }
     Ok((workload, containers))
+}
+
+/// Keeps the replicas within those of the autoscaler, and then within [`REPLICAS_MAX`]. Numbers of pods shrink with them.
+fn limit_replicas(workload: &mut Workload, context: &mut Context<'_>, cluster: &mut Objects) {
+    if let Some(Autoscaler { least, most, .. }) = &mut workload.autoscaler {
+        workload.replicas = workload.replicas.clamp(*least, *most);
+        (*least, *most) = (REPLICAS_MAX.min(*least), REPLICAS_MAX.min(*most));
+    }
+    let declared = workload.replicas;
+    if declared <= REPLICAS_MAX {
+        return;
+    }
+    context.notes.push(format!("{} runs {REPLICAS_MAX} of its {declared} replicas", workload.role));
+    workload.replicas = REPLICAS_MAX;
+    // What may be missing is rounded up, and what must stay down.
+    let up = |pods: u32| pods.saturating_mul(REPLICAS_MAX).div_ceil(declared);
+    let down = |pods: u32| pods.saturating_mul(REPLICAS_MAX) / declared;
+    let scale = |amount: &mut Amount, rounded: &dyn Fn(u32) -> u32| {
+        if let Amount::Pods(pods) = amount {
+            *pods = rounded(*pods);
+        }
+    };
+    if let Strategy::Rolling { surge, unavailable, partition } = &mut workload.strategy {
+        scale(surge, &up);
+        scale(unavailable, &up);
+        *partition = down(*partition);
+    }
+    for budget in cluster.budgets.iter_mut().filter(|budget| budget.roles.contains(&workload.role)) {
+        budget.max_unavailable.iter_mut().for_each(|amount| scale(amount, &up));
+        budget.min_available.iter_mut().for_each(|amount| scale(amount, &down));
+    }
 }
 
 /// A number of pods, or a share.
@@ -207,11 +241,18 @@ fn toleration(pod: &Field<'_>) -> Result<Option<u32>> {
 fn job(declared: &Declared<'_>, spec: &Field<'_>) -> Result<Job> {
     let cron = declared.object.root().at("spec");
     let schedule = if declared.kind == Kind::CronJob { cron.at("schedule").needed()? } else { String::new() };
-    if declared.kind == Kind::CronJob
-        && schedule.parse::<Schedule>().is_err()
-        && !schedule.starts_with("@every")
-        && !schedule.contains("TZ=")
-    {
+    let schedule = match schedule.split_once(' ') {
+        Some((zone, rest)) if zone.contains("TZ=") => rest.to_owned(),
+        // An interval counts from an unknown time, so it is taken to begin with the run.
+        Some(("@every", interval)) => {
+            match sim::duration_text::parse(&interval.replace('m', "min")).map(|ns| ns / 60_000_000_000) {
+                Ok(minutes @ 0..60) => format!("*/{} * * * *", minutes.max(1)),
+                _ => "@hourly".to_owned(),
+            }
+        }
+        _ => schedule,
+    };
+    if declared.kind == Kind::CronJob && schedule.parse::<Schedule>().is_err() {
         return Err(cron.at("schedule").error("must be a schedule such as `*/5 * * * *`"));
     }
     Ok(Job {
@@ -264,12 +305,8 @@ fn autoscaler(workload: &Workload, context: &mut Context<'_>) -> Result<Option<A
     if target_millis == 0 {
         context.notes.push(format!("{} doesn't scale: only CPU with a request is followed", object.title()));
     }
-    let least = spec.at("minReplicas").number_or(1)?.clamp(1, REPLICAS_MAX);
-    Ok(Some(Autoscaler {
-        least,
-        most: spec.at("maxReplicas").number_or(least)?.clamp(least, REPLICAS_MAX),
-        target_millis,
-    }))
+    let least = spec.at("minReplicas").number_or(1)?.max(1);
+    Ok(Some(Autoscaler { least, most: spec.at("maxReplicas").number_or(least)?.max(least), target_millis }))
 }
 
 /// Whether the manifests give its pods rights at the API server, and a token.

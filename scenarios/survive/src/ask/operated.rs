@@ -4,7 +4,7 @@ use super::Work;
 use crate::answer::{Answer, Outcome, Tried};
 use crate::cause::{Cause, Symptom};
 use crate::cluster::{self, Concern};
-use crate::question::Question;
+use crate::question::{Kind, Question};
 use crate::seen::Seen;
 use crate::{SECOND_NS, safeguards, timetable};
 use anyhow::{Context, Result};
@@ -43,6 +43,13 @@ impl Work<'_> {
         symptoms.retain(|other| {
             symptom.is_none() || matches!(other.cause, Cause::Lost { .. } | Cause::NotDurable { .. })
         });
+        let workload = Setup::of(plan).and_then(|setup| setup.objects.workload_of(&concern.role).cloned());
+        if let Some(workload) = workload.filter(|workload| !workload.has_claim) {
+            let is_loss =
+                |symptom: &&mut Symptom| matches!(symptom.cause, Cause::Lost { .. } | Cause::NotDurable { .. });
+            let why = format!("{} has no volume claim, so a new pod starts without its files", workload.role);
+            symptoms.iter_mut().filter(is_loss).for_each(|symptom| symptom.evidence.insert(0, why.clone()));
+        }
         let mut candidates: Vec<(Plan, String, Option<String>)> = Vec::new();
         let mut base = plan.clone();
         let durable = safeguards::durable(&case, plan);
@@ -83,8 +90,12 @@ impl Work<'_> {
     /// Asks briefly. If users aren't back by then, or hosts take them down, only a longer run tells for how long.
     fn until_known(&self, plan: &Plan, asked: (&Question, &Concern), is_stored: bool) -> Result<Asked> {
         let first = self.operate(plan, asked, false, is_stored)?;
-        let is_open =
-            first.answer.back_ns.is_none() || is_stored && first.symptom.is_some() && asked.1.takes_hosts();
+        let may_be_slow = matches!(asked.1.kind, Kind::Rollout | Kind::Drain)
+            && !first.seen.cluster.is_operated
+            && first.seen.cluster.blocked.is_empty();
+        let is_open = may_be_slow
+            || first.answer.back_ns.is_none()
+            || is_stored && first.symptom.is_some() && asked.1.takes_hosts();
         if is_open && first.answer.has_failed() && !self.system.is_stopped() {
             self.operate(plan, asked, true, is_stored)
         } else {

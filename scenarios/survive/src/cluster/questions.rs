@@ -30,7 +30,7 @@ pub(crate) fn all(plan: &Plan, links: &BTreeSet<Link>, ready_ns: u64) -> Vec<Que
     }
     for workload in setup.objects.workloads.iter().filter(|workload| !workload.kind.ends()) {
         concerns.extend(of_placement(&setup, workload));
-        concerns.push(Concern::new(Kind::Rollout, &workload.role, ""));
+        concerns.extend(workload.replaces_pods().then(|| Concern::new(Kind::Rollout, &workload.role, "")));
         concerns.extend(can_roll(workload).then(|| Concern::new(Kind::BadImage, &workload.role, "")));
         let is_used = |other: &&Workload| other.role != workload.role && connects(links, workload, other);
         let used =
@@ -61,7 +61,8 @@ pub(crate) fn all(plan: &Plan, links: &BTreeSet<Link>, ready_ns: u64) -> Vec<Que
 
 /// Whether a workload can serve while a new version doesn't.
 fn can_roll(workload: &Workload) -> bool {
-    workload.replicas > 1 || workload.kind != cluster::Kind::StatefulSet && !workload.has_claim
+    workload.replaces_pods()
+        && (workload.replicas > 1 || workload.kind != cluster::Kind::StatefulSet && !workload.has_claim)
 }
 
 fn connects(links: &BTreeSet<Link>, one: &Workload, other: &Workload) -> bool {
@@ -90,16 +91,18 @@ fn of_placement(setup: &Setup, workload: &Workload) -> Vec<Concern> {
             continue;
         }
         concerns.push(Concern::new(kind, role, ""));
-        concerns.extend((workload.replicas > 1).then(|| Concern { is_worst: true, ..Concern::new(kind, role, "") }));
+        concerns.extend(
+            (workload.replicas > 1).then(|| Concern { is_worst: true, ..Concern::new(kind, role, "") }),
+        );
     }
     concerns
 }
 
-pub(super) fn topology(kind: Kind) -> Topology {
+pub(crate) fn topology(kind: Kind) -> Topology {
     if matches!(kind, Kind::ZoneLost | Kind::ZoneCutOff) { Topology::Zone } else { Topology::Host }
 }
 
-pub(super) fn domain(host: &cluster::Host, topology: Topology) -> &str {
+pub(crate) fn domain(host: &cluster::Host, topology: Topology) -> &str {
     if topology == Topology::Zone { &host.zone } else { &host.name }
 }
 
@@ -133,7 +136,7 @@ fn rollout_seconds(workload: &Workload, start: u64, is_drain: bool) -> u64 {
 }
 
 impl Concern {
-    pub(super) fn new(kind: Kind, role: &str, other: &str) -> Self {
+    pub(crate) fn new(kind: Kind, role: &str, other: &str) -> Self {
         Self { kind, role: role.to_owned(), other: other.to_owned(), is_worst: false }
     }
 
@@ -143,7 +146,7 @@ impl Concern {
     }
 
     /// The cluster once its pods are placed, and the host or zone that the question hits.
-    pub(super) fn placed(&self, setup: &Setup, seed: u64) -> (Cluster, String) {
+    pub(crate) fn placed(&self, setup: &Setup, seed: u64) -> (Cluster, String) {
         let packed = setup.objects.index_of(&self.role).filter(|_| self.is_worst).or(setup.packed);
         let cluster = Setup { packed, ..setup.clone() }.started(seed);
         let name = if self.role.is_empty() {
@@ -187,7 +190,10 @@ impl Concern {
         question.is_rare = matches!(kind, Kind::HostCutOff | Kind::ZoneCutOff);
         question.roles.extend((!role.is_empty()).then(|| role.clone()));
         if self.is_worst {
-            let most = |is_worst| fullest(&Self { is_worst, ..self.clone() }.placed(&setup, plan.seed).0, role, topology(*kind)).1;
+            let most = |is_worst| {
+                fullest(&Self { is_worst, ..self.clone() }.placed(&setup, plan.seed).0, role, topology(*kind))
+                    .1
+            };
             // The manifests may allow nothing worse than what is likely.
             question.is_rare |= most(true) <= most(false);
             question = question.set(Setup::setting(PACKED), Setting::Text(role.clone()));
@@ -218,7 +224,10 @@ impl Concern {
             Kind::SlowDependency => self.slow(question, plan, &setup)?,
             _ => {
                 let (script, seconds) = self.script(&setup, ready_ns / SECOND_NS);
-                question.lasting(seconds).set(Setup::setting(ACTIONS), Setting::Script(script))
+                // A rollout that is only slow gets more time.
+                let more =
+                    if is_long && matches!(kind, Kind::Rollout | Kind::Drain) { ROLLOUT_MAX } else { 0 };
+                question.lasting(seconds + more).set(Setup::setting(ACTIONS), Setting::Script(script))
             }
         })
     }
@@ -280,7 +289,7 @@ impl Concern {
     }
 
     /// The seconds after which the operator takes a bad change back, if it makes one.
-    pub(super) fn bad_seconds(&self) -> Option<u64> {
+    pub(crate) fn bad_seconds(&self) -> Option<u64> {
         matches!(self.kind, Kind::BadImage | Kind::BadConfigMap).then_some(BAD)
     }
 }

@@ -153,10 +153,12 @@ impl Concern {
         };
         let (risk, subject, mut evidence) = match self.kind {
             _ if self.takes_hosts() => self.of_hosts(setup, seed, seen).filter(|_| is_over(HOST_OUTAGE_NS)),
-            Kind::Drain | Kind::Rollout => match reports.blocked.first() {
-                Some((role, why)) => found(Risk::Blocked, role, std::slice::from_ref(why)),
-                None => self.of_replacement(workload?, seen).filter(|_| has_errors),
-            },
+            Kind::Drain | Kind::Rollout if !reports.is_operated => found(
+                Risk::Blocked,
+                role,
+                &Vec::from_iter(reports.blocked.last().map(|(_, why)| why.clone())),
+            ),
+            Kind::Drain | Kind::Rollout => self.of_replacement(workload?, seen).filter(|_| has_errors),
             Kind::BadImage if is_stuck(workload?, seen) => found(Risk::StuckRollback, role, &[]),
             Kind::BadImage if is_over(REPLICA_OUTAGE_NS) => {
                 found(Risk::BadImage, role, &without_readiness(workload?))

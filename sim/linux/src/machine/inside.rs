@@ -2,26 +2,15 @@
 
 use super::disk::Disk;
 use super::here::Here;
-use super::host::Host;
+use super::inspect;
 use super::process::{Process, elf, launch};
 use crate::{End, Program, Refusal};
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::rc::{Rc, Weak};
+use std::rc::Rc;
 use std::task::Poll;
 
 /// Runs its arguments without output, which would fill the log.
 const QUIETLY: [&str; 4] = ["sh", "-c", r#"exec "$@" >/dev/null 2>&1"#, "exec"];
-
-thread_local! {
-    /// By node, its last host and program. Each world has its own thread.
-    static RUNNING: RefCell<BTreeMap<String, (Weak<Host>, Program)>> = const { RefCell::new(BTreeMap::new()) };
-}
-
-/// Notes that `program` runs on the current node.
-pub(super) fn note(host: &Rc<Host>, program: &Program) {
-    RUNNING.with_borrow_mut(|all| all.insert(host.name().to_owned(), (Rc::downgrade(host), program.clone())));
-}
 
 /// Runs `command` among the processes of the program, with its environment and user, as `kubectl exec` does. Dropping the future
 /// kills it.
@@ -31,9 +20,7 @@ pub(super) fn note(host: &Rc<Host>, program: &Program) {
 pub fn execute(command: Vec<String>) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
     Here::new(async move {
         let ended = || Refusal::new("the program has ended");
-        let (host, program) =
-            RUNNING.with_borrow(|all| all.get(&sim::node::name()).cloned()).ok_or_else(ended)?;
-        let host = host.upgrade().filter(|host| !host.is_over()).ok_or_else(ended)?;
+        let (host, program) = inspect::running_host().zip(inspect::last_program()).ok_or_else(ended)?;
         let quiet = QUIETLY.map(str::to_owned).into_iter().chain(command.iter().cloned()).collect();
         let mut program = Program { command: quiet, ..program };
         // An image may have no shell.
@@ -41,8 +28,7 @@ pub fn execute(command: Vec<String>) -> impl Future<Output = Result<End, Refusal
             program.command = command;
             elf::find(&program, &host.disk)
         })?;
-        let slot = host.free_slot().ok_or_else(|| Refusal::new("the program has too many threads"))?;
-        let thread = launch::launch(&host, &program, &executable, slot)?;
+        let thread = launch::launch(&host, &program, &executable)?;
         let process = Killed(thread.process.clone());
         host.begin_thread(thread);
         std::future::poll_fn(|context| match process.0.end.get() {

@@ -43,7 +43,12 @@ pub(super) fn note(host: &Rc<Host>, program: &Program) {
     STARTS.with_borrow_mut(|starts| starts.insert(host.name().to_owned(), start));
 }
 
-fn running_host() -> Option<Rc<Host>> {
+/// The program that the current node has last started.
+pub(super) fn last_program() -> Option<Program> {
+    STARTS.with_borrow(|starts| Some(starts.get(&sim::node::name())?.program.clone()))
+}
+
+pub(super) fn running_host() -> Option<Rc<Host>> {
     let host = STARTS.with_borrow(|starts| starts.get(&sim::node::name())?.host.upgrade());
     host.filter(|host| !host.is_over())
 }

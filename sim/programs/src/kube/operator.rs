@@ -9,6 +9,8 @@ use std::time::Duration;
 
 /// How often `kubectl drain` tries an eviction again.
 const EVICTION_RETRY: Duration = Duration::from_secs(5);
+/// What stands around a password in a connection string.
+const DELIMITERS: [char; 4] = ['=', ';', '&', ' '];
 /// A file of a bad ConfigMap, which no usual format accepts.
 const GARBAGE: &str = "}{ not: valid: [\n";
 
@@ -24,6 +26,8 @@ pub(super) struct Operator {
     drain_begun: Option<Duration>,
     next_eviction: Duration,
     is_reported: bool,
+    /// The workloads whose pods are being replaced.
+    open: BTreeSet<usize>,
 }
 
 /// The changed ConfigMaps and Secrets that a pod sees: by id, whether it is a Secret.
@@ -40,6 +44,7 @@ impl Operator {
             drain_begun: None,
             next_eviction: Duration::ZERO,
             is_reported: false,
+            open: BTreeSet::new(),
         }
     }
 
@@ -76,7 +81,13 @@ impl Changes {
                     *text = format!("{}{new}", &text[..text.len() - old.len()]);
                 }
                 for text in program.environment.values_mut() {
-                    *text = text.replace(&format!(":{old}@"), &format!(":{new}@"));
+                    let parts = text.split_inclusive(DELIMITERS).map(|part| match part.strip_prefix(&old) {
+                        Some(end) if is_secret && end.chars().all(|letter| DELIMITERS.contains(&letter)) => {
+                            format!("{new}{end}")
+                        }
+                        _ => part.to_owned(),
+                    });
+                    *text = parts.collect::<String>().replace(&format!(":{old}@"), &format!(":{new}@"));
                 }
                 program.environment.insert(name.clone(), new);
             }
@@ -121,9 +132,18 @@ impl State {
             due.0.iter().for_each(|(_, action)| self.act(action));
         }
         self.drain();
+        let Operator { open, drains, .. } = &mut self.operator;
+        if !open.is_empty()
+            && drains.is_empty()
+            && open.iter().all(|workload| self.cluster.is_rolled_out(*workload))
+        {
+            open.clear();
+            sim::node::record(Fact::Operated {});
+        }
     }
 
     fn act(&mut self, action: &Action) {
+        self.operator.open.extend(self.cluster.objects.index_of(action.subject()));
         match (action, self.cluster.objects.index_of(action.subject())) {
             (Action::Change(id) | Action::Restore(id), _) => {
                 self.operator.changed.remove(id);

@@ -109,12 +109,11 @@ pub(crate) fn memory_file(name: &CStr, bytes: &[u8]) -> Result<File, i32> {
     Ok(file)
 }
 
-/// Starts `program` in a free `slot`. It then waits before its first instruction.
+/// Starts `program`, which then waits before its first instruction.
 pub(crate) fn launch(
     host: &Rc<Host>,
     program: &Program,
     executable: &Executable,
-    slot: usize,
 ) -> Result<Rc<Thread>, Refusal> {
     let name = &program.command[0];
     let failed =

@@ -1,9 +1,8 @@
 //! Runs for a review: what one event costs users, with a seed and perhaps with cures.
 
-use super::Concern;
-use super::questions::{domain, topology};
 use crate::answer::Answer;
 use crate::cause::Cause;
+use crate::cluster::{Concern, domain, topology};
 use crate::question::Kind;
 use crate::start::Start;
 use crate::system::System;
