@@ -12,6 +12,7 @@ mod caches;
 pub mod capacity;
 pub mod cause;
 mod certificates;
+pub mod cluster;
 pub mod costs;
 pub mod finding;
 mod inputs;
@@ -29,6 +30,7 @@ pub mod stores;
 pub mod system;
 pub mod targets;
 mod timetable;
+pub mod trial;
 pub mod usage;
 
 const SECOND_NS: u64 = 1_000_000_000;
