@@ -16,6 +16,8 @@ mod inspect;
 #[cfg(not(live))]
 mod interrupt;
 mod log;
+#[cfg(not(live))]
+mod needs;
 mod options;
 #[cfg(not(live))]
 pub mod page;

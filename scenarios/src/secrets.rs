@@ -4,11 +4,15 @@
 use crate::env_file::{self, Variables};
 use crate::section::Section;
 use crate::value;
+use base64::Engine;
+use serde::Deserialize;
 use sim::secrets::{Mask, Secret, Secrets, Value, references};
 use toml::Spanned;
 
 /// Maximum length of a file with secrets.
 const FILE_BYTES_MAX: u64 = 1 << 20;
+/// The same for a manifest, which has other objects too.
+const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 
 /// The secrets that a file declares, with the values that this host has.
 pub(crate) fn read(root: &Section<'_>) -> Secrets {
@@ -23,6 +27,7 @@ pub(crate) fn read(root: &Section<'_>) -> Secrets {
         let secret = Secret {
             file: path("file"),
             env_file: path("env-file"),
+            manifest: path("manifest"),
             variable: text("variable"),
             raw: section.get("raw", flag).is_some_and(Spanned::into_inner),
             password: section.get("password", flag).is_some_and(Spanned::into_inner),
@@ -65,6 +70,9 @@ fn value_of(name: &str, secret: &Secret, mask: &Mask) -> Option<String> {
         return text_of(file).map(|text| text.trim_end().to_owned());
     }
     let variable = secret.variable.as_deref().unwrap_or(name);
+    if let Some(file) = &secret.manifest {
+        return in_manifest(&read_text(file, MANIFEST_BYTES_MAX)?, variable);
+    }
     let outer = |name: &str| secret.with.get(name).map(|text| mask.reveal(text));
     let entry = secret.env_file.as_deref().and_then(text_of).and_then(|text| {
         let entries = if secret.raw {
@@ -82,8 +90,28 @@ fn value_of(name: &str, secret: &Secret, mask: &Mask) -> Option<String> {
     }
 }
 
+/// The value of `SECRET/KEY` in the Kubernetes manifest `text`.
+fn in_manifest(text: &str, variable: &str) -> Option<String> {
+    let (name, key) = variable.split_once('/')?;
+    let documents = yaml_serde::Deserializer::from_str(text);
+    let documents = documents.map_while(|document| serde_json::Value::deserialize(document).ok());
+    let mut objects =
+        documents.flat_map(|document| document["items"].as_array().cloned().unwrap_or(vec![document]));
+    let secret = objects.find(|object| object["kind"] == "Secret" && object["metadata"]["name"] == name)?;
+    let plain = Some(&secret["stringData"][key]).filter(|value| !value.is_null());
+    let value = plain.map(|value| value.as_str().map_or(value.to_string(), str::to_owned)).or_else(|| {
+        let encoded = secret["data"][key].as_str()?.replace(char::is_whitespace, "");
+        String::from_utf8(base64::engine::general_purpose::STANDARD.decode(encoded).ok()?).ok()
+    })?;
+    Some(value.trim_end().to_owned())
+}
+
 fn text_of(path: &str) -> Option<String> {
-    std::fs::metadata(path).ok().filter(|file| file.is_file() && file.len() <= FILE_BYTES_MAX)?;
+    read_text(path, FILE_BYTES_MAX)
+}
+
+fn read_text(path: &str, bytes_most: u64) -> Option<String> {
+    std::fs::metadata(path).ok().filter(|file| file.is_file() && file.len() <= bytes_most)?;
     Some(sim::encoding::lines(&std::fs::read(path).ok()?))
 }
 

@@ -10,6 +10,7 @@ mod errno;
 mod here;
 mod host;
 mod image;
+pub mod inside;
 pub(crate) mod inspect;
 mod io;
 mod ipc;
@@ -54,6 +55,17 @@ pub(crate) fn run(
     say: impl Fn(Line<'_>) + 'static,
 ) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
     Here::new(live(program, names, me, Box::new(say), sim::node::stopping()))
+}
+
+/// Like [`crate::run`], but it is asked to stop after `stopping`, and not when its node is.
+pub fn run_until(
+    program: Program,
+    names: Vec<String>,
+    me: usize,
+    say: impl Fn(Line<'_>) + 'static,
+    stopping: impl Future<Output = ()> + 'static,
+) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
+    Here::new(live(program, names, me, Box::new(say), stopping))
 }
 
 /// Like [`crate::run`], for a step of a rehearsal. It is asked to stop after `stopping`, and then the simulated disk has all

@@ -12,6 +12,7 @@ mod keepalive;
 mod link;
 mod listener;
 mod network;
+pub mod overlay;
 mod ports;
 pub mod socket;
 mod stream;
