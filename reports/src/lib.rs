@@ -12,8 +12,12 @@ pub mod exit;
 #[cfg(not(live))]
 pub mod forms;
 #[cfg(not(live))]
+mod inspect;
+#[cfg(not(live))]
 mod interrupt;
 mod log;
+#[cfg(not(live))]
+mod needs;
 mod options;
 #[cfg(not(live))]
 pub mod page;

@@ -1,6 +1,7 @@
 //! Scenarios: TOML files with nodes, a workload, faults with open choices, and expected verdicts.
 
 mod cause;
+mod date;
 mod faults;
 mod nodes;
 mod overlay;
@@ -17,11 +18,12 @@ pub(crate) use overlay::overlay;
 pub(crate) use programs::{can_run, is_of_own_role, stack_name};
 pub use topology::{events_injection, topology};
 #[cfg(not(live))]
-pub(crate) use {faults::TIMES_MAX, overlay::bounds};
+pub(crate) use {faults::TIMES_MAX, overlay::Part, overlay::bounds};
 
 use crate::diagnostics::{Diagnostic, Diagnostics};
 use crate::error::ScenarioError;
 use crate::expectation::{Expectation, OTHERS};
+use crate::incident::{self, Incident};
 use crate::section::{self, Log, Section, unknown};
 use crate::setting;
 use crate::value::{self, DURATION_MAX_NS, Wrong};
@@ -53,6 +55,8 @@ pub struct Scenario {
     pub name: String,
     /// What it shows, in a sentence or two.
     pub why: String,
+    /// The public report that it reproduces.
+    pub incident: Option<Incident>,
     /// Duration of load and faults.
     pub duration_ns: u64,
     /// Time limit for the healed service to finish its work.
@@ -140,11 +144,12 @@ pub(crate) fn text_of<'a>(source: &'a [u8], origin: &str) -> Result<&'a str, Sce
 fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     let name = root.need("name", "name = \"area/what-happens\"", value::text);
     let why = root.get("why", value::text);
+    let incident = incident::read(root);
     let duration = root.need("duration", "duration = \"120s\"", value::duration(1, DURATION_MAX_NS));
     let drain = root.get("drain", value::duration(0, DURATION_MAX_NS));
     let programs = programs::roles(root, stack);
     let changes = nodes::changes(root, stack, &programs);
-    let nodes = nodes::of_stack(stack, &changes.roles, &programs);
+    let mut nodes = nodes::of_stack(stack, &changes.roles, &programs);
     let (workload, clients) =
         workload(root, duration.as_ref().map(|duration| *duration.get_ref()), stack, !programs.is_empty());
     let network = root.section("network", "the network").map(|section| overlay(&section, false));
@@ -157,7 +162,10 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     let secrets = crate::secrets::read(root);
     let expect = expectations(root);
     let objectives = objectives(root);
-    let variants = variants_of(root, "variant", stack, &programs);
+    let mut variants = variants_of(root, "variant", stack, &programs);
+    if let Some(date) = root.get("start-date", date::offset_ns) {
+        date::start_at(date.into_inner(), &mut nodes, &mut variants);
+    }
     for settings in std::iter::once(&settings).chain(variants.iter().map(|variant| &variant.settings)) {
         programs::check(root, settings, stack, &programs);
     }
@@ -169,6 +177,7 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     Some(Scenario {
         name: name?.into_inner(),
         why: why.map(Spanned::into_inner).unwrap_or_default(),
+        incident,
         duration_ns: duration?.into_inner(),
         drain_ns: drain.map_or(DRAIN_NS, Spanned::into_inner),
         nodes,

@@ -5,7 +5,9 @@ use super::cpu::Cpu;
 use super::disk::Disk;
 use super::event_queue::{EventQueue, QueuedEvent};
 use super::executor;
+use super::faults::commands::Commands;
 use super::faults::{self, Armed};
+use super::inspect;
 use super::names::Names;
 use super::net::{self, Network};
 use super::open_world::Opening;
@@ -94,6 +96,8 @@ pub(crate) struct Node {
     pub(crate) open_files_most: Option<u32>,
     /// Restarts processes that end by themselves.
     pub(crate) supervisor: Supervisor,
+    /// What an operator wants to run on it.
+    pub(crate) commands: Commands,
 }
 
 impl Kernel {
@@ -121,11 +125,20 @@ impl Kernel {
     pub(crate) fn lose_unsynced(&mut self, node: NodeIndex) -> u64 {
         const KEPT_MOST: usize = 256;
         let at_ns = self.event_queue.now_ns();
-        let (bytes, files) = self.node(node).disk.power_loss(at_ns);
+        let (bytes, files) = inspect::around_loss(self, node, |disk| disk.power_loss(at_ns));
         if !files.is_empty() && self.power_losses.len() < KEPT_MOST {
             self.power_losses.push(super::disk::PowerLoss { at_ns, node, files });
         }
         bytes
+    }
+
+    /// Makes all that has been written durable.
+    pub(crate) fn settle_disks(&mut self) {
+        let now_ns = self.event_queue.now_ns();
+        for node in &mut self.nodes {
+            node.disk.write_back(now_ns);
+            node.disk.settle();
+        }
     }
 
     /// The node at `index`, which must not be [`WORLD`].
@@ -207,6 +220,7 @@ impl Node {
             stop_grace_ns: None,
             open_files_most: None,
             supervisor: Supervisor::default(),
+            commands: Commands::default(),
             plan: plan.clone(),
         }
     }
@@ -431,7 +445,7 @@ pub(crate) fn take_memory(node: NodeIndex, fault: u32, bytes: u64) {
 pub(crate) fn lose_disk(node: NodeIndex, fault: u32) {
     power_off(node, fault);
     with(|kernel| {
-        kernel.node(node).disk.replace();
+        inspect::around_loss(kernel, node, Disk::replace);
         kernel.record(node, Fact::DiskLoss { unsynced_bytes: 0, synced: true });
     });
 }

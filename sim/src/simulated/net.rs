@@ -2,6 +2,7 @@
 
 pub(crate) mod address;
 mod bound;
+pub(crate) mod capture;
 mod chunks;
 mod connection;
 mod connections;
@@ -11,6 +12,7 @@ mod keepalive;
 mod link;
 mod listener;
 mod network;
+pub mod overlay;
 mod ports;
 pub mod socket;
 mod stream;

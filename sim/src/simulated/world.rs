@@ -7,6 +7,7 @@ pub use super::limits::{CutOff, FreshChance, Limits};
 pub use super::open_world::{Interruption, OpenWorld, WorldId};
 pub use super::watch::Progress;
 
+use super::event_queue::QueuedEvent;
 use super::kernel::{self, Kernel};
 use super::limits::Budget;
 use super::net::tap;
@@ -124,6 +125,23 @@ pub fn run_tapped(
     })
 }
 
+/// Like [`run_within`], without a sink, and with an `inspection`. The run is the same, at least up to its visit.
+///
+/// # Errors
+/// Those of [`run`].
+///
+/// # Panics
+/// Those of [`run`].
+pub fn run_inspected(
+    plan: &Plan,
+    stack: Arc<dyn Stack>,
+    observers: Vec<Box<dyn Observer>>,
+    limits: Limits,
+    inspection: super::inspect::Inspection,
+) -> Result<Outcome, SettingError> {
+    run_on_thread(plan, stack, (None, observers), limits, move || inspection.begin())
+}
+
 /// `prepare` is called on the world's thread, before the world begins.
 fn run_on_thread(
     plan: &Plan,
@@ -230,6 +248,10 @@ async fn live(plan: Arc<Plan>, stack: Arc<dyn Stack>, deployment: Arc<Deployment
         kernel::start(NodeIndex(u32::try_from(index).expect("fewer than 2^32 nodes")));
     }
     kernel::with(|kernel| faults::schedule(kernel, &plan.faults));
+    if plan.disk.warm_ns > 0 {
+        let warm = QueuedEvent::Control(Box::new(|| kernel::with(Kernel::settle_disks)));
+        kernel::with(|kernel| kernel.event_queue.push(plan.disk.warm_ns, warm));
+    }
     load(Duration::from_nanos(plan.duration_ns)).await;
     // Faults end with the plan's duration; this lets their ends run first.
     task::yield_now().await;

@@ -8,6 +8,7 @@ mod access;
 pub(crate) mod attributes;
 mod beneath;
 mod bytecode;
+pub(crate) mod cache;
 mod certain;
 mod data;
 mod direct;
@@ -120,6 +121,18 @@ impl Disk {
         disk.restore().map_err(failed)?;
         DISKS.with_borrow_mut(|disks| disks.insert(node.clone(), disk.clone()));
         Ok(disk)
+    }
+
+    /// The current node's disk, if a program has used it since it last lost power.
+    pub(crate) fn in_use() -> Option<Rc<Self>> {
+        let known = DISKS.with_borrow(|disks| disks.get(&sim::node::name()).cloned());
+        known.filter(|disk| disk.cycle.get() == sim::fs::power_cycle())
+    }
+
+    /// Forgets the current node's disk.
+    pub(crate) fn forget() {
+        let name = sim::node::name();
+        drop(DISKS.with_borrow_mut(|disks| disks.remove(&name)));
     }
 
     fn new(program: &Program) -> io::Result<Self> {
@@ -305,6 +318,11 @@ impl Disk {
     /// The machine's path of a path on the disk.
     pub(crate) fn real(&self, path: &str) -> PathBuf {
         self.root.join(os_path(path.trim_start_matches('/')))
+    }
+
+    /// The machine's path for a file that no program sees, and that goes with this disk.
+    pub(crate) fn beside(&self, name: &str) -> PathBuf {
+        self.base.join(name)
     }
 
     /// The path on the disk of a machine's path; `None` outside.
