@@ -106,12 +106,16 @@ fn chance_of_none_before(before_ns: u64, after_ns: u64, count: usize) -> f64 {
 
 /// Words that mark a line as an error.
 const LEVELS: [&str; 7] = ["ERROR", "FATAL", "PANIC", "CRITICAL", "CRIT", "ALERT", "EMERG"];
-/// Prefixes that mark a line as an error.
-const MARKS: [&str; 8] = [
+/// Prefixes that mark a line as an error. Apache names its module first, as in `[proxy:error]`.
+const MARKS: [&str; 12] = [
     "[error]",
     "[crit]",
     "[alert]",
     "[emerg]",
+    ":error]",
+    ":crit]",
+    ":alert]",
+    ":emerg]",
     "level=error",
     "level=fatal",
     "\"level\":\"error\"",

@@ -237,5 +237,6 @@ fn prepared(words: Vec<String>, folder: &str, volumes: &str) -> Vec<String> {
 fn among(files: &Path, name: &str) -> Option<PathBuf> {
     let below = name.strip_prefix("./").or_else(|| name.strip_prefix('/'))?;
     let path = if files.is_file() { files.with_file_name(below) } else { files.join(below) };
-    path.is_file().then_some(path)
+    // A name without a folder would be looked up in the `PATH`.
+    path.is_file().then(|| Path::new(".").join(path))
 }
