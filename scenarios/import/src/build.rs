@@ -251,7 +251,7 @@ impl<'a> Build<'a> {
         for (number, word) in run.words.iter().enumerate().skip(1) {
             let (flag, path) =
                 word.split_once("=/").map_or(("", word.as_str()), |(flag, _)| word.split_at(flag.len() + 1));
-            let is_script = is_script_of_sed(&run.words, number);
+            let is_script = is_expression(&run.words, number);
             let found =
                 if path.contains('*') { matching(root, &within(&run.folder, path)) } else { Vec::new() };
             if !is_script && !found.is_empty() {
@@ -311,12 +311,13 @@ impl<'a> Copies<'a> {
     }
 }
 
-/// Whether word `number` of a command is a script of `sed`, and not a file.
-fn is_script_of_sed(words: &[String], number: usize) -> bool {
+/// Whether word `number` of a command is a script of `sed` or a pattern of `grep`, and not a file.
+fn is_expression(words: &[String], number: usize) -> bool {
     let is_flag = |word: &String| word == "-e" || word == "--expression";
     let is_first = || words[1..number].iter().all(|word| word.starts_with('-'));
     let has_flag = words.iter().any(|word| is_flag(word) || word.starts_with("--expression="));
-    words[0] == "sed" && if has_flag { is_flag(&words[number - 1]) } else { is_first() }
+    ["sed", "grep"].contains(&words[0].as_str())
+        && if has_flag { is_flag(&words[number - 1]) } else { is_first() }
 }
 
 /// Refuses a `place` whose folder is outside the stage at `root`, because a link leads there.

@@ -107,14 +107,18 @@ pub(super) fn word_length(text: &str) -> usize {
     at
 }
 
-/// The word of a simple command that names its program, as it is written; empty if it has none.
-pub(super) fn first_word(mut command: &str) -> &str {
+/// The words of a simple command that may name its program, as they are written: those with variables may come to nothing.
+pub(super) fn first_words(mut command: &str) -> Vec<&str> {
     let is_name =
         |text: &str| text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_+[]".contains(letter));
+    let mut words = Vec::new();
     loop {
         let (word, rest) = command.split_at(word_length(command));
-        if !word.split_once('=').is_some_and(|(name, _)| is_name(name)) {
-            return word;
+        if !words.is_empty() || !word.split_once('=').is_some_and(|(name, _)| is_name(name)) {
+            words.extend((!word.is_empty()).then_some(word));
+            if !word.contains('$') {
+                return words;
+            }
         }
         command = rest.trim_start();
     }
@@ -135,7 +139,7 @@ mod tests {
 
     #[test]
     fn a_program_follows_its_assignments() {
-        assert_eq!(first_word(r#"A='b c' D=$(e f) "$G"/h i=j"#), r#""$G"/h"#);
-        assert_eq!([first_word("A=/b"), first_word("A=(/b c)"), first_word("((a=$b))")], [""; 3]);
+        assert_eq!(first_words(r#"A='b c' D=$(e f) $G /h i"#), ["$G", "/h"]);
+        assert!(["A=/b", "A=(/b c)", "((a=$b))"].iter().all(|command| first_words(command).is_empty()));
     }
 }

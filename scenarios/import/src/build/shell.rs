@@ -3,20 +3,22 @@
 
 use super::confined::confined;
 use super::tools::{is_installed, machine_path};
-use super::{Build, check_within, placed};
+use super::{Build, check_within, is_expression, placed};
 use crate::dockerfile::script::{self, Script};
 use crate::dockerfile::steps::{READERS, Run, is_tool, repeated};
 use crate::files::{self, name, within};
-use crate::shell::{first_word, line};
+use crate::shell::{first_words, line};
 use crate::variables::Variables;
-use anyhow::{Context, Error, Result};
+use anyhow::{Context, Error, Result, ensure};
 use sim::text::quoted;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 const BASH: &str = "/bin/bash";
+/// Older versions know no `EXECIGNORE`, and would start every program.
+const IS_RECENT: &str = "((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] >= 404))";
 const PRELUDE: &str = include_str!("shell.sh");
 /// Moves the pipes to where the prelude expects them, and makes its lock.
 const CHANNELS: &str = "exec 71>&1 72<&0 </dev/null >/dev/null 73<> <(:); echo >&73\n";
@@ -26,11 +28,16 @@ const REQUESTS_MAX: usize = 5_000;
 const SCRIPT_BYTES_MAX: usize = 100_000;
 /// The operators of `test` before a file.
 const FILE_TESTS: [&str; 9] = ["-d", "-e", "-f", "-h", "-L", "-r", "-s", "-w", "-x"];
+/// Starts of the paths at which the host stands in for the base image.
+const OF_BASE: [&str; 6] =
+    ["/dev/", "/etc/debian_version", "/etc/os-release", "/proc/cpuinfo", "/usr/include", "/usr/lib"];
 /// A file of the stage below these would hide the host's on each node.
 const SYSTEM_FOLDERS: [&str; 3] = ["/etc/", "/proc/", "/sys/"];
 
 /// Runs `script` in the stage at `root`, and returns what was skipped.
 pub(super) fn run(build: &Build<'_>, root: &Path, script: &Script) -> Result<Vec<String>> {
+    let is_recent = Command::new(BASH).args(["-p", "-c", IS_RECENT]).status().is_ok_and(|end| end.success());
+    ensure!(is_recent, "`RUN` needs {BASH} in version 4.4 or later: install it, or Docker or Podman");
     let folder = placed(root, &within("/", &script.folder));
     fs::create_dir_all(&folder)?;
     // `-p` keeps it from reading files that variables name. The `echo` of an image's `sh` knows `\n`.
@@ -47,11 +54,12 @@ pub(super) fn run(build: &Build<'_>, root: &Path, script: &Script) -> Result<Vec
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
-        .with_context(|| format!("`RUN` needs {BASH}"))?;
+        .with_context(|| format!("{BASH} doesn't start"))?;
     let (mut answers, requests) = child.stdin.take().zip(child.stdout.take()).expect("both are piped");
     let fields = BufReader::new(requests).split(0).map_while(Result::ok);
     let mut fields = fields.map(|field| String::from_utf8_lossy(&field).into_owned());
-    let mut shell = Shell { build, root, skipped: Vec::new(), error: None };
+    let mut shell =
+        Shell { build, root, skipped: Vec::new(), error: None, written: None, emptied: Vec::new() };
     let requests = std::iter::from_fn(|| Request::read(&mut fields, root));
     for (count, request) in requests.enumerate() {
         let answer = if count < REQUESTS_MAX {
@@ -62,6 +70,7 @@ pub(super) fn run(build: &Build<'_>, root: &Path, script: &Script) -> Result<Vec
         // A shell that has ended needs no answer.
         let _ = answers.write_all(format!("{}\0", answer.replace('\0', "")).as_bytes());
     }
+    shell.restore();
     if !child.wait()?.success() {
         shell.error.map_or(Ok(()), Err)?;
         // No tool has failed, so it lacks a skipped command or a file of its base image.
@@ -100,7 +109,13 @@ struct Shell<'a> {
     skipped: Vec<String>,
     /// Why the last tool has failed, if it has.
     error: Option<Error>,
+    /// The file that the shell has last opened for output, and those that it has opened for skipped commands.
+    written: Option<Before>,
+    emptied: Vec<Before>,
 }
+
+/// A file with its earlier content, if it existed.
+type Before = (PathBuf, Option<Vec<u8>>);
 
 impl Shell<'_> {
     /// The code that the shell runs in place of `request`.
@@ -108,17 +123,23 @@ impl Shell<'_> {
         let first = run.words.first().map_or("", String::as_str);
         match kind.as_str() {
             "run" => self.command(run),
-            "look" => match first_word(first) {
-                // Its expansion would run a program unseen.
-                word if word.contains("$(") || word.contains('`') => self.skip(first) + "; false",
-                word => format!("__catch {word}"),
-            },
+            "look" => {
+                // A substitution would run a program unseen, so it becomes a path that is refused.
+                let is_hidden = |word: &str| word.contains("$(") || word.contains('`');
+                let words =
+                    first_words(first).into_iter().map(|word| if is_hidden(word) { "'/ '" } else { word });
+                format!("__catch {}", Vec::from_iter(words).join(" "))
+            }
+            "emptied" => {
+                self.emptied.extend(self.written.take());
+                "true".to_owned()
+            }
             "read" => format!("printf %s {}", quoted(&self.readable(&run.folder, first))),
             "write" => format!("printf %s {}", quoted(&self.writable(&run.folder, first))),
             // As at the end of a `RUN`, only a tool's failure counts.
             "failed" if self.error.is_some() => "false".to_owned(),
             "failed" => self.skip(&format!("the end of {first}")),
-            _ => self.skip(&line(&run.words)),
+            _ => self.skip(first),
         }
     }
 
@@ -148,11 +169,14 @@ impl Shell<'_> {
                 Some(text) => format!("builtin eval {}", quoted(&confined(&text))),
                 None => self.skip(&line(&run.words)),
             },
-            [program, ref rest @ ..] if READERS.contains(&name(program)) && is_installed(name(program)) => {
-                let rest = rest.iter().map(|word| match name(program) {
-                    "basename" | "dirname" => quoted(word),
-                    _ if word.len() > 1 && word.starts_with('/') => quoted(&self.readable(&run.folder, word)),
-                    _ => quoted(word),
+            [program, ..] if READERS.contains(&name(program)) && is_installed(name(program)) => {
+                let has_files = !["basename", "dirname", "tr"].contains(&name(program));
+                let rest = words.iter().enumerate().skip(1).map(|(number, word)| {
+                    let is_file = has_files
+                        && word.len() > 1
+                        && word.starts_with('/')
+                        && !is_expression(&run.words, number);
+                    if is_file { quoted(&self.readable(&run.folder, word)) } else { quoted(word) }
                 });
                 let (path, rest) = (machine_path(), Vec::from_iter(rest).join(" "));
                 format!("(builtin exec /usr/bin/env PATH={} {} {rest})", quoted(&path), name(program))
@@ -162,8 +186,9 @@ impl Shell<'_> {
     }
 
     /// Starts another shell of this kind, if `run` is a shell script.
-    fn script(&self, run: &Run) -> Option<String> {
+    fn script(&mut self, run: &Run) -> Option<String> {
         let called = script::called(&run.words, |path| self.text(&run.folder, path))?;
+        self.error = None;
         let (root, text) = (self.root.display().to_string(), confined(&called.text));
         let words = [BASH, "-p", called.flags, PRELUDE, called.name, &root, &text];
         let words = words.into_iter().chain(called.arguments.iter().map(String::as_str)).map(quoted);
@@ -174,6 +199,7 @@ impl Shell<'_> {
     fn program(&mut self, run: Run) -> String {
         let Some(words) = repeated(run.words.clone()) else { return self.skip(&line(&run.words)) };
         let run = Run { words, ..run };
+        self.restore();
         match self.build.command(&run, self.root) {
             Ok(output) => {
                 self.error.take_if(|_| is_tool(&run.words));
@@ -192,7 +218,17 @@ impl Shell<'_> {
         if !self.skipped.iter().any(|known| known == command) {
             self.skipped.push(command.to_owned());
         }
-        "true".to_owned()
+        let file = self.written.as_ref().map(|(file, _)| quoted(&file.display().to_string()));
+        file.map_or("true".to_owned(), |file| format!("[[ ! /dev/stdout -ef {file} ]] || __do emptied"))
+    }
+
+    /// Puts back the files that only skipped commands were to fill.
+    fn restore(&mut self) {
+        for (file, before) in self.emptied.drain(..) {
+            if file.metadata().is_ok_and(|file| file.len() == 0) {
+                let _ = before.map_or_else(|| fs::remove_file(&file), |bytes| fs::write(&file, bytes));
+            }
+        }
     }
 
     fn place(&self, folder: &str, path: &str) -> String {
@@ -205,10 +241,12 @@ impl Shell<'_> {
             .filter(|text| text.len() <= SCRIPT_BYTES_MAX)
     }
 
-    /// The stage's file, or else the host's, which stands in for the base image.
+    /// The stage's file, or else the host's of the base image.
     fn readable(&self, folder: &str, path: &str) -> String {
         let place = self.place(folder, path);
-        if Path::new(&place).exists() { place } else { path.to_owned() }
+        let whole = within(folder, path);
+        let is_of_base = OF_BASE.iter().any(|start| whole.starts_with(start)) && !Path::new(&place).exists();
+        if is_of_base { whole } else { place }
     }
 
     fn writable(&mut self, folder: &str, path: &str) -> String {
@@ -223,6 +261,7 @@ impl Shell<'_> {
         if !whole.starts_with("/dev/") {
             let is_own = !hides_file && !place.is_symlink() && check_within(self.root, &place).is_ok();
             if is_own && place.parent().is_some_and(|folder| fs::create_dir_all(folder).is_ok()) {
+                self.written = Some((place.clone(), fs::read(&place).ok()));
                 return place.display().to_string();
             }
             self.skip(&format!("> {whole}"));

@@ -35,7 +35,7 @@ __look() {
 }
 __catch() {
   [[ ${1-} = */* ]] || return 0
-  [[ $1 != *[!-_./+@[:alnum:]]* ]] || { __do skip "$@"; return 1; }
+  [[ $1 != *[!-_./+@[:alnum:]]* ]] || { __do skip "$BASH_COMMAND"; return 1; }
   builtin eval "function $1 { __do run $1 \"\$@\"; }"
 }
 

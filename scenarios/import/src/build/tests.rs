@@ -1,6 +1,6 @@
 #![expect(clippy::disallowed_methods, reason = "builds are the machine's")]
 
-use super::{Places, check_within, is_script_of_sed};
+use super::{Places, check_within, is_expression};
 use crate::tests::folder;
 use crate::{Project, Selection, files};
 use std::cell::RefCell;
@@ -146,6 +146,7 @@ fn a_script_for_a_container_leaves_the_host_alone() {
         "R=/bin/rm; \"$R\" $F; a=$($R $F)",
         "command rm $F; (exec /bin/rm $F); eval /bin/rm $F",
         "$(echo /bin)/rm $F",
+        "$SUDO /bin/rm $F; cat $F >/read; echo a >/conf; envsubst >/conf; envsubst >/new",
         "f() { \"$@\"; }; f /bin/rm $F; sh -c '/bin/rm $F; echo >$F'",
         "echo a >$F; { echo b; } >>\"$F\"; a=\"$(echo c >>$F)\"",
         "cd $(dirname $F) && echo d >>kept; echo e >/link/kept",
@@ -157,18 +158,30 @@ fn a_script_for_a_container_leaves_the_host_alone() {
     std::os::unix::fs::symlink(host.path(), folder.path().join("link")).unwrap();
     let built = build(folder.path(), true).unwrap();
     assert_eq!(fs::read_to_string(&kept).unwrap(), "kept");
+    assert_eq!(
+        ["/read", "/conf", "/new"].map(|path| built.text(path)),
+        [Some(String::new()), Some("a\n".to_owned()), None]
+    );
     let kept = kept.display().to_string();
     assert_eq!(built.text(&kept).unwrap(), "a\nb\nc\nd\n");
     let skipped = ["rm $F", "rm -f $F", "/bin/rm $F"].map(|command| command.replace("$F", &kept));
-    let others = ["$(echo /bin)/rm $F", "> /link/kept", "the end of RUN touch a; test -f /absent && touch a"];
-    assert_eq!(built.project.services[0].skipped_steps(), [skipped, others.map(str::to_owned)].concat());
+    let others = [
+        "$(echo /bin)/rm $F",
+        "envsubst",
+        "> /link/kept",
+        "the end of RUN touch a; test -f /absent && touch a",
+    ];
+    assert_eq!(
+        built.project.services[0].skipped_steps(),
+        [&skipped[..], &others.map(str::to_owned)].concat()
+    );
 }
 
 #[test]
 fn each_file_of_sed_is_told_from_its_scripts() {
     let scripts = |line: &str| {
         let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        let found = (2..words.len()).filter(|number| is_script_of_sed(&words, *number));
+        let found = (2..words.len()).filter(|number| is_expression(&words, *number));
         found.map(|number| words[number].clone()).collect::<Vec<_>>()
     };
     assert_eq!(scripts("sed -i /a/d /etc/one /etc/two"), ["/a/d"]);
