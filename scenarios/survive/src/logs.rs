@@ -194,9 +194,49 @@ impl Node {
     fn error(&self, now_ns: u64) -> Option<String> {
         let recent = self.own_lines().filter(|(at_ns, _)| at_ns + LOG_RECENT_NS >= now_ns);
         let lines: Vec<&str> = recent.map(|(_, line)| line.as_str()).collect();
-        let missing =
-            lines.iter().rfind(|line| line.ends_with(": not found") || line.ends_with(": command not found"));
+        let missing = lines.iter().rfind(|line| Lack::in_line(line).is_some());
         missing.map(|line| (*line).to_owned()).or_else(|| invariants::reason_in_log(&lines))
+    }
+}
+
+/// What a program can't start without.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lack<'a> {
+    Program(&'a str),
+    Library(&'a str),
+}
+
+impl<'a> Lack<'a> {
+    /// What a shell, or the loader of glibc or musl, misses in `line`.
+    pub(crate) fn in_line(line: &'a str) -> Option<Self> {
+        // Programs also warn of libraries that they can do without.
+        let is_fatal = ["error while loading shared", "Error: "].iter().any(|sign| line.contains(sign));
+        let of_glibc = line.split_once(": cannot open shared object file").filter(|_| is_fatal);
+        let of_musl = || Some(line.split_once("Error loading shared library ")?.1.split_once(':')?.0);
+        let of_shell = || {
+            let call = line.strip_suffix(": not found").or(line.strip_suffix(": command not found"))?;
+            let (before, program) = call.rsplit_once(": ")?;
+            // As in `sh: `, `/start: 3: ` and `/start: line 3: exec: `.
+            let before = before.trim_end_matches(": exec");
+            let has_line = before
+                .rsplit_once(": ")
+                .is_some_and(|(_, at)| at.trim_start_matches("line ").parse::<u32>().is_ok());
+            (has_line || before.ends_with("sh")).then_some(Self::Program(program))
+        };
+        of_glibc
+            .and_then(|(before, _)| before.rsplit(' ').next())
+            .or_else(of_musl)
+            .map(Self::Library)
+            .or_else(of_shell)
+    }
+}
+
+impl std::fmt::Display for Lack<'_> {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Program(name) => write!(formatter, "the program `{name}`"),
+            Self::Library(name) => write!(formatter, "the library {name}"),
+        }
     }
 }
 
@@ -222,6 +262,19 @@ pub(crate) fn short(text: &str) -> String {
 mod tests {
     use super::*;
     use crate::SECOND_NS;
+
+    #[test]
+    fn missing_programs_and_libraries_are_told_apart() {
+        let lines = [
+            "ImportError: libpq.so.5: cannot open shared object file: No such file or directory",
+            "Error loading shared library libpq.so.5: No such file or directory (needed by /app)",
+            "/start.sh: 3: exec: gunicorn: not found",
+            "GET: user 7: not found",
+            "warning: libcuda.so.1: cannot open shared object file",
+        ];
+        let library = Some(Lack::Library("libpq.so.5"));
+        assert_eq!(lines.map(Lack::in_line), [library, library, Some(Lack::Program("gunicorn")), None, None]);
+    }
 
     #[test]
     fn colours_of_a_log_are_left_out() {

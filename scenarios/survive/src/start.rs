@@ -5,7 +5,7 @@ mod learn;
 mod pages;
 
 use super::answer::{Answer, Broken, Outcome};
-use super::logs::short;
+use super::logs::{Lack, short};
 use super::roles::{self, Link, Role};
 use super::seen::{Seen, Watching};
 use super::system::System;
@@ -15,8 +15,10 @@ use anyhow::Result;
 use learn::Learning;
 use pages::Pages;
 use programs::effects::Aim;
+use programs::images::{Origin, origins};
 use serde::{Deserialize, Serialize};
 use sim::history::{Fact, FailureKind};
+use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -87,16 +89,27 @@ pub struct Failure {
 }
 
 impl Failure {
-    fn new(reasons: Vec<String>, watching: &Watching, run: Option<String>) -> Self {
-        let program = |(_, (_, line)): (String, (&str, String))| {
-            let call = line.strip_suffix(": not found").or(line.strip_suffix(": command not found"))?;
-            call.rsplit(' ').next().filter(|program| !program.contains('/')).map(str::to_owned)
-        };
-        Self {
-            reasons,
-            missing: last_words(watching, &watching.all()).into_iter().filter_map(program).collect(),
-            run,
+    fn new(mut reasons: Vec<String>, plan: &Plan, watching: &Watching, run: Option<String>) -> Self {
+        let (roles, origins, mut missing) = (roles::all(plan), origins(&plan.settings), BTreeSet::new());
+        for (node, (_, line)) in last_words(watching, &watching.all()) {
+            let Some(lack) = Lack::in_line(&line) else { continue };
+            let role = roles.iter().find(|role| role.nodes.contains(&node));
+            let origin = origins.iter().find(|(name, _)| role.is_some_and(|role| role.name == *name));
+            let reason = match (origin, lack) {
+                (Some((_, Origin::Image(image))), _) => {
+                    format!("the image {image} lacks {lack}: install it in its Dockerfile")
+                }
+                (_, Lack::Library(_)) => format!("this machine lacks {lack}: install its package"),
+                (_, Lack::Program(program)) => {
+                    missing.extend((!program.contains('/')).then(|| program.to_owned()));
+                    continue;
+                }
+            };
+            if !reasons.contains(&reason) {
+                reasons.insert(0, reason);
+            }
         }
+        Self { reasons, missing, run }
     }
 }
 
@@ -141,7 +154,12 @@ impl System<'_> {
             let (watching, report) = self.run(&plan, watching, &stop, true)?;
             let (seen, run) = (watching.all(), report.stored.map(|stored| stored.name()));
             if let Some(error) = &seen.error {
-                return Ok(Err(Failure::new(vec![format!("the run had an error: {error}")], &watching, run)));
+                return Ok(Err(Failure::new(
+                    vec![format!("the run had an error: {error}")],
+                    &plan,
+                    &watching,
+                    run,
+                )));
             }
             let loses = seen.data.iter().any(|(_, data)| data.lost > 0);
             if let Some(ready_ns) = watching.ready_ns().filter(|_| !loses) {
@@ -152,7 +170,7 @@ impl System<'_> {
                     ..Start::default()
                 };
                 if let Err(reasons) = self.adopt(&watching, &mut start) {
-                    return Ok(Err(Failure::new(reasons, &watching, run)));
+                    return Ok(Err(Failure::new(reasons, &plan, &watching, run)));
                 }
                 self.measure(&mut start)?;
                 return Ok(Ok(start));
@@ -165,7 +183,7 @@ impl System<'_> {
             }
             let guess = GUESSES.iter().find(|key| !setting(&plan, key).is_empty());
             let Some(guess) = guess.filter(|_| may_be_misled(&watching, &seen) && !self.is_stopped()) else {
-                return Ok(Err(Failure::new(reasons(&watching, &seen), &watching, run)));
+                return Ok(Err(Failure::new(reasons(&watching, &seen), &plan, &watching, run)));
             };
             warnings = Vec::from_iter(seen.endings.iter().find(|ending| !ending.is_success).map(|ending| {
                 format!(

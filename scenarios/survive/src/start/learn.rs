@@ -40,7 +40,7 @@ impl System<'_> {
         let lesson = watching.find(|fact| {
             if let Fact::Lesson { json } = fact { serde_json::from_str::<Lesson>(json).ok() } else { None }
         });
-        let failed = |reasons| Learning::Failed(Failure::new(reasons, &watching, run));
+        let failed = |reasons| Learning::Failed(Failure::new(reasons, &plan, &watching, run));
         Ok(match lesson {
             Some(Ok(learned)) if learned.has_effects() || is_asked => {
                 self.adopt_users(&learned);
