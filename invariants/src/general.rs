@@ -4,6 +4,7 @@ pub mod agreement;
 pub mod checks;
 pub mod delivery;
 pub mod errors;
+pub mod isolation;
 pub mod jobs;
 pub mod leaks;
 pub mod leases;

@@ -79,8 +79,8 @@ mod watch;
 
 pub use bounds::{Bound, Keepers};
 pub use general::{
-    agreement, checks, delivery, errors, jobs, leaks, leases, order, outages, processes, reads, recovers,
-    rest, service, store, updates,
+    agreement, checks, delivery, errors, isolation, jobs, leaks, leases, order, outages, processes, reads,
+    recovers, rest, service, store, updates,
 };
 pub use image_service::{access, archive, config, economy, ledger, resize, rollbacks, rollout};
 pub use opt_in::{leaders, linearizable, retries};
@@ -104,6 +104,11 @@ pub trait Invariant: Send {
 
     /// Whether the law is broken already, whatever follows.
     fn broken(&self) -> bool;
+
+    /// What else the history shows, for people. If the law holds, this is its [`Finding::because`].
+    fn remark(&self) -> Option<String> {
+        None
+    }
 
     /// Ends the history and returns the result.
     fn finish(self: Box<Self>) -> Outcome;
@@ -169,5 +174,6 @@ pub const LAWS: &[Law] = &[
     jobs::LAW,
     updates::LAW,
     checks::LAW,
+    isolation::LAW,
     effects::LAW,
 ];

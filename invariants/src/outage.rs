@@ -196,11 +196,16 @@ impl Requests {
             | Fact::Delete { id, .. }
             | Fact::Read { id, .. }
             | Fact::Add { id, .. }
+            | Fact::Publish { id, .. }
+            | Fact::Transact { id, .. }
             | Fact::CompareAndSet { id, .. } => self.send(event, *id),
             Fact::Expect { id, output: None } => drop(self.invalid.insert(*id)),
             Fact::Acknowledge { id }
             | Fact::Receive { id, .. }
             | Fact::Written { id }
+            | Fact::Confirm { id }
+            | Fact::Commit { id, .. }
+            | Fact::Abort { id, failed: false }
             | Fact::Found { id, .. }
             | Fact::Sum { id, .. } => self.end(*id, State::Served),
             Fact::Failure { id, kind, then, detail } => {

@@ -106,7 +106,7 @@ pub struct Finding {
     /// How often something happened that could have broken the law.
     pub exercised: u64,
     /// Reason for any other verdict than `held` and `violated`: which bound was exceeded, what is unknown, or
-    /// what would have had to happen.
+    /// what would have had to happen. With `held`, the law's [remark](crate::Invariant::remark).
     pub because: Option<String>,
 }
 

@@ -47,7 +47,7 @@ impl Watch {
         let Self { damage, laws, ended, errors } = self;
         let finish = |(law, invariant): (&'static Law, Box<dyn Invariant>)| {
             let cut_off = !ended && !invariant.broken();
-            let mut outcome = invariant.finish();
+            let (remark, mut outcome) = (invariant.remark(), invariant.finish());
             if cut_off {
                 outcome.violations.clear();
                 outcome.unknown = Some("the run was cut off".to_owned());
@@ -58,7 +58,7 @@ impl Watch {
                 let is_open = outcome.exercised > 0 && law.name != recovers::LAW.name;
                 (outcome.exercised, outcome.unknown) = (0, is_open.then(|| reason.clone()));
             }
-            (law, finding(law, outcome, &damage))
+            (law, finding(law, outcome, remark, &damage))
         };
         laws.into_iter().map(finish).collect()
     }
@@ -71,11 +71,12 @@ pub fn check<'a>(law: &Law, plan: &Plan, events: impl IntoIterator<Item = &'a Ev
         damage.observe(event);
         invariant.observe(event);
     }
-    finding(law, invariant.finish(), &damage)
+    let remark = invariant.remark();
+    finding(law, invariant.finish(), remark, &damage)
 }
 
 /// Turns a law's outcome into a verdict, given the faults that happened.
-fn finding(law: &Law, outcome: Outcome, damage: &Damage) -> Finding {
+fn finding(law: &Law, outcome: Outcome, remark: Option<String>, damage: &Damage) -> Finding {
     let Outcome { violations, exercised, unknown } = outcome;
     let beyond: Vec<_> = law.survives.iter().filter_map(|bound| damage.past(*bound)).collect();
     let (verdict, because) = match (violations.is_empty(), beyond.is_empty(), unknown) {
@@ -83,7 +84,7 @@ fn finding(law: &Law, outcome: Outcome, damage: &Damage) -> Finding {
         (false, true, _) => (Verdict::Violated, None),
         (true, _, Some(unknown)) => (Verdict::Undecided, Some(unknown)),
         (true, _, None) if exercised == 0 => (Verdict::NotExercised, Some(format!("it needs {}", law.needs))),
-        (true, _, None) => (Verdict::Held, None),
+        (true, _, None) => (Verdict::Held, remark),
     };
     Finding { verdict, violations, exercised, because }
 }

@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 
 extern crate hogwash_invariants as invariants;
 
+#[path = "laws/isolation.rs"]
+mod isolation;
 #[path = "laws/users.rs"]
 mod users;
 

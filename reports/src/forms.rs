@@ -1,6 +1,7 @@
 //! Formats of stored runs for other tools.
 
 pub(crate) mod batch;
+pub mod elle;
 pub mod github;
 pub mod issue;
 pub mod json;

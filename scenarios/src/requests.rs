@@ -42,7 +42,11 @@ pub(crate) struct Obstacles {
 impl Obstacles {
     pub(crate) fn observe(&mut self, event: &Event) {
         match &event.fact {
-            Fact::Submit { .. } | Fact::Read { .. } | Fact::Add { .. } => self.sent = true,
+            Fact::Submit { .. }
+            | Fact::Read { .. }
+            | Fact::Add { .. }
+            | Fact::Publish { .. }
+            | Fact::Transact { .. } => self.sent = true,
             Fact::Write { .. } | Fact::Delete { .. } | Fact::CompareAndSet { .. } => {
                 (self.sent, self.wrote) = (true, true)
             }

@@ -161,6 +161,7 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     for settings in std::iter::once(&settings).chain(variants.iter().map(|variant| &variant.settings)) {
         programs::check(root, settings, stack, &programs);
     }
+    programs::check_fit(root, &settings, &variants, stack);
     let worlds =
         worlds::of(&nodes, &variants, workload.as_ref().map_or(0, |workload| workload.clients), root.log);
     let faults = faults::read(root, duration.as_ref().map(|duration| *duration.get_ref()), stack, &worlds);

@@ -10,6 +10,7 @@ mod fields;
 mod gauge;
 mod released;
 mod text;
+mod transactions;
 mod wire;
 
 pub use effects::{Limit, Manner};
@@ -19,6 +20,7 @@ pub use fields::{Down, Stage};
 pub use gauge::Gauge;
 pub use released::ProgramEnd;
 pub use text::{TextError, from_text, to_text};
+pub use transactions::{Isolation, ListStep};
 pub use wire::{Malformed, Wire};
 
 #[cfg(not(live))]

@@ -58,6 +58,15 @@ pub trait Stack: Send + Sync + 'static {
         })
     }
 
+    /// Checks that the `changed` settings fit each other.
+    ///
+    /// # Errors
+    /// A setting that would be ignored, and why.
+    fn check_settings(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
+        let _ = changed;
+        Ok(())
+    }
+
     /// Checks that this machine can run `deployment`, before a world is created.
     ///
     /// # Errors
@@ -255,7 +264,7 @@ impl Deployment {
     /// A deployment with `changed` settings; others have their defaults.
     ///
     /// # Errors
-    /// The first unknown setting or invalid value.
+    /// The first unknown setting or invalid value, or settings that don't fit each other.
     pub fn new(
         stack: &dyn Stack,
         nodes: Vec<NodePlan>,
@@ -263,7 +272,10 @@ impl Deployment {
     ) -> Result<Self, SettingError> {
         let defaults =
             stack.settings().iter().map(|setting| (setting.name.into(), setting.default.to_owned()));
-        Self { nodes, settings: defaults.collect(), prepared: None }.changed(stack, changed)
+        let deployment =
+            Self { nodes, settings: defaults.collect(), prepared: None }.changed(stack, changed)?;
+        stack.check_settings(changed).map_err(SettingError::Misfit)?;
+        Ok(deployment)
     }
 
     /// The deployment of `plan`, with the values of its secrets.
@@ -357,6 +369,9 @@ pub enum SettingError {
     /// Secrets without a value, each as its source.
     #[error("plans hold no secrets, and this one needs {}", .0.join("; "))]
     Secrets(Vec<String>),
+    /// A setting that doesn't fit the others, and why.
+    #[error("{0}")]
+    Misfit(String),
     /// Invalid value.
     #[error("`{name}` cannot be `{value}`: it must be {allowed}")]
     Value {

@@ -1,10 +1,13 @@
-//! `delivery`: every acknowledged request is done, exactly once.
+//! `delivery`: every acknowledged request is done, exactly once. Every message that a broker confirms is handled, at least once.
+
+mod messages;
 
 use crate::ids::IdSet;
 use crate::names::{Names, Stamp};
 use crate::table::Table;
 use crate::verdict::Violations;
 use crate::{Bound, Invariant, Keepers, Law, Outcome};
+use messages::Messages;
 use sim::duration_text;
 use sim::history::{Digest, Event, Fact, Id, NodeIndex};
 use sim::plan::Plan;
@@ -14,8 +17,8 @@ use std::collections::hash_map::Entry;
 /// Every acknowledged request is done, takes effect once, and nothing is done that no client requested.
 pub const LAW: Law = Law {
     name: "delivery",
-    sentence: "every accepted request is done exactly once",
-    needs: "an acknowledged request, and a service that finishes requests",
+    sentence: "every accepted request is done exactly once, and every confirmed message arrives",
+    needs: "an acknowledged request, and a service that finishes requests; or a confirmed message",
     survives: &[Bound::MinorityOfDisks(Keepers::Queue)],
     make: |plan| Box::new(Delivery::new(plan)),
 };
@@ -109,6 +112,7 @@ struct Delivery {
     /// Writes and reads that weren't submitted.
     of_store: IdSet,
     drained: bool,
+    messages: Messages,
 }
 
 impl Delivery {
@@ -124,6 +128,7 @@ impl Delivery {
             has_answers: false,
             of_store: IdSet::default(),
             drained: false,
+            messages: Messages::default(),
         }
     }
 
@@ -269,6 +274,7 @@ impl Delivery {
 
 impl Invariant for Delivery {
     fn observe(&mut self, event: &Event) {
+        self.messages.observe(event, &self.names, &mut self.violations);
         self.has_queue |=
             matches!(event.fact, Fact::Enqueue { .. } | Fact::Finish { .. } | Fact::Quarantine { .. });
         match event.fact {
@@ -308,6 +314,8 @@ impl Invariant for Delivery {
             | Fact::Delete { id, .. }
             | Fact::Read { id, .. }
             | Fact::Add { id, .. }
+            | Fact::Publish { id, .. }
+            | Fact::Transact { id, .. }
             | Fact::CompareAndSet { id, .. }
                 if !self.items.contains_key(&id) =>
             {
@@ -330,6 +338,10 @@ impl Invariant for Delivery {
         !self.violations.is_empty()
     }
 
+    fn remark(&self) -> Option<String> {
+        self.messages.remark()
+    }
+
     fn finish(self: Box<Self>) -> Outcome {
         let open = |item: &&Item| item.acknowledged_ns.is_some() && !item.is_over();
         let exercised = if self.is_exercised() { self.acknowledged } else { 0 };
@@ -337,6 +349,10 @@ impl Invariant for Delivery {
         let unknown = (!self.drained && open > 0).then(|| {
             format!("the run ended before the service had drained: {open} acknowledged requests aren't done")
         });
-        Outcome { violations: self.violations.into_vec(), exercised, unknown }
+        Outcome {
+            violations: self.violations.into_vec(),
+            exercised: exercised + self.messages.confirmed(),
+            unknown: unknown.or_else(|| self.messages.unknown()),
+        }
     }
 }

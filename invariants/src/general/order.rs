@@ -2,6 +2,7 @@
 //! another, and only that lets an item be overtaken. Every delivery is counted, and no token repeats.
 
 mod groups;
+mod messages;
 mod stairs;
 
 use crate::names::{Names, Stamp};
@@ -9,6 +10,7 @@ use crate::table::{Series, Table};
 use crate::verdict::Violations;
 use crate::{Bound, Invariant, Keepers, Law, Outcome};
 use groups::Groups;
+use messages::Messages;
 use sim::duration_text;
 use sim::history::{Event, Fact, Id};
 use sim::plan::Plan;
@@ -48,6 +50,7 @@ struct Order {
     acknowledged: Option<Acknowledged>,
     violations: Violations,
     compared: u64,
+    messages: Messages,
 }
 
 /// An acknowledged item.
@@ -88,6 +91,7 @@ impl Order {
             acknowledged: None,
             violations: Violations::default(),
             compared: 0,
+            messages: Messages::default(),
         }
     }
 
@@ -238,6 +242,7 @@ impl Order {
 
 impl Invariant for Order {
     fn observe(&mut self, event: &Event) {
+        self.messages.observe(event, &self.names, &mut self.violations);
         match event.fact {
             Fact::Submit { id, attempt: 1 } => {
                 let behind = self.acknowledged;
@@ -270,6 +275,7 @@ impl Invariant for Order {
     }
 
     fn finish(self: Box<Self>) -> Outcome {
-        Outcome { violations: self.violations.into_vec(), exercised: self.compared, unknown: None }
+        let exercised = self.compared + self.messages.compared;
+        Outcome { violations: self.violations.into_vec(), exercised, unknown: None }
     }
 }

@@ -4,7 +4,7 @@
 use crate::cli::{ReportArgs, ReportFormat};
 use crate::commands::show;
 use crate::exit::Exit;
-use crate::forms::{github, issue, json, junit, ledger, perfetto};
+use crate::forms::{elle, github, issue, json, junit, ledger, perfetto};
 use crate::page::Page;
 use crate::program::Program;
 use crate::run::past::PastRun;
@@ -31,6 +31,7 @@ pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> 
         ReportFormat::Perfetto => perfetto::trace(&run),
         ReportFormat::Junit => junit::xml(&run, &reproduce),
         ReportFormat::Json => json::report(&run),
+        ReportFormat::Elle => elle::history(&run)?,
         ReportFormat::Ledger => ledger::of_run(&run),
         ReportFormat::Issue => issue::text(&run),
         ReportFormat::Github => {

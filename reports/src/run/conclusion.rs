@@ -23,6 +23,8 @@ const INDENT: usize = 12;
 const REASON_LINES_MOST: usize = 3;
 /// Maximum number of lines for another violation of programs, which may quote keys, values and errors.
 const PROGRAM_LINES_MOST: usize = 2;
+/// Maximum lines of a violation that names each dependency of a cycle.
+const CYCLE_LINES_MOST: usize = 5;
 /// Maximum number of violations shown.
 const VIOLATIONS_MOST: usize = 3;
 /// Maximum number of undecided or untested laws that are shown with their reasons.
@@ -118,9 +120,16 @@ pub(crate) fn lines(
     lines.extend(report.outage.map(|outage| line("outage", &outage.to_string())));
     if report.nothing_served.is_none() {
         lines.extend(names("held", &report.laws, |law| law.finding.verdict == Verdict::Held));
+        lines.extend(remarks(&report.laws));
         lines.extend(open(&report.laws));
     }
     lines
+}
+
+/// What else the laws that hold have seen.
+fn remarks(laws: &[LawReport]) -> Vec<String> {
+    let held = laws.iter().filter(|law| law.finding.verdict == Verdict::Held);
+    held.filter_map(|law| Some(lines_of(law.law.name, law.finding.because.as_deref()?))).flatten().collect()
 }
 
 /// Why laws are undecided, and what those need that are asked for and untested.
@@ -196,6 +205,7 @@ fn broken(laws: &[LawReport], programs: bool) -> Vec<String> {
         let text = format!("{expected}{}", brief(&violation.message));
         let most = match law.law.name {
             name if name == processes::LAW.name => REASON_LINES_MOST,
+            name if name == invariants::isolation::LAW.name => CYCLE_LINES_MOST,
             _ if programs => PROGRAM_LINES_MOST,
             _ => 1,
         };

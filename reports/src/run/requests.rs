@@ -39,12 +39,19 @@ impl Clients {
             | Fact::Delete { id, .. }
             | Fact::Read { id, .. }
             | Fact::Add { id, .. }
+            | Fact::Publish { id, .. }
+            | Fact::Transact { id, .. }
             | Fact::CompareAndSet { id, .. }
                 if self.is_own(event.node) =>
             {
                 Step::Sent(id)
             }
-            Fact::Written { id } | Fact::Found { id, .. } | Fact::Sum { id, .. }
+            Fact::Written { id }
+            | Fact::Confirm { id }
+            | Fact::Commit { id, .. }
+            | Fact::Abort { id, failed: false }
+            | Fact::Found { id, .. }
+            | Fact::Sum { id, .. }
                 if self.is_own(event.node) =>
             {
                 Step::Good(id)

@@ -1,7 +1,7 @@
 //! Events, values and times in words.
 
 use invariants::store::LostWrite;
-use sim::history::{Digest, Down, Event, Fact, Id, Stage};
+use sim::history::{Digest, Down, Event, Fact, Id, ListStep, Stage};
 use std::collections::BTreeMap;
 
 /// A time in seconds, to the microsecond.
@@ -49,6 +49,12 @@ pub(crate) fn is_of_request(fact: &Fact, id: Id) -> bool {
         Fact::Write { id: of, .. }
         | Fact::Delete { id: of, .. }
         | Fact::Written { id: of }
+        | Fact::Publish { id: of, .. }
+        | Fact::Confirm { id: of }
+        | Fact::Consume { id: of, .. }
+        | Fact::Transact { id: of, .. }
+        | Fact::Commit { id: of, .. }
+        | Fact::Abort { id: of, .. }
         | Fact::Read { id: of, .. }
         | Fact::Found { id: of, .. } => *of == id,
         _ => false,
@@ -139,6 +145,24 @@ pub(crate) fn sentence_with(fact: &Fact, values: &Values) -> String {
         }
         Fact::Gauge { what, amount } => format!("has {amount} {what}"),
         Fact::SetOff { cause, .. } => format!("a fault is triggered: {cause}"),
+        other => of_brokers_and_databases(other),
+    }
+}
+
+/// The facts about messages and transactions, and all others.
+fn of_brokers_and_databases(fact: &Fact) -> String {
+    let all = |steps: &[ListStep]| steps.iter().map(ListStep::to_string).collect::<Vec<_>>().join("; ");
+    match fact {
+        Fact::Publish { id, queue } => format!("publishes message {id} to {queue}"),
+        Fact::Confirm { id } => format!("receives confirmation of message {id}"),
+        Fact::Consume { id, redelivered, handled, .. } => {
+            let again = if *redelivered { " again" } else { "" };
+            format!("receives message {id}{again}, and {}", if *handled { "handles it" } else { "fails" })
+        }
+        Fact::Empty { queue } => format!("finds {queue} empty"),
+        Fact::Transact { id, steps, .. } => format!("begins transaction {id}: {}", all(steps)),
+        Fact::Commit { id, steps } => format!("has committed transaction {id}: {}", all(steps)),
+        Fact::Abort { id, .. } => format!("knows that transaction {id} is aborted"),
         other => of_effects(other),
     }
 }

@@ -164,6 +164,22 @@ pub(crate) fn is_of_own_role(stack: &dyn Stack, name: &str) -> bool {
     role.is_some_and(|role| stack.roles().iter().any(|own| own.name == role))
 }
 
+/// Rejects `settings` that don't fit each other, alone or with those of a variant.
+pub(super) fn check_fit(
+    root: &Section<'_>,
+    settings: &BTreeMap<String, String>,
+    variants: &[super::Variant],
+    stack: &dyn Stack,
+) {
+    let of_variant = |variant: &super::Variant| {
+        let all = settings.clone().into_iter().chain(variant.settings.clone()).collect();
+        stack.check_settings(&all).map_err(|why| format!("in the variant `{}`, {why}", variant.name))
+    };
+    if let Err(why) = stack.check_settings(settings).and_then(|()| variants.iter().try_for_each(of_variant)) {
+        root.log.push(Diagnostic::of_file(why));
+    }
+}
+
 /// Rejects `settings` of programs that no role runs, and clients of roles that don't exist.
 pub(super) fn check(
     root: &Section<'_>,

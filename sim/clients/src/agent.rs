@@ -3,7 +3,7 @@
 use super::lines::is_nobody_served;
 use super::operations::{Caller, LAST_CLIENT};
 use super::settings::{Endpoint, LAST_KEY, Settings};
-use super::{Connection, Protocol, Trouble, Why, value};
+use super::{Connection, Protocol, Trouble, Why, messages, transactions, value};
 use sim::history::{Digest, Fact, Id};
 use sim::node::record;
 use sim::stack::{Deployment, Process, Task};
@@ -44,9 +44,10 @@ pub async fn attend(process: Process) {
 /// Makes the program accept clients from other nodes, if that needs a local request, as for Redis without a
 /// password.
 async fn admit(settings: Arc<Settings>, endpoint: Endpoint) {
-    if settings.protocol != Protocol::Redis {
+    if !matches!(settings.protocol, Protocol::Redis | Protocol::RedisStreams) {
         return;
     }
+    let settings = Settings { protocol: Protocol::Redis, ..Settings::clone(&settings) };
     // Only a connection over loopback is local.
     let endpoint = Endpoint { node: "localhost".to_owned(), ..endpoint };
     loop {
@@ -140,9 +141,15 @@ pub fn drained(deployment: Arc<Deployment>) -> Task<bool> {
     })
 }
 
-/// Whether a write to this store succeeds and its replicas have recorded their data.
+/// Whether a write to this store succeeds, and what it holds is recorded.
 async fn has_drained(id: Id, settings: Settings) -> bool {
     let caller = Caller::new(settings.clone(), LAST_CLIENT);
+    if settings.protocol.is_broker() {
+        return messages::drain(&caller, &settings, id).await;
+    }
+    if settings.levels.is_some() {
+        return transactions::read_all(&caller).await;
+    }
     if !caller.write(id, LAST_KEY.to_owned(), u32::MAX, sim::node::stream("drained")).await {
         return false;
     }

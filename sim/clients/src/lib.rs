@@ -1,21 +1,26 @@
-//! Built-in clients for programs: they read and write keys with Redis, HTTP, PostgreSQL and other protocols.
+//! Built-in clients for programs: they read and write keys with Redis, HTTP, PostgreSQL and other protocols, send
+//! messages through brokers, or run transactions.
 //!
 //! They run in the simulated world, on [`sim::net`], and record requests and answers for the laws `store`, `service`,
-//! `recovers` and `linearizable`. After the faults, they also record the content of each replica: see [`attend`] and
-//! [`drained`].
+//! `recovers`, `linearizable`, `delivery`, `order` and `isolation`. After the faults, they also record what is left: see
+//! [`attend`] and [`drained`].
 //!
-//! To add a protocol, write a file with its `Speak` and `ABOUT` (`memcached.rs` is short), add a line to `protocols!`, and test
-//! it in `sim/programs/tests/clients.rs`. The compiler reports what is missing.
+//! To add a protocol, write a file with its `ABOUT` and its `Speak` or `Broker` (`memcached.rs` and `redis_streams.rs` are
+//! short), add a line to `protocols!`, and test it in `sim/programs/tests/clients.rs`. The compiler reports what is missing.
 
 mod agent;
+mod amqp;
 mod api;
 mod etcd;
+mod fit;
 mod guess;
 mod http;
 mod lines;
 mod memcached;
+mod messages;
 mod mongodb;
 mod mysql;
+mod nats;
 mod operations;
 mod passwords;
 mod poison;
@@ -23,9 +28,12 @@ mod pool;
 mod postgres;
 pub mod query;
 mod redis;
+mod redis_streams;
 pub mod restraint;
+mod s3;
 mod session;
 mod settings;
+mod transactions;
 mod trouble;
 mod value;
 mod watched;
@@ -33,6 +41,7 @@ mod web;
 mod wire;
 
 pub use agent::{attend, drained};
+pub use fit::check_settings;
 pub use lines::{fact, notice};
 pub use operations::client;
 pub use settings::{PROTOCOL, SETTINGS};
@@ -98,30 +107,70 @@ trait Speak: Sized {
     }
 }
 
+/// A connection that sends and receives the messages of [`QUEUE`].
+trait Broker: Sized {
+    /// Also makes the queue if it is missing, as applications do.
+    async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble>;
+
+    /// Returns once the broker has confirmed the message.
+    async fn publish(&mut self, body: &str) -> Result<(), Trouble>;
+
+    /// The next message, if one is ready. Without its acknowledgement, the broker must deliver it again.
+    async fn fetch(&mut self) -> Result<Option<Delivery>, Trouble>;
+
+    /// Acknowledges the delivery with this `receipt`.
+    async fn acknowledge(&mut self, receipt: &str) -> Result<(), Trouble>;
+
+    /// Whether it can be used again.
+    fn is_idle(&mut self) -> bool;
+}
+
+/// The name of the queue or stream.
+const QUEUE: &str = "hogwash";
+/// Brokers that don't notice a consumer's end deliver its message again after this time.
+const REDELIVER_AFTER: std::time::Duration = std::time::Duration::from_secs(1);
+
+/// A message from a broker.
+struct Delivery {
+    body: String,
+    /// The broker's name for this delivery.
+    receipt: String,
+    is_redelivered: bool,
+}
+
 macro_rules! protocols {
-    ($($name:ident $(= $word:literal)? in $file:ident)+) => {
+    (
+        brokers { $($broker:ident = $broker_word:literal in $broker_file:ident)+ }
+        stores { $($name:ident $(= $word:literal)? in $file:ident)+ }
+    ) => {
         /// The protocol of clients.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        enum Protocol { $($name),+ }
+        enum Protocol { $($name,)+ $($broker),+ }
 
         impl Protocol {
-            const ALL: &[Self] = &[$(Self::$name),+];
+            const ALL: &[Self] = &[$(Self::$name,)+ $(Self::$broker),+];
+            const BROKERS: &[Self] = &[$(Self::$broker),+];
             /// The choices of `workload.client`. Protocols without a word are only for `workload.beside`.
-            const WORDS: &[&str] = &["none", $($($word,)?)+ query::CLIENT];
+            const WORDS: &[&str] = &["none", $($($word,)?)+ $($broker_word,)+ query::CLIENT];
 
             fn about(self) -> &'static About {
-                match self { $(Self::$name => &$file::ABOUT),+ }
+                match self { $(Self::$name => &$file::ABOUT,)+ $(Self::$broker => &$broker_file::ABOUT),+ }
+            }
+
+            fn is_broker(self) -> bool {
+                Self::BROKERS.contains(&self)
             }
         }
 
         /// A connection in any of the protocols.
         #[derive(Debug)]
-        enum Connection { $($name($file::Connection)),+ }
+        enum Connection { $($name($file::Connection),)+ $($broker($broker_file::Connection)),+ }
 
         impl Connection {
             async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
                 let opened = match settings.protocol {
-                    $(Protocol::$name => $file::Connection::open(settings, endpoint).await.map(Self::$name)),+
+                    $(Protocol::$name => $file::Connection::open(settings, endpoint).await.map(Self::$name),)+
+                    $(Protocol::$broker => $broker_file::Connection::open(settings, endpoint).await.map(Self::$broker),)+
                 };
                 // A failed greeting has no effect on keys.
                 opened.map_err(|trouble| match trouble {
@@ -131,45 +180,72 @@ macro_rules! protocols {
             }
 
             async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, Trouble> {
-                match self { $(Self::$name(connection) => connection.get(key, is_local).await),+ }
+                match self { $(Self::$name(connection) => connection.get(key, is_local).await,)+ _ => Err(lacks("keys")) }
             }
 
             async fn set(&mut self, key: &str, value: &str) -> Result<(), Trouble> {
-                match self { $(Self::$name(connection) => connection.set(key, value).await),+ }
+                match self { $(Self::$name(connection) => connection.set(key, value).await,)+ _ => Err(lacks("keys")) }
             }
 
             fn can_delete(&self) -> bool {
-                match self { $(Self::$name(connection) => connection.can_delete()),+ }
+                match self { $(Self::$name(connection) => connection.can_delete(),)+ _ => false }
             }
 
             async fn delete(&mut self, key: &str) -> Result<(), Trouble> {
-                match self { $(Self::$name(connection) => connection.delete(key).await),+ }
+                match self { $(Self::$name(connection) => connection.delete(key).await,)+ _ => Err(lacks("keys")) }
             }
 
             async fn admit(&mut self) -> Result<(), Trouble> {
-                match self { $(Self::$name(connection) => connection.admit().await),+ }
+                match self { $(Self::$name(connection) => connection.admit().await,)+ _ => Ok(()) }
             }
 
             fn is_idle(&mut self) -> bool {
-                match self { $(Self::$name(connection) => connection.is_idle()),+ }
+                match self {
+                    $(Self::$name(connection) => connection.is_idle(),)+
+                    $(Self::$broker(connection) => connection.is_idle(),)+
+                }
             }
 
             fn keeps_data(&self) -> bool {
-                match self { $(Self::$name(connection) => connection.keeps_data()),+ }
+                match self { $(Self::$name(connection) => connection.keeps_data(),)+ _ => false }
+            }
+
+            async fn publish(&mut self, body: &str) -> Result<(), Trouble> {
+                match self { $(Self::$broker(connection) => connection.publish(body).await,)+ _ => Err(lacks("queues")) }
+            }
+
+            async fn fetch(&mut self) -> Result<Option<Delivery>, Trouble> {
+                match self { $(Self::$broker(connection) => connection.fetch().await,)+ _ => Err(lacks("queues")) }
+            }
+
+            async fn acknowledge(&mut self, receipt: &str) -> Result<(), Trouble> {
+                match self { $(Self::$broker(connection) => connection.acknowledge(receipt).await,)+ _ => Err(lacks("queues")) }
             }
         }
     };
 }
 
 protocols! {
-    Redis = "redis" in redis
-    Http = "http" in http
-    Postgres = "postgres" in postgres
-    Etcd = "etcd" in etcd
-    Memcached = "memcached" in memcached
-    Mysql = "mysql" in mysql
-    Web = "web" in web
-    Mongodb in mongodb
+    brokers {
+        Amqp = "amqp" in amqp
+        Nats = "nats" in nats
+        RedisStreams = "redis-streams" in redis_streams
+    }
+    stores {
+        Redis = "redis" in redis
+        Http = "http" in http
+        Postgres = "postgres" in postgres
+        Etcd = "etcd" in etcd
+        Memcached = "memcached" in memcached
+        Mysql = "mysql" in mysql
+        Web = "web" in web
+        S3 = "s3" in s3
+        Mongodb in mongodb
+    }
+}
+
+fn lacks(what: &str) -> Trouble {
+    Trouble::refused(501, format!("this protocol has no {what}"))
 }
 
 impl Protocol {
@@ -187,7 +263,8 @@ mod tests {
 
     #[test]
     fn each_protocol_is_found_by_the_word_that_scenarios_use() {
-        for (protocol, word) in Protocol::ALL.iter().zip(&Protocol::WORDS[1..Protocol::WORDS.len() - 1]) {
+        let named = Protocol::ALL.iter().filter(|protocol| **protocol != Protocol::Mongodb);
+        for (protocol, word) in named.zip(&Protocol::WORDS[1..]) {
             assert_eq!(Protocol::of(word), Some(*protocol));
         }
         assert_eq!(Protocol::of("none"), None);

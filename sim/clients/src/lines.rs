@@ -18,6 +18,8 @@ pub fn notice(fact: &Fact) {
         | Fact::Delete { .. }
         | Fact::Read { .. }
         | Fact::Add { .. }
+        | Fact::Publish { .. }
+        | Fact::Transact { .. }
         | Fact::CompareAndSet { .. } => {
             SERVED.set(SERVED.get().or(Some(false)));
         }
@@ -26,6 +28,8 @@ pub fn notice(fact: &Fact) {
         | Fact::Refuse { .. }
         | Fact::Written { .. }
         | Fact::Sum { .. }
+        | Fact::Confirm { .. }
+        | Fact::Commit { .. }
         | Fact::Found { .. } => SERVED.set(Some(true)),
         _ => {}
     }
@@ -110,7 +114,8 @@ fn stated(word: &str, fields: Map<String, Value>) -> Result<Fact, String> {
 fn default(name: &str) -> Option<String> {
     match name {
         "attempt" => Some("1".to_owned()),
-        "session" => Some("false".to_owned()),
+        "handled" => Some("true".to_owned()),
+        "session" | "redelivered" | "failed" => Some("false".to_owned()),
         "over" => Some("any".to_owned()),
         "kind" => Some("other".to_owned()),
         "then" => Some("give-up".to_owned()),
@@ -130,6 +135,9 @@ fn text(name: &str, value: &Value) -> Option<String> {
     let digest = |value: &Value| plain(value).map(|text| digest_of_text(&text).to_string());
     match (name, value) {
         ("id", value) => plain(value).map(|text| Id::of_key(&text).to_string()),
+        ("steps", Value::Array(steps)) => {
+            Some(steps.iter().map(step).collect::<Option<Vec<_>>>()?.join("; "))
+        }
         ("output", Value::Null) => Some("refusal".to_owned()),
         ("value" | "output", value) => digest(value),
         ("values" | "over" | "content" | "expected", Value::Null) => Some(String::new()),
@@ -141,6 +149,17 @@ fn text(name: &str, value: &Value) -> Option<String> {
         }
         ("values" | "over" | "content" | "expected", value) => digest(value),
         (_, value) => plain(value),
+    }
+}
+
+/// A step in Elle's form, such as `["append", 7, 3]` or `["r", 7, [1, 2]]`, as a fact has it.
+fn step(step: &Value) -> Option<String> {
+    let [verb, key, value] = &step.as_array()?[..] else { return None };
+    match verb.as_str()? {
+        "append" => Some(format!("append {key} {value}")),
+        "r" if value.is_null() => Some(format!("read {key}")),
+        "r" => Some(format!("read {key} {value}")),
+        _ => None,
     }
 }
 
@@ -160,6 +179,14 @@ mod tests {
         for nothing in [r#""""#, "[]", "null"] {
             assert_eq!(found(nothing), Some(Fact::Found { id, values: vec![] }));
         }
+    }
+
+    #[test]
+    fn the_steps_of_a_transaction_are_those_of_elle() {
+        let line =
+            r#"{"fact": "commit", "id": 7, "steps": [["append", 1, 3], ["r", 1, [2, 3]], ["r", 2, null]]}"#;
+        assert_eq!(fact(line).unwrap().fields()[1].1, "append 1 3; read 1 [2,3]; read 2");
+        assert!(matches!(fact(&line.replace("append", "w")), Some(Fact::InvalidFact { .. })));
     }
 
     #[test]

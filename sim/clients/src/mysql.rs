@@ -2,6 +2,7 @@
 //! <https://mariadb.com/kb/en/clientserver-protocol/>.
 
 use super::settings::{Endpoint, Login, Settings};
+use super::transactions::{Rejection, Sql};
 use super::wire::{Wire, strange};
 use super::{About, Speak, Trouble, passwords};
 use std::io;
@@ -13,6 +14,8 @@ const CAPABILITIES: u32 = 0x0200 | 0x8000 | 0x0008 | 0x0001 | 0x0008_0000;
 const NATIVE: &[u8] = b"mysql_native_password\0";
 const QUERY: u8 = 3;
 const NO_SUCH_TABLE: u16 = 1146;
+/// A row has changed since the snapshot, a lock took too long, and a deadlock.
+const CONFLICTS: [u16; 3] = [1020, 1205, 1213];
 /// No access to the database, wrong credentials, and no such database.
 const DENIED: [u16; 4] = [1044, 1045, 1698, 1049];
 /// First bytes of packets.
@@ -65,6 +68,22 @@ impl Speak for Connection {
 
     fn is_idle(&mut self) -> bool {
         self.wire.is_idle()
+    }
+}
+
+impl Sql for Connection {
+    fn begin(level: &str) -> Vec<String> {
+        vec![format!("set transaction isolation level {level}"), "start transaction".to_owned()]
+    }
+
+    const ON_CONFLICT: &str = "on duplicate key update";
+
+    async fn run(&mut self, statement: &str) -> Result<Option<String>, Rejection> {
+        self.ask(statement).await?.map_err(|(number, why)| match number {
+            NO_SUCH_TABLE => Rejection::NoTable,
+            _ if CONFLICTS.contains(&number) => Rejection::Conflict,
+            _ => Trouble::unknown(why).into(),
+        })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::pool::Pool;
 use super::settings::{self, Endpoint, Settings};
-use super::{Trouble, Why, poison, value, watched};
+use super::{Trouble, Why, messages, poison, transactions, value, watched};
 use sim::history::{Digest, Fact, Id, Then};
 use sim::node::record;
 use sim::rng::Stream;
@@ -43,7 +43,8 @@ thread_local! {
     static WRITTEN: RefCell<Written> = RefCell::default();
 }
 
-/// Runs one client: each operation reads or writes a random key, at its time, on a connection of the pool.
+/// Runs one client: each operation reads or writes a random key, publishes a message or is a transaction, at its time, on a
+/// connection of the pool.
 pub fn client(client: Client) -> Task {
     Box::pin(async move {
         // Clients spread over the stores.
@@ -54,6 +55,9 @@ pub fn client(client: Client) -> Task {
         let settings = all.swap_remove(client.index as usize % all.len());
         let _poisoning = (client.index == 0)
             .then(|| sim::task::spawn(poison::send(settings.clone(), client.deployment.clone())));
+        if client.index == 0 && settings.protocol.is_broker() {
+            messages::start_consumer(settings.clone());
+        }
         let caller = Arc::new(Caller::new(settings, client.index));
         let mut under_way = Vec::new();
         for operation in client.operations {
@@ -72,9 +76,11 @@ pub fn client(client: Client) -> Task {
 pub(super) const LAST_CLIENT: u32 = u32::MAX;
 
 /// A client's request.
-enum Ask {
+pub(super) enum Ask {
     Read { key: String },
     Write { key: String, value: String },
+    Publish,
+    Transact(transactions::Script),
 }
 
 /// A client with its connections.
@@ -91,6 +97,10 @@ impl Caller {
 
     async fn make(&self, operation: Operation) {
         let mut rng = operation.chance();
+        if let Some(ask) = self.without_key(&mut rng) {
+            self.ask(operation.id, &ask, self.settings.retries, rng).await;
+            return;
+        }
         if self.settings.is_in_turn {
             return self.take_turn(operation.id, rng).await;
         }
@@ -113,6 +123,14 @@ impl Caller {
         if self.write(id, key, retries, rng).await {
             WRITTEN.with_borrow_mut(|written| written.keys.insert(name, (id.client(), faults)));
         }
+    }
+
+    /// The next request, if clients don't read and write keys.
+    fn without_key(&self, rng: &mut Stream) -> Option<Ask> {
+        if self.settings.protocol.is_broker() {
+            return Some(Ask::Publish);
+        }
+        self.settings.levels.as_ref().map(|_| Ask::Transact(transactions::Script::draw(&self.settings, rng)))
     }
 
     fn is_watched(&self, key: &str) -> bool {
@@ -164,7 +182,7 @@ impl Caller {
     }
 
     /// Retries until there is an answer, and records the outcome.
-    async fn ask(&self, id: Id, ask: &Ask, retries: u32, mut rng: Stream) -> bool {
+    pub(super) async fn ask(&self, id: Id, ask: &Ask, retries: u32, mut rng: Stream) -> bool {
         let Settings { backoff: mut pause, restraint, .. } = self.settings;
         restraint.earn();
         let (mut noted, mut last) = (String::new(), None);
@@ -193,7 +211,7 @@ impl Caller {
                     return false;
                 }
                 Err(Trouble::Unknown(_)) => {
-                    in_doubt |= matches!(ask, Ask::Write { .. });
+                    in_doubt |= !matches!(ask, Ask::Read { .. });
                     // A retry that may take effect again is recorded again.
                     is_recorded = false;
                 }
@@ -260,6 +278,12 @@ impl Caller {
         let unanswered =
             |_| Trouble::Unknown(Why::timeout(format!("no answer of {} in time", endpoint.node)));
         let output = match ask {
+            Ask::Publish => timeout(left(), messages::publish(&mut connection, settings, id))
+                .await
+                .map_err(unanswered)??,
+            Ask::Transact(script) => {
+                timeout(left(), script.run(&mut connection, settings, id)).await.map_err(unanswered)??
+            }
             Ask::Write { key, .. } | Ask::Read { key } if !connection.keeps_data() => {
                 timeout(left(), connection.get(key, false)).await.map_err(unanswered)??;
                 Digest::of(b"")

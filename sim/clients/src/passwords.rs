@@ -1,4 +1,4 @@
-//! How clients prove to PostgreSQL and MySQL that they know a password.
+//! How clients prove to servers that they know a password.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -27,9 +27,12 @@ pub(super) fn scram(password: &str, [client, server]: [&str; 2]) -> Option<Strin
 
 /// The answer to PostgreSQL's method `md5`.
 pub(super) fn md5(user: &str, password: &str, salt: &[u8]) -> String {
-    let hex = |bytes: &[u8]| Md5::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let stored = hex(format!("{password}{user}").as_bytes());
-    format!("md5{}", hex(&[stored.as_bytes(), salt].concat()))
+    let stored = hex(&Md5::digest(format!("{password}{user}")));
+    format!("md5{}", hex(&Md5::digest([stored.as_bytes(), salt].concat())))
+}
+
+pub(super) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// The answer to `mysql_native_password`.
@@ -50,7 +53,7 @@ fn salted(password: &str, salt: &[u8], iterations: u32) -> Vec<u8> {
     })
 }
 
-fn hmac(key: &[u8], message: &[u8]) -> Vec<u8> {
+pub(super) fn hmac(key: &[u8], message: &[u8]) -> Vec<u8> {
     let mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes keys of any length");
     mac.chain_update(message).finalize().into_bytes().to_vec()
 }

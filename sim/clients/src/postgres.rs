@@ -1,6 +1,7 @@
 //! PostgreSQL's protocol, simple queries: <https://www.postgresql.org/docs/current/protocol-flow.html>.
 
 use super::settings::{Endpoint, Login, Settings};
+use super::transactions::{Rejection, Sql};
 use super::wire::{Wire, strange};
 use super::{About, Speak, Trouble, passwords};
 use std::io;
@@ -21,6 +22,8 @@ const VERSION: u32 = 3 << 16;
 const UNDEFINED_TABLE: &str = "42P01";
 /// The server doesn't know whether the transaction was committed.
 const COMPLETION_UNKNOWN: &str = "40003";
+/// A serialization failure, and a deadlock.
+const CONFLICTS: [&str; 2] = ["40001", "40P01"];
 
 /// A server's error.
 struct Error {
@@ -84,6 +87,23 @@ impl Speak for Connection {
 
     fn is_idle(&mut self) -> bool {
         self.wire.is_idle()
+    }
+}
+
+impl Sql for Connection {
+    fn begin(level: &str) -> Vec<String> {
+        vec![format!("begin isolation level {level}")]
+    }
+
+    const ON_CONFLICT: &str = "on conflict (k) do update set";
+
+    async fn run(&mut self, statement: &str) -> Result<Option<String>, Rejection> {
+        match self.ask(statement).await? {
+            Ok(mut row) => Ok(row.pop().flatten()),
+            Err(error) if CONFLICTS.contains(&error.code.as_str()) => Err(Rejection::Conflict),
+            Err(error) if error.code == UNDEFINED_TABLE => Err(Rejection::NoTable),
+            Err(error) => Err(error.trouble().into()),
+        }
     }
 }
 

@@ -38,8 +38,9 @@ const LATER: [&str; 10] = [
 /// Redirections that are followed for one command.
 const REDIRECTIONS_MOST: usize = 5;
 
-/// The first value of an answer, or the server's error.
-type Answer = Result<Option<String>, String>;
+/// The values of an answer, without their nesting, or the server's error.
+type Answer = Result<Values, String>;
+pub(super) type Values = Vec<Option<String>>;
 
 impl Speak for Connection {
     async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
@@ -56,7 +57,7 @@ impl Speak for Connection {
             return self.follow(&["GET", &key]).await;
         }
         let [role, value] = ask_two(&mut self.wire, [&["ROLE"], &["GET", &key]]).await?;
-        match (role, value) {
+        match (role.map(first), value.map(first)) {
             // In a cluster, another node has the key.
             (_, Err(error)) if is_redirection(&error) => self.follow(&["GET", &key]).await,
             (Err(error), _) | (_, Err(error)) => Err(trouble(error)),
@@ -80,9 +81,14 @@ impl Speak for Connection {
 }
 
 impl Connection {
-    /// Sends `command` to the node that has its key.
+    /// The first value of [`Connection::values`].
     pub(super) async fn follow(&mut self, command: &[&str]) -> Result<Option<String>, Trouble> {
-        let mut answer = ask(&mut self.wire, &[command]).await?.pop().unwrap_or(Ok(None));
+        self.values(command).await.map(first)
+    }
+
+    /// Sends `command` to the node that has its key.
+    pub(super) async fn values(&mut self, command: &[&str]) -> Result<Values, Trouble> {
+        let mut answer = ask(&mut self.wire, &[command]).await?.pop().unwrap_or(Ok(Vec::new()));
         for _ in 0..REDIRECTIONS_MOST {
             let Some((endpoint, is_asking)) = answer.as_ref().err().and_then(|error| self.elsewhere(error))
             else {
@@ -95,7 +101,7 @@ impl Connection {
                 None => connect(&endpoint, &self.password).await?,
             };
             let asking: &[&[&str]] = if is_asking { &[&["ASKING"], command] } else { &[command] };
-            answer = ask(&mut wire, asking).await?.pop().unwrap_or(Ok(None));
+            answer = ask(&mut wire, asking).await?.pop().unwrap_or(Ok(Vec::new()));
             self.others.insert(endpoint, wire);
         }
         answer.map_err(trouble)
@@ -119,15 +125,15 @@ impl Connection {
 async fn connect(endpoint: &Endpoint, password: &str) -> Result<Wire, Trouble> {
     let mut wire = Wire::connect(endpoint).await.map_err(Trouble::unavailable)?;
     if !password.is_empty() {
-        ask(&mut wire, &[&["AUTH", password]]).await?.pop().unwrap_or(Ok(None)).map_err(trouble)?;
+        ask(&mut wire, &[&["AUTH", password]]).await?.pop().unwrap_or(Ok(Vec::new())).map_err(trouble)?;
     }
     Ok(wire)
 }
 
 async fn ask_two(wire: &mut Wire, commands: [&[&str]; 2]) -> Result<[Answer; 2], Trouble> {
     let mut answers = ask(wire, &commands).await?;
-    let last = answers.pop().unwrap_or(Ok(None));
-    Ok([answers.pop().unwrap_or(Ok(None)), last])
+    let last = answers.pop().unwrap_or(Ok(Vec::new()));
+    Ok([answers.pop().unwrap_or(Ok(Vec::new())), last])
 }
 
 /// Sends `commands` together, and returns their answers.
@@ -141,9 +147,12 @@ async fn ask(wire: &mut Wire, commands: &[&[&str]]) -> Result<Vec<Answer>, Troub
     Ok(answers)
 }
 
-/// One answer: its first value, or the server's error.
+fn first(values: Values) -> Option<String> {
+    values.into_iter().next().flatten()
+}
+
 async fn answer(wire: &mut Wire) -> io::Result<Answer> {
-    let (mut first, mut left) = (None, 1_u64);
+    let (mut values, mut left) = (Vec::new(), 1_u64);
     while left > 0 {
         left -= 1;
         let line = wire.line().await?;
@@ -165,9 +174,9 @@ async fn answer(wire: &mut Wire) -> io::Result<Answer> {
             }
             _ => return Err(strange()),
         };
-        first.get_or_insert(value);
+        values.push(value);
     }
-    Ok(first.unwrap_or(Ok(None)))
+    Ok(values.into_iter().collect())
 }
 
 fn encode(words: &[&str]) -> Vec<u8> {

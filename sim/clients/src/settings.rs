@@ -2,6 +2,7 @@
 
 use super::Protocol;
 use super::restraint::{BACKOFF, IN_FLIGHT, RETRY_BUDGET, Restraint};
+use sim::history::Isolation;
 use sim::plan::NodePlan;
 use sim::stack::{Deployment, RUN, Setting, SettingKind};
 use std::collections::BTreeMap;
@@ -9,6 +10,12 @@ use std::time::Duration;
 
 /// The setting that names the clients' protocol.
 pub const PROTOCOL: &str = "workload.client";
+pub(super) const BUCKET: &str = "workload.bucket";
+pub(super) const STORAGE: &str = "workload.storage";
+pub(super) const ACKNOWLEDGE: &str = "workload.acknowledge";
+pub(super) const CONSUMER_LAG: &str = "workload.consumer-lag";
+pub(super) const ISOLATION: &str = "workload.isolation";
+pub(super) const MUST_KEEP: &str = "workload.must-keep";
 
 /// The default write, which a service that gives its own ids doesn't have.
 const WRITE: &str = "PUT /kv/{key}";
@@ -17,7 +24,7 @@ const WRITE: &str = "PUT /kv/{key}";
 pub const SETTINGS: &[Setting] = &[
     Setting::choice(
         PROTOCOL,
-        "the protocol in which clients read and write keys; `web` finds out from an OpenAPI description what a service offers, and visits pages without one; `app` uses all its operations, and judges their effects",
+        "the protocol in which clients read and write keys, or send messages (`amqp`, `nats`, `redis-streams`); `web` finds out from an OpenAPI description what a service offers, and visits pages without one; `app` uses all its operations, and judges their effects",
         Protocol::WORDS,
     ),
     text(
@@ -71,7 +78,11 @@ pub const SETTINGS: &[Setting] = &[
     ),
     number("workload.pool", "4", 1, 10_000, "the connections per client, and so its concurrent operations"),
     number("workload.value-bytes", "32", 32, 16_777_216, "the length of values"),
-    duration("workload.converge", "15s", "how long replicas may differ after the faults"),
+    duration(
+        "workload.converge",
+        "15s",
+        "how long replicas may differ after the faults, or a queue may seem empty while messages are missing",
+    ),
     text("workload.http-read", "GET /kv/{key}", "the HTTP request that reads a key"),
     text("workload.http-write", WRITE, "the HTTP request that writes a key"),
     text(
@@ -151,9 +162,43 @@ pub const SETTINGS: &[Setting] = &[
         "",
         "for `survive`: the roles, separated by spaces, that may lose their data, and that users should do without",
     ),
-    text("workload.user", "postgres", "the user of a database"),
+    text("workload.user", "postgres", "the user of a database or broker, or the access key of S3"),
     text("workload.password", "", "the user's password"),
     text("workload.database", "postgres", "the database's name"),
+    text(BUCKET, "hogwash", "with `s3`: the bucket, which is made if it is missing"),
+    Setting::choice(
+        STORAGE,
+        "with `amqp` and `nats`: whether clients ask for messages on one node's `disk`, `replicated` on the disks of several, or in `memory`",
+        &["disk", "replicated", "memory"],
+    ),
+    Setting::choice(
+        ACKNOWLEDGE,
+        "with a broker: whether the consumer acknowledges a message `after-work`, or `on-receipt`, as automatic acknowledgements do",
+        &["after-work", "on-receipt"],
+    ),
+    duration(
+        CONSUMER_LAG,
+        "2s",
+        "with a broker: how long messages wait for the consumer, so that faults meet a backlog",
+    ),
+    Setting::choice(
+        ISOLATION,
+        "with `postgres` and `mysql`: clients run transactions on lists at this level of SQL, instead of reading and writing keys",
+        &["none", "read-uncommitted", "read-committed", "repeatable-read", "serializable"],
+    ),
+    Setting::choice(
+        MUST_KEEP,
+        "with `isolation`: the level that the history must keep, if not the `promised` one",
+        &[
+            "promised",
+            "read-uncommitted",
+            "read-committed",
+            "monotonic-atomic-view",
+            "snapshot-isolation",
+            "serializable",
+            "strict-serializable",
+        ],
+    ),
 ];
 
 const fn text(name: &'static str, default: &'static str, why: &'static str) -> Setting {
@@ -209,6 +254,10 @@ pub(super) struct Settings {
     /// Whether some services don't run.
     pub(super) has_absent: bool,
     pub(super) login: Login,
+    pub(super) bucket: String,
+    pub(super) queue: Queue,
+    /// If clients run transactions.
+    pub(super) levels: Option<Levels>,
 }
 
 /// Where a program listens.
@@ -264,6 +313,56 @@ impl Http {
     }
 }
 
+/// How clients use a broker.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Queue {
+    pub(super) storage: Storage,
+    pub(super) acknowledges_on_receipt: bool,
+    pub(super) lag: Duration,
+}
+
+/// Where a broker is asked to keep messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Storage {
+    Disk,
+    Replicated,
+    Memory,
+}
+
+impl Queue {
+    fn of(deployment: &Deployment) -> Self {
+        let storage = match deployment.setting(STORAGE) {
+            "replicated" => Storage::Replicated,
+            "memory" => Storage::Memory,
+            _ => Storage::Disk,
+        };
+        let acknowledges_on_receipt = deployment.setting(ACKNOWLEDGE) == "on-receipt";
+        Self { storage, acknowledges_on_receipt, lag: deployment.duration(CONSUMER_LAG) }
+    }
+}
+
+/// The isolation of transactions.
+#[derive(Clone, Debug)]
+pub(super) struct Levels {
+    /// What clients ask for, in SQL.
+    pub(super) asked: String,
+    pub(super) must_keep: Isolation,
+}
+
+impl Levels {
+    fn of(deployment: &Deployment, protocol: Protocol) -> Option<Self> {
+        let asked = deployment.setting(ISOLATION);
+        let promised = match asked {
+            "repeatable-read" if protocol == Protocol::Postgres => Isolation::Snapshot,
+            // InnoDB's writes ignore the snapshot, and later reads see what they were based on.
+            "repeatable-read" => Isolation::ReadCommitted,
+            _ => Isolation::named(asked)?,
+        };
+        let must_keep = Isolation::named(deployment.setting(MUST_KEEP)).unwrap_or(promised);
+        Some(Self { asked: asked.replace('-', " "), must_keep })
+    }
+}
+
 /// The database clients' login.
 #[derive(Clone, Debug)]
 pub(super) struct Login {
@@ -293,7 +392,7 @@ impl Settings {
     /// The settings for the store at `url`, such as `postgres://user:password@db:5432/shop`.
     fn beside(&self, deployment: &Deployment, url: &str) -> Option<Self> {
         let (scheme, rest) = url.split_once("://")?;
-        let protocol = Protocol::of(scheme)?;
+        let protocol = Protocol::of(scheme).filter(|protocol| !protocol.is_broker())?;
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
         let (host, database) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         let database = database.trim_start_matches('/');
@@ -383,6 +482,9 @@ impl Settings {
                 token: text("workload.http-token"),
             },
             login,
+            bucket: text(BUCKET),
+            queue: Queue::of(deployment),
+            levels: Levels::of(deployment, protocol),
         }
     }
 

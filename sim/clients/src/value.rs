@@ -16,6 +16,13 @@ pub(super) fn of(id: Id, bytes: usize) -> String {
     name + &padding
 }
 
+/// The operation whose complete value is `text`.
+pub(super) fn id(text: &str, bytes: usize) -> Option<Id> {
+    let number = |digits: &str| u32::try_from(u64::from_str_radix(digits, 16).ok()?.checked_sub(1)?).ok();
+    let id = Id::new(number(text.get(..12)?)?, number(text.get(12..NAME_BYTES)?)?);
+    (of(id, bytes) == text).then_some(id)
+}
+
 /// The name of the value `text` in histories, if it is complete.
 pub(super) fn digest(text: &str, bytes: usize) -> Digest {
     let name = text.split_at_checked(NAME_BYTES);
@@ -80,6 +87,7 @@ mod tests {
             let (one, other) = (of(Id::new(0, 4), bytes), of(Id::new(0, 5), bytes));
             assert_eq!(one.len(), bytes);
             assert_eq!(digest(&one, bytes).to_string(), "00000000000100000000000000000005");
+            assert_eq!((id(&one, bytes), id(&one, bytes + 1)), (Some(Id::new(0, 4)), None));
             assert_ne!(digest(&one, bytes), digest(&other, bytes));
             assert_eq!(find(&format!(r#"{{"key":"k1","value":"{one}"}}"#), bytes), Some(one));
         }

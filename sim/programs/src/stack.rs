@@ -17,6 +17,7 @@ use sim::plan::{NodePlan, Plan};
 use sim::stack::{
     CannotRun, Client, Deployment, FILE_SYSTEM, PROGRAMS, Prepared, Process, RUN, Role, Setting, Stack, Task,
 };
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -115,6 +116,10 @@ impl<S: Stack> Stack for Hosting<S> {
 
     fn cases(&self) -> &'static [sim::coverage::Case] {
         self.own.cases()
+    }
+
+    fn check_settings(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
+        self.own.check_settings(changed).and_then(|()| clients::check_settings(changed))
     }
 
     fn check(&self, deployment: &Deployment) -> Result<(), CannotRun> {

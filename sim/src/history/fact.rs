@@ -5,6 +5,7 @@
 
 use super::effects::{Limit, Manner};
 use super::fields::{Down, Show, Stage};
+use super::transactions::{Isolation, ListStep};
 use super::wire::{Malformed, Wire};
 use super::{Digest, FailureKind, Id, NodeIndex, Then};
 
@@ -473,6 +474,59 @@ facts! {
         key: String,
         /// The values.
         values: Vec<Digest>
+    }
+
+    /// A producer sends a message to a broker. After a repetition the queue may have it twice.
+    Publish = 170 "publish" {
+        /// The message.
+        id: Id,
+        /// The queue or stream.
+        queue: String
+    }
+    /// A producer received the broker's confirmation of a message.
+    Confirm = 171 "confirm" {
+        /// The message.
+        id: Id
+    }
+    /// A consumer received a message from a broker.
+    Consume = 172 "consume" {
+        /// The message.
+        id: Id,
+        /// The queue or stream.
+        queue: String,
+        /// Whether the broker says that it may have delivered it before.
+        redelivered: bool,
+        /// Whether the consumer does its work. If not, the broker must deliver it again.
+        handled: bool
+    }
+    /// The final drain: a consumer found that a queue has no message left, and none that waits for its redelivery.
+    Empty = 173 "empty" {
+        /// The queue or stream.
+        queue: String
+    }
+
+    /// A client begins a transaction. A retry is another transaction, with other elements.
+    Transact = 174 "transact" {
+        /// The request.
+        id: Id,
+        /// The level that the database must keep.
+        level: Isolation,
+        /// What it is going to do.
+        steps: Vec<ListStep>
+    }
+    /// A client received the confirmation that the request's latest transaction is committed.
+    Commit = 175 "commit" {
+        /// The request.
+        id: Id,
+        /// Its steps, with what the reads found.
+        steps: Vec<ListStep>
+    }
+    /// A client knows that the request's latest transaction isn't committed, and never will be.
+    Abort = 176 "abort" {
+        /// The request.
+        id: Id,
+        /// Whether the cause is an error, and not a conflict or the client's own rollback.
+        failed: bool
     }
 
     /// A node starts to act as the holder of a lock.

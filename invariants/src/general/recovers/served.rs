@@ -107,6 +107,8 @@ impl Served {
             Fact::Acknowledge { id }
             | Fact::Receive { id, .. }
             | Fact::Written { id }
+            | Fact::Confirm { id }
+            | Fact::Commit { id, .. }
             | Fact::Sum { id, .. }
             | Fact::Found { id, .. } => seen.succeeded = seen.succeeded || self.requests.is_open(*id),
             Fact::FaultStart { fault, .. } => {

@@ -69,6 +69,8 @@ pub enum ReportFormat {
     Junit,
     /// The run's JSON line, with its ledger and latencies.
     Json,
+    /// Its transactions as a history for Elle, in EDN.
+    Elle,
     /// GitHub annotations on stdout, and a summary in GITHUB_STEP_SUMMARY.
     Github,
     /// What was accepted, done, received, counted and billed by customer, and what is missing.

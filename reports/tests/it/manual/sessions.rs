@@ -16,6 +16,7 @@ const LONG: [&str; 5] = ["fuzz", "shrink", "explain", "review", "survive"];
 /// Words in a command or a scenario, and the programs that it needs then.
 const NEEDS: &[(&str, &[&str])] = &[
     ("redis", &["redis-server"]),
+    ("levels.toml", &["psql"]),
     ("notes.py", &["python3"]),
     ("clients/libraries", &["python3"]),
     ("curl ", &["curl"]),

@@ -1,0 +1,104 @@
+//! Delivery by a broker, as its producers and consumers see it: at least once.
+
+use crate::names::{Names, Stamp};
+use crate::verdict::Violations;
+use sim::duration_text::readable;
+use sim::history::{Event, Fact, Id};
+use sim::text::counted;
+use std::collections::BTreeMap;
+
+/// A message is lost if it was confirmed before the final drain of its queue, and no consumer ever handled it.
+#[derive(Default)]
+pub(super) struct Messages {
+    all: BTreeMap<Id, Message>,
+    /// When each queue was last found empty.
+    empty_ns: BTreeMap<String, u64>,
+}
+
+struct Message {
+    queue: String,
+    confirmed: Option<Stamp>,
+    /// The last delivery that its consumer dropped.
+    dropped: Option<Event>,
+    handled: u32,
+}
+
+impl Messages {
+    pub(super) fn observe(&mut self, event: &Event, names: &Names, violations: &mut Violations) {
+        match &event.fact {
+            Fact::Publish { id, queue } => {
+                let new = || Message { queue: queue.clone(), confirmed: None, dropped: None, handled: 0 };
+                self.all.entry(*id).or_insert_with(new);
+            }
+            Fact::Confirm { id } => {
+                if let Some(message) = self.all.get_mut(id) {
+                    message.confirmed.get_or_insert(Stamp::of(event));
+                }
+            }
+            Fact::Consume { id, queue, handled, .. } => {
+                match self.all.get_mut(id).filter(|message| message.queue == *queue) {
+                    Some(message) if *handled => message.handled += 1,
+                    Some(message) => message.dropped = Some(event.clone()),
+                    None => {
+                        let text = format!("`{queue}` delivered a message that nobody published to it");
+                        violations.add(event.at_ns, "message invented", Some(*id), text, names.line(event));
+                    }
+                }
+            }
+            Fact::Empty { queue } => drop(self.empty_ns.insert(queue.clone(), event.at_ns)),
+            Fact::End { .. } => self.report_lost(event.at_ns, names, violations),
+            _ => {}
+        }
+    }
+
+    /// The confirmed messages that nobody has handled, and when their queue was empty afterwards.
+    fn missing(&self) -> impl Iterator<Item = (Id, &Message, Stamp, Option<u64>)> {
+        self.all.iter().filter(|(_, message)| message.handled == 0).filter_map(|(id, message)| {
+            let confirmed = message.confirmed?;
+            let empty_ns = self.empty_ns.get(&message.queue).copied();
+            Some((*id, message, confirmed, empty_ns.filter(|empty_ns| *empty_ns > confirmed.at_ns)))
+        })
+    }
+
+    fn report_lost(&self, at_ns: u64, names: &Names, violations: &mut Violations) {
+        let mut lost: Vec<_> = self.missing().collect();
+        lost.sort_by_key(|(_, _, confirmed, _)| confirmed.at_ns);
+        for (id, message, confirmed, empty_ns) in lost {
+            let Some(empty_ns) = empty_ns else { continue };
+            let (shape, what) = match &message.dropped {
+                None => ("message lost", "was never delivered"),
+                Some(_) => ("message not redelivered", "its consumer failed, and it wasn't delivered again"),
+            };
+            let (sent, empty, queue) = (readable(confirmed.at_ns), readable(empty_ns), &message.queue);
+            let text =
+                format!("message {id} was confirmed at {sent}, but {what}: `{queue}` was empty at {empty}");
+            let confirmation = confirmed.event(Fact::Confirm { id });
+            let lines = [&confirmation].into_iter().chain(&message.dropped).map(|event| names.line(event));
+            violations.add_all(at_ns, shape, Some(id), text, lines.collect());
+        }
+    }
+
+    pub(super) fn confirmed(&self) -> u64 {
+        self.all.values().filter(|message| message.confirmed.is_some()).count() as u64
+    }
+
+    /// Why it is unknown whether messages are lost.
+    pub(super) fn unknown(&self) -> Option<String> {
+        let open = self.missing().filter(|(.., empty_ns)| empty_ns.is_none()).count();
+        (open > 0).then(|| {
+            format!("the run ended before the final drain, with {} left", counted(open, "confirmed message"))
+        })
+    }
+
+    /// How the messages arrived, if there are any.
+    pub(super) fn remark(&self) -> Option<String> {
+        let count = |is: fn(&Message) -> bool| self.all.values().filter(|message| is(message)).count();
+        let handled = count(|message| message.handled > 0);
+        let again = count(|message| message.handled > 0 && message.dropped.is_some());
+        let twice = count(|message| message.handled > 1);
+        (handled > 0).then(|| {
+            let all = counted(handled, "message");
+            format!("consumers handled {all}: {again} after a consumer failed, {twice} more than once")
+        })
+    }
+}

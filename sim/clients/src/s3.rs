@@ -1,0 +1,113 @@
+//! Objects of S3 by their path, with signatures of version 4:
+//! <https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html>.
+
+use super::passwords::{hex, hmac};
+use super::settings::{Endpoint, Login, Settings};
+use super::{About, Speak, Trouble, Why, http};
+use sha2::{Digest, Sha256};
+
+pub(super) const ABOUT: About = About { name: "s3", port: 9000, has_one_writer: false, is_one_store: true };
+
+/// The default region, which other servers than Amazon's accept too.
+const SCOPE: &str = "us-east-1/s3/aws4_request";
+
+#[derive(Debug)]
+pub(super) struct Connection {
+    http: http::Connection,
+    host: String,
+    bucket: String,
+    login: Login,
+}
+
+/// The body of an answer, or the error's status and its code, such as `NoSuchKey`.
+type Answer = Result<String, (u32, String)>;
+
+impl Speak for Connection {
+    async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
+        Ok(Self {
+            http: http::Connection::open(settings, endpoint).await?,
+            host: format!("{}:{}", endpoint.node, endpoint.port),
+            bucket: settings.bucket.clone(),
+            login: settings.login.clone(),
+        })
+    }
+
+    async fn get(&mut self, key: &str, _: bool) -> Result<Option<String>, Trouble> {
+        match self.ask("GET", &format!("/{key}"), "").await? {
+            Err((404, _)) => Ok(None),
+            answer => answer.map(Some).map_err(trouble),
+        }
+    }
+
+    async fn set(&mut self, key: &str, value: &str) -> Result<(), Trouble> {
+        let mut answer = self.ask("PUT", &format!("/{key}"), value).await?;
+        if matches!(answer, Err((404, _))) {
+            match self.ask("PUT", "", "").await? {
+                // Another client may have made the bucket meanwhile.
+                Ok(_) | Err((409, _)) => answer = self.ask("PUT", &format!("/{key}"), value).await?,
+                Err(error) => answer = Err(error),
+            }
+        }
+        answer.map(drop).map_err(trouble)
+    }
+
+    fn can_delete(&self) -> bool {
+        true
+    }
+
+    async fn delete(&mut self, key: &str) -> Result<(), Trouble> {
+        match self.ask("DELETE", &format!("/{key}"), "").await? {
+            Ok(_) | Err((404, _)) => Ok(()),
+            Err(error) => Err(trouble(error)),
+        }
+    }
+
+    fn is_idle(&mut self) -> bool {
+        self.http.is_idle()
+    }
+}
+
+impl Connection {
+    /// Sends a request for `path` in the bucket. Without a password it is anonymous.
+    async fn ask(&mut self, method: &str, path: &str, body: &str) -> Result<Answer, Trouble> {
+        let path = format!("/{}{path}", self.bucket);
+        if !self.login.password.is_empty() {
+            let seconds = i64::try_from(sim::time::wall_now().as_secs()).unwrap_or_default();
+            let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
+            let time = time.strftime("%Y%m%dT%H%M%SZ").to_string();
+            self.http.settings.headers = signed(&self.login, &time, [method, &self.host, &path, body]);
+        }
+        let answer = self.http.ask(&format!("{method} {path}"), body).await?;
+        if (200..300).contains(&answer.status) {
+            return Ok(Ok(answer.body));
+        }
+        let code = answer.body.split_once("<Code>").and_then(|(_, rest)| rest.split('<').next());
+        Ok(Err((answer.status, code.unwrap_or_default().to_owned())))
+    }
+}
+
+/// The headers that sign a request at `time`.
+fn signed(login: &Login, time: &str, [method, host, path, body]: [&str; 4]) -> Vec<String> {
+    let (content, names) = (hex(&Sha256::digest(body)), "host;x-amz-content-sha256;x-amz-date");
+    let headers = format!("host:{host}\nx-amz-content-sha256:{content}\nx-amz-date:{time}\n");
+    let request = hex(&Sha256::digest(format!("{method}\n{path}\n\n{headers}\n{names}\n{content}")));
+    let scope = format!("{}/{SCOPE}", time.split('T').next().unwrap_or_default());
+    let secret = format!("AWS4{}", login.password).into_bytes();
+    let key = scope.split('/').fold(secret, |key, part| hmac(&key, part.as_bytes()));
+    let signature = hex(&hmac(&key, format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{request}").as_bytes()));
+    let credential = format!("Credential={}/{scope}", login.user);
+    let proof =
+        format!("authorization: AWS4-HMAC-SHA256 {credential}, SignedHeaders={names}, Signature={signature}");
+    headers.lines().map(str::to_owned).chain([proof]).collect()
+}
+
+fn trouble((status, code): (u32, String)) -> Trouble {
+    let why = Why::status(status, &code);
+    match status {
+        // A clock may be set right again, and a bucket may still be on its way.
+        404 | 408 | 409 | 429 => Trouble::Unavailable(why),
+        _ if code == "RequestTimeTooSkewed" => Trouble::Unavailable(why),
+        300..=499 => Trouble::Refused { status, why },
+        _ => Trouble::Unknown(why),
+    }
+}
