@@ -118,8 +118,10 @@ fn wrong(scenario: &Scenario, variant: &Variant, stack: &Arc<dyn Stack>) -> Opti
 fn all_wrong(is_chosen: impl Fn(&str, &str) -> bool) -> (usize, Vec<String>) {
     let stack: Arc<dyn Stack> = Arc::new(Hosting::new(ImageStack, Vec::new()));
     let scenarios = library::all(stack.as_ref()).unwrap();
-    // Those of scale take minutes a run.
-    let scenarios = scenarios.iter().filter(|scenario| !scenario.name.starts_with("scale/"));
+    // Shrinking these takes too long: a run of scale takes minutes, and these servers start slowly.
+    let slow = ["scale/", "programs/mariadb-", "programs/minio-", "programs/rabbitmq-"];
+    let scenarios =
+        scenarios.iter().filter(|scenario| !slow.iter().any(|start| scenario.name.starts_with(start)));
     let variants =
         scenarios.flat_map(|scenario| scenario.variants.iter().map(move |variant| (scenario, variant)));
     let chosen: Vec<(&Scenario, &Variant)> = variants
