@@ -23,6 +23,8 @@ mod evidence_logs;
 mod evidence_shapes;
 mod failing_runs;
 mod forms;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod gallery;
 mod house;
 mod images;
 mod kept;
@@ -54,6 +56,8 @@ mod shipped;
 mod skip;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod survive;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod sweeps;
 mod templates;
 mod verdicts;
 mod watching;
