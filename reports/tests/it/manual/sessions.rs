@@ -20,6 +20,7 @@ const NEEDS: &[(&str, &[&str])] = &[
     ("kubernetes/", &["python3"]),
     ("nat.toml", &["python3"]),
     ("haproxy-checks", &["haproxy", "python3", "redis-server"]),
+    ("levels.toml", &["psql"]),
     ("notes.py", &["python3"]),
     ("clients/libraries", &["python3"]),
     ("curl ", &["curl"]),
