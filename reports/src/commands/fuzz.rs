@@ -51,10 +51,9 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     if let Some(url) = &arguments.publish {
         remote::fetch(url, &program.common.store)?;
     }
-    let name = batch.name(program.stack.as_ref());
-    if !arguments.sweep {
-        started.keep(&program.store(), &name);
-    }
+    // A sweep has no journal, and so no name.
+    let name = (!arguments.sweep).then(|| batch.name(program.stack.as_ref()));
+    name.iter().for_each(|name| started.keep(&program.store(), name));
     let stop = interrupt::flag("current runs will be finished")?;
     let lines = Lines {
         program,
@@ -73,9 +72,9 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let (mut summary, sweeps) = ended?;
     let failed_fast = lines.enough.is_some_and(|(_, failed)| failed.into_inner());
     summary.interrupted &= !failed_fast;
-    if failed_fast && !arguments.sweep {
+    if let Some(name) = name.as_ref().filter(|_| failed_fast) {
         // The next one tries the mended system from the beginning.
-        fuzz::close(&program.store(), &name);
+        fuzz::close(&program.store(), name);
     }
     let left = if arguments.sweep {
         sweeps.iter().map(Swept::untried).sum()
@@ -84,7 +83,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     };
     let how = Finish {
         stores: &[program.store()],
-        name: Some(&name),
+        name: name.as_deref(),
         junit: arguments.junit.as_deref(),
         started: &started,
         left,

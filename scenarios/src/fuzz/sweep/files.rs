@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// More names in one folder and with one extension are made up by the program.
 const NAMES_MAX: usize = 12;
+/// The least length of the random part of a temporary name.
+const RANDOM_LETTERS: usize = 6;
 
 /// The pattern of each file's kind, by path.
 pub(super) fn kinds(moments: &[Moment]) -> BTreeMap<&str, String> {
@@ -38,6 +40,14 @@ pub(super) fn is_state(path: &str) -> bool {
 
 /// `path` with `*` for each word that looks counted or random.
 fn pattern(path: &str) -> String {
+    // As `mkstemp` and its like name files.
+    if let Some((folder, name)) = path.rsplit_once('/')
+        && let Some((start @ ("" | "."), random)) = name.split_once("tmp")
+        && random.len() >= RANDOM_LETTERS
+        && random.chars().all(|letter| letter.is_alphanumeric() || letter == '_')
+    {
+        return format!("{}/{start}tmp*", pattern(folder));
+    }
     let is_part = |letter: char| letter.is_alphanumeric();
     let mut pattern = String::new();
     let mut rest = path;
@@ -45,7 +55,6 @@ fn pattern(path: &str) -> String {
         let (word, after) = rest.split_at(rest.find(|letter| !is_part(letter)).unwrap_or(rest.len()));
         let (signs, after) = after.split_at(after.find(is_part).unwrap_or(after.len()));
         let is_made_up = word.contains(|letter: char| letter.is_ascii_digit())
-            || word.len() > "tmp".len() && word.starts_with("tmp")
             || word.len() >= 4 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
         if is_made_up {
             // The parts of a date or a UUID are one word.
@@ -83,7 +92,8 @@ mod tests {
             ("/data/MANIFEST-000004", "/data/MANIFEST-*"),
             ("/data/tasks/data.mdb", "/data/tasks/data.mdb"),
             ("/i/0b5e1c1a-beef-4c6b-9f3e-1d2c3b4a5f60/lock", "/i/*/lock"),
-            ("/db/.tmpAbCdEf", "/db/.*"),
+            ("/db/.tmpAbCdEf", "/db/.tmp*"),
+            ("/tmp/tmp_z_k4xy", "/tmp/tmp*"),
             ("/db/index.tmp", "/db/index.tmp"),
             ("/a [b]/c*-1", "/a [[]b[]]/c[*]-*"),
             ("/é/7", "/é/*"),

@@ -6,7 +6,8 @@ use sim::fs::FileSystem;
 use sim::history::NodeIndex;
 use sim::plan::{NodePlan, Plan};
 use sim::stack::{FILE_SYSTEM, program_roles};
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct System {
     /// The plan without strikes, with its warm start.
@@ -18,8 +19,8 @@ pub(super) struct System {
 pub(super) struct Role {
     pub(super) name: String,
     pub(super) nodes: Vec<String>,
-    /// The kinds of files that it changes.
-    pub(super) files: BTreeSet<String>,
+    /// The kinds of files that it changes, those with the most calls first.
+    pub(super) files: Vec<String>,
     /// Time after which a changed name is durable, and unsynced data isn't yet.
     pub(super) commit_ns: u64,
 }
@@ -71,16 +72,24 @@ fn node_of(plan: &Plan, node: NodeIndex) -> Option<&NodePlan> {
 
 impl Role {
     fn of(name: &str, plan: &Plan, censuses: [&Census; 2]) -> Self {
-        let mut kinds = BTreeSet::new();
+        let mut calls: BTreeMap<String, u64> = BTreeMap::new();
         for Census { moments, .. } in censuses {
-            let all = files::kinds(moments);
+            let kinds = files::kinds(moments);
             let own = moments
                 .iter()
                 .filter(|moment| node_of(plan, moment.node).is_some_and(|node| node.role == name));
-            let paths: BTreeSet<&str> = own.filter_map(files::path).collect();
-            kinds
-                .extend(paths.into_iter().filter(|path| files::is_state(path)).map(|path| all[path].clone()));
+            for path in own.filter_map(files::path).filter(|path| files::is_state(path)) {
+                *calls.entry(kinds[path].clone()).or_default() += 1;
+            }
         }
+        let is_folder = |kind: &str| {
+            kind == "/"
+                || calls
+                    .keys()
+                    .any(|other| other.strip_prefix(kind).is_some_and(|rest| rest.starts_with('/')))
+        };
+        let mut kinds: Vec<String> = calls.keys().filter(|kind| !is_folder(kind)).cloned().collect();
+        kinds.sort_by_key(|kind| Reverse(calls[kind]));
         let usual = if program_roles(&plan.settings).any(|role| role == name) {
             FileSystem::Ext4
         } else {

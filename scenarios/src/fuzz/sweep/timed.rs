@@ -113,7 +113,9 @@ fn damage(system: &System, role: &Role) -> Vec<Strike> {
             let nodes = vec![role.nodes[turn % role.nodes.len()].clone()];
             let others = Inject::Crash(on(&without(&role.nodes, &nodes)));
             let damage = Inject::Damage(Damage { nodes, file: file.clone(), how, position: 0.5 });
-            let new = |rank| Strike::new(Family::Damage, rank, &role.name);
+            // A file that is seldom changed may be a temporary one, and gone by then.
+            let new =
+                |rank| Strike::new(Family::Damage, rank + u32::try_from(index).unwrap_or(0), &role.name);
             strikes.push(new(rank).at(at_ns, 2 * DOWN_NS, others).at(at_ns, DOWN_NS, damage.clone()));
             strikes.push(new(rank + 2).at(at_ns, DOWN_NS, damage));
         }
