@@ -20,6 +20,8 @@ mod keys;
 mod lessons;
 #[cfg(not(live))]
 mod liveness;
+#[cfg(not(live))]
+mod operator;
 pub mod packages;
 #[cfg(not(live))]
 mod rollout;

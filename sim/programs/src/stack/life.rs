@@ -56,8 +56,9 @@ pub(super) async fn run(program: Program, process: Process) {
         facts::record(text);
     });
     let at_work = (option("once") == "true").then(facts::AtWork::new);
+    let commands = crate::operator::attend();
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
-    drop(running);
+    drop((running, commands));
     if end == Ok(End::Exited(0)) && option(RESTART) == container::ON_FAILURE {
         node::set_restart(node::Restart::NEVER);
     }

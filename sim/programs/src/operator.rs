@@ -1,0 +1,44 @@
+//! Runs the commands of the fault `command` beside a node's program.
+
+use crate::End;
+use crate::command::{self, Target};
+use sim::history::Fact;
+use sim::plan::NodePlan;
+use sim::task::JoinSet;
+use sim::{node, time};
+use std::time::Duration;
+
+/// Runs the commands for the current node until the result is dropped. Without such a fault, it starts no task.
+pub(crate) fn attend() -> JoinSet<()> {
+    let mut attending = JoinSet::new();
+    if sim::fault::has_commands() {
+        attending.spawn(async {
+            let mut running = JoinSet::new();
+            loop {
+                let line = sim::fault::next_command().await;
+                running.spawn(run(line, node::plan()));
+            }
+        });
+    }
+    attending
+}
+
+async fn run(line: String, node: NodePlan) {
+    let end = match command::read(&line, &Target { node: &node.name, role: &node.role }, &[]) {
+        Ok(words) => linux::inside::execute_aloud(words).await.map_err(|refusal| refusal.to_string()),
+        Err(error) => Err(error.reason),
+    };
+    let how = match end {
+        Ok(End::Exited(0)) => return,
+        Ok(End::Exited(code)) => format!("exit code {code}"),
+        Ok(End::Signalled(signal)) => linux::signal_name(signal),
+        Err(why) => {
+            // If that is because the program has ended, this task ends meanwhile.
+            time::sleep(Duration::from_millis(1)).await;
+            return node::record(Fact::RunError {
+                reason: format!("the operator's command can't run: {why}"),
+            });
+        }
+    };
+    node::record(Fact::Note { text: format!("hogwash: error: the operator's command has failed ({how})") });
+}
