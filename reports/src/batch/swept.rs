@@ -17,7 +17,11 @@ pub(crate) fn lines(swept: &Swept) -> Vec<String> {
                 0 => "without a warm start".to_owned(),
                 warm_ns => format!("after a warm start at {}", readable(warm_ns)),
             };
-            format!("{} of {} {since}", counted(swept.moments, "moment"), swept.roles.join(", "))
+            let until = swept
+                .counted_until_ns
+                .map(|until_ns| format!("; there were too many to count after {}", readable(until_ns)));
+            let until = until.unwrap_or_default();
+            format!("{} of {} {since}{until}", counted(swept.moments, "moment"), swept.roles.join(", "))
         }
     };
     let width = swept.strikes.keys().map(|family| family.words().len()).max().unwrap_or(0);

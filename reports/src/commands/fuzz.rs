@@ -324,6 +324,10 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     }
     let is_idle =
         [&results.idle, &results.without_effect, &summary.untested].iter().any(|list| !list.is_empty());
+    let has_gaps = |swept: &Swept| {
+        swept.counted_until_ns.is_some() || swept.strikes.values().any(|count| count.missed > 0)
+    };
+    let is_idle = is_idle || how.sweeps.iter().any(has_gaps);
     let unwritten = written.is_err() || summarized.is_err();
     Ok(Finished { is_weak: is_idle || how.left > 0 || summary.timed_out || summary.undecided > 0, unwritten })
 }
@@ -515,6 +519,7 @@ const CAUSES_MOST: usize = 2;
 pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finished: &Finished) -> Exit {
     let blind = how.all_marks && !never_reached(program, summary).is_empty();
     let unreadable = !how.started.unreadable.is_empty();
+    let struck_nothing = !how.sweeps.is_empty() && summary.without_fault == summary.runs;
     if summary.interrupted {
         Exit::Interrupted
     } else if summary.not_deterministic > 0 {
@@ -530,7 +535,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         Exit::Violation
     } else if summary.lost > 0 || finished.unwritten {
         Exit::Usage
-    } else if summary.runs == 0 || summary.nothing_served > 0 {
+    } else if summary.runs == 0 || struck_nothing || summary.nothing_served > 0 {
         Exit::NothingRan
     } else {
         Exit::Success

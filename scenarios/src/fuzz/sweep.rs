@@ -56,6 +56,8 @@ pub struct Swept {
     pub warm_ns: u64,
     /// Number of calls and marks in the run without strikes.
     pub moments: u64,
+    /// Until when they were counted, if there were too many. Later ones aren't struck.
+    pub counted_until_ns: Option<u64>,
     /// The roles that it struck.
     pub roles: Vec<String>,
     /// The strikes of each family that has any.
@@ -67,13 +69,13 @@ pub struct Swept {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum State {
-    /// It was stopped before the calls were counted.
+    /// It was stopped before the calls were counted, or counting exceeded the budget of a run.
     NotCounted,
     /// The scenario fails without a strike, so none was tried.
     FailsAlone,
     /// It was stopped with strikes left, and perhaps with some that it doesn't know yet.
     Stopped,
-    /// It tried all strikes.
+    /// It tried all strikes at the moments that it had counted.
     Complete,
 }
 
@@ -158,6 +160,7 @@ impl Sweep<'_> {
             state: State::NotCounted,
             warm_ns: 0,
             moments: 0,
+            counted_until_ns: None,
             roles: Vec::new(),
             strikes: BTreeMap::new(),
         };
@@ -173,6 +176,10 @@ impl Sweep<'_> {
         if census.has_failed && (self.fails(&self.plan, runs)? || self.fails(&listening, runs)?) {
             return Ok(Swept { state: State::FailsAlone, ..swept });
         }
+        if start.is_cut_off || census.is_cut_off {
+            return Ok(swept);
+        }
+        swept.counted_until_ns = census.full_ns();
         let system = System::of(warm, &start, &census);
         swept.warm_ns = system.plan.disk.warm_ns;
         swept.moments = points::count(&system, &census);

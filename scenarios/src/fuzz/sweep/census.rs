@@ -6,7 +6,7 @@ use crate::error::ScenarioError;
 use crate::expectation::Judgement;
 use crate::fuzz::work::lock;
 use crate::sandbox::{self, Budget, Ending, Sandbox};
-use sim::coverage::Moment;
+use sim::coverage::{MOMENTS_MAX, Moment};
 use sim::fault::{After, Call, Cause, Fault, Inject, On, Sequence, WHERE_IT_HAPPENED};
 use sim::history::{Event, Fact, NodeIndex, Observer};
 use sim::plan::Plan;
@@ -28,6 +28,15 @@ pub(super) struct Census {
     /// Just after the first change was confirmed, or else the first read answered.
     pub(super) served_ns: Option<u64>,
     pub(super) has_failed: bool,
+    /// Whether the run exceeded its budget or hit a bug, and so has counted nothing.
+    pub(super) is_cut_off: bool,
+}
+
+impl Census {
+    /// The time of its last moment, if there were more than a run keeps.
+    pub(super) fn full_ns(&self) -> Option<u64> {
+        self.moments.get(MOMENTS_MAX - 1).map(|last| last.at_ns)
+    }
 }
 
 /// `plan` with a fault that counts from `from_ns` on.
@@ -92,7 +101,11 @@ impl Counter<'_> {
             &stop,
         )?;
         let Ending::Ended(report) = ending else {
-            return Ok((!(self.is_over)()).then(|| Census { has_failed: true, ..Census::default() }));
+            return Ok((!(self.is_over)()).then(|| Census {
+                has_failed: true,
+                is_cut_off: true,
+                ..Census::default()
+            }));
         };
         let Seen { askers, changed_ns, read_ns } = std::mem::take(&mut *lock(&seen));
         let serves_nobody = report.nothing_served.is_some() && report.broken().is_empty();
@@ -101,6 +114,7 @@ impl Counter<'_> {
             marks: report.coverage.marks.keys().map(|mark| (*mark).to_owned()).collect(),
             moments: report.coverage.moments,
             askers,
+            is_cut_off: false,
             served_ns: changed_ns.or(read_ns).map(|at_ns| (at_ns / MILLISECOND + 1) * MILLISECOND),
         }))
     }
