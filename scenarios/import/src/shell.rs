@@ -98,21 +98,30 @@ fn token_length(text: &str) -> usize {
     at
 }
 
-/// `command` with each `$(…)` and each command in backquotes replaced by its `output`; `None` if one has none.
-pub(super) fn substituted(command: &str, mut output: impl FnMut(&str) -> Option<String>) -> Option<String> {
-    let (mut result, mut rest, mut is_quoted) = (String::new(), command, false);
-    while let Some(letter) = rest.chars().next() {
-        is_quoted ^= letter == '"';
-        let is_plain = letter == '"' || is_quoted && letter == '\'';
-        let (token, after) = rest.split_at(if is_plain { 1 } else { token_length(rest) });
-        let inner = token.strip_prefix("$(").and_then(|inner| inner.strip_suffix(')'));
-        match inner.or_else(|| token.strip_prefix('`')?.strip_suffix('`')) {
-            Some(inner) => result.push_str(&output(inner)?),
-            None => result.push_str(token),
-        }
-        rest = after;
+/// The length of the word that `text` begins with.
+pub(super) fn word_length(text: &str) -> usize {
+    let mut at = 0;
+    while at < text.len() && !text[at..].starts_with([' ', '\t', '\n', ';', '&', '|', '(', ')', '<', '>']) {
+        at += token_length(&text[at..]);
     }
-    Some(result)
+    at
+}
+
+/// The words of a simple command that may name its program, as they are written: those with variables may come to nothing.
+pub(super) fn first_words(mut command: &str) -> Vec<&str> {
+    let is_name =
+        |text: &str| text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_+[]".contains(letter));
+    let mut words = Vec::new();
+    loop {
+        let (word, rest) = command.split_at(word_length(command));
+        if !words.is_empty() || !word.split_once('=').is_some_and(|(name, _)| is_name(name)) {
+            words.extend((!word.is_empty()).then_some(word));
+            if !word.contains('$') {
+                return words;
+            }
+        }
+        command = rest.trim_start();
+    }
 }
 
 #[cfg(test)]
@@ -129,8 +138,8 @@ mod tests {
     }
 
     #[test]
-    fn commands_are_substituted_but_not_within_single_quotes() {
-        let upper = |inner: &str| Some(inner.to_uppercase());
-        assert_eq!(substituted(r#"a `b` "it's $(c)" '$(d)'"#, upper).unwrap(), r#"a B "it's C" '$(d)'"#);
+    fn a_program_follows_its_assignments() {
+        assert_eq!(first_words(r#"A='b c' D=$(e f) $G /h i"#), ["$G", "/h"]);
+        assert!(["A=/b", "A=(/b c)", "((a=$b))"].iter().all(|command| first_words(command).is_empty()));
     }
 }

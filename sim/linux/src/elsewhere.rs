@@ -43,6 +43,9 @@ pub fn rehearse(
     run(program, names, me, say)
 }
 
+#[cfg(not(live))]
+pub use rehearse as run_until;
+
 pub(crate) fn supported() -> Result<(), Refusal> {
     Err(refusal())
 }
@@ -87,4 +90,54 @@ pub fn enter_image(_: &images::Image, _: &str, _: &mut Program) -> Result<(), Re
 #[cfg(not(live))]
 pub fn check_start(program: &Program) -> Result<(), Refusal> {
     check(&program.command)
+}
+
+/// No program runs here, so nothing is inside one.
+#[cfg(not(live))]
+pub mod inside {
+    use crate::{End, Refusal};
+    use std::collections::BTreeMap;
+
+    /// Refuses, as programs can't run here.
+    pub fn execute(_: Vec<String>) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
+        std::future::ready(Err(super::refusal()))
+    }
+
+    pub use execute as execute_aloud;
+
+    /// Does nothing.
+    pub fn replace_texts(_: &BTreeMap<String, String>) {}
+
+    /// Does nothing.
+    pub fn replace_disk() {}
+}
+
+/// No node has programs here.
+#[cfg(not(live))]
+pub(crate) mod inspect {
+    use super::{End, Refusal, refusal};
+    use crate::inspect::{Debuggee, Process};
+
+    /// None, as programs can't run here.
+    pub fn processes() -> Vec<Process> {
+        Vec::new()
+    }
+
+    /// Changes nothing, as only programs have a page cache on the host.
+    pub fn update(_: &str, _: &mut sim::inspect::Files) {}
+
+    /// The path as it is.
+    pub fn host_path(path: &str) -> std::path::PathBuf {
+        path.into()
+    }
+
+    /// Refuses, as programs can't run here.
+    pub fn execute(_: Vec<String>) -> impl Future<Output = Result<End, Refusal>> {
+        std::future::ready(Err(refusal()))
+    }
+
+    /// Refuses, as programs can't run here.
+    pub fn debuggee(_: i32) -> Result<Debuggee, Refusal> {
+        Err(refusal())
+    }
 }

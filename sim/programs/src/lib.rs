@@ -17,12 +17,16 @@ pub mod images;
 #[cfg(not(live))]
 mod keys;
 #[cfg(not(live))]
-mod lessons;
+mod kube;
 #[cfg(not(live))]
-mod liveness;
+mod lessons;
 #[cfg(not(live))]
 mod operator;
 pub mod packages;
+#[cfg(not(live))]
+mod probe;
+#[cfg(not(live))]
+mod readiness;
 #[cfg(not(live))]
 mod rollout;
 #[cfg(not(live))]
@@ -31,14 +35,15 @@ mod stack;
 mod starts;
 
 pub use clients;
+pub use cluster;
 #[cfg(not(live))]
 pub use command::words;
 #[cfg(not(live))]
 pub use effects;
-#[cfg(not(live))]
-pub use linux::FileSystem;
 pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supported, supports_images};
 #[cfg(not(live))]
-pub use liveness::LIVENESS;
+pub use linux::{FileSystem, inspect};
+#[cfg(not(live))]
+pub use probe::LIVENESS;
 #[cfg(not(live))]
 pub use stack::{Alone, Hosting};
