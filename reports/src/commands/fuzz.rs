@@ -51,10 +51,9 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     if let Some(url) = &arguments.publish {
         remote::fetch(url, &program.common.store)?;
     }
-    let name = batch.name(program.stack.as_ref());
-    if !arguments.sweep {
-        started.keep(&program.store(), &name);
-    }
+    // A sweep has no journal, and so no name.
+    let name = (!arguments.sweep).then(|| batch.name(program.stack.as_ref()));
+    name.iter().for_each(|name| started.keep(&program.store(), name));
     let stop = interrupt::flag("current runs will be finished")?;
     let lines = Lines {
         program,
@@ -73,9 +72,9 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let (mut summary, sweeps) = ended?;
     let failed_fast = lines.enough.is_some_and(|(_, failed)| failed.into_inner());
     summary.interrupted &= !failed_fast;
-    if failed_fast && !arguments.sweep {
+    if let Some(name) = name.as_ref().filter(|_| failed_fast) {
         // The next one tries the mended system from the beginning.
-        fuzz::close(&program.store(), &name);
+        fuzz::close(&program.store(), name);
     }
     let left = if arguments.sweep {
         sweeps.iter().map(Swept::untried).sum()
@@ -84,7 +83,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     };
     let how = Finish {
         stores: &[program.store()],
-        name: Some(&name),
+        name: name.as_deref(),
         junit: arguments.junit.as_deref(),
         started: &started,
         left,
@@ -325,6 +324,10 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     }
     let is_idle =
         [&results.idle, &results.without_effect, &summary.untested].iter().any(|list| !list.is_empty());
+    let has_gaps = |swept: &Swept| {
+        swept.counted_until_ns.is_some() || swept.strikes.values().any(|count| count.missed > 0)
+    };
+    let is_idle = is_idle || how.sweeps.iter().any(has_gaps);
     let unwritten = written.is_err() || summarized.is_err();
     Ok(Finished { is_weak: is_idle || how.left > 0 || summary.timed_out || summary.undecided > 0, unwritten })
 }
@@ -516,6 +519,7 @@ const CAUSES_MOST: usize = 2;
 pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finished: &Finished) -> Exit {
     let blind = how.all_marks && !never_reached(program, summary).is_empty();
     let unreadable = !how.started.unreadable.is_empty();
+    let struck_nothing = !how.sweeps.is_empty() && summary.without_fault == summary.runs;
     if summary.interrupted {
         Exit::Interrupted
     } else if summary.not_deterministic > 0 {
@@ -531,7 +535,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         Exit::Violation
     } else if summary.lost > 0 || finished.unwritten {
         Exit::Usage
-    } else if summary.runs == 0 || summary.nothing_served > 0 {
+    } else if summary.runs == 0 || struck_nothing || summary.nothing_served > 0 {
         Exit::NothingRan
     } else {
         Exit::Success
