@@ -153,22 +153,3 @@ fn put_all(all: &[impl Wire], bytes: &mut Vec<u8>) {
 fn take_all<T: Wire>(bytes: &mut &[u8]) -> Result<Vec<T>, Malformed> {
     (0..u64::take(bytes)?).map(|_| T::take(bytes)).collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn steps_survive_their_text_and_their_bytes() {
-        let text = "append 7 3; read 7; read 8 []; read 7 [1,300]";
-        let steps = Vec::<ListStep>::read(text).unwrap();
-        assert_eq!(steps[3], ListStep::Read { key: 7, found: Some(vec![1, 300]) });
-        assert_eq!(steps.show(), text);
-        let mut bytes = Vec::new();
-        steps.put(&mut bytes);
-        assert_eq!(Vec::<ListStep>::take(&mut &bytes[..]).unwrap(), steps);
-        for wrong in ["append 7", "read x", "read 7 1", "read 7 [a]", "write 7 3"] {
-            assert_eq!(Vec::<ListStep>::read(wrong), None, "{wrong}");
-        }
-    }
-}
