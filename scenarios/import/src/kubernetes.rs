@@ -8,6 +8,8 @@ mod network;
 mod placement;
 mod sources;
 mod stories;
+#[cfg(test)]
+mod tests;
 mod workload;
 
 pub(super) use fit::Cluster;

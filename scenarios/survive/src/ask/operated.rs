@@ -45,8 +45,9 @@ impl Work<'_> {
         });
         let workload = Setup::of(plan).and_then(|setup| setup.objects.workload_of(&concern.role).cloned());
         if let Some(workload) = workload.filter(|workload| !workload.has_claim) {
-            let is_loss =
-                |symptom: &&mut Symptom| matches!(symptom.cause, Cause::Lost { .. } | Cause::NotDurable { .. });
+            let is_loss = |symptom: &&mut Symptom| {
+                matches!(symptom.cause, Cause::Lost { .. } | Cause::NotDurable { .. })
+            };
             let why = format!("{} has no volume claim, so a new pod starts without its files", workload.role);
             symptoms.iter_mut().filter(is_loss).for_each(|symptom| symptom.evidence.insert(0, why.clone()));
         }

@@ -1,0 +1,155 @@
+#![expect(clippy::disallowed_methods, reason = "manifests are the machine's")]
+
+use crate::{Project, STORIES, Selection};
+use programs::cluster::{Check, Cure, Objects, Setup, Stage, Topology};
+use scenarios::scenario::Scenario;
+use sim::plan::Plan;
+use std::path::Path;
+
+const API: &str = "\
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: api}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: api}}
+  template:
+    metadata: {labels: {app: api}}
+    spec:
+      initContainers: [{name: wait, image: busybox, command: ['true']}]
+      containers:
+        - name: api
+          image: python
+          command: [python3, app.py, '--token=$(TOKEN)', '--bind=$(IP)']
+          ports: [{name: web, containerPort: 8080}]
+          livenessProbe: {httpGet: {path: /health, port: web}}
+          env:
+            - {name: TOKEN, valueFrom: {secretKeyRef: {name: api, key: token}}}
+            - {name: IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+        - {name: exporter, image: example/exporter}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: shop}
+spec: {selector: {app: api}, ports: [{port: 80, targetPort: web}]}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: api}
+data: {token: c2VjcmV0LTQ3MTEK}
+";
+
+fn plan(project: &Project, folder: &Path) -> (String, Plan) {
+    let (text, stack) = (project.scenario(folder), programs::Hosting::new(programs::Alone, Vec::new()));
+    let scenario = Scenario::parse(text.as_bytes(), &folder.join("made.toml").display().to_string(), &stack);
+    let scenario = scenario.unwrap_or_else(|error| panic!("{}\n{text}", error.render(false)));
+    (text, scenarios::planner::plan(&scenario, &stack, None, 0, &[]).unwrap())
+}
+
+/// The scenario, the plan and the notes for `manifest` with `patch`, or the error.
+fn imported(manifest: &str, patch: &str) -> Result<(String, Plan, String), String> {
+    let folder = tempfile::tempdir().unwrap();
+    let [file, other] = ["k8s.yaml", "patch.yaml"].map(|name| folder.path().join(name));
+    std::fs::write(&file, manifest).and_then(|()| std::fs::write(&other, patch)).unwrap();
+    let project = Project::read(&file, &Selection { files: vec![other], ..Selection::default() })
+        .map_err(|error| format!("{error:#}"))?;
+    let (text, plan) = plan(&project, folder.path());
+    Ok((text, plan, project.notes.join("\n")))
+}
+
+fn objects(manifest: &str, patch: &str) -> Objects {
+    Setup::of(&imported(manifest, patch).unwrap().1).unwrap().objects
+}
+
+#[test]
+fn containers_become_roles_and_selectors_are_resolved() {
+    let found = objects(API, "");
+    let containers = &found.workloads[0].containers;
+    assert_eq!(
+        Vec::from_iter(containers.iter().map(|one| (one.role.as_str(), one.stage))),
+        [("api-wait", Stage::Init), ("api", Stage::Main)]
+    );
+    assert!(matches!(containers[1].liveness.as_ref().unwrap().check, Check::Http { port: 8080, .. }));
+    assert_eq!(found.port_of("api"), Some(8080));
+    assert!(imported(API, "").unwrap().2.contains("api-exporter is left out"));
+    assert_eq!(objects(&format!("\u{feff}{}", API.trim_end().replace('\n', "\r\n")), ""), found);
+}
+
+#[test]
+fn a_secret_stays_in_its_manifest() {
+    let (text, plan, _) = imported(API, "").unwrap();
+    assert!(!text.contains("4711") && !scenarios::plan_file::write(&plan).contains("4711"), "{text}");
+    assert!(plan.revealed_settings()["api.run"].contains("secret-4711"));
+}
+
+#[test]
+fn a_broken_file_gets_its_line_and_the_cause() {
+    for (from, to, error) in [
+        (
+            "replicas: 3",
+            "replicas: many",
+            ":5: `spec.replicas` of the Deployment `api` must be a whole number",
+        ),
+        ("port: web}}", "port: www}}", ":16: `spec.template.spec.containers.0.livenessProbe.httpGet.port`"),
+        ("c2VjcmV0LTQ3MTEK", "'!'", ":30: `data.token` of the Secret `api` isn't Base64"),
+        (
+            "          image: python\n",
+            "",
+            ":12: `spec.template.spec.containers.0.image` of the Deployment `api` is missing",
+        ),
+        ("  replicas: 3", "\treplicas: 3", "k8s.yaml:5: "),
+    ] {
+        let found = imported(&API.replace(from, to), "").unwrap_err();
+        assert!(found.contains(error), "{found}");
+    }
+}
+
+#[test]
+fn operators_and_their_objects_are_named_and_left_out() {
+    let operator = "\
+{apiVersion: v1, kind: Pod, metadata: {name: operator}, spec: {serviceAccountName: boss, containers: [{name: a, image: python, command: [python3]}]}}
+---
+{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: boss}, subjects: [{kind: ServiceAccount, name: boss}]}
+---
+{apiVersion: db.example.com/v1, kind: Cluster, metadata: {name: db}}";
+    let (.., notes) = imported(API, operator).unwrap();
+    assert!(
+        notes.contains("operator is left out: it has rights at the API server")
+            && notes.contains("Cluster/db"),
+        "{notes}"
+    );
+}
+
+#[test]
+fn the_patch_of_a_cure_makes_the_change_that_was_tried() {
+    let by_zone = |role| Cure::Spread(role, Topology::Zone);
+    for cure in [
+        by_zone,
+        Cure::PreStop,
+        Cure::Readiness,
+        Cure::ShallowProbes,
+        Cure::Startup,
+        Cure::Budget,
+        Cure::Surge,
+    ] {
+        let (manifest, cure) = (API.replace("replicas: 3", "replicas: 4"), cure("api".to_owned()));
+        let mut tried = objects(&manifest, "");
+        let patch = cure.apply(&mut tried).unwrap();
+        assert_eq!(objects(&manifest, &patch), tried, "{patch}");
+    }
+}
+
+#[test]
+fn each_story_has_a_source_and_a_fix_that_changes_it() {
+    for story in STORIES {
+        let objects = |name: &str| {
+            Setup::of(
+                &plan(&Project::read(Path::new(name), &Selection::default()).unwrap(), Path::new(".")).1,
+            )
+            .unwrap()
+            .objects
+        };
+        assert_ne!(objects(story.name), objects(&format!("{}-fixed", story.name)));
+        assert!(story.why().contains("Source: "), "{}", story.name);
+    }
+}
