@@ -29,6 +29,24 @@ fn the_world_says_what_is_refused() {
 }
 
 #[test]
+fn a_missing_library_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let script = "echo 'int main(void) {}' >a.c && cc -shared a.c -o libgone.so && cc a.c -Wl,--no-as-needed -L. -lgone -o app";
+    assert!(
+        std::process::Command::new("sh")
+            .args(["-c", script])
+            .current_dir(&folder)
+            .status()
+            .unwrap()
+            .success()
+    );
+    let program =
+        hogwash_programs::Program { files: Some(folder.path().join("app")), ..World::program_of(&["/app"]) };
+    let run = World::new(1).program("a", program).run(1);
+    assert!(run.output("a")[0].contains("it needs the missing libgone.so"), "{:?}", run.lines);
+}
+
+#[test]
 fn a_call_that_nobody_knows_is_refused_by_its_name() {
     let script = "import ctypes, os\nprint(ctypes.CDLL(None, use_errno=True).syscall(333, 0, 0, 0, 0, 0), os.strerror(ctypes.get_errno()))";
     let run = World::new(1).python("a", script).run(1);

@@ -166,16 +166,24 @@ pub(crate) fn launch(
         bare::begin(process.pid.get(), BARE_FD).map_err(failed)?;
     }
     if !thread.await_turn() {
-        return Err(Refusal::new(format!(
-            "`{name}` ended on {} before its first step: a library that it needs may be missing (`ldd {}`)",
-            host.name(),
-            executable.real.display()
-        )));
+        let why = (!is_bare).then(|| loader_error(&mut command)).flatten();
+        let why = why.unwrap_or_else(|| "a library that it needs may be missing".to_owned());
+        return Err(Refusal::new(format!("`{name}` ended on {} before its first step: {why}", host.name())));
     }
     process.trap_random_numbers();
     super::used::note(process.pid.get(), &host.disk);
     thread.is_called(name).map_err(|error| failed(io::Error::from_raw_os_error(error.0)))?;
     Ok(thread)
+}
+
+/// The libraries that glibc's loader misses for `command`. With this variable it lists them, and doesn't run the program.
+fn loader_error(command: &mut Command) -> Option<String> {
+    let listed = command.env("LD_TRACE_LOADED_OBJECTS", "1").stdout(Stdio::piped()).output().ok()?.stdout;
+    let listed = String::from_utf8_lossy(&listed);
+    let missing: Vec<&str> =
+        listed.lines().filter_map(|line| line.trim().strip_suffix(" => not found")).collect();
+    (!missing.is_empty())
+        .then(|| format!("it needs the missing {}: install the package for that", missing.join(", ")))
 }
 
 /// The folder that `program` starts in, as it names it and as the kernel does.
