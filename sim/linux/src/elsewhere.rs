@@ -103,6 +103,8 @@ pub mod inside {
         std::future::ready(Err(super::refusal()))
     }
 
+    pub use execute as execute_aloud;
+
     /// Does nothing.
     pub fn replace_texts(_: &BTreeMap<String, String>) {}
 

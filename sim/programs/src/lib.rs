@@ -20,6 +20,8 @@ mod keys;
 mod kube;
 #[cfg(not(live))]
 mod lessons;
+#[cfg(not(live))]
+mod operator;
 pub mod packages;
 #[cfg(not(live))]
 mod probe;

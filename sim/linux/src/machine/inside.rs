@@ -18,11 +18,26 @@ const QUIETLY: [&str; 4] = ["sh", "-c", r#"exec "$@" >/dev/null 2>&1"#, "exec"];
 /// # Errors
 /// If no program runs, or the command can't start.
 pub fn execute(command: Vec<String>) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
+    execute_after(&QUIETLY, command)
+}
+
+/// Like [`execute`]; its output goes to the program's.
+///
+/// # Errors
+/// Those of [`execute`].
+pub fn execute_aloud(command: Vec<String>) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
+    execute_after(&[], command)
+}
+
+fn execute_after(
+    wrapper: &'static [&str],
+    command: Vec<String>,
+) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
     Here::new(async move {
         let ended = || Refusal::new("the program has ended");
         let (host, program) = inspect::running_host().zip(inspect::last_program()).ok_or_else(ended)?;
-        let quiet = QUIETLY.map(str::to_owned).into_iter().chain(command.iter().cloned()).collect();
-        let mut program = Program { command: quiet, ..program };
+        let wrapped = wrapper.iter().map(|word| (*word).to_owned()).chain(command.iter().cloned()).collect();
+        let mut program = Program { command: wrapped, ..program };
         // An image may have no shell.
         let executable = elf::find(&program, &host.disk).or_else(|_| {
             program.command = command;
