@@ -184,6 +184,9 @@ impl Damage {
                 }
             }
             Fact::FaultStart { fault, .. } => drop(self.faults.insert(*fault as usize)),
+            // Brokers and databases don't say what they hold, so any server may have the data.
+            Fact::Publish { .. } => self.suspect_servers(Keepers::Queue),
+            Fact::Transact { .. } => self.suspect_servers(Keepers::Store),
             fact => {
                 if let Some(keepers) = Keepers::of(fact)
                     && let Some(keeps) = self.keeps.get_mut(event.node.0 as usize)
@@ -192,6 +195,11 @@ impl Damage {
                 }
             }
         }
+    }
+
+    fn suspect_servers(&mut self, keepers: Keepers) {
+        let servers = self.keeps.iter_mut().zip(&self.plan.nodes).filter(|(_, node)| !node.is_client());
+        servers.for_each(|(keeps, _)| *keeps |= keepers.bit());
     }
 
     /// How the run exceeded `bound`, or `None`.

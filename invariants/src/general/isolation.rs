@@ -12,7 +12,7 @@ pub use transactions::{Ending, Transaction, Transactions};
 
 use crate::names::Names;
 use crate::verdict::Violations;
-use crate::{Invariant, Law, Outcome};
+use crate::{Bound, Invariant, Keepers, Law, Outcome};
 use anomaly::{Anomaly, Kind};
 use sim::history::{Event, Fact, Isolation};
 
@@ -21,7 +21,7 @@ pub const LAW: Law = Law {
     name: "isolation",
     sentence: "transactions keep their isolation level, and committed ones stay",
     needs: "a committed transaction that reads a list while another appends to it",
-    survives: &[],
+    survives: &[Bound::MinorityOfDisks(Keepers::Store)],
     make: |plan| {
         Box::new(Judge {
             names: Names::of(plan),

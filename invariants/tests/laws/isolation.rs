@@ -4,7 +4,7 @@ use super::{NODES, plan};
 use invariants::isolation::{Ending, LAW, Transaction, Transactions};
 use invariants::{Verdict, check};
 use serde_json::{Value, json};
-use sim::history::{Event, Fact, Id, Isolation, ListStep, NodeIndex, from_text};
+use sim::history::{Event, Fact, Id, Isolation, ListStep, NodeIndex, Wire, from_text, to_text};
 use sim::rng::Stream;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -244,4 +244,20 @@ fn a_law_that_holds_names_the_strongest_level_and_the_cycle_that_breaks_the_next
         "the history keeps snapshot-isolation, but not serializable. Write skew (G2-item): \
          0.0 read list 1 before 1.0 appended 1; 1.0 read list 2 before 0.0 appended 1"
     );
+}
+
+#[test]
+fn steps_survive_their_text_and_their_bytes() {
+    let line = |steps: &str| format!("1s client-1 commit id=0.1 steps=\"{steps}\"");
+    let text = line("append 7 3; read 7; read 8 []; read 7 [1,300]");
+    let event = from_text(&text, &NODES).unwrap().remove(0);
+    assert_eq!(to_text(&event, |_| "client-1".to_owned()), text);
+    let Fact::Commit { steps, .. } = event.fact else { panic!("{event:?}") };
+    assert_eq!(steps[3], ListStep::Read { key: 7, found: Some(vec![1, 300]) });
+    let mut bytes = Vec::new();
+    steps.put(&mut bytes);
+    assert_eq!(Vec::<ListStep>::take(&mut &bytes[..]).unwrap(), steps);
+    for wrong in ["append 7", "read x", "read 7 1", "read 7 [a]", "write 7 3"] {
+        assert!(from_text(&line(wrong), &NODES).is_err(), "{wrong}");
+    }
 }

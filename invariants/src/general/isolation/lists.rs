@@ -87,11 +87,12 @@ impl<'a> Lists<'a> {
     /// A case of each kind of anomaly, the worst first.
     pub(super) fn anomalies(&self) -> Vec<Anomaly> {
         let (mut found, mut graph) = (Found::default(), Graph::new(self.all.len()));
+        let first_read_ns = self.first_read_ns();
         for (key, list) in &self.lists {
             let list = Judged { all: self.all, key: *key, list };
             list.list.reads.iter().for_each(|read| list.check_read(read, &mut found));
             if let Some(order) = list.order(&mut found) {
-                list.check_commits(&order, &mut found);
+                list.check_commits(&order, &first_read_ns, &mut found);
                 list.link(&order, &mut graph, &mut found);
             }
         }
@@ -107,6 +108,19 @@ impl<'a> Lists<'a> {
         ];
         cycles.into_iter().flatten().for_each(|cycle| found.add(Anomaly::of_cycle(cycle)));
         found.0.into_values().collect()
+    }
+
+    /// For each transaction: by when any of its appends was read.
+    fn first_read_ns(&self) -> Vec<Option<u64>> {
+        let mut first_ns: Vec<Option<u64>> = vec![None; self.all.len()];
+        for list in self.lists.values() {
+            for read in &list.reads {
+                for (by, _) in read.found.iter().filter_map(|element| list.appends.get(element)) {
+                    first_ns[*by] = first_ns[*by].into_iter().chain(self.all[read.by].committed_ns()).min();
+                }
+            }
+        }
+        first_ns
     }
 
     /// Once a transaction has seen an append of another, its later reads must have all of them.
@@ -250,15 +264,23 @@ impl Judged<'_> {
             .collect()
     }
 
-    /// A read may be stale. But a list that has a later append and lacks an earlier one has lost it.
-    fn check_commits(&self, order: &[u64], found: &mut Found) {
+    /// A read may be stale. But a list that has a later append and lacks an earlier one has lost it. A transaction without an
+    /// outcome is committed once any of its appends is read.
+    fn check_commits(&self, order: &[u64], first_read_ns: &[Option<u64>], found: &mut Found) {
         let Some(latest) = order.iter().filter_map(|element| self.writer(*element)).max() else { return };
-        for (element, by) in self.unseen(order) {
-            if self.all[by].committed_ns() < Some(self.all[latest].begun_ns) {
-                let (id, later, key) = (self.all[by].id, self.all[latest].id, self.key);
-                let text =
-                    format!("{id} appended {element} to list {key}, which lacks it after the later {later}");
-                found.add(Anomaly::new(Kind::LostCommit, vec![by, latest], text));
+        let seen: BTreeSet<_> = order.iter().collect();
+        for (element, (by, _)) in self.list.appends.iter().filter(|(element, _)| !seen.contains(element)) {
+            let (kind, known_ns, was) = match self.all[*by].ending {
+                Ending::Committed(at_ns) => (Kind::LostCommit, Some(at_ns), ""),
+                Ending::Unknown => (Kind::Torn, first_read_ns[*by], " was read, and"),
+                Ending::Aborted(_) => continue,
+            };
+            if known_ns.is_some_and(|known_ns| known_ns < self.all[latest].begun_ns) {
+                let (id, later, key) = (self.all[*by].id, self.all[latest].id, self.key);
+                let text = format!(
+                    "{id}{was} appended {element} to list {key}, which lacks it after the later {later}"
+                );
+                found.add(Anomaly::new(kind, vec![*by, latest], text));
             }
         }
     }
