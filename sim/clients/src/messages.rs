@@ -94,8 +94,6 @@ pub(super) async fn drain(caller: &Caller, settings: &Settings, id: Id) -> bool 
                     return true;
                 }
                 empty_for += PAUSE;
-                // The targets may be brokers that each have their own queue.
-                consumer.try_next_target();
             }
             Err(trouble) if noted.as_ref() != Some(&trouble) => {
                 record(Fact::Note { text: format!("the consumer still fails: {}", trouble.why()) });
@@ -122,10 +120,6 @@ enum Taken {
 impl<'a> Consumer<'a> {
     fn new(settings: &'a Settings) -> Self {
         Self { settings, pool: Pool::new(settings, 0) }
-    }
-
-    fn try_next_target(&self) {
-        self.pool.avoid(self.pool.writer(), self.settings.targets.len());
     }
 
     /// Takes one message. If it `fails`, it drops one that is delivered for the first time.
@@ -156,6 +150,6 @@ impl<'a> Consumer<'a> {
             Ok(Taken::Handled)
         });
         let late = |_| Trouble::Unknown(Why::timeout(format!("no answer of {} in time", endpoint.node)));
-        taken.await.map_err(late).flatten().inspect_err(|_| self.try_next_target())
+        taken.await.map_err(late).flatten().inspect_err(|_| pool.avoid(pool.writer(), settings.targets.len()))
     }
 }

@@ -109,13 +109,7 @@ impl Script {
     }
 
     async fn attempt(&self, sql: &mut impl Sql, levels: &Levels, id: Id) -> Result<(), Trouble> {
-        if !SHARED.with_borrow(|shared| shared.has_table) {
-            // If two clients create it at the same time, one gets an error. The transaction shows whether it exists.
-            let create =
-                format!("create table if not exists {TABLE} (k bigint primary key, v text not null)");
-            let is_created = sql.run(&create).await.is_ok();
-            SHARED.with_borrow_mut(|shared| shared.has_table |= is_created);
-        }
+        let created = create_table(sql).await;
         let mut steps: Vec<ListStep> = self.steps.iter().map(Step::with_element).collect();
         record(Fact::Transact { id, level: levels.must_keep, steps: steps.clone() });
         let mut open = Open { id, may_commit: false, failed: true };
@@ -139,7 +133,7 @@ impl Script {
             }
             Err(Rejection::NoTable) => {
                 SHARED.with_borrow_mut(|shared| shared.has_table = false);
-                return Err(Trouble::unavailable(format!("the table `{TABLE}` can't be made")));
+                return created.and(Err(Trouble::unavailable(format!("the table `{TABLE}` is gone"))));
             }
             Err(Rejection::Other(trouble)) => return Err(trouble),
         }
@@ -168,6 +162,21 @@ impl Script {
         }
         Ok(())
     }
+}
+
+/// Makes the table, unless it is known to exist. If two clients do so at the same time, one gets an error, so an error only counts
+/// if the table is missing afterwards.
+async fn create_table(sql: &mut impl Sql) -> Result<(), Trouble> {
+    if SHARED.with_borrow(|shared| shared.has_table) {
+        return Ok(());
+    }
+    let create = format!("create table if not exists {TABLE} (k bigint primary key, v text not null)");
+    match sql.run(&create).await {
+        Ok(_) => SHARED.with_borrow_mut(|shared| shared.has_table = true),
+        Err(Rejection::Other(trouble)) => return Err(trouble),
+        Err(Rejection::Conflict | Rejection::NoTable) => {}
+    }
+    Ok(())
 }
 
 impl Step {
