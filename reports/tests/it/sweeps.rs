@@ -155,6 +155,25 @@ fn a_replica_that_trusts_a_damaged_file_is_found_and_a_single_node_is_spared() {
 }
 
 #[test]
+fn a_command_runs_beside_the_program_with_its_secret() {
+    let rest = r#"[secrets]
+        TOKEN = { password = true }
+        [[fault]]
+        at = '0.5s'
+        for = '1s'
+        inject.command = { role = 'db', run = "sh -c 'echo \"$1 got $2\"; printf %s \"$2\" >order' sh {node} {secret:TOKEN}" }"#;
+    let folder = Folder::new(
+        "serve 1; sleep 1; echo \"an order of $(size order) bytes\"; sleep 0.7; serve 2; sleep 9",
+        rest,
+    );
+    let (code, text) = folder.hogwash("run x.toml");
+    assert_eq!(code, 0, "{text}");
+    let (_, text) = folder.hogwash("events latest");
+    assert!(text.contains("db-1 got {secret:TOKEN}") && text.contains("an order of 16 bytes"), "{text}");
+    assert!(!text.contains("Zq81"), "{text}");
+}
+
+#[test]
 fn kinds_with_text_are_never_left_open() {
     for (inject, message) in [
         ("inject = ['damage']", "`damage` can't be left open"),
