@@ -61,6 +61,8 @@ mod sweeps;
 mod templates;
 mod verdicts;
 mod watching;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod workloads;
 
 /// For `shrink`, whose usual limit would end it earlier on a busy host.
 const NO_LIMIT: &str = "--time-limit=24h";
