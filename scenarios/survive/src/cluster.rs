@@ -68,8 +68,12 @@ pub fn cured(plan: &Plan, cures: &[Cure]) -> Option<(Plan, Vec<Cure>, String)> {
     let mut objects = Setup::of(plan)?.objects;
     let (fitting, patches): (Vec<Cure>, Vec<String>) =
         cures.iter().filter_map(|cure| Some((cure.clone(), cure.apply(&mut objects)?))).unzip();
-    // The rest of such a set only serves the second replica.
-    if cures.iter().any(|cure| matches!(cure, Cure::SecondReplica(_)) && !fitting.contains(cure)) {
+    // The rest of such a set only serves the second replica. That of a store would have other data.
+    let is_store =
+        |name: &str| crate::roles::all(plan).iter().any(|role| role.name == name && role.is_store());
+    let is_futile =
+        |cure: &Cure| matches!(cure, Cure::SecondReplica(role) if !fitting.contains(cure) || is_store(role));
+    if cures.iter().any(is_futile) {
         return None;
     }
     let mut plan = plan.clone();

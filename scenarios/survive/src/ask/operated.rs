@@ -43,8 +43,11 @@ impl Work<'_> {
         symptoms.retain(|other| {
             symptom.is_none() || matches!(other.cause, Cause::Lost { .. } | Cause::NotDurable { .. })
         });
+        let mut durable = safeguards::durable(&case, plan);
         let workload = Setup::of(plan).and_then(|setup| setup.objects.workload_of(&concern.role).cloned());
         if let Some(workload) = workload.filter(|workload| !workload.has_claim) {
+            // No flag saves what is on a disk that goes with its pod.
+            durable = safeguards::Safeguard::default();
             let is_loss = |symptom: &&mut Symptom| {
                 matches!(symptom.cause, Cause::Lost { .. } | Cause::NotDurable { .. })
             };
@@ -53,7 +56,6 @@ impl Work<'_> {
         }
         let mut candidates: Vec<(Plan, String, Option<String>)> = Vec::new();
         let mut base = plan.clone();
-        let durable = safeguards::durable(&case, plan);
         base.settings.extend(durable.settings.clone());
         if let Some(Symptom { cause: Cause::Cluster { risk, subject }, .. }) = &symptom {
             for (plan, cures, patch) in
