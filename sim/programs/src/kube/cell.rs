@@ -12,6 +12,8 @@ pub(super) struct Cell {
     pub(super) is_wanted: bool,
     /// When it is killed, once it has been told to stop.
     pub(super) deadline: Option<Duration>,
+    /// Whether its stop signal waits for other containers.
+    pub(super) is_held: bool,
     /// Whether its disk is that of an earlier pod.
     pub(super) is_stale: bool,
     /// How far the container is, and the number of the process that says so.

@@ -103,7 +103,7 @@ async fn supervise(
         }
         linux::run_until(program, names, node.0 as usize, say, async { drop(signalled.await) }).await
     });
-    let start = start_time(process);
+    let (start, launched) = (start_time(process), Instant::now());
     let interrupted = first(
         async { Event::Deleted(until(node, |cell| cell.deadline).await) },
         first(async { Event::Unhealthy(watch(&launch.container, node, start).await) }, async {
@@ -126,16 +126,28 @@ async fn supervise(
     };
     let stop = async {
         let begun = Instant::now();
-        if let Some(hook) = &launch.container.pre_stop {
+        if let Some(hook) = launch.container.pre_stop.as_ref().filter(|_| !grace.is_zero()) {
             // A hook that fails doesn't keep the container.
             drop(time::timeout(grace, probe::perform(hook, grace)).await);
         }
+        let turn = until(node, |cell| (!cell.is_held).then_some(()));
+        let _ = time::timeout(grace.saturating_sub(begun.elapsed()), turn).await;
         let (left, _) = (grace.saturating_sub(begun.elapsed()).max(GRACE_LEAST), signal.send(()));
         time::sleep(left).await;
         node::record(Fact::Overstay { grace_ns: u64::try_from(left.as_nanos()).unwrap_or(u64::MAX) });
         None
     };
-    first(async { Some(running.await) }, stop).await
+    // Only this probe goes on while a container stops.
+    let readiness = async {
+        if let Some(probe) = launch.container.readiness.as_ref().map(Probe::from)
+            && with_cell(node, |cell| cell.phase(node)) == Phase::Ready
+        {
+            probe.until_failed(&mut probe.first(probe::READINESS, launched)).await;
+            set_phase(node, Phase::Started);
+        }
+        pending().await
+    };
+    first(async { Some(running.await) }, first(stop, readiness)).await
 }
 
 /// The time that the scenario gives each start of the node's program.
@@ -176,7 +188,6 @@ async fn watch(container: &Container, node: NodeIndex, start: Duration) -> Strin
     let liveness = async {
         let Some(probe) = container.liveness.as_ref().map(Probe::from) else { return pending().await };
         let why = probe.until_failed(&mut probe.first(LIVENESS, begun)).await;
-        set_phase(node, Phase::Started);
         format!("its liveness probe {why}")
     };
     first(readiness, liveness).await

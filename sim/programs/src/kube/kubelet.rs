@@ -155,7 +155,8 @@ impl State {
         true
     }
 
-    /// Stops a pod's containers: the sidecars after all others, the last one first. Returns whether none runs.
+    /// Stops a pod's containers. All hooks begin at once; sidecars get their signal after all others, the last one first.
+    /// Returns whether none runs.
     fn stop(&mut self, sandbox: &Sandbox, stages: &[Stage], deadline: Duration) -> bool {
         let running = |is_sidecar: bool| {
             let all = sandbox
@@ -170,7 +171,8 @@ impl State {
         for node in &sandbox.nodes {
             let cell = self.cells.entry(*node).or_default();
             cell.is_wanted = false;
-            if next.contains(node) {
+            cell.is_held = !next.contains(node);
+            if !cell.is_quiet(*node) {
                 cell.deadline = Some(deadline);
                 cell.wake();
             }
