@@ -315,9 +315,11 @@ impl<'a> Copies<'a> {
 fn is_expression(words: &[String], number: usize) -> bool {
     let is_flag = |word: &String| word == "-e" || word == "--expression";
     let is_first = || words[1..number].iter().all(|word| word.starts_with('-'));
-    let has_flag = words.iter().any(|word| is_flag(word) || word.starts_with("--expression="));
+    let is_attached =
+        |word: &String| word.starts_with("--expression=") || word.len() > 2 && word.starts_with("-e");
+    let has_flag = words.iter().any(|word| is_flag(word) || is_attached(word));
     ["sed", "grep"].contains(&words[0].as_str())
-        && if has_flag { is_flag(&words[number - 1]) } else { is_first() }
+        && if has_flag { is_flag(&words[number - 1]) || is_attached(&words[number]) } else { is_first() }
 }
 
 /// Refuses a `place` whose folder is outside the stage at `root`, because a link leads there.

@@ -85,6 +85,10 @@ fn token_length(text: &str) -> usize {
                 ends.push('"');
                 1
             }
+            '$' if rest.starts_with("${") => {
+                ends.push('}');
+                2
+            }
             '$' | '(' if rest.starts_with("$(") || letter == '(' && ends.last() == Some(&')') => {
                 ends.push(')');
                 1 + usize::from(letter == '$')

@@ -64,7 +64,7 @@ pub struct InspectArgs {
 #[derive(Clone, Debug, Args)]
 #[group(id = "action", multiple = false)]
 pub struct InspectAction {
-    /// List its threads and what each waits for, or the tasks of a Rust service [default]
+    /// List its threads and what each waits for, or the tasks of a Rust service (the default)
     #[arg(long)]
     pub threads: bool,
     /// List its files

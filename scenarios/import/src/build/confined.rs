@@ -43,7 +43,9 @@ pub(super) fn confined(script: &str) -> String {
                 let known = [(">>", ">>"), (">|", ">|"), ("<>", "<>"), (">", ">|"), ("<", "<")];
                 let (written, operator) =
                     known.into_iter().find(|(written, _)| rest.starts_with(written)).unwrap_or_default();
-                let target = rest[written.len()..].trim_start_matches([' ', '\t']);
+                // `>& /file` is `&> /file`.
+                let both = rest.strip_prefix(">&").filter(|to| to.trim_start().starts_with(['/', '~']));
+                let target = both.unwrap_or(&rest[written.len()..]).trim_start_matches([' ', '\t']);
                 let within = if ends.last() == Some(&'`') { target.split('`').next() } else { None };
                 let (word, after) = target.split_at(word_length(within.unwrap_or(target)));
                 if !word.is_empty() {
@@ -51,7 +53,7 @@ pub(super) fn confined(script: &str) -> String {
                     let place = format!("\"$(__file={word}; __do {kind} \"$__file\")\"");
                     let is_both = operator == ">|" && result.ends_with('&') && !result.ends_with("&&");
                     result.truncate(result.len() - usize::from(is_both));
-                    result.extend([operator, &place, if is_both { " 2>&1" } else { "" }]);
+                    result.extend([operator, &place, if is_both || both.is_some() { " 2>&1" } else { "" }]);
                     rest = after;
                     continue;
                 }

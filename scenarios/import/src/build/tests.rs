@@ -150,6 +150,7 @@ fn a_script_for_a_container_leaves_the_host_alone() {
         "f() { \"$@\"; }; f /bin/rm $F; sh -c '/bin/rm $F; echo >$F'",
         "echo a >$F; { echo b; } >>\"$F\"; a=\"$(echo c >>$F)\"",
         "cd $(dirname $F) && echo d >>kept; echo e >/link/kept",
+        "sed -i -e's/kept/gone/' $F; A=${A:-b c} /bin/rm $F; echo f >& /both",
         "test -f /absent && touch a",
     ];
     let runs: String = forms.iter().map(|form| format!("RUN touch a; {form}\n")).collect();
@@ -162,6 +163,7 @@ fn a_script_for_a_container_leaves_the_host_alone() {
         ["/read", "/conf", "/new"].map(|path| built.text(path)),
         [Some(String::new()), Some("a\n".to_owned()), None]
     );
+    assert_eq!(built.text("/both").unwrap(), "f\n");
     let kept = kept.display().to_string();
     assert_eq!(built.text(&kept).unwrap(), "a\nb\nc\nd\n");
     let skipped = ["rm $F", "rm -f $F", "/bin/rm $F"].map(|command| command.replace("$F", &kept));

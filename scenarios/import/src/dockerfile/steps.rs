@@ -99,8 +99,8 @@ pub(crate) fn is_chore(command: &str) -> bool {
 
 /// `words` as this machine runs them; `None` if it doesn't.
 pub(crate) fn repeated(mut words: Vec<String>) -> Option<Vec<String>> {
-    // A tool gets no input here.
-    if words.iter().any(|word| word == "/dev/stdin") {
+    // A tool gets no input here, and Playwright would call the host's `apt-get`.
+    if words.iter().any(|word| ["/dev/stdin", "--with-deps", "install-deps"].contains(&word.as_str())) {
         return None;
     }
     if name(words.first()?).starts_with("python") && words.get(1)? == "-m" {
