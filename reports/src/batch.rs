@@ -4,5 +4,4 @@ pub(crate) mod exercised;
 pub(crate) mod progress;
 pub(crate) mod remote;
 pub(crate) mod selection;
-pub(crate) mod swept;
 pub(crate) mod untried;

@@ -11,3 +11,4 @@ pub(crate) mod path;
 pub(crate) mod pcap;
 pub mod perfetto;
 mod spool;
+pub(crate) mod swept;

@@ -1,6 +1,6 @@
 //! What a sweep covered, in words.
 
-use crate::forms::batch::target;
+use super::batch::target;
 use scenarios::fuzz::sweep::{Count, State, Swept};
 use sim::duration_text::readable;
 use sim::text::{counted, harmless};
