@@ -35,7 +35,6 @@ fn fault(kind: &Kind) -> String {
             "battery" | "spread" => json!("0s"),
             "poll" | "lives" => json!("1s"),
             "file" => json!("/f"),
-            "run" => json!("truncate -s 9 /f"),
             "both-ways" => json!(true),
             _ => serde_json::from_str(field.example.split_once(" = ").unwrap().1).unwrap(),
         };
@@ -48,8 +47,10 @@ fn fault(kind: &Kind) -> String {
 fn every_kind_of_fault_changes_what_a_program_sees() {
     let world = World::new(4).memory(100 << 20).python("a", PROBE).python("b", ECHO);
     let calm = world.run(1);
+    // The stack runs commands, and this test has its own. The program's tests of sweeps have one.
     let same: Vec<&str> = KINDS
         .iter()
+        .filter(|kind| kind.word != "command")
         .filter(|kind| world.clone().fault("1.1s..3.5s", &fault(kind)).run(1).lines == calm.lines)
         .map(|kind| kind.word)
         .collect();
