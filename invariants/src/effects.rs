@@ -17,6 +17,9 @@ use sim::history::{Event, Fact};
 /// The amount of one row or call. Amounts are thousandths, since sums may be of decimals.
 pub const ONE: i64 = 1000;
 
+/// The place in a [trace](Fact::Trace) that says that the application has given up an acknowledged request. It must then have no effect.
+pub const FAILURE_RECORD: &str = "a record of its failure";
+
 /// The setting with the IDs of the faults that users aim at single requests, one a line.
 pub const AIMS: &str = "workload.aims";
 /// Its value for as many as fit, in the seed's order.

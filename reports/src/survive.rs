@@ -12,6 +12,7 @@ mod words;
 use sim::plan::Plan;
 use sim::text::{counted, quoted};
 use survive::answer::{Answer, Outcome};
+use survive::cluster::stand_ins;
 use survive::finding::{self, Finding};
 use survive::shards::About;
 use survive::start::Start;
@@ -43,6 +44,13 @@ struct Group<'a> {
     answers: Vec<&'a Answer>,
 }
 
+impl Group<'_> {
+    /// Whether its answers have only reasons, and no figures.
+    fn is_without_figures(&self) -> bool {
+        self.outcome.is_untested() && !self.answers.iter().any(|answer| answer.has_stand_ins)
+    }
+}
+
 impl<'a> Survey<'a> {
     pub(crate) fn of(
         plan: &'a Plan,
@@ -63,11 +71,12 @@ impl<'a> Survey<'a> {
 
     /// Failures that need more than one cause come first, then others, then what is survived. No group is empty.
     fn groups(&self) -> Vec<Group<'a>> {
-        let group = |(title, outcome, only_together): (_, Outcome, _)| {
+        let group = |(title, outcome, is_apart): (_, Outcome, _)| {
             let belongs = |answer: &&Answer| {
                 let is_alike =
                     answer.outcome == outcome || answer.outcome.is_untested() && outcome.is_untested();
-                is_alike && answer.only_together == only_together
+                is_alike
+                    && is_apart == (answer.only_together || answer.has_stand_ins && outcome.is_untested())
             };
             Group { title, outcome, answers: self.answers.iter().filter(belongs).collect() }
         };
@@ -76,9 +85,21 @@ impl<'a> Survey<'a> {
             ("not survived", Outcome::Failed, false),
             ("undecided", Outcome::Undecided, false),
             ("survived", Outcome::Survived, false),
+            ("passed with stand-ins", Outcome::NotTested, true),
             ("not tested", Outcome::NotTested, false),
         ];
         all.into_iter().map(group).filter(|group| !group.answers.is_empty()).collect()
+    }
+
+    /// What would test the questions of `group`.
+    fn advice(&self, group: &Group<'_>) -> Option<&'static str> {
+        let has_unused = group.answers.iter().any(|answer| answer.outcome == Outcome::NotTested);
+        (has_unused && group.is_without_figures() && !self.lacks_application()).then_some(words::TO_TEST)
+    }
+
+    /// Whether users reach only stand-ins.
+    pub(crate) fn lacks_application(&self) -> bool {
+        stand_ins::replace_application(self.plan, &self.start.usage)
     }
 
     /// Whether `answer` fails the survey: it isn't survived, and worse than in the baseline if there is one.
@@ -97,6 +118,16 @@ impl<'a> Survey<'a> {
             let so_far = if self.answers.len() < self.questions { " so far" } else { "" };
             lines.push(format!("nothing is worse than the baseline{so_far}"));
         }
+        let was_real = |answer: &&Answer| {
+            answer.has_stand_ins
+                && baseline::find(before, &answer.id, &answer.question).is_some_and(|one| !one.has_stand_ins)
+        };
+        let untested = self.answers.iter().filter(was_real).count();
+        lines.extend(
+            (untested > 0).then(|| {
+                format!("unlike in the baseline, stand-ins answer {}", counted(untested, "question"))
+            }),
+        );
         let better = self.answers.iter().filter(|answer| baseline::is_mended(before, answer));
         lines.extend(
             better.map(|answer| format!("survived now, unlike in the baseline: {}", answer.question)),
@@ -134,6 +165,7 @@ impl<'a> Survey<'a> {
     fn verdict(&self) -> String {
         let count = |is: fn(Outcome) -> bool| self.answers.iter().filter(|answer| is(answer.outcome)).count();
         match (self.findings().len(), count(Outcome::is_untested)) {
+            (0, _) if self.lacks_application() => "no finding, but the application wasn't tested".to_owned(),
             (0, 0) => "no finding".to_owned(),
             (0, untested) => format!("no finding, but {} not tested", counted(untested, "question")),
             (findings, _) => counted(findings, "finding"),

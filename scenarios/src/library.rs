@@ -148,6 +148,7 @@ built_in![
     "scale/region-edge",
     "steady/accounts",
     "steady/baseline",
+    "steady/everything",
     "swarm/accounts",
     "swarm/addresses",
     "swarm/ages",

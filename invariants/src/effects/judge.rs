@@ -1,9 +1,9 @@
 //! Compares what has changed in a round with what its requests must change.
 
 use super::orders::{Orders, Race};
-use super::{Breach, Damage, signed};
+use super::{Breach, Damage, FAILURE_RECORD, signed};
 use crate::tolerances::{STORM_PAUSE_NS, STORM_PAUSE_WHILE_WAITING_NS};
-use sim::history::{Fact, Id, Limit, Manner};
+use sim::history::{Fact, FailureKind, Id, Limit, Manner};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of tries of one call, without growing pauses, that makes a retry storm.
@@ -38,8 +38,12 @@ struct Round {
 struct Request {
     operation: String,
     is_acknowledged: bool,
+    /// Whether the application has stored it as failed since.
+    is_given_up: bool,
     /// The status of its refusal.
     refusal: Option<u32>,
+    /// Whether its last failure was a 409.
+    is_in_conflict: bool,
     /// Its last failure.
     failure: String,
     checks: Vec<Check>,
@@ -96,7 +100,22 @@ impl Judge {
     /// Whether the latest round has requests, and all were refused.
     pub fn is_refused(&self) -> bool {
         let mut requests = self.round.iter().flat_map(|round| round.requests.values()).peekable();
-        requests.peek().is_some() && requests.all(|request| request.refusal.is_some())
+        // A conflict is retried, and is a refusal only if nothing can have caused it.
+        let is_calm = self.round.as_ref().is_some_and(|round| round.strike.is_none());
+        let is_refused = |request: &Request| {
+            request.refusal.is_some() || (is_calm && request.is_in_conflict && !request.is_acknowledged)
+        };
+        requests.peek().is_some() && requests.all(is_refused)
+    }
+
+    /// Whether a fault may have hit the requests of the latest round.
+    pub fn is_struck(&self) -> bool {
+        self.round.as_ref().is_some_and(Round::is_struck)
+    }
+
+    /// Whether the application has given up an acknowledged request of the latest round.
+    pub fn has_given_up(&self) -> bool {
+        self.round.iter().flat_map(|round| round.requests.values()).any(|request| request.is_given_up)
     }
 
     /// The number of requests in the latest round that could have shown a violation.
@@ -104,9 +123,16 @@ impl Judge {
         let Some(round) = self.round.as_ref().filter(|round| !is_order(round.manner)) else {
             return 0;
         };
+        let is_compared = |request: &Request| {
+            let mut rules = self.rules.get(&request.operation).into_iter().flatten();
+            round.manner == Manner::AtOnce
+                && rules.any(|(effect, (limit, _))| *limit != Limit::Any && round.totals.contains_key(effect))
+        };
         let can_fail = |request: &&Request| {
             request.is_acknowledged
-                && (!request.checks.is_empty() || self.counted(round, &request.operation).next().is_some())
+                && (!request.checks.is_empty()
+                    || is_compared(request)
+                    || self.counted(round, &request.operation).next().is_some())
         };
         round.requests.values().filter(can_fail).count() as u64
     }
@@ -161,9 +187,22 @@ impl Judge {
             let mut checks: Vec<Check> =
                 counts.filter_map(|rule| Check::of_count(rule, round.total(rule.0))).collect();
             checks.extend(request.checks.iter().cloned());
-            let is_struck =
-                round.manner == Manner::Struck || (round.manner == Manner::Later && round.strike.is_some());
-            if is_alone && is_struck && request.is_wrongly_refused(&checks) {
+            if request.is_given_up {
+                let left = self
+                    .counted(round, &request.operation)
+                    .filter(|rule| is_alone && round.total(rule.0) != 0);
+                let line = |(effect, ..): (&String, Limit, i64)| {
+                    format!(
+                        "it is stored as failed, but not taken back: {effect}: {}",
+                        signed(round.total(effect))
+                    )
+                };
+                let evidence: Vec<String> = left.map(line).collect();
+                found.extend(
+                    (!evidence.is_empty())
+                        .then(|| round.breach(Damage::HalfDone, &request.operation, Some(*id), evidence)),
+                );
+            } else if is_alone && round.is_struck() && request.is_wrongly_refused(&checks) {
                 let evidence = vec![format!("it gets {}", request.failure), checks[0].evidence.clone()];
                 found.push(round.breach(Damage::RefusedButDone, &request.operation, Some(*id), evidence));
             } else if let Some(damage) = damage(request.is_acknowledged, &checks) {
@@ -252,7 +291,9 @@ impl Judge {
             let states =
                 || request.checks.iter().filter(|check| check.view.is_none()).map(|check| check.state);
             let (least, most) = match () {
-                () if request.is_acknowledged || states().any(|state| state == State::Done) => {
+                () if (request.is_acknowledged && !request.is_given_up)
+                    || states().any(|state| state == State::Done) =>
+                {
                     (*amount, *amount)
                 }
                 () if states().next().is_some() => (0, 0),
@@ -367,13 +408,24 @@ impl Check {
 }
 
 impl Round {
+    fn is_struck(&self) -> bool {
+        self.manner == Manner::Struck || (self.manner == Manner::Later && self.strike.is_some())
+    }
+
     fn hear(&mut self, fact: &Fact) {
+        let is_struck = self.is_struck();
         let mut with =
             |id: &Id, change: &dyn Fn(&mut Request)| self.requests.get_mut(id).into_iter().for_each(change);
         match fact {
             Fact::Acknowledge { id } => with(id, &|request| request.is_acknowledged = true),
             Fact::Refuse { id, status } => with(id, &|request| request.refusal = Some(*status)),
-            Fact::Failure { id, detail, .. } => with(id, &|request| request.failure.clone_from(detail)),
+            Fact::Failure { id, kind, detail, .. } => with(id, &|request| {
+                (request.failure, request.is_in_conflict) =
+                    (detail.clone(), *kind == FailureKind::Status(409));
+            }),
+            Fact::Trace { id, effect, found } if effect == FAILURE_RECORD => {
+                with(id, &|request| request.is_given_up = *found && is_struck);
+            }
             Fact::Trace { id, effect, found } => {
                 let (state, evidence) = match found {
                     true => (State::Done, format!("but its text is in {effect}")),

@@ -80,6 +80,8 @@ pub struct Answer {
     pub events: Vec<Contribution>,
     /// The cures, the best first.
     pub cures: Vec<Saving>,
+    /// What a reader must know before the figures.
+    pub warnings: Vec<String>,
 }
 
 /// What P^N says of a workload.
@@ -196,6 +198,7 @@ pub fn answer(
         p,
         promised_hours: promises.iter().map(|promise| promise.hours).sum(),
         promises,
+        warnings: Vec::new(),
         simulated_hours: positive(mean_of_sums(&rows)?),
         events: events.iter().zip(&rows).map(contribution).collect::<Result<_, ModelError>>()?,
         cures: trials.iter().map(saving).collect::<Result<_, ModelError>>()?,

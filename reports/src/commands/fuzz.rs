@@ -19,7 +19,7 @@ use crate::run::reproduce::{self, Started};
 use crate::run::words::brief;
 use anyhow::Result;
 use scenarios::expectation::Judgement;
-use scenarios::fuzz::sweep::{self, Swept};
+use scenarios::fuzz::sweep::{self, Find, Swept};
 use scenarios::fuzz::{self, Batch, Distinct, Event, Events, Results, Run, RunResult, Summary, Target};
 use scenarios::sandbox::Budget;
 use scenarios::store::{Broken, Store};
@@ -452,7 +452,15 @@ fn show(
             println!("{}: {what}: {}", of_scenario[0].0, listed(&names));
         }
     }
-    how.sweeps.iter().flat_map(swept::lines).for_each(|line| println!("{line}"));
+    for one in how.sweeps {
+        // The first run of each failure follows below.
+        let replay = |find: &Find| {
+            let run = Run { strike: Some(find.strike.clone()), ..one.run.clone() };
+            let is_shown = summary.failures.iter().any(|failure| failure.first == run);
+            (!is_shown).then(|| how.started.command(&program.call(), &run, None))
+        };
+        swept::lines(one, replay).iter().for_each(|line| println!("{line}"));
+    }
     show_expected(summary, program.common.verbose > 0);
     report.lines().iter().for_each(|line| println!("{line}"));
     println!("{}", report.outcome());

@@ -12,7 +12,7 @@ use crate::cli::ComposeArgs;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
-use crate::survive::{Survey, builds, forms, markdown, page, text};
+use crate::survive::{Survey, builds, forms, markdown, origins, page, text};
 use crate::terminal::coloured;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
@@ -109,6 +109,7 @@ struct Described {
     plan: Plan,
     /// What differs from the system as it is deployed.
     notes: Vec<String>,
+    is_imported: bool,
     /// The services whose Dockerfiles install something that `--build` hasn't.
     unbuilt: Vec<String>,
     /// By service, the commands of its Dockerfile that no build runs.
@@ -144,6 +145,7 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
     check_words(plan, &arguments.only)?;
     if arguments.list {
         say_notes(program, &described.notes);
+        say_notes(program, &origins::notes(plan, described.is_imported));
         list(program, chosen(questions::guessed(plan), questions::possible(plan, None), arguments, None));
         return Ok(Exit::Success);
     }
@@ -160,18 +162,26 @@ pub(super) fn started<'a>(
     arguments: &SurviveArgs,
 ) -> Result<Result<Started<'a>, Exit>> {
     let described = described(program, arguments)?;
-    let notes = described.notes.clone();
-    let started = start(program, arguments, described)?.inspect(|_| say_notes(program, &notes));
-    Ok(started.map(|(system, start)| (system, start, notes)))
+    Ok(start(program, arguments, described)?.inspect(|(.., notes)| say_notes(program, notes)))
 }
 
 fn start<'a>(
     program: &'a Program,
     arguments: &SurviveArgs,
     described: Described,
-) -> Result<Result<(System<'a>, Start), Exit>> {
-    let Described { plan, notes, unbuilt, skipped, missing_application, costs: (costs, is_guessed) } =
-        described;
+) -> Result<Result<Started<'a>, Exit>> {
+    let Described {
+        plan,
+        notes,
+        is_imported,
+        unbuilt,
+        skipped,
+        missing_application,
+        costs: (costs, is_guessed),
+    } = described;
+    // A start may replace programs by stand-ins.
+    let notes_of = |plan: &Plan| [notes.clone(), origins::notes(plan, is_imported)].concat();
+    let notes = notes_of(&plan);
     if let Some(why) = missing_application {
         say_notes(program, &notes);
         eprintln!(
@@ -208,7 +218,8 @@ fn start<'a>(
     start.warnings.extend(builds::warnings(&unbuilt, &skipped));
     write_rules(arguments, &start)?;
     system.charge(&mut start, costs, is_guessed)?;
-    Ok(Ok((system, start)))
+    let notes = notes_of(&system.plan);
+    Ok(Ok((system, start, notes)))
 }
 
 fn run(
@@ -217,8 +228,8 @@ fn run(
     described: Described,
     before: Option<&[Answer]>,
 ) -> Result<Exit> {
-    let (begun, notes) = (Instant::now(), described.notes.clone());
-    let (system, start) = match start(program, arguments, described)? {
+    let begun = Instant::now();
+    let (system, start, notes) = match start(program, arguments, described)? {
         Ok(started) => started,
         Err(exit) => return Ok(exit),
     };
@@ -334,7 +345,7 @@ fn ask(
         let done = done.fetch_add(1, Ordering::Relaxed) + 1;
         if program.json() {
             println!("{}", forms::line(answer));
-        } else if answer.outcome != Outcome::NotTested {
+        } else if answer.outcome != Outcome::NotTested || answer.has_stand_ins {
             say(program, &format!("{done:4}/{} {}: {}", asked.len(), answer.question, answer.brief()));
         }
     };
@@ -388,8 +399,15 @@ fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     }
     let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
-    notes.extend(crate::survive::origins::notes(&plan, is_imported));
-    Ok(Described { plan: system::prepared(plan), notes, unbuilt, skipped, missing_application, costs })
+    Ok(Described {
+        plan: system::prepared(plan),
+        notes,
+        is_imported,
+        unbuilt,
+        skipped,
+        missing_application,
+        costs,
+    })
 }
 
 /// The command that runs hogwash with this store.
@@ -540,6 +558,9 @@ fn judge(survey: &Survey<'_>, is_whole: bool) -> Exit {
     survey.changes().iter().for_each(|line| eprintln!("{line}"));
     if survey.answers.iter().any(|answer| survey.fails(answer)) {
         Exit::Violation
+    } else if is_whole && survey.lacks_application() {
+        eprintln!("error: the application wasn't tested: that takes its images");
+        Exit::NothingRan
     } else if is_whole
         && survey
             .answers

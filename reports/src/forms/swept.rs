@@ -1,12 +1,13 @@
 //! What a sweep covered, in words.
 
 use super::batch::target;
-use scenarios::fuzz::sweep::{Count, State, Swept};
+use crate::run::words::brief;
+use scenarios::fuzz::sweep::{Count, Find, State, Swept};
 use sim::duration_text::readable;
 use sim::text::{counted, harmless};
 
-/// A line about the sweep, and one for each family of strikes.
-pub(crate) fn lines(swept: &Swept) -> Vec<String> {
+/// A line about the sweep, and one for each family of strikes. Below it stand its finds, if `replay` has a command for them.
+pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> Vec<String> {
     let title = harmless(&format!("{}, seed {}", target(&swept.run), swept.run.seed));
     let what = match swept.state {
         State::NotCounted => "stopped before its calls were counted, so nothing was struck".to_owned(),
@@ -25,11 +26,20 @@ pub(crate) fn lines(swept: &Swept) -> Vec<String> {
         }
     };
     let width = swept.strikes.keys().map(|family| family.words().len()).max().unwrap_or(0);
-    let families = swept
-        .strikes
-        .iter()
-        .map(|(family, count)| format!("  {:width$}  {}", family.words(), numbers(count)));
-    std::iter::once(format!("{title}: {what}")).chain(families).collect()
+    let mut lines = vec![format!("{title}: {what}")];
+    if swept.is_undecided {
+        lines.push("  `recovers` is undecided even without a strike: `hogwash run` says why".to_owned());
+    }
+    for (family, count) in &swept.strikes {
+        lines.push(format!("  {:width$}  {}", family.words(), numbers(count)));
+        for find in swept.finds.iter().filter(|find| find.family == *family) {
+            let Some(command) = replay(find) else { continue };
+            lines.push(format!("    {}: {}", find.law, harmless(&brief(&find.message))));
+            lines.extend(find.strike.faults.iter().map(|fault| format!("      {}", harmless(fault))));
+            lines.push(format!("      {command}"));
+        }
+    }
+    lines
 }
 
 fn numbers(count: &Count) -> String {

@@ -4,6 +4,7 @@ use super::{Survey, words};
 use render::junit::{self, Case, Problem, Suite};
 use serde_json::{Value, json};
 use survive::answer::{Answer, Outcome};
+use survive::cluster::stand_ins;
 
 /// The JSON line of an answer.
 pub(crate) fn line(answer: &Answer) -> Value {
@@ -20,6 +21,7 @@ pub(crate) fn findings(survey: &Survey<'_>) -> Vec<Value> {
         json!({"v": 1, "type": "finding", "rank": rank, "id": finding.cause.key(), "class": finding.class,
             "headline": finding.headline, "extent": finding.extent, "questions": questions, "evidence": finding.evidence,
             "safeguards": finding.safeguards, "command": survey.command(finding.answers[0]),
+            "has-stand-ins": finding.answers.iter().all(|answer| answer.has_stand_ins),
             "is-new": finding.answers.iter().any(|answer| survey.fails(answer))})
     });
     lines.collect()
@@ -38,18 +40,20 @@ pub(crate) fn end(survey: &Survey<'_>) -> Value {
         "answers": survey.answers.len(), "survived": count(|outcome| outcome == Outcome::Survived),
         "failed": count(|outcome| outcome == Outcome::Failed), "not-tested": count(Outcome::is_untested),
         "findings": survey.findings().len(), "warnings": warnings, "seconds": survey.seconds,
+        "stand-ins": stand_ins::all(survey.plan),
         "costs": survey.start.costs.profile.as_ref().map(|(profile, _)| profile),
         "notes": ([survey.changes(), warnings.clone(), survey.traffic(), survey.caveats()].concat())})
 }
 
 /// A case for each question.
 pub(crate) fn junit(survey: &Survey<'_>) -> String {
+    let replaced = Vec::from_iter(stand_ins::all(survey.plan)).join(", ");
     let case = |answer: &Answer| Case {
         class: survey.plan.scenario.clone(),
         name: answer.question.clone(),
         seconds: 0.0,
         outcome: outcome(survey, answer),
-        output: String::new(),
+        output: if replaced.is_empty() { String::new() } else { format!("stand-ins replace {replaced}") },
     };
     let cases: Vec<Case> = survey.answers.iter().map(case).collect();
     junit::document("hogwash survive", Suite::of(&survey.plan.scenario, &cases), &cases)

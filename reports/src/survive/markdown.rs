@@ -3,7 +3,6 @@
 use super::{Survey, words};
 use render::markdown::{code, escaped, prose};
 use std::fmt::Write;
-use survive::answer::Outcome;
 
 pub(crate) fn markdown(survey: &Survey<'_>) -> String {
     let mut text = format!("### {}\n\n{}\n\n", escaped(&survey.title()), prose(&survey.effort()));
@@ -34,15 +33,15 @@ pub(crate) fn markdown(survey: &Survey<'_>) -> String {
     }
     for group in survey.groups() {
         let _ = write!(text, "\n<details><summary>{} ({})</summary>\n\n", group.title, group.answers.len());
-        if group.outcome.is_untested() {
+        if group.is_without_figures() {
             let reasons = survey.untested(&group).into_iter();
             list(
                 &mut text,
                 "",
                 reasons.map(|(why, questions)| prose(&format!("{why}: {}", questions.join("; ")))),
             );
-            if group.answers.iter().any(|answer| answer.outcome == Outcome::NotTested) {
-                let _ = write!(text, "\n{}\n", prose(words::TO_TEST));
+            if let Some(advice) = survey.advice(&group) {
+                let _ = write!(text, "\n{}\n", prose(advice));
             }
         } else {
             let _ = writeln!(text, "| question | {} |\n|---|---|---|---|---|", words::COLUMNS.join(" | "));

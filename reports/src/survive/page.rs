@@ -101,7 +101,7 @@ fn counts(body: &mut Markup, survey: &Survey<'_>) {
 fn table(body: &mut Markup, survey: &Survey<'_>, number: usize, group: &Group<'_>) {
     let (class, sign) = look(group.outcome);
     body.element("table", &[("class", &class), ("id", &format!("group-{number}"))], |table| {
-        if group.outcome.is_untested() {
+        if group.is_without_figures() {
             table.element("tr", &[], |row| {
                 [group.title, "why"].iter().for_each(|head| row.leaf("th", &[], head))
             });
@@ -132,8 +132,8 @@ fn table(body: &mut Markup, survey: &Survey<'_>, number: usize, group: &Group<'_
             });
         }
     });
-    if group.answers.iter().any(|answer| answer.outcome == Outcome::NotTested) {
-        paragraph(body, "", words::TO_TEST);
+    if let Some(advice) = survey.advice(group) {
+        paragraph(body, "", advice);
     }
 }
 

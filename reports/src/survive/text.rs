@@ -40,7 +40,7 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
             continue;
         }
         let title = format!("{} ({})", group.title, group.answers.len());
-        if group.outcome.is_untested() {
+        if group.is_without_figures() {
             untested(&mut text, survey, &group, &paint.strong(&title));
         } else {
             table(&mut text, survey, &group, title, paint);
@@ -89,6 +89,5 @@ fn untested(text: &mut String, survey: &Survey<'_>, group: &Group<'_>, title: &s
         let _ = writeln!(text, "  {why}:");
         lines(text, "      ", questions.into_iter().map(str::to_owned));
     }
-    let has_unused = group.answers.iter().any(|answer| answer.outcome == Outcome::NotTested);
-    lines(text, "  ", has_unused.then(|| words::TO_TEST.to_owned()));
+    lines(text, "  ", survey.advice(group).map(str::to_owned));
 }

@@ -3,6 +3,7 @@
 use sim::plan::Plan;
 use sim::text::counted;
 use survive::answer::{Answer, Outcome, Tried, seconds};
+use survive::cluster::stand_ins;
 use survive::finding::{Class, Finding};
 use survive::roles::{self, Restart, Role};
 use survive::start::Start;
@@ -62,7 +63,11 @@ pub(super) fn when(finding: &Finding<'_>) -> String {
 pub(super) fn tried(tried: &Tried) -> String {
     format!(
         "{} with {}: {}",
-        if tried.survived { "survived" } else { "not survived" },
+        match (tried.survived, tried.has_stand_ins) {
+            (true, false) => "survived",
+            (true, true) => "stand-ins pass",
+            (false, _) => "not survived",
+        },
         tried.with,
         tried.then
     )
@@ -119,8 +124,25 @@ pub(super) fn saw(answer: &Answer) -> String {
     }
 }
 
+/// The roles that run no program, and those that do.
+fn stand_in_roles(plan: &Plan) -> String {
+    let replaced = stand_ins::all(plan);
+    let roles = roles::all(plan).into_iter().filter(|role| !role.is_once).map(|role| role.name);
+    let (replaced, real): (Vec<String>, Vec<String>) = roles.partition(|role| replaced.contains(role));
+    let real =
+        if real.is_empty() { String::new() } else { format!("; programs run for {}", real.join(", ")) };
+    format!("the application doesn't run here: stand-ins replace {}{real}", replaced.join(", "))
+}
+
 /// What users do without faults, and which roles that reaches.
 pub(super) fn traffic(plan: &Plan, start: &Start) -> Vec<String> {
+    if stand_ins::replace_application(plan, &start.usage) {
+        return vec![
+            stand_in_roles(plan),
+            "a stand-in answers each request at once and calls nothing: what fails with it fails with any program".to_owned(),
+            "not tested with it: data, dependencies, what probes ask, configuration, and the stop signal".to_owned(),
+        ];
+    }
     let mut lines = Vec::from_iter(start.requests.as_ref().map(|requests| format!("users send {requests}")));
     let width = start.effects.iter().map(|(operation, _)| operation.chars().count()).max().unwrap_or(0);
     lines.extend(start.effects.iter().map(|(operation, effects)| format!("{operation:width$}  {effects}")));
@@ -159,7 +181,7 @@ pub(super) fn caveats(plan: &Plan, start: &Start, answers: &[Answer]) -> Vec<Str
         names(&|role| entrances.contains(&role.name) && role.nodes.len() > 1 && !role.is_store() && !survive::cluster::is_cluster(plan))
             .map(|names| format!("users ask each {names} in turn, without a load balancer that avoids a failed one")),
         start.costs.profile.as_ref().map(|(_, path)| format!("requests and restarts take the CPU time in {}", path.display())),
-        (!survive::costs::are_charged(plan) && roles.iter().all(|role| role.is_program && role.start_ns.is_none())).then(|| {
+        (!survive::costs::are_charged(plan) && !stand_ins::replace_application(plan, &start.usage) && roles.iter().all(|role| role.is_program && role.start_ns.is_none())).then(|| {
             "computing takes almost no simulated time: load can't exhaust a CPU, and programs start at once unless `--set ROLE.start=4s`"
                 .to_owned()
         }),

@@ -9,7 +9,11 @@ const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/effects");
 
 /// The exit code and all output of `verb` for the system, run in `folder`.
 fn hogwash(folder: &Path, verb: &str, arguments: &[&str]) -> (i32, String) {
-    let scenario = Path::new(FILES).join("tasks.toml");
+    of_system("tasks.toml", folder, verb, arguments)
+}
+
+fn of_system(file: &str, folder: &Path, verb: &str, arguments: &[&str]) -> (i32, String) {
+    let scenario = Path::new(FILES).join(file);
     let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
     let output = command.current_dir(folder).arg(verb).arg(scenario).args(arguments).output().unwrap();
     (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
@@ -17,10 +21,24 @@ fn hogwash(folder: &Path, verb: &str, arguments: &[&str]) -> (i32, String) {
 
 #[track_caller]
 fn expect(verb: &str, arguments: &[&str], code: i32, words: &[&str]) {
+    expect_of("tasks.toml", verb, arguments, code, words);
+}
+
+/// Asks the market with its `bug` the questions `only`.
+#[track_caller]
+fn ask_market(bug: &str, only: &[&str], code: i32, words: &[&str]) {
+    let bugs = ["api", "worker", "renamer"].map(|role| format!("--set={role}.env=BUG={bug}"));
+    let only = only.iter().flat_map(|question| ["--only", question]);
+    let arguments = Vec::from_iter(bugs.iter().map(String::as_str).chain(only).chain(["-v"]));
+    expect_of("market.toml", "survive", &arguments, code, words);
+}
+
+#[track_caller]
+fn expect_of(file: &str, verb: &str, arguments: &[&str], code: i32, words: &[&str]) {
     if is_missing("redis") {
         return;
     }
-    let (status, text) = hogwash(tempfile::tempdir().unwrap().path(), verb, arguments);
+    let (status, text) = of_system(file, tempfile::tempdir().unwrap().path(), verb, arguments);
     assert_eq!(status, code, "{text}");
     words.iter().for_each(|words| assert!(text.contains(words), "no `{words}` in: {text}"));
 }
@@ -139,6 +157,77 @@ fn a_write_that_is_repeated_after_a_lost_answer_is_refused_or_done_twice() {
 fn users_with_credit_and_accounts_of_their_own_race_for_the_last_one() {
     let only = ["--set", "api.env=BUG=last-one", "--only", "POST /tasks/{id}/take:other-users"];
     expect("survive", &only, 1, &["3 of 3 are accepted at once, and 1 one by one"]);
+}
+
+/// The market's questions about sagas, accounts and updates.
+const MARKET: [&str; 10] = [
+    "POST /charges of worker is lost",
+    "for good",
+    "cancel: different users",
+    "cancel: requests come at once, each after",
+    "quota for one",
+    "a later one is done",
+    "for different fields",
+    "three times",
+    "logs out",
+    "were late",
+];
+
+#[test]
+fn a_correct_saga_with_quotas_and_rights_has_no_finding() {
+    let words = ["stored as failed and taken back", "another user's request gets 404", "survived (10)"];
+    ask_market("none", &MARKET, 0, &words);
+}
+
+#[test]
+#[ignore = "CI has no time for another survey"]
+fn a_saga_with_quotas_is_judged_under_load_too() {
+    ask_market("none", &["hang:receiver", "down:receiver"], 0, &["survived (2)"]);
+}
+
+#[test]
+#[ignore = "CI has no time for another survey"]
+fn the_bugs_of_sagas_accounts_and_updates_are_found() {
+    let bugs = "keeps-money,locks-only-order,overdraft,old-title,whole-note,frees-twice,kept-session";
+    let words = [
+        "stored as failed, but not taken back: POST /charges to receiver: +1",
+        "stock: +1 at once, and +3 one by one",
+        "Concurrent POST /orders end",
+        "Concurrent POST /notes end",
+        "stay stale after PUT /items/{id}",
+        "changes that reads show: +1 at once, and +2 one by one",
+        "DELETE /notes/{id} is done twice",
+        "Replicas disagree after POST /logout",
+    ];
+    ask_market(bugs, &MARKET, 1, &words);
+}
+
+#[test]
+fn requests_with_two_items_show_a_deadlock_and_what_a_refusal_leaves_behind() {
+    let ask = |bug: &str, code, words: &[&str]| {
+        let bug = format!("--set=api.env=BUG={bug}");
+        let only = [&bug, "--costs=none", "-v", "--only=opposite orders", "--only=its second item"];
+        expect_of("basket.toml", "survive", &only, code, words);
+    };
+    ask("none", 0, &["survived (2)"]);
+    ask("any-order,takes-early", 1, &["POST /baskets with two items fails", "POST /baskets stays half done"]);
+}
+
+#[test]
+fn a_read_must_not_need_its_cache_unless_all_reads_need_that_store() {
+    let ask = |bug: &str, code, words: &[&str]| {
+        let bug = format!("--set=api.env=BUG={bug}");
+        expect_of(
+            "cached.toml",
+            "survive",
+            &[&bug, "--costs=none", "-v", "--only=its cache in"],
+            code,
+            words,
+        );
+    };
+    ask("", 0, &["survived (1)"]);
+    ask("not-found", 1, &["1 finding", "GET /notes/{id} fails"]);
+    ask("sessions", 4, &["reads without a cache need redis too"]);
 }
 
 #[test]

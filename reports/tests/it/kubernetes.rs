@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 #![expect(clippy::disallowed_methods, reason = "tests run programs of the machine")]
 
+use serde_json::Value;
 use std::path::Path;
 use std::process::Command;
 
@@ -155,4 +156,147 @@ fn a_rotated_password_of_a_store_is_judged_by_the_application_alone() {
     let (code, said) = shop("rotated-secret:redis:secret/redis");
     let words = ["Pods keep the old secret/redis", "  survived with a rollout of all users of secret/redis"];
     assert!(code == Some(1) && words.iter().all(|words| said.contains(words)), "{said}");
+}
+
+#[test]
+fn users_of_a_description_send_poison_to_pods_that_ended_at_their_first_starts() {
+    let (folder, file) = (tempfile::tempdir().unwrap(), format!("{FILES}/described.yaml"));
+    let (code, said) = hogwash(folder.path(), &["survive", &file, "--only", "poison", "--costs", "none"]);
+    let words = ["One request takes every replica of api down", r#"`POST /boxes {"size":0}` gets no answer"#];
+    assert!(code == Some(1) && words.iter().all(|words| said.contains(words)), "{said}");
+}
+
+/// The JSON lines of `command` with `imageless.yaml`, and its exit code.
+fn imageless(folder: &Path, command: &str, arguments: &[&str]) -> (Option<i32>, Vec<Value>) {
+    let file = format!("{FILES}/imageless.yaml");
+    let (code, said) = hogwash(folder, &[&[command, &file, "--message-format", "json"], arguments].concat());
+    let lines = Vec::from_iter(said.lines().filter_map(|line| serde_json::from_str(line).ok()));
+    assert!(!lines.is_empty(), "{said}");
+    (code, lines)
+}
+
+fn of_type<'a>(lines: &'a [Value], kind: &'a str) -> impl Iterator<Item = &'a Value> {
+    lines.iter().filter(move |line| line["type"] == kind)
+}
+
+#[test]
+fn stand_ins_show_what_manifests_break_and_survive_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let only =
+        ["host-lost:web", "bad-image:web", "drain:jobs", "rollout:search", "poison"].map(|id| ["--only", id]);
+    let (code, lines) = imageless(folder.path(), "survive", only.as_flattened());
+    let findings = Vec::from_iter(of_type(&lines, "finding").map(|finding| finding["id"].as_str().unwrap()));
+    assert_eq!((code, findings), (Some(1), vec!["bad-image:web", "one-replica:web", "blocked:jobs"]));
+    let warning = lines.last().unwrap()["warnings"][0].as_str().unwrap();
+    assert!(
+        warning.starts_with("a stand-in replaces jobs") && warning.contains("only-in-its-image"),
+        "{warning}"
+    );
+
+    let tried = of_type(&lines, "finding").flat_map(|finding| finding["safeguards"].as_array().unwrap());
+    let patches = Vec::from_iter(tried.filter_map(|tried| tried["patch"].as_str()));
+    std::fs::write(folder.path().join("cures.yaml"), patches.join("---\n")).unwrap();
+    let (code, lines) =
+        imageless(folder.path(), "survive", &[only.as_flattened(), &["-f", "cures.yaml"]].concat());
+    assert_eq!(code, Some(4));
+    for answer in of_type(&lines, "answer") {
+        assert_eq!(answer["outcome"], "not-tested", "{answer}");
+        assert_eq!(answer["has-stand-ins"] == true, answer["id"] != "poison", "{answer}");
+    }
+}
+
+#[test]
+fn no_stand_in_hides_that_a_program_in_the_manifests_is_broken() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = std::fs::read_to_string(format!("{FILES}/described.yaml")).unwrap();
+    std::fs::write(folder.path().join("k8s.yaml"), text.replace("import os, socket", "import nothing"))
+        .unwrap();
+    let (code, said) = hogwash(folder.path(), &["survive", "k8s.yaml"]);
+    assert!(
+        code == Some(4) && said.contains("No module named 'nothing'") && !said.contains("stand-in"),
+        "{said}"
+    );
+}
+
+#[test]
+fn an_init_container_of_a_running_application_is_replaced_only_for_what_this_host_lacks() {
+    let with_init = |script: &str| {
+        let (folder, file) = (tempfile::tempdir().unwrap(), format!("{FILES}/shop.yaml"));
+        let pod =
+            format!("{{initContainers: [{{name: wait, image: busybox, command: [sh, -c, '{script}']}}]}}");
+        let patch = format!(
+            "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: api}}, spec: {{template: {{spec: {pod}}}}}}}"
+        );
+        std::fs::write(folder.path().join("init.yaml"), patch).unwrap();
+        hogwash(
+            folder.path(),
+            &["survive", &file, "-f", "init.yaml", "--time-limit", "1ms", "--costs", "none"],
+        )
+    };
+    if Command::new("redis-server").arg("--version").output().is_err() {
+        return crate::skip::skip("`redis-server` isn't installed");
+    }
+    let (code, said) = with_init("until test -e /never; do sleep 60; done");
+    assert!(code == Some(4) && said.contains("api-wait doesn't work: its pods don't get ready"), "{said}");
+    let (_, said) = with_init("until only-in-busybox redis; do sleep 60; done");
+    assert!(
+        said.contains("a stand-in replaces api-wait") && said.contains("requests depend on api"),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_real_proxy_earns_no_green_for_an_application_that_is_a_stand_in() {
+    if !Path::new("/usr/sbin/nginx").exists() {
+        return crate::skip::skip("`nginx` isn't installed");
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let patch = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {template: {spec: {initContainers: null, \
+        containers: [{name: app, image: nginx}]}}}}\n---\n\
+        {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {ports: [{port: 80, targetPort: 80}]}}";
+    std::fs::write(folder.path().join("nginx.yaml"), patch).unwrap();
+    let arguments =
+        ["-f", "nginx.yaml", "--without", "jobs", "--only", "cluster-restart", "--back-after", "5min"];
+    let (code, lines) = imageless(folder.path(), "survive", &arguments);
+    let end = lines.last().unwrap();
+    assert!(
+        code == Some(4) && end["survived"] == 0 && end["stand-ins"] == serde_json::json!(["search"]),
+        "{end}"
+    );
+}
+
+#[test]
+fn a_review_of_manifests_ranks_cures_on_its_page() {
+    let folder = tempfile::tempdir().unwrap();
+    let ours = "[[event]]\nname = 'bad-image'\nper-year-each = 4\ndown-hours = 2\nsource = '<b>our pager'";
+    std::fs::write(folder.path().join("ours.toml"), ours).unwrap();
+    let arguments =
+        ["--frequencies", "ours.toml", "--seeds", "5", "--without", "jobs", "--without", "search"];
+    let (code, lines) = imageless(folder.path(), "review", &arguments);
+    let (end, review) = (&lines[0], &lines[0]["review"]);
+    assert_eq!(code, Some(0));
+    let hours = |name: &str| {
+        let event = review["events"].as_array().unwrap().iter().find(|event| event["name"] == name).unwrap();
+        ["low", "value", "high"].map(|key| event["hours"][key].as_f64().unwrap())
+    };
+    // Each bad image takes all requests down for its two hours.
+    assert!(
+        hours("web gets an image that never answers").iter().all(|hours| (7.8..8.2).contains(hours)),
+        "{review}"
+    );
+    // The one pod's host is lost 0.556 times a year, and the pod is replaced after 340 to 360 s. Every seed shows that.
+    assert!(hours("a host is lost").iter().all(|hours| (0.051..0.058).contains(hours)), "{review}");
+    assert!((review["promised-hours"].as_f64().unwrap() - 0.556).abs() < 0.001);
+
+    let page = std::fs::read_to_string(folder.path().join(end["page"].as_str().unwrap())).unwrap();
+    let parts = [
+        "the application doesn",
+        "1. a readiness probe for web: saves 8",
+        "tcpSocket: {port: 3000}",
+        "2. a second replica of web",
+        "(yours; &lt;b&gt;our pager)",
+        "(default; Dean 2008",
+    ];
+    let places = parts.map(|part| page.find(part).unwrap_or_else(|| panic!("no `{part}` in {page}")));
+    assert!(places.is_sorted(), "{page}");
 }

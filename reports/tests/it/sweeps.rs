@@ -96,9 +96,58 @@ fn late_power_losses_clocks_recoveries_and_first_starts_each_show_their_bug() {
     assert!(
         causes(&lines, "no id").len() as u64 <= swept["strikes"]["first-start"]["failed"].as_u64().unwrap()
     );
-    for (family, count) in swept["strikes"].as_object().unwrap() {
-        assert_eq!(count["struck"], count["planned"], "{family}");
+    for family in ["crash", "power-loss", "late-power-loss", "first-start", "recovery"] {
+        let [struck, planned] =
+            ["struck", "planned"].map(|count| swept["strikes"][family][count].as_u64().unwrap());
+        assert!(struck > 0 && struck == planned, "{family}: {struck} of {planned}");
     }
+}
+
+#[test]
+fn each_family_strikes_within_the_first_runs() {
+    let script = "touch log; while true; do add log; : >new; mv new old; serve $(size log); sleep 1; done";
+    // The first step back by an hour ends the sweep.
+    let script = format!("[ $(date +%s) -ge 1767225000 ] || fail 'time went back'; {script}");
+    let (_, lines) = Folder::new(&script, "").fuzz("x.toml --sweep --fail-fast --jobs 1");
+    let strikes = lines.last().unwrap()["sweeps"][0]["strikes"].as_object().unwrap();
+    assert!(lines.len() < 25 && strikes.len() >= 10, "{strikes:?}");
+    let is_tried =
+        |(family, count): (&String, &Value)| count["struck"] != 0 || family == "pair" || family == "recovery";
+    assert!(strikes.iter().all(is_tried), "{strikes:?}");
+}
+
+#[test]
+fn an_answer_before_its_sync_arrives_before_the_power_fails() {
+    let server = r"
+import os, socket
+log = open('log', 'a+'); log.seek(0)
+data = dict(line.split() for line in log)
+listener = socket.create_server(('', 8080))
+while True:
+    connection = listener.accept()[0]
+    head, _, body = connection.recv(9999).decode().partition('\r\n\r\n')
+    method, key = head.split()[:2] if head else ('', '')
+    if method == 'PUT':
+        data[key] = body
+        print(key, body, file=log, flush=True)
+    text = data.get(key, '')
+    status = 200 if text else 404
+    connection.send(f'HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {len(text)}\r\n\r\n{text}'.encode())
+    os.fsync(log.fileno())
+    connection.close()
+";
+    let script = format!("exec python3 -I -S - <<'END'{server}END");
+    let folder = Folder::new(&script, "ready = 8080\n[workload]\nclient = 'http'\nrate = '5/s'");
+    let (code, lines) = folder.fuzz("x.toml --sweep --fail-fast --jobs 1");
+    assert!(code == 1 && causes(&lines, "store")[0].contains("100us after a db node answers"), "{lines:?}");
+}
+
+#[test]
+fn a_strike_that_leaves_a_test_hanging_is_shown() {
+    let script = "serve $(date +%s%N); [ $(date +%s) -ge 1767225600 ] || sleep 999; sleep 1; serve last";
+    let (code, text) = Folder::new(script, "once = true").hogwash("fuzz x.toml --sweep");
+    assert!(code == 0 && text.contains("recovers: undecided, also with a longer load"), "{text}");
+    assert!(text.contains("stepped back for good by 5min") && text.contains(" replay "), "{text}");
 }
 
 #[test]
@@ -143,7 +192,7 @@ fn only_the_named_file_is_damaged_and_in_the_named_way() {
 fn a_replica_that_trusts_a_damaged_file_is_found_and_a_single_node_is_spared() {
     let script = "[ -e data ] || { echo right >data; sync; }
         grep -q right data || [ ! -s data ] || echo '{\"fact\": \"check\", \"name\": \"wrong data\", \"ok\": false}'
-        serve $(date +%s%N); sleep 9";
+        serve $(date +%s%N); sleep 999";
     let (_, lines) = Folder::new(script, "count = 3").fuzz("x.toml --sweep --fail-fast --jobs 1");
     assert!(causes(&lines, "wrong data")[0].contains("a bit flips at 50 % of /data"), "{lines:?}");
     let (code, lines) = Folder::new(script, "").fuzz("x.toml --sweep");

@@ -2,7 +2,7 @@
 
 use hogwash_scenarios as scenarios;
 use scenarios::expectation::Judgement;
-use scenarios::fuzz::{Batch, Event, Events, RunResult, Shard, Target, fuzz as run_batch};
+use scenarios::fuzz::{Batch, Event, Events, RunResult, Shard, Target, fuzz as run_batch, sweep};
 use scenarios::library;
 use scenarios::sandbox::Budget;
 use sim::stack::Stack;
@@ -11,6 +11,14 @@ use std::sync::{Arc, OnceLock};
 
 /// More than any hunt has time for.
 const SEEDS: u64 = 1_000_000;
+
+/// How each bug is hunted.
+#[derive(Clone)]
+pub(crate) struct Search {
+    pub(crate) cpu_s_max: f64,
+    pub(crate) scenarios: Vec<String>,
+    pub(crate) sweeps: bool,
+}
 
 struct Hunt {
     runs: AtomicU64,
@@ -35,7 +43,9 @@ impl Events for Hunt {
             RunResult::Bug(_) | RunResult::NotDeterministic { .. } => "a panic of the simulator".to_owned(),
         };
         if !laws.is_empty() {
-            let _ = self.caught.set(format!("{laws} ({}, seed {})", run.scenario, run.seed));
+            let faults = run.strike.iter().flat_map(|strike| &strike.faults);
+            let faults: String = faults.map(|fault| format!("; {fault}")).collect();
+            let _ = self.caught.set(format!("{laws} ({}, seed {}{faults})", run.scenario, run.seed));
         }
         if !laws.is_empty() || cpu_s() > self.cpu_s_max {
             self.stop.store(true, Ordering::Relaxed);
@@ -43,8 +53,10 @@ impl Events for Hunt {
     }
 }
 
-/// Runs one seed of each scenario in turn. Prints the number of runs, the CPU time and what was found, if anything.
-pub(crate) fn fuzz(cpu_s_max: f64, names: &[String]) -> Result<(), Box<dyn std::error::Error>> {
+/// Runs or sweeps one seed of each scenario in turn. Prints the number of runs, the CPU time and what was found, if anything.
+pub(crate) fn fuzz(
+    Search { cpu_s_max, scenarios: names, sweeps }: &Search,
+) -> Result<(), Box<dyn std::error::Error>> {
     let stack: Arc<dyn Stack> = Arc::new(system::ImageStack);
     let target = |name: &String| Ok(Target { scenario: library::find(name, stack.as_ref())?, variant: None });
     let batch = Batch {
@@ -63,9 +75,17 @@ pub(crate) fn fuzz(cpu_s_max: f64, names: &[String]) -> Result<(), Box<dyn std::
         twice: false,
         store: None,
     };
-    let hunt =
-        Hunt { runs: AtomicU64::new(0), caught: OnceLock::new(), stop: AtomicBool::new(false), cpu_s_max };
-    run_batch(&batch, &stack, &hunt, &hunt.stop)?;
+    let hunt = Hunt {
+        runs: AtomicU64::new(0),
+        caught: OnceLock::new(),
+        stop: AtomicBool::new(false),
+        cpu_s_max: *cpu_s_max,
+    };
+    if *sweeps {
+        sweep::sweep(&batch, &stack, &hunt, &hunt.stop)?;
+    } else {
+        run_batch(&batch, &stack, &hunt, &hunt.stop)?;
+    }
     let caught = hunt.caught.get().map_or("", String::as_str);
     println!("{} {:.2} {caught}", hunt.runs.load(Ordering::Relaxed), cpu_s());
     Ok(())

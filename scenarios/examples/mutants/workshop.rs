@@ -1,5 +1,6 @@
 //! Builds the program with the bugs, and hunts them.
 
+use super::fuzz::Search;
 use super::weave::{CHOICE, PLANTED, Woven};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ const MUTANTS: &str = "invariants/mutants";
 /// The image service. Bugs of other programs aren't hunted.
 const SERVICE: &str = "system";
 const SERVICE_ROOT: &str = "system/src/lib.rs";
-/// CPU time without a bug, to exclude false alarms.
+/// The least CPU time without a bug, to exclude false alarms.
 const SOUND_CPU_S: f64 = 60.0;
 
 /// Checks that every patch can be planted.
@@ -25,7 +26,7 @@ pub(crate) fn check() -> Result<()> {
 }
 
 /// Hunts the bugs whose names start with one of `names`, or all, and prints a table.
-pub(crate) fn hunt_all(names: &[String], cpu_s_max: f64, scenarios: &[String], jobs: usize) -> Result<()> {
+pub(crate) fn hunt_all(names: &[String], search: &Search, jobs: usize) -> Result<()> {
     let root = root()?;
     let mutants = Mutant::all(root)?;
     let wanted =
@@ -36,7 +37,9 @@ pub(crate) fn hunt_all(names: &[String], cpu_s_max: f64, scenarios: &[String], j
         return Err("no bug of the image service has such a name".into());
     }
     let program = build(root, &mutants)?;
-    if let Some(caught) = hunt(&program, 0, SOUND_CPU_S, scenarios)?.caught {
+    if let Some(caught) =
+        hunt(&program, 0, &Search { cpu_s_max: search.cpu_s_max.max(SOUND_CPU_S), ..search.clone() })?.caught
+    {
         return Err(format!("false alarm: without a bug, this is violated: {caught}").into());
     }
     println!("| bug | what is planted | found by | runs | CPU s |");
@@ -45,7 +48,7 @@ pub(crate) fn hunt_all(names: &[String], cpu_s_max: f64, scenarios: &[String], j
     let next = Mutex::new(hunted.iter());
     let work = || -> std::result::Result<(), String> {
         while let Some(mutant) = next.lock().ok().and_then(|mut next| next.next()) {
-            let hunt = hunt(&program, mutant.number, cpu_s_max, scenarios)?;
+            let hunt = hunt(&program, mutant.number, search)?;
             println!("| `{}` | {} | {} |", mutant.name, mutant.idea, hunt.cells());
             found.lock().map_err(|_| "another hunt failed")?.extend(hunt.caught.map(|_| hunt.cpu_s));
         }
@@ -215,16 +218,13 @@ impl Hunt {
 }
 
 /// Runs `program` with bug `number`; 0 is none.
-fn hunt(
-    program: &Path,
-    number: usize,
-    cpu_s_max: f64,
-    scenarios: &[String],
-) -> std::result::Result<Hunt, String> {
+fn hunt(program: &Path, number: usize, search: &Search) -> std::result::Result<Hunt, String> {
     let mut command = Command::new(program);
     command.env(PLANTED, number.to_string());
-    command.args(["--fuzz", "--cpu-s", &cpu_s_max.to_string()]);
-    command.args(scenarios.iter().flat_map(|name| ["--scenario", name]));
+    command
+        .args(["--fuzz", "--cpu-s", &search.cpu_s_max.to_string()])
+        .args(search.sweeps.then_some("--sweep"));
+    command.args(search.scenarios.iter().flat_map(|name| ["--scenario", name]));
     let output = command.output().map_err(|error| error.to_string())?;
     let text = String::from_utf8_lossy(&output.stdout);
     let mut words = text.trim_end_matches('\n').splitn(3, ' ');

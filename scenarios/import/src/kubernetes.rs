@@ -1,5 +1,6 @@
 //! Reads Kubernetes manifests into the [model](crate::model): each container becomes one, and the rest becomes the cluster's objects.
 
+mod chart;
 mod configs;
 mod container;
 mod document;
@@ -7,6 +8,7 @@ mod fit;
 mod network;
 mod placement;
 mod sources;
+pub(super) mod stand_ins;
 mod stories;
 #[cfg(test)]
 mod tests;
@@ -57,13 +59,14 @@ impl<'a> Context<'a> {
 
 /// The system of the manifests at `path`.
 pub(super) fn read(path: &Path, selection: &Selection, notes: &mut Vec<String>) -> Result<System> {
+    let path = &sources::rendered_folder(path).unwrap_or_else(|| path.to_owned());
     let (objects, outside) = (sources::read(path, &selection.files, notes)?, Outside::default());
     let workloads = workload::declared(&objects)?;
     ensure!(
         !workloads.is_empty(),
         "`{}` has no Deployment, StatefulSet, DaemonSet, Job or CronJob{}",
         path.display(),
-        { Vec::from_iter(others(&objects).iter().map(|note| format!("\n  {note}"))).concat() }
+        { Vec::from_iter(notes.iter().chain(&others(&objects)).map(|note| format!("\n  {note}"))).concat() }
     );
     notes.extend(others(&objects));
     let mut context = Context { objects: &objects, workloads: &workloads, outside: &outside, notes };

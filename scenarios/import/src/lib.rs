@@ -114,7 +114,10 @@ impl Project {
             Some(finder) => finder.service(container, is_wanted, &mut notes),
             None => Ok(Service::new(container, &mut notes)),
         };
-        let services = containers.into_iter().map(service).collect::<Result<Vec<_>>>()?;
+        let mut services = containers.into_iter().map(service).collect::<Result<Vec<_>>>()?;
+        if let Some(cluster) = &mut cluster {
+            kubernetes::stand_ins::choose(cluster, &mut services, &arguments.without, &mut notes);
+        }
         let mut known = BTreeSet::new();
         notes.retain(|note| known.insert(note.clone()));
         let missing_application = select::missing_application(&services, profiles, &arguments.without);

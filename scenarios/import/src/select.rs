@@ -7,6 +7,7 @@ use super::model::{Condition, Deployment, Restart, Rules};
 use super::service::Service;
 use super::shell;
 use anyhow::{Result, bail};
+use programs::cluster::StandIn;
 use std::path::Path;
 
 /// Images of tools for people, which serve no users.
@@ -112,13 +113,18 @@ pub(super) fn is_wanted(service: &Service, profiles: &[String], without: &[Strin
     !matches!(excluded(service, profiles, without, count), Some(Excluded::Unwanted(_)))
 }
 
-enum Excluded {
+pub(super) enum Excluded {
     Unwanted(String),
     CannotRun(String),
 }
 
 /// Why a service doesn't run, among `count` services.
-fn excluded(service: &Service, profiles: &[String], without: &[String], count: usize) -> Option<Excluded> {
+pub(super) fn excluded(
+    service: &Service,
+    profiles: &[String],
+    without: &[String],
+    count: usize,
+) -> Option<Excluded> {
     let image = image_name(&service.image);
     let is = |names: &str| names.split_whitespace().any(|name| name == image);
     let is_wanted = service.deployment.profiles.is_empty()
@@ -139,6 +145,7 @@ fn excluded(service: &Service, profiles: &[String], without: &[String], count: u
             Excluded::Unwanted(format!("`--profile {}` adds it", service.deployment.profiles[0]))
         }
         () if service.deployment.replicas == 0 => Excluded::Unwanted("it has no replicas".to_owned()),
+        () if service.stand_in == StandIn::Always => return None,
         () if service.deployment.needs_api && service.known().is_none() => {
             let why = "it has rights at the API server, which isn't modelled; the annotation `hogwash/uses-api: 'false'` runs it";
             if service.is_published {

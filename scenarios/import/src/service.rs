@@ -11,6 +11,7 @@ use crate::secrets::Outside;
 use crate::shipped::Pin;
 use crate::variables::{self, EnvFile, Variables};
 use crate::{command, role_name, shell};
+use programs::cluster::StandIn;
 use programs::known_products::{Config, Instance, PRODUCTS, Product, Protocol};
 use sim::plan::CLIENT_ROLE;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,6 +66,8 @@ pub(super) struct Service {
     pub(super) folder: String,
     pub(super) user: String,
     pub(super) deployment: Deployment,
+    /// When a stand-in replaces it, in a cluster.
+    pub(super) stand_in: StandIn,
     /// Keys without a counterpart, and what was changed.
     pub(super) left_out: Vec<String>,
 }
@@ -143,7 +146,7 @@ impl Service {
 
     /// The product of its image, if hogwash has an entrypoint for it.
     pub(super) fn known(&self) -> Option<&'static Product> {
-        Product::find(&self.image)
+        Product::find(&self.image).filter(|_| self.stand_in != StandIn::Always)
     }
 
     /// That product as the service configures it.

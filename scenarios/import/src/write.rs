@@ -5,6 +5,7 @@ use super::dockerfile::{MACHINE_PATH, Recipe};
 use super::model::{Condition, Restart};
 use super::service::{self, Service};
 use super::{Project, files, outside, workload};
+use programs::cluster::{STAND_IN, StandIn};
 use sim::text::escape_placeholders;
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -17,7 +18,7 @@ const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
 const OF_DOCKER: [&str; 4] = ["container", "restart", "ready", "aliases"];
 /// Keys with names and paths, which are needed before secrets are filled in.
 const NAMES: &str = "image digest product volumes files folder folders aliases after networks tmpfs shared restart filesystem memory domains \
-    stop-signal answers client target replicas absent caches description rules";
+    stop-signal stand-in answers client target replicas absent caches description rules";
 
 /// The scenario file for a place in `folder`.
 pub(super) fn scenario(project: &Project, folder: &Path) -> String {
@@ -193,9 +194,10 @@ fn program(service: &Service, folder: &Path) -> Vec<(&'static str, String)> {
         keys.extend([("image", quoted(&pin.name)), ("digest", quoted(pin.digest.as_str()))]);
         let unnamed = service.known().filter(|_| service.image != pin.name);
         keys.extend(unnamed.map(|product| ("product", quoted(product.name()))));
-    } else if service.known().is_some() {
+    } else if service.known().is_some() || service.stand_in == StandIn::Always {
         keys.push(("image", quoted(&service.image)));
     }
+    keys.extend((service.stand_in != StandIn::Never).then(|| (STAND_IN, quoted(service.stand_in.word()))));
     keys.extend(service.entrypoint.as_deref().map(|words| ("entrypoint", listed(words))));
     keys.extend((!service.folders.is_empty()).then(|| ("folders", listed(&service.folders))));
     if !command.is_empty() {

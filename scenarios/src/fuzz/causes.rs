@@ -141,7 +141,7 @@ fn smallest<'a>(seeds: impl Iterator<Item = &'a u64>) -> BTreeSet<u64> {
 }
 
 /// The violations that make the run a failed one.
-fn unexpected(summary: &RunSummary) -> Vec<Broken> {
+pub(super) fn unexpected(summary: &RunSummary) -> Vec<Broken> {
     let is_unexpected =
         |one: &&Broken| summary.judgements.get(&one.invariant) == Some(&Judgement::Unexpected);
     // The journal has evidence only for the first of its kind.

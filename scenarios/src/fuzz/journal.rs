@@ -234,6 +234,10 @@ impl Left {
 /// one is `asked` for, unreadable others don't matter.
 pub(super) fn all(store: &Store, asked: Option<&str>) -> Result<Vec<Left>, ScenarioError> {
     let folder = store.folder().join(FOLDER);
+    // Its command has ended before the first run.
+    if store.folder().is_dir() && !folder.exists() {
+        return Ok(Vec::new());
+    }
     let entries = std::fs::read_dir(&folder).map_err(|error| cannot("read", &folder, &error))?;
     let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     paths.sort();

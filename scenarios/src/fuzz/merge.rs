@@ -28,7 +28,9 @@ pub struct Merged {
 #[derive(Debug, Error)]
 pub enum MergeError {
     /// No store has a batch.
-    #[error("no batch is kept in {0}: give the folders that `fuzz --store DIR` wrote")]
+    #[error(
+        "no batch is kept in {0}: give the `--store` of a `fuzz` or `survive --shard` that got beyond its start"
+    )]
     Nothing(String),
     /// Several batches match.
     #[error("these stores hold {} batches; name one with `--batch`: {}", .0.len(), .0.join("; "))]

@@ -1,15 +1,17 @@
 //! Sweeps: runs that strike a scenario at one moment after another.
 //!
 //! A run without strikes counts the calls and marks. Equivalent ones are merged into points, and each point gets a run with a
-//! crash or a power loss. Other runs step clocks, damage files or take nodes down. After strikes that the system survives, the
+//! crash or a power loss. Series strike at many points in one run. Other runs step clocks, fail disks or take nodes down. After strikes that the system survives, the
 //! calls are counted again, and struck too.
 #![expect(clippy::disallowed_types, reason = "batches have time limits")]
 
 mod census;
+mod clocks;
 mod files;
 mod pairs;
 mod points;
 mod queue;
+mod series;
 mod strike;
 mod system;
 mod timed;
@@ -20,16 +22,17 @@ use super::done::Done;
 use super::journal::{Entry, Journal};
 use super::tally::Tally;
 use super::work::{Made, Work, lock};
-use super::{Batch, Events, Run, RunResult, Struck, Summary, Target};
+use super::{Batch, Events, Run, Struck, Summary, Target};
 use crate::error::ScenarioError;
 use crate::{describe, plan_file, planner, store};
-use census::{Census, Counter};
+use census::{Census, Counter, Until};
 use pairs::Pairs;
 use queue::{Job, Queue};
 use serde::Serialize;
+use sim::fault::Fault;
 use sim::plan::Plan;
 use sim::stack::Stack;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
@@ -58,10 +61,28 @@ pub struct Swept {
     pub moments: u64,
     /// Until when they were counted, if there were too many. Later ones aren't struck.
     pub counted_until_ns: Option<u64>,
+    /// Whether the run without strikes leaves `recovers` undecided.
+    pub is_undecided: bool,
     /// The roles that it struck.
     pub roles: Vec<String>,
     /// The strikes of each family that has any.
     pub strikes: BTreeMap<Family, Count>,
+    /// The first strike of each family for each way to fail. Different bugs may break a law in the same way.
+    pub finds: Vec<Find>,
+}
+
+/// A strike whose run failed, or didn't show that the system recovers even with a longer load.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Find {
+    /// Its family.
+    pub family: Family,
+    /// The law that didn't hold.
+    pub law: String,
+    /// How.
+    pub message: String,
+    /// Its faults and its plan.
+    pub strike: Struck,
 }
 
 /// How far a sweep got.
@@ -161,8 +182,10 @@ impl Sweep<'_> {
             warm_ns: 0,
             moments: 0,
             counted_until_ns: None,
+            is_undecided: false,
             roles: Vec::new(),
             strikes: BTreeMap::new(),
+            finds: Vec::new(),
         };
         let counter = self.counter();
         let Some(start) = counter.first_start(&self.plan)? else { return Ok(swept) };
@@ -171,7 +194,7 @@ impl Sweep<'_> {
             warm.disk.warm_ns = start.served_ns.unwrap_or(0);
         }
         let listening = census::listening(&warm, warm.disk.warm_ns);
-        let Some(census) = counter.count(&listening)? else { return Ok(swept) };
+        let Some(census) = counter.count(&listening, Until::Ended)? else { return Ok(swept) };
         // Counting changes the order of threads, so either run may be the only one that fails.
         if census.has_failed && (self.fails(&self.plan, runs)? || self.fails(&listening, runs)?) {
             return Ok(Swept { state: State::FailsAlone, ..swept });
@@ -179,18 +202,21 @@ impl Sweep<'_> {
         if start.is_cut_off || census.is_cut_off {
             return Ok(swept);
         }
-        swept.counted_until_ns = census.full_ns();
+        (swept.counted_until_ns, swept.is_undecided) = (census.full_ns(), census.is_undecided);
         let system = System::of(warm, &start, &census);
         swept.warm_ns = system.plan.disk.warm_ns;
         swept.moments = points::count(&system, &census);
         swept.roles = system.roles.iter().map(|role| role.name.clone()).collect();
         let mut queue = Queue::default();
-        let first = [points::first_start(&system, &start), points::steady(&system, &census)];
-        for strike in first.into_iter().flatten().chain(timed::all(&system)) {
+        let points = points::merge(&system, &census.moments, swept.warm_ns, &|_| true);
+        let at_points = [points::first_start(&system, &start), points::steady(&system, &points)];
+        for strike in
+            [timed::all(&system), clocks::all(&system, &points)].into_iter().chain(at_points).flatten()
+        {
             queue.add(Job::Strike(strike));
         }
         swept.state = self.strike_all(&system, &mut Pairs::new(&census), &mut queue, runs);
-        swept.strikes = queue.counts;
+        (swept.strikes, swept.finds) = (queue.counts, queue.finds);
         Ok(swept)
     }
 
@@ -214,7 +240,7 @@ impl Sweep<'_> {
     }
 
     fn strike_all(&self, system: &System, pairs: &mut Pairs, queue: &mut Queue, runs: &mut u64) -> State {
-        let (mut done, mut known) = (0, BTreeSet::new());
+        let mut done = 0;
         loop {
             let jobs: Vec<Job> =
                 std::iter::from_fn(|| queue.next()).take((done / 2).clamp(ROUND.0, ROUND.1)).collect();
@@ -228,7 +254,7 @@ impl Sweep<'_> {
             for (job, outcome) in jobs.into_iter().zip(outcomes) {
                 match (job, outcome) {
                     (Job::Strike(strike), Outcome::Struck(entry)) => {
-                        queue.struck(strike.family, &entry, &mut known);
+                        queue.struck(&strike, &entry);
                         pairs.after(strike, &entry).into_iter().for_each(|job| queue.add(job));
                     }
                     (Job::Count(first), Outcome::Counted(census)) if !census.has_failed => {
@@ -257,8 +283,9 @@ impl Sweep<'_> {
                 let outcome = match job {
                     Job::Strike(strike) => self.strike(system, strike, first + index as u64),
                     Job::Count(strike) => {
+                        let plan = census::listening(&strike.plan(system), strike.at_ns + 1);
                         let census =
-                            self.counter().count(&census::listening(&strike.plan(system), strike.at_ns + 1));
+                            self.counter().count(&plan, Until::Time(strike.over_ns + pairs::SOON_NS));
                         census.map(|census| census.map_or(Outcome::Nothing, Outcome::Counted))
                     }
                 };
@@ -280,13 +307,21 @@ impl Sweep<'_> {
         let plan = strike.plan(system);
         let Made { result, faults } = self.work.run(&plan)?;
         let own = &plan.faults[self.plan.faults.len()..];
-        let missed = own.iter().any(|fault| faults.idle.contains(&fault.name))
-            || own.last().is_some_and(|fault| faults.without_effect.contains(&fault.name));
+        let has_happened = |fault: &&Fault| !faults.idle.contains(&fault.name);
+        let mut series = strike.series.iter().map(|series| &own[series.clone()]);
+        let is_single = |index: &usize| !strike.series.iter().any(|series| series.contains(index));
+        let single = Vec::from_iter((0..own.len()).filter(is_single).map(|index| &own[index]));
+        // A restart only follows the failure of a disk.
+        let main = if strike.family == Family::Disk { single.first() } else { single.last() };
+        let missed = !single.iter().all(has_happened)
+            || main.is_some_and(|fault| faults.without_effect.contains(&fault.name))
+            || series.any(|series| !series.is_empty() && !series.iter().any(|fault| has_happened(&fault)));
+        let shown = own.iter().filter(|fault| missed || has_happened(fault));
         let mut run = Run::of(&plan.scenario, &plan);
         run.strike = Some(Struck {
-            faults: own.iter().map(|fault| describe::fault_in(&plan, fault)).collect(),
+            faults: shown.map(|fault| describe::fault_in(&plan, fault)).collect(),
             missed,
-            plan: result.has_failed().then(|| self.write(&plan, &run)).flatten(),
+            plan: (result.has_failed() || strike.hangs(&result)).then(|| self.write(&plan, &run)).flatten(),
         });
         let entry = Entry { batch_index, run, result, stored: None, faults };
         Ok(Outcome::Struck(Box::new(self.report(&plan, entry))))
@@ -306,15 +341,5 @@ impl Sweep<'_> {
         let made = std::fs::create_dir_all(&folder).map_err(|error| store::cannot("write", &folder, &error));
         let written = made.and_then(|()| store::write_file(&path, plan_file::write(plan).as_bytes()));
         written.inspect_err(|error| self.work.lose(run, error)).ok().map(|()| path.display().to_string())
-    }
-}
-
-/// What tells failures apart: the fingerprints of their violations, or the empty one.
-fn fingerprints(result: &RunResult) -> Vec<&str> {
-    match result {
-        RunResult::Ended(summary) if !summary.violations.is_empty() => {
-            summary.violations.iter().map(|broken| broken.fingerprint.as_str()).collect()
-        }
-        _ => vec![""],
     }
 }

@@ -100,6 +100,9 @@ pub struct Answer {
     pub broken: Vec<Broken>,
     /// Whether its fault is aimed at one request, so that there is no outage to measure.
     pub is_aimed: bool,
+    /// Whether stand-ins got its requests. It then tests only the manifests, and isn't survived.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_stand_ins: bool,
     /// The number of acknowledged requests whose effects were all there, if they were looked for and none is wrong.
     pub effects: Option<u64>,
     /// Confirmed writes that are gone, by store.
@@ -151,6 +154,9 @@ pub struct Tried {
     pub with: String,
     /// Whether the system survives with it.
     pub survived: bool,
+    /// Whether that is so only with stand-ins.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_stand_ins: bool,
     /// What happens with it, in short.
     pub then: String,
     /// The change as a patch of the manifests, if it helps.
@@ -293,9 +299,14 @@ impl Answer {
 
     /// The answer by its failed requests, unless it has worse to tell.
     pub(crate) fn as_users_see_it(&self) -> String {
+        let has_worse = !self.lost.is_empty() || !self.broken.is_empty() || !self.is_back_in_time;
+        if has_worse { self.brief() } else { self.failures() }
+    }
+
+    /// The requests that failed.
+    pub(crate) fn failures(&self) -> String {
         let failed: usize = self.failed.values().sum();
         match self.outage {
-            _ if !self.lost.is_empty() || !self.broken.is_empty() || !self.is_back_in_time => self.brief(),
             Some(outage) if outage.length_ns > 10 * SECOND_NS => {
                 format!("{} % of requests fail for {}", outage.failed_percent(), seconds(outage.length_ns))
             }
@@ -315,6 +326,7 @@ impl Answer {
         let data = if self.lost.is_empty() { "data " } else { "" };
         match (self.outcome, self.broken.first()) {
             (Outcome::NoEffect, _) => "no effect".to_owned(),
+            (Outcome::NotTested, _) if self.has_stand_ins => "passed with stand-ins".to_owned(),
             (Outcome::NotTested, _) => "not tested".to_owned(),
             (Outcome::Undecided, _) => "undecided".to_owned(),
             (_, Some(broken)) => broken.headline.clone(),

@@ -4,6 +4,7 @@ mod aimed;
 mod alone;
 mod leaks;
 mod operated;
+mod order;
 
 use super::answer::{Answer, Outcome};
 use super::capacity::Study;
@@ -18,11 +19,6 @@ use super::{questions, timetable};
 use anyhow::Result;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
-
-/// Number of questions in one run. The first runs have half of them, so that answers come soon.
-const SHARED: usize = 8;
-/// Number of aimed questions in the first run and in the last ones. It doubles: short runs answer soon, and long ones save starts.
-const AIMED: (usize, usize) = (4, 32);
 
 /// A run to make.
 enum Job {
@@ -80,7 +76,12 @@ impl System<'_> {
             repeated: Mutex::default(),
             questions,
             on,
-            state: Mutex::new(State { jobs: jobs(questions, open), open: 0, answers: known, error: None }),
+            state: Mutex::new(State {
+                jobs: order::jobs(questions, open),
+                open: 0,
+                answers: known,
+                error: None,
+            }),
             changed: Condvar::new(),
         };
         skipped.into_iter().for_each(|index| work.answered(Answer::untested(&questions[index])));
@@ -100,32 +101,6 @@ impl System<'_> {
         together(questions, &mut answers);
         Ok(answers)
     }
-}
-
-/// The runs for the questions with the indexes `open`, in their order.
-fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
-    let (aimed, open): (Vec<usize>, Vec<usize>) =
-        open.into_iter().partition(|index| questions[*index].aim.is_some());
-    let (alone, shared): (Vec<usize>, Vec<usize>) =
-        open.into_iter().partition(|index| questions[*index].is_last);
-    let (first, rest) = shared.split_at(shared.len().min(SHARED));
-    let shared = first
-        .chunks(SHARED / 2)
-        .chain(rest.chunks(SHARED))
-        .map(|chunk| (chunk[0], Job::Shared(chunk.to_vec())));
-    let mut jobs: Vec<(usize, Job)> =
-        shared.chain(alone.into_iter().map(|index| (index, Job::Alone(index, None)))).collect();
-    jobs.sort_by_key(|(first, _)| *first);
-    growing(&aimed).map(Job::Aimed).chain(jobs.into_iter().map(|(_, job)| job)).collect()
-}
-
-/// The aimed questions of each run.
-fn growing(mut rest: &[usize]) -> impl Iterator<Item = Vec<usize>> {
-    let sizes = std::iter::successors(Some(AIMED.0), |size| Some(AIMED.1.min(2 * size)));
-    sizes.map_while(move |size| {
-        let run = rest.split_off(..size.min(rest.len()))?;
-        (!run.is_empty()).then(|| run.to_vec())
-    })
 }
 
 /// Marks failures whose parts are survived alone. A loss that one part causes doesn't hide an outage that needs all.
@@ -302,14 +277,6 @@ impl Work<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn runs_of_aimed_questions_grow_and_keep_the_order() {
-        let all = Vec::from_iter(0..100);
-        assert_eq!(Vec::from_iter(growing(&all).map(|run| run.len())), [4, 8, 16, 32, 32, 8]);
-        assert_eq!(Vec::from_iter(growing(&all).flatten()), all);
-        assert_eq!(growing(&[]).count(), 0);
-    }
 
     #[test]
     fn a_loss_of_one_part_hides_no_outage_that_needs_both() {

@@ -239,18 +239,17 @@ impl<'a> Study<'a> {
         evidence.extend(loops);
         evidence.extend(ramp.scaling());
         let mut safeguards: Vec<Tried> = Vec::new();
-        for (with, settings) in loops::cures(&self.system.plan, &by, first) {
+        for (with, settings) in loops::cures(&by, first) {
             if self.system.is_late() || safeguards.last().is_some_and(|last| last.survived) {
                 break;
             }
             let (survived, then) = match self.trial(ramp, first.rate_per_s, trigger, &settings)?.verdict {
                 Verdict::Back(after) => (true, format!("back after {}", seconds(after * SECOND_NS))),
                 Verdict::Stuck => (false, format!("not back in {wait} s")),
-                Verdict::Unsteady | Verdict::Unfinished => {
-                    (false, "requests fail even without the fault".to_owned())
-                }
+                Verdict::Unsteady => (false, "requests fail even without the fault".to_owned()),
+                Verdict::Unfinished => (false, "its run didn't finish".to_owned()),
             };
-            safeguards.push(Tried { with, survived, then, patch: None });
+            safeguards.push(Tried { with, survived, has_stand_ins: false, then, patch: None });
         }
         Ok(Answer {
             outcome: Outcome::Failed,
@@ -265,19 +264,25 @@ impl<'a> Study<'a> {
 
     /// A load at which the system comes back, if there is one, and the lowest at which it doesn't.
     fn threshold(&self, ramp: &Ramp, trigger: &Trigger, mut stuck: f64) -> Result<(Option<f64>, f64)> {
-        let is_back = |rate| {
-            Ok::<_, anyhow::Error>(matches!(self.trial(ramp, rate, trigger, &[])?.verdict, Verdict::Back(_)))
-        };
+        let verdict = |rate| self.trial(ramp, rate, trigger, &[]).map(|trial| trial.verdict);
         for _ in 0..HALVINGS {
             let half = stuck / 2.0;
             if half < trials::RATE_LEAST || self.system.is_stopped() {
                 break;
             }
-            if is_back(half)? {
-                let middle = (half * stuck).sqrt();
-                return Ok(if is_back(middle)? { (Some(middle), stuck) } else { (Some(half), middle) });
+            match verdict(half)? {
+                Verdict::Stuck => stuck = half,
+                // Such a run says nothing about its load.
+                Verdict::Unsteady | Verdict::Unfinished => break,
+                Verdict::Back(_) => {
+                    let middle = (half * stuck).sqrt();
+                    return Ok(match verdict(middle)? {
+                        Verdict::Back(_) => (Some(middle), stuck),
+                        Verdict::Stuck => (Some(half), middle),
+                        Verdict::Unsteady | Verdict::Unfinished => (Some(half), stuck),
+                    });
+                }
             }
-            stuck = half;
         }
         Ok((None, stuck))
     }

@@ -2,12 +2,15 @@
 
 mod questions;
 mod risk;
+pub mod stand_ins;
 
-pub(crate) use questions::{all, domain, topology};
+pub(crate) use questions::{all, domain, pods_in, topology};
 pub use risk::Risk;
 
 use crate::question::Kind;
-use programs::cluster::{Cure, Setup};
+use programs::cluster::Kind::StatefulSet;
+use programs::cluster::{Check, Cure, Setup, StandIn};
+use programs::known_products::Product;
 use sim::history::{Event, Fact};
 use sim::plan::Plan;
 use std::collections::BTreeMap;
@@ -33,6 +36,8 @@ pub(crate) struct Reports {
     pub(crate) unhealthy: Vec<(String, String)>,
     /// What waits for long: its workload, and why.
     pub(crate) blocked: Vec<(String, String)>,
+    /// The containers whose programs can't run: the role of each, and why.
+    pub(crate) refused: Vec<(String, String)>,
     /// Whether the rollout or drain is complete.
     pub(crate) is_operated: bool,
 }
@@ -47,6 +52,7 @@ impl Reports {
             }
             Fact::Unhealthy { why } if has_begun => self.unhealthy.push((role.to_owned(), why.clone())),
             Fact::Blocked { role, why } if has_begun => self.blocked.push((role.clone(), why.clone())),
+            Fact::RunError { reason } => self.refused.push((role.to_owned(), reason.clone())),
             Fact::Operated {} => self.is_operated = true,
             _ => {}
         }
@@ -69,8 +75,13 @@ pub fn cured(plan: &Plan, cures: &[Cure]) -> Option<(Plan, Vec<Cure>, String)> {
     let (fitting, patches): (Vec<Cure>, Vec<String>) =
         cures.iter().filter_map(|cure| Some((cure.clone(), cure.apply(&mut objects)?))).unzip();
     // The rest of such a set only serves the second replica. That of a store would have other data.
-    let is_store =
-        |name: &str| crate::roles::all(plan).iter().any(|role| role.name == name && role.is_store());
+    let is_store = |name: &str| {
+        let image = crate::setting(plan, &format!("{name}.image"));
+        crate::roles::all(plan).iter().any(|role| role.name == name && role.is_store())
+            || stand_ins::mode(plan, name) == StandIn::Always
+                && objects.workload_of(name).is_some_and(|one| one.kind == StatefulSet)
+            || Product::find(image).is_some_and(|product| product.kind.holds_data())
+    };
     let is_futile =
         |cure: &Cure| matches!(cure, Cure::SecondReplica(role) if !fitting.contains(cure) || is_store(role));
     if cures.iter().any(is_futile) {
@@ -85,6 +96,20 @@ pub fn cured(plan: &Plan, cures: &[Cure]) -> Option<(Plan, Vec<Cure>, String)> {
 pub(crate) fn without_hook(setup: &Setup, role: &str) -> Option<String> {
     let container = setup.objects.workload_of(role)?.main().filter(|container| container.lacks_pre_stop)?;
     Some(format!("the preStop hook of {} needs its image, and requests fail without it", container.role))
+}
+
+/// What a program must do like its stand-in, so that no request fails when `concern` replaces its pods.
+pub(crate) fn needs_lingering(plan: &Plan, Concern { kind, role, .. }: &Concern) -> Option<String> {
+    let has_hook = Setup::of(plan)?
+        .objects
+        .workload_of(role)?
+        .containers
+        .iter()
+        .any(|one| one.pre_stop.as_ref().and_then(Check::sleep_seconds) >= Some(2));
+    (*kind == Kind::Rollout && !has_hook).then(|| {
+        "without a preStop sleep, requests fail unless the program serves for 2 s after its stop signal"
+            .to_owned()
+    })
 }
 
 /// `cures` as a phrase.

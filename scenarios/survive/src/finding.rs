@@ -134,7 +134,11 @@ fn finding(mut signs: Vec<Sign<'_>>) -> Finding<'_> {
         _ => None,
     });
     let (class, headline) = describe(first, &Vec::from_iter(roles.collect::<BTreeSet<_>>()).join(", "));
-    let (cause, safeguards) = (first.symptom.cause.clone(), &first.answer.safeguards);
+    let cause = first.symptom.cause.clone();
+    // Cures of manifests belong to the finding about these.
+    let is_of_others = |other: &Symptom| matches!(other.cause, Cause::Cluster { .. }) && other.cause != cause;
+    let safeguards =
+        if first.answer.symptoms.iter().any(is_of_others) { &[] } else { &first.answer.safeguards[..] };
     Finding { cause, class, headline, extent: extent(first), answers, evidence, safeguards }
 }
 
@@ -187,7 +191,8 @@ fn extent(Sign { answer, broken, symptom }: &Sign<'_>) -> String {
         (_, Some(Broken { count, of: of @ 1.., .. })) => format!("{count} of {of}"),
         (Cause::Law { .. }, _) => String::new(),
         (Cause::Cluster { .. }, _) if answer.failed.is_empty() => String::new(),
-        (Cause::Cluster { .. }, _) => answer.as_users_see_it(),
+        (Cause::Cluster { .. }, _) if answer.is_back_in_time => answer.failures(),
+        (Cause::Cluster { .. }, _) => format!("{}, {}", answer.failures(), answer.recovery()),
         (Cause::Overload { .. }, _) => answer.brief(),
         (Cause::Lost { .. } | Cause::NotDurable { .. } | Cause::OneDisk { .. }, _) => answer.data(),
         (Cause::Outage { .. } | Cause::LongOutage, _) => answer.outage.map_or_else(String::new, |outage| {

@@ -118,6 +118,9 @@ pub fn possible(plan: &Plan, start: Option<&Start>) -> Vec<Question> {
 /// Marks a question on whose target no request depends. It is still asked if it could fail: a store may lose probe keys, and
 /// a health check or a cluster may need what no request does.
 fn mark_untested(plan: &Plan, start: &Start, question: &mut Question) {
+    if crate::cluster::stand_ins::Witness::marks(plan, (&start.usage, &start.links), question) {
+        return;
+    }
     let (usage, roles) = (&start.usage, &question.roles);
     let (why, has_traffic) = match &question.link {
         Some(link) if usage.links.contains(link) => return,

@@ -23,6 +23,8 @@ pub(crate) struct Round {
     pub(crate) requests: usize,
     pub(crate) failed: usize,
     pub(crate) judged: u64,
+    /// Whether the application has given up an acknowledged request.
+    pub(crate) has_given_up: bool,
     /// Why it can't be judged.
     pub(crate) obstacle: Option<String>,
     pub(crate) broken: Vec<Broken>,
@@ -59,6 +61,7 @@ impl Rounds {
             (Fact::Quiet { obstacle }, Some(round)) => {
                 (round.to_ns, round.follows_error) = (Some(event.at_ns), self.has_error);
                 if obstacle.is_empty() {
+                    round.has_given_up = self.judge.has_given_up();
                     (round.judged, round.broken) =
                         (self.judge.judged(), broken(self.judge.breaches(), &self.operations));
                 } else {

@@ -1,6 +1,7 @@
 //! Known safeguards, of which those that fit the evidence are tried with the same seed when a question fails.
 
 use super::cause::Case;
+use super::question::Effect;
 use super::roles::{Link, Restart, Role};
 use super::{SECOND_NS, stores};
 use programs::known_products::Product;
@@ -103,7 +104,9 @@ pub(crate) fn fitting(case: &Case<'_>, plan: &Plan, links: &BTreeSet<Link>) -> V
         base.set("restart: always", role, "restart", "docker".to_owned());
     }
     let mut found = Vec::new();
-    if !answer.is_back_in_time && seen.down.is_empty() {
+    // No timeout or restart brings back what was only on a lost disk.
+    let is_final = question.kind.effect() == Effect::LosesDisk && case.targets.is_too_much(answer);
+    if !answer.is_back_in_time && seen.down.is_empty() && !is_final {
         let mut timeouts = base.clone();
         let waits = seen.last_failure.as_ref().is_some_and(|(_, last)| last.kind == FailureKind::Timeout);
         for store in roles.iter().filter(|store| waits && question.hits(store)) {

@@ -21,6 +21,8 @@ use std::sync::{Arc, Mutex};
 const ENDINGS_MOST: usize = 5;
 /// A start has failed once a program that clients need has been down for this time.
 const GONE_NS: u64 = 15 * SECOND_NS;
+/// A request that fails this close to the end of a program has likely caused it.
+const FATAL_NS: u64 = SECOND_NS / 10;
 /// What a program may leak when a call fails, and how many more of them look like that.
 const HANDLES: [Gauge; 4] =
     [Gauge::Connections, Gauge::ClosedConnections, Gauge::Descriptors, Gauge::Threads];
@@ -65,7 +67,7 @@ pub(crate) struct Seen {
     pub(crate) all_new_lines: Vec<Repeated>,
     pub(crate) settled_ns: u64,
     pub(crate) is_logged_out: bool,
-    /// The first poisonous request without an answer.
+    /// The first poisonous request that ends a program, or else that gets no answer.
     pub(crate) poison: Option<String>,
     /// Whether its first fault hit nothing, such as a full disk to which nobody writes.
     pub(crate) met_nothing: bool,
@@ -95,6 +97,10 @@ pub(crate) struct Watching {
     pub(crate) logs: Logs,
     pub(crate) rounds: Rounds,
     stores: Vec<Store>,
+    /// The index of the store whose clients count as users.
+    pub(crate) witness: usize,
+    /// Whether programs end until what they need is there, since nothing waits for others.
+    is_cluster: bool,
     /// The roles that clients send requests to.
     needed: Vec<String>,
     are_clients: Vec<bool>,
@@ -122,6 +128,8 @@ impl Watching {
             losses: Losses::new(plan),
             logs: Logs::new(plan),
             rounds: Rounds::default(),
+            witness: 0,
+            is_cluster: crate::cluster::is_cluster(plan),
             needed: stores.iter().map(|store| store.name.clone()).chain(stores::entrances(plan)).collect(),
             stores,
             are_clients: plan.nodes.iter().map(|node| node.is_client()).collect(),
@@ -205,9 +213,13 @@ impl Watching {
                     && !ending.is_success
                     && ending.at_ns + GONE_NS <= self.now_ns
             };
-            let failures = self.logs.endings.iter().filter(|ending| !ending.is_success).count();
-            let is_stuck = (failures >= ENDINGS_MOST || self.logs.down().iter().any(is_gone))
-                && self.served_from_ns(self.requests.whole()).is_none();
+            let failures = || self.logs.endings.iter().filter(|ending| !ending.is_success);
+            let has_failed = match self.is_cluster {
+                true => failures()
+                    .any(|one| failures().filter(|other| other.node == one.node).count() >= ENDINGS_MOST),
+                false => failures().count() >= ENDINGS_MOST || self.logs.down().iter().any(is_gone),
+            };
+            let is_stuck = has_failed && self.served_from_ns(self.requests.whole()).is_none();
             if is_stuck || self.ready_ns().is_some() {
                 self.stop.store(true, Ordering::Relaxed);
             }
@@ -271,7 +283,7 @@ impl Watching {
     fn seen(&self, window: Window, counts: impl Fn(u64) -> bool) -> Seen {
         let is_within = |at_ns: u64| (window.from_ns..window.to_ns).contains(&at_ns);
         let all = self.availabilities(window);
-        let users = &all[0];
+        let users = &all[self.witness];
         let failures =
             all.iter().enumerate().filter_map(|(index, one)| Some((index, one, one.last_failure.clone()?)));
         // A store that still fails at the end explains why the service does.
@@ -304,6 +316,7 @@ impl Watching {
             growing: self.growing(window),
             ..Seen::default()
         };
+        let mut unanswered = Vec::new();
         for event in self.events.iter().filter(|event| event.at_ns <= window.to_ns) {
             seen.cluster.note(event, self.logs.role_of(event), event.at_ns >= window.from_ns);
             match &event.fact {
@@ -313,10 +326,13 @@ impl Watching {
                     seen.overstayed.push((self.logs.node_of(event).to_owned(), *grace_ns))
                 }
                 Fact::LoggedOut { .. } => seen.is_logged_out = true,
-                Fact::Unanswered { request } => drop(seen.poison.get_or_insert_with(|| request.clone())),
+                Fact::Unanswered { request } => unanswered.push((event.at_ns, request)),
                 _ => {}
             }
         }
+        let is_fatal = |at_ns: u64| seen.endings.iter().any(|ending| ending.at_ns.abs_diff(at_ns) < FATAL_NS);
+        let poison = unanswered.iter().find(|(at_ns, _)| is_fatal(*at_ns)).or(unanswered.first());
+        seen.poison = poison.map(|(_, request)| (*request).clone());
         seen
     }
 }

@@ -1,5 +1,6 @@
 //! The runs without faults: when the system serves, what its users do and depend on, and what is broken from the start.
 
+mod fallback;
 mod health;
 mod learn;
 mod pages;
@@ -15,6 +16,7 @@ use super::{SECOND_NS, setting};
 use anyhow::Result;
 use learn::Learning;
 use pages::Pages;
+use programs::cluster::Setup;
 use programs::effects::Aim;
 use programs::images::{Origin, origins};
 use serde::{Deserialize, Serialize};
@@ -58,6 +60,9 @@ pub struct Start {
     pub workers: BTreeSet<String>,
     /// The stores in which all that the application writes expires.
     pub expiring: BTreeSet<String>,
+    /// The containers of a cluster that end, or don't get ready.
+    #[serde(skip)]
+    pub(crate) suspects: fallback::Suspects,
     /// What computing costs.
     pub costs: crate::costs::Costs,
 }
@@ -100,6 +105,7 @@ pub struct Failure {
     pub run: Option<String>,
     /// Whether users may only have gone to the wrong port.
     lacks_http: bool,
+    suspects: fallback::Suspects,
 }
 
 impl Failure {
@@ -124,7 +130,8 @@ impl Failure {
             }
         }
         reasons.splice(..0, ports::advice(plan, watching));
-        Self { reasons, missing, run, lacks_http: ports::lacks_http(plan, watching) }
+        let suspects = fallback::of_failure(plan, watching);
+        Self { reasons, missing, run, lacks_http: ports::lacks_http(plan, watching), suspects }
     }
 }
 
@@ -166,8 +173,9 @@ impl System<'_> {
         let mut without_waits = self.plan.settings.clone();
         loop {
             let mut plan = self.plan.clone();
-            (plan.duration_ns, plan.drain_ns) =
-                (if crate::cluster::is_cluster(&plan) { 2 * START_NS } else { START_NS }, SECOND_NS);
+            let of_cluster =
+                Setup::of(&plan).map(|setup| START_NS + setup.objects.unready_seconds() * SECOND_NS);
+            (plan.duration_ns, plan.drain_ns) = (START_NS + of_cluster.unwrap_or(0), SECOND_NS);
             let stop = Arc::new(AtomicBool::new(false));
             let watching = Watching::new(&plan, Vec::new(), &self.idle, stop.clone());
             let (watching, report) = self.run(&plan, watching, &stop, true)?;

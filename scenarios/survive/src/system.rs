@@ -114,11 +114,23 @@ impl System<'_> {
         slots: &[Slot],
         is_stored: bool,
     ) -> Result<(Vec<Seen>, Option<String>)> {
+        self.seen_by(0, plan, slots, is_stored)
+    }
+
+    /// The same, where the clients of the store with the index `witness` count as users.
+    pub(crate) fn seen_by(
+        &self,
+        witness: usize,
+        plan: &Plan,
+        slots: &[Slot],
+        is_stored: bool,
+    ) -> Result<(Vec<Seen>, Option<String>)> {
         let stop = Arc::new(AtomicBool::new(false));
         // A stored history has its end.
         let ends = if is_stored { Arc::default() } else { stop.clone() };
-        let (watching, report) =
-            self.run(plan, Watching::new(plan, slots.to_vec(), &self.idle, ends), &stop, is_stored)?;
+        let mut watching = Watching::new(plan, slots.to_vec(), &self.idle, ends);
+        watching.witness = witness;
+        let (watching, report) = self.run(plan, watching, &stop, is_stored)?;
         let mut all = watching.finish();
         let laws =
             report.laws.iter().filter(|law| !SHOWN.contains(&law.law.name) && report.cut_off.is_none());

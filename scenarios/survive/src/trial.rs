@@ -2,7 +2,7 @@
 
 use crate::answer::Answer;
 use crate::cause::Cause;
-use crate::cluster::{Concern, domain, topology};
+use crate::cluster::{Concern, domain, pods_in, stand_ins, topology};
 use crate::question::Kind;
 use crate::start::Start;
 use crate::system::System;
@@ -10,7 +10,7 @@ use crate::targets::Targets;
 use crate::{SECOND_NS, costs, timetable};
 use anyhow::{Context, Result, bail};
 use invariants::tolerances::CALM_NS;
-use programs::cluster::{Cure, Setup};
+use programs::cluster::{Cure, Setup, Workload};
 use sim::plan::Plan;
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub struct Event {
     pub kind: Kind,
     /// What happens, as a sentence.
     pub name: String,
-    /// Its forms, which seeds take by turns: one for each host or zone that it may hit, or else one.
+    /// Its forms: one for each host or zone that it may hit, or else one.
     forms: Vec<Concern>,
 }
 
@@ -29,6 +29,24 @@ impl Event {
     /// The number of hosts or zones that have it each by itself; 1 for other events.
     pub fn places(&self) -> usize {
         self.forms.len()
+    }
+
+    /// Its forms that can do harm with this `seed`, in groups of which each needs one run. The places with all pods of a workload that
+    /// users need are a group of their own: they are few, and cause most of the downtime.
+    fn strata(&self, setup: &Setup, seed: u64, start: &Start) -> Vec<Vec<&Concern>> {
+        let (cluster, topology) = (setup.started(seed), topology(self.kind));
+        let (mut fatal, mut others) = (Vec::new(), Vec::new());
+        for form in &self.forms {
+            let pods = |workload: &Workload| pods_in(&cluster, &workload.role, topology, &form.other);
+            let mut hit = setup.objects.workloads.iter().filter(|workload| pods(workload) > 0).peekable();
+            if !form.takes_hosts() || hit.peek().is_some() {
+                let is_emptied = |workload: &Workload| {
+                    start.usage.roles.contains(&workload.role) && pods(workload) >= workload.replicas as usize
+                };
+                if hit.any(is_emptied) { &mut fatal } else { &mut others }.push(form);
+            }
+        }
+        [fatal, others].into_iter().filter(|forms| !forms.is_empty()).collect()
     }
 }
 
@@ -76,9 +94,15 @@ impl System<'_> {
             let is_fair = |concern: &Concern| {
                 concern.kind != Kind::Rollout || crate::cluster::without_hook(&setup, &concern.role).is_none()
             };
-            let concern = question
-                .concern
-                .filter(|concern| kinds.contains(&concern.kind) && !concern.is_worst && is_fair(concern));
+            // What users don't reach behind stand-ins costs them nothing here.
+            let is_felt = |concern: &Concern| {
+                concern.role.is_empty()
+                    || !stand_ins::replace_application(&self.plan, &start.usage)
+                    || start.usage.roles.contains(&concern.role)
+            };
+            let concern = question.concern.filter(|concern| {
+                kinds.contains(&concern.kind) && !concern.is_worst && is_fair(concern) && is_felt(concern)
+            });
             events.extend(concern.map(|concern| Event {
                 kind: concern.kind,
                 name: question.name,
@@ -88,25 +112,25 @@ impl System<'_> {
         events
     }
 
-    /// What `event` costs in the run with this `number`, with the `plan` of this system or a cured one.
+    /// What `event` costs on average with the seed of this `number`, and with the `plan` of this system or a cured one.
     pub fn trial(&self, plan: &Plan, start: &Start, event: &Event, number: u64) -> Result<Loss> {
         let plan = Plan { seed: plan.seed.wrapping_add(number), ..plan.clone() };
         let setup = Setup::of(&plan).context("only a cluster has events")?;
-        let concern = &event.forms[usize::try_from(number % event.forms.len() as u64)?];
-        if concern.takes_hosts() {
-            let (cluster, name) = concern.placed(&setup, plan.seed);
-            let mut hosts = cluster.pods.iter().filter_map(|pod| pod.host).map(|host| &cluster.hosts[host]);
-            if hosts.all(|host| domain(host, topology(concern.kind)) != name) {
-                return Ok(Loss::default());
+        let mut total = Loss::default();
+        for alike in event.strata(&setup, plan.seed, start) {
+            let concern = alike[usize::try_from(number % alike.len() as u64)?];
+            let mut loss = self.measure_loss(&plan, start, (concern, &setup), false)?;
+            // Only a longer run shows whether pods are replaced.
+            if loss.lasting_share > 0.0 && concern.takes_hosts() {
+                loss = self.measure_loss(&plan, start, (concern, &setup), true)?;
             }
+            let share = costs::real(alike.len() as u64) / costs::real(event.places() as u64);
+            total.seconds += share * loss.seconds;
+            total.lasting_share += share * loss.lasting_share;
+            total.lasted_seconds = total.lasted_seconds.max(loss.lasted_seconds);
+            total.cures.extend(loss.cures);
         }
-        let loss = self.measure_loss(&plan, start, (concern, &setup), false)?;
-        // Only a longer run shows whether pods are replaced.
-        if loss.lasting_share > 0.0 && concern.takes_hosts() {
-            self.measure_loss(&plan, start, (concern, &setup), true)
-        } else {
-            Ok(loss)
-        }
+        Ok(total)
     }
 
     fn measure_loss(

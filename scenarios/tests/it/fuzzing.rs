@@ -204,6 +204,10 @@ fn shards_merged_say_what_one_batch_says() {
     assert!(several.starts_with("these stores hold 2 batches; name one with `--batch`: "), "{several}");
     let nothing = merge(&[store("none")], None, false).unwrap_err().to_string();
     assert!(nothing.starts_with("cannot read `"), "{nothing}");
+    let stopped = store("stopped");
+    std::fs::create_dir_all(stopped.folder()).unwrap();
+    let nothing = merge(&[stopped], None, false).unwrap_err().to_string();
+    assert!(nothing.starts_with("no batch is kept in `"), "{nothing}");
 }
 
 #[test]

@@ -54,6 +54,8 @@ pub(super) struct Answer {
     pub(super) body: String,
     /// The target of a redirection.
     pub(super) location: String,
+    /// The server's time, as its header `Date` has it.
+    pub(super) date: String,
     /// Whether redirections on this server didn't end.
     pub(super) is_loop: bool,
     /// The path that answered, if redirections led to it.
@@ -351,7 +353,8 @@ impl Connection {
                 let body = self.body(status, &head).await?;
                 let body = String::from_utf8_lossy(&body).into_owned();
                 session::with(|session| session.read_forms(&body));
-                return Ok(Answer { status, body, location: head.location, is_read, ..Answer::default() });
+                let Head { location, date, .. } = head;
+                return Ok(Answer { status, body, location, date, is_read, ..Answer::default() });
             }
         }
     }
@@ -369,6 +372,7 @@ impl Connection {
                 "transfer-encoding" => head.is_chunked = text.to_ascii_lowercase().ends_with("chunked"),
                 "connection" => head.closes = text.eq_ignore_ascii_case("close"),
                 "location" => text.clone_into(&mut head.location),
+                "date" => text.clone_into(&mut head.date),
                 "set-cookie" => session::with(|session| session.set_cookie(text)),
                 _ => {}
             }
@@ -408,6 +412,7 @@ struct Head {
     is_chunked: bool,
     closes: bool,
     location: String,
+    date: String,
 }
 
 /// The path that a relative `location` means on the page `from` (RFC 3986, 5.2); `None` if it isn't relative.

@@ -1,10 +1,10 @@
-//! The text protocol of MySQL and MariaDB, with logins by `mysql_native_password`:
+//! The text protocol of MySQL and MariaDB, with logins by `mysql_native_password` or `caching_sha2_password`:
 //! <https://mariadb.com/kb/en/clientserver-protocol/>.
 
 use super::settings::{Endpoint, Login, Settings};
 use super::transactions::{Rejection, Sql};
 use super::wire::{Wire, strange};
-use super::{About, Speak, Trouble, passwords};
+use super::{About, Speak, Trouble, passwords, rsa};
 use std::io;
 
 pub(super) const ABOUT: About = About { name: "mysql", port: 3306, has_one_writer: true, is_one_store: true };
@@ -12,6 +12,11 @@ pub(super) const ABOUT: About = About { name: "mysql", port: 3306, has_one_write
 /// Version 4.1 of the protocol, with its authentication, a database in the login, and plugins.
 const CAPABILITIES: u32 = 0x0200 | 0x8000 | 0x0008 | 0x0001 | 0x0008_0000;
 const NATIVE: &[u8] = b"mysql_native_password\0";
+const CACHING: &[u8] = b"caching_sha2_password\0";
+/// What that plugin says if it has accepted the proof, and if it needs the password; and how to ask for its public key.
+const IS_CACHED: &[u8] = &[1, 3];
+const IS_NOT_CACHED: &[u8] = &[1, 4];
+const ASK_FOR_KEY: &[u8] = &[2];
 const QUERY: u8 = 3;
 const NO_SUCH_TABLE: u16 = 1146;
 /// A row has changed since the snapshot, a lock took too long, and a deadlock.
@@ -41,7 +46,7 @@ impl Speak for Connection {
             (Some(&ERROR), (number, why)) if DENIED.contains(&number) => Err(refused(why)),
             (Some(&ERROR), (_, why)) => Err(Trouble::unavailable(why)),
             _ => Err(refused(
-                "the client needs a user with `mysql_native_password`, or without a password".to_owned(),
+                "the client needs a user with `mysql_native_password` or `caching_sha2_password`".to_owned(),
             )),
         }
     }
@@ -111,10 +116,30 @@ impl Connection {
         let answer = self.packet().await?;
         // The server may ask again, with the user's plugin and another salt.
         let Some(plugin) = answer.strip_prefix(&[END]) else { return Ok(answer) };
-        match plugin.strip_prefix(NATIVE).and_then(|salt| salt.get(..20)) {
-            Some(salt) => self.send(3, &passwords::native(&login.password, salt)).await?,
-            None if login.password.is_empty() => self.send(3, &[]).await?,
-            None => return Ok(answer),
+        let salt_of = |name| plugin.strip_prefix(name).and_then(|salt| salt.get(..20));
+        match (salt_of(NATIVE), salt_of(CACHING)) {
+            _ if login.password.is_empty() => self.send(3, &[]).await?,
+            (Some(salt), _) => self.send(3, &passwords::native(&login.password, salt)).await?,
+            (_, Some(salt)) => return self.log_in_by_cache(&login.password, salt).await,
+            _ => return Ok(answer),
+        }
+        self.packet().await
+    }
+
+    /// The rest of a login by `caching_sha2_password`, MySQL's default.
+    async fn log_in_by_cache(&mut self, password: &str, salt: &[u8]) -> io::Result<Vec<u8>> {
+        self.send(3, &passwords::caching_sha2(password, salt)).await?;
+        let answer = self.packet().await?;
+        if answer == IS_NOT_CACHED {
+            self.send(5, ASK_FOR_KEY).await?;
+            let key = self.packet().await?;
+            let [1, pem @ ..] = &key[..] else { return Ok(key) };
+            let pem = String::from_utf8_lossy(pem);
+            let salted = password.bytes().chain([0]).zip(salt.iter().cycle()).map(|(byte, salt)| byte ^ salt);
+            let encrypted = rsa::encrypt(&pem, &salted.collect::<Vec<u8>>());
+            self.send(7, &encrypted.ok_or_else(|| strange("public key of MySQL", &pem))?).await?;
+        } else if answer != IS_CACHED {
+            return Ok(answer);
         }
         self.packet().await
     }

@@ -1,6 +1,7 @@
 //! The operations of clients, and how they are recorded.
 
 use super::pool::Pool;
+use super::restraint::{Restraint, SHED};
 use super::settings::{self, Endpoint, Settings};
 use super::{Trouble, Why, messages, poison, transactions, value, watched};
 use sim::history::{Digest, Fact, Id, Then};
@@ -13,8 +14,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The delay before a retry doubles up to this.
-const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// One of this many writes is a deletion, where the service has them.
 const DELETES_ONE_IN: u32 = 5;
 /// Reads before writes are numbered from here on, apart from the workload's operations.
@@ -98,14 +97,14 @@ impl Caller {
     async fn make(&self, operation: Operation) {
         let mut rng = operation.chance();
         if let Some(ask) = self.without_key(&mut rng) {
-            self.ask(operation.id, &ask, self.settings.retries, rng).await;
+            self.ask(operation.id, &ask, self.settings.restraint.retries, rng).await;
             return;
         }
         if self.settings.is_in_turn {
             return self.take_turn(operation.id, rng).await;
         }
         let key = settings::key(rng.below(0..self.settings.keys));
-        let Settings { reads_percent, retries, .. } = self.settings;
+        let Settings { reads_percent, restraint: Restraint { retries, .. }, .. } = self.settings;
         let id = operation.id;
         if rng.below(0..100) < reads_percent || self.is_watched(&key) {
             self.ask(id, &Ask::Read { key }, retries, rng).await;
@@ -154,7 +153,7 @@ impl Caller {
 
     /// Writes the key that was just read, or else reads the next one.
     async fn take_turn(&self, id: Id, rng: Stream) {
-        let Settings { store, keys, retries, .. } = &self.settings;
+        let Settings { store, keys, restraint: Restraint { retries, .. }, .. } = &self.settings;
         let next = TURNS.with_borrow_mut(|turns| {
             let turn = turns.entry(store.clone()).or_default();
             turn.checked.take().ok_or_else(|| {
@@ -183,7 +182,7 @@ impl Caller {
 
     /// Retries until there is an answer, and records the outcome.
     pub(super) async fn ask(&self, id: Id, ask: &Ask, retries: u32, mut rng: Stream) -> bool {
-        let Settings { backoff: mut pause, restraint, .. } = self.settings;
+        let restraint = self.settings.restraint;
         restraint.earn();
         let (mut noted, mut last) = (String::new(), None);
         // Whether the operation may still take effect, and whether that was recorded.
@@ -217,11 +216,10 @@ impl Caller {
                 }
                 Err(Trouble::Unavailable(_) | Trouble::Refused { .. }) => {}
             }
-            if attempt > retries || id.client() != LAST_CLIENT && !restraint.may_retry() {
+            if attempt > retries || id.client() != LAST_CLIENT && !restraint.pay() {
                 break;
             }
-            sleep(pause.mul_f64(0.5 + rng.unit())).await;
-            pause = (pause * 2).min(PAUSE_MAX).max(pause);
+            sleep(restraint.pause(attempt, &mut rng)).await;
         }
         if let Some(trouble) = last {
             record(trouble.fact(id, Then::GiveUp));
@@ -239,7 +237,8 @@ impl Caller {
         rng: &mut Stream,
     ) -> Result<Digest, Trouble> {
         let settings = &self.settings;
-        let _admitted = settings.restraint.admit()?;
+        let _admitted =
+            settings.restraint.admit().ok_or_else(|| Trouble::Unavailable(Why::status(503, SHED)))?;
         let anywhere = matches!(ask, Ask::Read { .. }) && settings.read_anywhere;
         let count = settings.targets.len();
         let index = if anywhere {

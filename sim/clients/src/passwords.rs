@@ -44,6 +44,12 @@ pub(super) fn native(password: &str, salt: &[u8]) -> Vec<u8> {
     xor(&once, &Sha1::digest([salt, &Sha1::digest(once)].concat()))
 }
 
+/// The answer to `caching_sha2_password`.
+pub(super) fn caching_sha2(password: &str, salt: &[u8]) -> Vec<u8> {
+    let once = Sha256::digest(password);
+    xor(&once, &Sha256::digest([&Sha256::digest(once), salt].concat()))
+}
+
 /// The first block of PBKDF2.
 fn salted(password: &str, salt: &[u8], iterations: u32) -> Vec<u8> {
     let mut block = hmac(password.as_bytes(), &[salt, &1_u32.to_be_bytes()].concat());
@@ -58,7 +64,7 @@ pub(super) fn hmac(key: &[u8], message: &[u8]) -> Vec<u8> {
     mac.chain_update(message).finalize().into_bytes().to_vec()
 }
 
-fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
+pub(super) fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
     one.iter().zip(other).map(|(one, other)| one ^ other).collect()
 }
 
@@ -77,5 +83,9 @@ mod tests {
         assert_eq!(scram("secret", [SCRAM_FIRST, "r=hogwashXY,s=c2FsdA==,i=4000000000"]), None);
         assert_eq!(md5("ann", "secret", b"salt"), "md5b8f5ba9f485dba302ec0963f7ee9ba8f");
         assert_eq!(STANDARD.encode(native("secret", b"salt")), "MEURE0ZEOa+/vAr0vaV//lX/Zp4=");
+        assert_eq!(
+            STANDARD.encode(caching_sha2("secret", b"salt")),
+            "zoyGUW3qDWZIr19tCP1cb/rg9j6w0Y5dyspHR1uOYNg="
+        );
     }
 }

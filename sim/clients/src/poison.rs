@@ -10,6 +10,8 @@ use std::sync::Arc;
 
 /// The length of a text that few columns can hold.
 const LONG: usize = 70_000;
+/// IDs that name nothing.
+pub const IDS: [&str; 3] = ["no-such-id", "99999999999999999999", "%00"];
 
 /// Sends the requests at the times of `workload.poison-at`, each as often as a role has instances.
 pub(super) async fn send(settings: Settings, deployment: Arc<Deployment>) {
@@ -42,7 +44,7 @@ pub(super) async fn send(settings: Settings, deployment: Arc<Deployment>) {
 }
 
 /// The requests of a scenario: method, path and body on each line.
-fn given(lines: &str) -> Vec<(String, String)> {
+pub fn given(lines: &str) -> Vec<(String, String)> {
     let request = |line: &str| {
         let (method, rest) = line.trim().split_once(' ')?;
         let (path, body) = rest.split_once(' ').unwrap_or((rest, ""));
@@ -54,7 +56,6 @@ fn given(lines: &str) -> Vec<(String, String)> {
 /// Malformed forms of the clients' requests. None names a key or an id that clients use.
 fn malformed(http: &Http, pages: &[String]) -> Vec<(String, String)> {
     let fill = |request: &str, id: &str| request.replace("{key}", id).replace("{id}", id);
-    let ids = ["no-such-id", "99999999999999999999", "%00"];
     let bodies = |question: String, body: &str| {
         let body = body.replace("{key}", "poison");
         let mut bodies = ["{", "{}", "[]"].map(str::to_owned).to_vec();
@@ -66,12 +67,12 @@ fn malformed(http: &Http, pages: &[String]) -> Vec<(String, String)> {
     };
     if !pages.is_empty() {
         let below =
-            |page: &String| ids.map(|id| (format!("GET {}/{id}", page.trim_end_matches('/')), String::new()));
+            |page: &String| IDS.map(|id| (format!("GET {}/{id}", page.trim_end_matches('/')), String::new()));
         let posts = |page: &String| ["{", "[]"].map(|body| (format!("POST {page}"), body.to_owned()));
         return pages.iter().flat_map(below).chain(pages.iter().flat_map(posts)).collect();
     }
     let write = if http.create.is_empty() { &http.write } else { &http.create };
-    let reads = ids.map(|id| (fill(&http.read, id), fill(&http.read_body, id)));
+    let reads = IDS.map(|id| (fill(&http.read, id), fill(&http.read_body, id)));
     reads
         .into_iter()
         .chain(bodies(fill(write, "poison"), http.create_body.as_ref().unwrap_or(&http.body)))

@@ -10,6 +10,7 @@ pub(super) const ABOUT: About = About { name: "s3", port: 9000, has_one_writer: 
 
 /// The default region, which other servers than Amazon's accept too.
 const SCOPE: &str = "us-east-1/s3/aws4_request";
+const SKEWED: &str = "RequestTimeTooSkewed";
 
 #[derive(Debug)]
 pub(super) struct Connection {
@@ -17,6 +18,8 @@ pub(super) struct Connection {
     host: String,
     bucket: String,
     login: Login,
+    /// How far the server's clock is ahead, in seconds, if it has complained of that.
+    ahead_s: i64,
 }
 
 /// The body of an answer, or the error's status and its code, such as `NoSuchKey`.
@@ -29,6 +32,7 @@ impl Speak for Connection {
             host: format!("{}:{}", endpoint.node, endpoint.port),
             bucket: settings.bucket.clone(),
             login: settings.login.clone(),
+            ahead_s: 0,
         })
     }
 
@@ -68,22 +72,40 @@ impl Speak for Connection {
 }
 
 impl Connection {
-    /// Sends a request for `path` in the bucket. Without a password it is anonymous.
+    /// Sends a request for `path` in the bucket. As AWS's SDKs do, it goes by the server's clock once that has refused its time.
     async fn ask(&mut self, method: &str, path: &str, body: &str) -> Result<Answer, Trouble> {
+        let mut answer = self.send(method, path, body).await?;
+        if code(&answer) == SKEWED
+            && let Ok(time) = jiff::fmt::rfc2822::parse(&answer.date)
+            && self.is_idle()
+        {
+            self.ahead_s = time.timestamp().as_second() - now_s();
+            answer = self.send(method, path, body).await?;
+        }
+        let error = (answer.status, code(&answer).to_owned());
+        Ok(if (200..300).contains(&answer.status) { Ok(answer.body) } else { Err(error) })
+    }
+
+    /// Without a password, the request is anonymous.
+    async fn send(&mut self, method: &str, path: &str, body: &str) -> Result<http::Answer, Trouble> {
         let path = format!("/{}{path}", self.bucket);
         if !self.login.password.is_empty() {
-            let seconds = i64::try_from(sim::time::wall_now().as_secs()).unwrap_or_default();
-            let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
+            let time = jiff::Timestamp::from_second(now_s() + self.ahead_s).unwrap_or_default();
             let time = time.strftime("%Y%m%dT%H%M%SZ").to_string();
             self.http.settings.headers = signed(&self.login, &time, [method, &self.host, &path, body]);
         }
-        let answer = self.http.ask(&format!("{method} {path}"), body).await?;
-        if (200..300).contains(&answer.status) {
-            return Ok(Ok(answer.body));
-        }
-        let code = answer.body.split_once("<Code>").and_then(|(_, rest)| rest.split('<').next());
-        Ok(Err((answer.status, code.unwrap_or_default().to_owned())))
+        self.http.ask(&format!("{method} {path}"), body).await
     }
+}
+
+fn now_s() -> i64 {
+    i64::try_from(sim::time::wall_now().as_secs()).unwrap_or_default()
+}
+
+/// The code of an error.
+fn code(answer: &http::Answer) -> &str {
+    let rest = answer.body.split_once("<Code>").filter(|_| answer.status >= 300).map_or("", |(_, rest)| rest);
+    rest.split('<').next().unwrap_or_default()
 }
 
 /// The headers that sign a request at `time`.
@@ -106,7 +128,7 @@ fn trouble((status, code): (u32, String)) -> Trouble {
     match status {
         // A clock may be set right again, and a bucket may still be on its way.
         404 | 408 | 409 | 429 => Trouble::Unavailable(why),
-        _ if code == "RequestTimeTooSkewed" => Trouble::Unavailable(why),
+        _ if code == SKEWED => Trouble::Unavailable(why),
         300..=499 => Trouble::Refused { status, why },
         _ => Trouble::Unknown(why),
     }

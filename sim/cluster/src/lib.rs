@@ -13,6 +13,7 @@ mod names;
 mod objects;
 mod plan;
 mod scheduler;
+mod stand_in;
 mod state;
 
 pub use action::{Action, Script};
@@ -21,4 +22,5 @@ pub use cure::Cure;
 pub use names::Named;
 pub use objects::*;
 pub use plan::{ACTIONS, CONTROL_PLANE, HOST, OBJECTS, PACKED, Setup};
+pub use stand_in::{STAND_IN, STAND_IN_PORT, StandIn};
 pub use state::{Cluster, Host, Pod, PodId};

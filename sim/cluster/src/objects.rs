@@ -3,6 +3,9 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// No start of a pod is waited for longer, whatever its probes say.
+const UNREADY_SECONDS_MAX: u64 = 900;
+
 /// Declares a struct whose fields are left out of its JSON while they are empty.
 macro_rules! object {
     ($(#[$doc:meta])* $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty,)+ }) => {
@@ -291,6 +294,21 @@ pub enum Check {
     Sleep(u32),
 }
 
+impl Check {
+    /// The seconds for which it sleeps, also as a part of a command.
+    pub fn sleep_seconds(&self) -> Option<u32> {
+        match self {
+            Self::Sleep(seconds) => Some(*seconds),
+            Self::Exec(words) => {
+                let mut words = words.iter().flat_map(|word| word.split([' ', '\n', ';']));
+                words.find(|word| word.rsplit('/').next() == Some("sleep"))?;
+                words.next()?.trim_end_matches('s').parse().ok()
+            }
+            Self::Tcp(_) | Self::Http { .. } => None,
+        }
+    }
+}
+
 /// A probe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -457,6 +475,15 @@ impl Objects {
             .filter(move |workload| !workload.kind.ends() && workload.containers.iter().any(uses))
     }
 
+    /// The seconds that probes add to the start of all pods.
+    pub fn unready_seconds(&self) -> u64 {
+        let of = |workload: &Workload| {
+            let is_serial = workload.kind == Kind::StatefulSet && !workload.is_parallel;
+            workload.unready_seconds() * if is_serial { workload.replicas.into() } else { 1 }
+        };
+        self.workloads.iter().map(of).max().unwrap_or(0)
+    }
+
     /// The first port at which a Service reaches the pods of `role`.
     pub fn port_of(&self, role: &str) -> Option<u16> {
         self.services
@@ -470,6 +497,15 @@ impl Workload {
     /// Its first main container.
     pub fn main(&self) -> Option<&Container> {
         self.containers.iter().find(|container| container.role == self.role)
+    }
+
+    /// The seconds for which its probes keep a new pod from being ready, however fast that starts.
+    pub fn unready_seconds(&self) -> u64 {
+        let probes = self.containers.iter().flat_map(|one| one.startup.iter().chain(&one.readiness));
+        let seconds = |probe: &Probe| {
+            u64::from(probe.delay_seconds) + u64::from(probe.period_seconds) * u64::from(probe.successes)
+        };
+        probes.map(seconds).sum::<u64>().min(UNREADY_SECONDS_MAX)
     }
 
     /// Whether a new version replaces any of its pods by itself.

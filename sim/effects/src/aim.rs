@@ -35,6 +35,7 @@ impl Aim {
             self.trial,
             Trial::AfterRestart(_)
                 | Trial::BrokenOften(_)
+                | Trial::Declined(_)
                 | Trial::Strike(_, Strike::CalleeCrashes | Strike::PowerLoss | Strike::ClockAhead)
         )
     }
@@ -43,11 +44,31 @@ impl Aim {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Trial {
     Start,
+    /// The first request comes after a start at which the stores were late.
+    LateStores,
     Plain,
     OddText(usize),
     AtOnce(Numbers),
     /// Equal requests of different users, with enough for one.
     OtherUsers,
+    /// Requests that each have their own parent at this position, and share all other things.
+    Apart(usize),
+    /// Requests for things of their own, from an account with enough credit for one.
+    LastCredit,
+    /// Its job waits at the step with this index, while a later update of the same thing is done.
+    Overtaken(usize),
+    /// Requests with the same two items in opposite orders take turns at the callee of the step with this index.
+    Crossed(usize),
+    /// There isn't enough of its second item.
+    PartlyRefused,
+    /// Two updates of different fields overlap.
+    Halves,
+    /// It undoes its parent, and is sent again.
+    Repeated,
+    /// The callee of the step with this index refuses it for good.
+    Declined(usize),
+    /// A user logs out.
+    Logout,
     /// It waits before its first write to the callee of the step with this index, while an equal request comes.
     Stalled(usize),
     SameKey,
@@ -68,6 +89,8 @@ pub(crate) enum Trial {
     AfterReads,
     /// The read with the first index comes before it, and that read's step with the second index after it.
     LateRead(usize, usize),
+    /// It is a read, and can't reach the cache that it fills at the step with this index.
+    WithoutCache(usize),
     /// The step with this index is late, while others read and write.
     Late(usize),
     /// At the step with this index.
@@ -97,7 +120,27 @@ impl Learned {
             aims.push(self.aim(usize::MAX, Trial::Start, "start", "all replicas start at the same time"));
         }
         aims.extend(judged.iter().flat_map(|(index, behaviour)| self.of_requests(*index, behaviour)));
+        let mut servers = self.behaviours.iter().filter_map(|behaviour| behaviour.path.first());
+        let has_replicas = servers.any(|step| self.nodes.get(&step.from) > Some(&1));
+        if has_replicas && self.api.can_register() && self.api.logout().is_some() {
+            aims.push(self.aim(
+                usize::MAX,
+                Trial::Logout,
+                "logout",
+                "a user logs out, and tries the session at each replica",
+            ));
+        }
+        if let Some((index, _)) = judged.first().filter(|_| !self.stores.is_empty()) {
+            let aim =
+                self.aim(*index, Trial::LateStores, "late-stores", "the stores were late at the first start");
+            aims.push(Aim {
+                roles: Vec::from_iter(self.stores.iter().take(1).cloned()),
+                has_fault: true,
+                ..aim
+            });
+        }
         aims.extend(self.of_faults(&judged));
+        aims.extend(self.without_caches());
         aims.sort_by_key(Aim::is_last);
         aims
     }

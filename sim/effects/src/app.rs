@@ -1,5 +1,6 @@
 //! The application as its users reach it: HTTP with a login, and a look at its stores.
 
+use crate::accounts::{Accounts, OWNER};
 use crate::settings::Settings;
 use crate::state::{State, mark};
 use crate::stores::Stores;
@@ -7,6 +8,7 @@ use crate::traffic::{Idle, Traffic, USER_HEADER};
 use decode::{Decoder, Message, Side};
 use sim::history::{Digest, FailureKind, NodeIndex};
 use sim::net::{TcpStream, tap};
+use sim::plan::NodePlan;
 use sim::stack::Deployment;
 use sim::time::{sleep, timeout};
 use std::cell::{Cell, RefCell};
@@ -34,9 +36,9 @@ pub(crate) struct App {
     /// Taken out while it is read.
     pub(crate) stores: RefCell<Option<Stores>>,
     pub(crate) shell: crate::Shell,
-    /// Who is logged in.
-    pub(crate) account: RefCell<Account>,
-    pub(crate) session: RefCell<Session>,
+    /// All nodes, with one role for [twins](crate::twins).
+    pub(crate) plans: Vec<NodePlan>,
+    pub(crate) accounts: RefCell<Accounts>,
     /// What the team's file or command has given in this run, with its secrets.
     pub(crate) recording: RefCell<Option<Api>>,
     /// How long no step must happen until the system counts as quiet.
@@ -52,8 +54,8 @@ pub(crate) struct Draft {
     pub(crate) mark: String,
     pub(crate) request: Request,
     pub(crate) parents: Vec<Thing>,
-    /// Its sender, if that isn't the user who is logged in.
-    pub(crate) sender: Option<Session>,
+    /// Its sender, if that isn't the owner of its things.
+    pub(crate) sender: Option<usize>,
 }
 
 impl Draft {
@@ -84,12 +86,12 @@ impl App {
         tap::listen(move |written| heard.borrow_mut().hear(written));
         Self {
             settings: Settings::of(&deployment),
-            account: RefCell::new(Settings::account(&deployment)),
+            accounts: RefCell::new(Accounts::new(Settings::account(&deployment))),
+            plans: crate::twins::nodes(&deployment),
             stores: RefCell::new(Some(Stores::of(&deployment))),
             deployment,
             traffic,
             shell,
-            session: RefCell::default(),
             recording: RefCell::default(),
             quiet: Cell::new(Duration::from_secs(2)),
             turn: Cell::new(0),
@@ -100,7 +102,7 @@ impl App {
     /// The nodes of `role`.
     pub(crate) fn nodes(&self, role: &str) -> Vec<NodeIndex> {
         (0..)
-            .zip(&self.deployment.nodes)
+            .zip(&self.plans)
             .filter(|(_, node)| node.role == role)
             .map(|(index, _)| NodeIndex(index))
             .collect()
@@ -203,43 +205,75 @@ impl App {
         timeout(within, exchange).await.map_err(late)?
     }
 
-    /// Sends `request` as the user who is logged in.
+    /// Sends `request` as its user.
     pub(crate) async fn signed(
         &self,
         address: &Address,
         request: &Request,
         within: Duration,
     ) -> io::Result<Response> {
+        let user = self.accounts.borrow().of(request);
+        self.signed_by(user, address, request, within).await
+    }
+
+    async fn signed_by(
+        &self,
+        user: usize,
+        address: &Address,
+        request: &Request,
+        within: Duration,
+    ) -> io::Result<Response> {
         let mut request = request.clone();
-        self.session.borrow().sign(&mut request);
+        request.headers.retain(|(name, _)| name != OWNER);
+        self.accounts.borrow().all[user].session.sign(&mut request);
         let response = self.exchange(address, &request, within).await?;
-        self.session.borrow_mut().hear(&response);
+        self.accounts.borrow_mut().all[user].session.hear(&response);
         Ok(response)
     }
 
-    /// Sends `request` to the front, and logs in again if the session has ended.
+    /// Sends `request` to the front. What a later user may not send, the first one does, who may be an administrator.
     pub(crate) async fn ask(&self, api: &Api, request: &Request, within: Duration) -> io::Result<Response> {
-        let response = self.signed(&self.front(), request, within).await?;
-        if response.is_logged_out() && self.log_in(api).await.is_ok() {
-            return self.signed(&self.front(), request, within).await;
+        let user = self.accounts.borrow().of(request);
+        let response = self.ask_as(user, api, request, within).await?;
+        if user > 0 && !self.accounts.borrow_mut().all[user].has_right(request, &response) {
+            return self.ask_as(0, api, request, within).await;
+        }
+        Ok(response)
+    }
+
+    /// Logs in again if the session of `user` has ended.
+    async fn ask_as(
+        &self,
+        user: usize,
+        api: &Api,
+        request: &Request,
+        within: Duration,
+    ) -> io::Result<Response> {
+        let response = self.signed_by(user, &self.front(), request, within).await?;
+        if response.is_logged_out() && self.log_in(api, user).await.is_ok() {
+            return self.signed_by(user, &self.front(), request, within).await;
         }
         Ok(response)
     }
 
     /// Sends `draft` to the front, in the name of its sender.
     pub(crate) async fn submit(&self, api: &Api, draft: &Draft) -> io::Result<Response> {
-        let Some(sender) = &draft.sender else { return self.ask(api, &draft.request, TIMEOUT).await };
-        let mut request = draft.request.clone();
-        sender.sign(&mut request);
-        self.exchange(&self.front(), &request, TIMEOUT).await
+        match draft.sender {
+            Some(sender) => self.ask_as(sender, api, &draft.request, TIMEOUT).await,
+            None => self.ask(api, &draft.request, TIMEOUT).await,
+        }
     }
 
-    pub(crate) async fn log_in(&self, api: &Api) -> Result<(), String> {
-        let api = self.recalled(api).await?;
-        let account = self.account.borrow().clone();
-        let session = api.log_in(self, &account).await.map_err(|error| error.to_string())?;
-        self.session.replace(session);
+    pub(crate) async fn log_in(&self, api: &Api, user: usize) -> Result<(), String> {
+        let account = self.accounts.borrow().all[user].account.clone();
+        let session = self.session_of(api, &account).await?;
+        self.accounts.borrow_mut().all[user].session = session;
         Ok(())
+    }
+
+    /// Logs in, and registers first if that is needed.
+    pub(crate) async fn session_of(&self, api: &Api, account: &Account) -> Result<Session, String> {
+        self.recalled(api).await?.log_in(self, account).await.map_err(|error| error.to_string())
     }
 
     pub(crate) fn new_mark(&self) -> String {
@@ -265,7 +299,7 @@ impl App {
             operation,
             &Inputs { mark: &mark, text, numbers, parents: &parents, key: &key, unix_seconds },
         );
-        Draft { operation, mark, request, parents, sender: None }
+        self.assigned(api, Draft { operation, mark, request, parents, sender: None })
     }
 
     /// A usual request, but without an idempotency key.
@@ -276,7 +310,13 @@ impl App {
             operation,
             &Inputs { mark: &mark, text, numbers, parents: &parents, key: "", unix_seconds },
         );
-        Draft { operation, mark, request, parents, sender: None }
+        self.assigned(api, Draft { operation, mark, request, parents, sender: None })
+    }
+
+    fn assigned(&self, api: &Api, mut draft: Draft) -> Draft {
+        let made = draft.parents.iter().filter(|parent| api.operations[parent.operation].is_write);
+        self.accounts.borrow_mut().assign(&mut draft.request, draft.operation, made);
+        draft
     }
 
     /// Waits until no step has happened for `quiet`, counted from now at the earliest.

@@ -1,17 +1,20 @@
-//! Reads that come before a request must not change what reads show after it.
+//! Reads that come before a request must not change what reads show after it, and no read may need its cache.
 //!
 //! Learning reads each thing before its request, so it takes a cache that nothing invalidates for the rule.
 
 use crate::aim::Aim;
-use crate::app::{TIMEOUT, persist};
-use crate::round::{Round, Sent};
+use crate::app::{Draft, Failed, TIMEOUT, persist};
+use crate::round::{Round, Sent, Users, until_expired};
 use crate::script::{Script, USUAL};
 use crate::things;
+use crate::traffic::Step;
 use crate::trap::Prey;
 use crate::views::{self, Fields, View};
-use futures_util::future::join;
-use sim::history::{Fact, Manner};
+use futures_util::future::{join, select};
+use sim::history::{Fact, Manner, Then};
+use sim::net::tap;
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::time::Duration;
 
 /// How long a read's write to its cache is held: longer than a request takes, and shorter than usual timeouts.
@@ -64,11 +67,82 @@ impl Script<'_> {
                 facts = self.changed(&sent, &views, &expected).await?;
                 (!facts.iter().any(is_stale)).then_some(()).ok_or_else(String::new)
             };
-            drop(persist(app.settings.within, is_fresh).await);
+            let within = app.settings.within;
+            drop(persist(if late.is_some() { until_expired(within) } else { within }, is_fresh).await);
             facts.into_iter().for_each(|fact| users.tell(fact));
         }
         let round = Round::counting(before, vec![sent], BTreeSet::new());
         Ok(users.end(&round, Duration::ZERO, true).await.is_some_and(|(_, is_right)| is_right))
+    }
+
+    /// A read that can't reach the callee of step `at`. It must be served, unless reads without a cache fail too, as for a session.
+    pub(crate) async fn without_cache(&self, aim: &Aim, at: usize) -> Result<bool, String> {
+        let users @ Users { app, learned, .. } = self.users;
+        let Step { from, to, .. } = &learned.behaviours[aim.index].path[at];
+        let (sent, others) = (self.fresh(aim.index, USUAL).await?, self.uncached_reads(aim, from).await?);
+        if others.is_empty() {
+            return Err(format!("no other read shows that users can do without {to}"));
+        }
+        let before = app.state(false).await?;
+        let reads = async {
+            for other in &others {
+                if !app.submit(&learned.api, other).await.is_ok_and(|response| response.is_success()) {
+                    return Err(format!("reads without a cache need {to} too"));
+                }
+            }
+            users.begin(Manner::Served, &aim.id);
+            users.perform(&sent);
+            users.tell(Fact::Strike { what: format!("{from} can't reach {to}") });
+            users.tell(Fact::Submit { id: sent.id, attempt: 1 });
+            let Failed { kind, detail } = match &app.submit(&learned.api, &sent.draft).await {
+                Ok(response) if response.is_success() => {
+                    users.tell(Fact::Acknowledge { id: sent.id });
+                    users.served(sent.id);
+                    return Ok(());
+                }
+                Ok(response) => response.into(),
+                Err(error) => error.into(),
+            };
+            // The thing exists, so "not found" is a failure too.
+            users.tell(Fact::Failure { id: sent.id, kind, then: Then::GiveUp, detail });
+            users.tell(Fact::GiveUp { id: sent.id });
+            Ok(())
+        };
+        let resets = async {
+            loop {
+                users.caught(TIMEOUT).await.into_iter().for_each(|caught| tap::reset(caught.stream));
+            }
+        };
+        users.set_trap(Some(Prey::Link(from.clone(), to.clone())));
+        let result = select(pin!(reads), pin!(resets)).await.factor_first().0;
+        users.open_trap();
+        result?;
+        Ok(self.end(aim, Round::counting(before, vec![sent], BTreeSet::new())).await)
+    }
+
+    /// Reads without a cache of things that `role` makes. They need a login if the read of `aim` does.
+    async fn uncached_reads(&self, aim: &Aim, role: &str) -> Result<Vec<Draft>, String> {
+        let Users { app, learned, .. } = self.users;
+        let is_public = async |draft: &Draft| {
+            app.exchange(&app.front(), &draft.request, TIMEOUT)
+                .await
+                .is_ok_and(|response| response.is_success())
+        };
+        let is_made_here =
+            |parent: &usize| learned.behaviours[*parent].path.first().is_some_and(|step| step.from == role);
+        let (needs_login, mut reads) =
+            (!is_public(&self.fresh(aim.index, USUAL).await?.draft).await, Vec::new());
+        for (index, operation) in learned.api.operations.iter().enumerate() {
+            if !operation.is_write
+                && operation.parents.iter().any(is_made_here)
+                && learned.behaviours[index].path.is_empty()
+                && let Ok(Sent { draft, .. }) = self.fresh(index, USUAL).await
+                && !(needs_login && is_public(&draft).await)
+            {
+                reads.push(draft);
+            }
+        }
+        Ok(reads)
     }
 
     /// A request for new things that nobody has read, with the views of these and of their ancestors.

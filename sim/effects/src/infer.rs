@@ -39,6 +39,8 @@ pub(crate) struct Repeats {
     pub(crate) trials: Vec<Trial>,
     /// Tables, each with the assignments of a statement that updates it.
     pub(crate) updates: BTreeSet<(String, String)>,
+    /// The tables and columns whose numbers a second request for the same things changes.
+    pub(crate) tallies: BTreeSet<(String, String)>,
     /// Roles that it calls, and that have steps of their own. Their stores show whether they deduplicate.
     pub(crate) keepers: BTreeSet<String>,
 }
@@ -79,7 +81,8 @@ impl Noise {
         let is_table = !matches!(Count::read(place), Some(Count::Calls(_)));
         self.places.contains(place)
             || (!things.contains(place)
-                && ((is_table && is_about_tries(place)) || self.queues.iter().any(is_queue)))
+                && ((is_table && (is_about_tries(place) || is_technical(place)))
+                    || self.queues.iter().any(is_queue)))
     }
 
     fn hides_column(&self, table: &str, column: &str) -> bool {
@@ -99,7 +102,21 @@ impl Noise {
 
 /// Whether a table or a kind of row records the tries of a request, which faults may add or leave behind.
 fn is_about_tries(name: &str) -> bool {
-    ["idempoten", "attempt"].iter().any(|word| name.to_lowercase().contains(word))
+    ["idempoten", "attempt", "job_run", "task_run"].iter().any(|word| name.to_lowercase().contains(word))
+}
+
+/// Whether keys of this pattern serve the work, and hold no result of it. `tokens` and `claims` may be what users own.
+fn is_technical(pattern: &str) -> bool {
+    const WORDS: &str = "cache cached lock locks lease fence fencing epoch version rev etag metric metrics retry retries worker workers";
+    let pattern = pattern.to_lowercase();
+    let mut words =
+        pattern.split_once('.').map_or("", |(_, keys)| keys).split(|sign: char| !sign.is_alphabetic());
+    pattern.contains(':') && words.any(|word| WORDS.split(' ').any(|known| known == word))
+}
+
+/// Whether a kind of row says that a try has begun.
+fn is_beginning(kind: &str) -> bool {
+    ["started", "processing", "claimed", "sending"].iter().any(|word| kind.to_lowercase().contains(word))
 }
 
 /// The columns that differ in updated rows, each with its value before and after.
@@ -135,7 +152,7 @@ fn thing(repeats: &Repeats) -> Option<&str> {
         };
         let name = table.rsplit('.').next().unwrap_or_default();
         row.iter().filter(is_answered).count()
-            + 2 * usize::from(repeats.name.split('/').any(|part| part == name))
+            + 2 * usize::from(repeats.name.split(['/', ' ']).any(|part| part == name))
     };
     let changes = changes(&trial.before, &trial.after);
     let rows = changes
@@ -188,6 +205,16 @@ pub(crate) fn changed_tables(repeats: &Repeats) -> BTreeSet<String> {
             .map(|(table, _)| table.to_owned())
             .collect()
     }))
+}
+
+/// The tables and columns whose numbers have changed in rows that were there `before`.
+pub(crate) fn tallies(before: &State, after: &State) -> BTreeSet<(String, String)> {
+    let mut all = BTreeSet::new();
+    for (table, change) in changes(before, after) {
+        let cells = changed_cells(&change).filter(|(_, old, new)| amount(old).and(amount(new)).is_some());
+        all.extend(cells.map(|(column, ..)| (table.to_owned(), column.clone())));
+    }
+    all
 }
 
 /// What is in each of `sets`.
@@ -249,8 +276,11 @@ fn progress(table: &str, each: &[&Change<'_>], repeats: &Repeats, noise: &Noise)
         let new = new
             .filter(|(_, value)| amount(value).is_none())
             .map(|(column, value)| (column, &Value::Null, value));
+        let is_tally = |column: &String| repeats.tallies.contains(&(table.to_owned(), column.clone()));
+        let begun = change.added.iter().flat_map(|row| row.iter()).filter(|(column, _)| is_tally(column));
         let cells = changed_cells(change)
             .chain(new)
+            .chain(begun.map(|(column, value)| (column, value, value)))
             .filter(|(column, _, after)| !after.is_null() && !noise.hides_column(table, column))
             .filter(|(column, ..)| !gives_ids(table, column, each, repeats));
         let mut counts = BTreeSet::new();
@@ -354,9 +384,13 @@ fn moves(repeats: &Repeats, counts: &BTreeMap<Count, Reason>) -> Vec<Rule> {
         };
         let limit = match count {
             _ if amount < 0 => Limit::Exactly,
-            Count::Rows { having, .. }
+            // Only a log has rows of other kinds beside a beginning.
+            Count::Rows { table, having }
                 if *reason == Reason::Kind
-                    && having.iter().flat_map(|(_, kind)| kind).any(|kind| is_about_tries(kind)) =>
+                    && having.iter().flat_map(|(_, kind)| kind).any(|kind| {
+                        is_about_tries(kind)
+                            || (is_beginning(kind) && constant(&Count::rows(table), repeats) > Some(amount))
+                    }) =>
             {
                 return None;
             }
@@ -484,6 +518,18 @@ mod tests {
     }
 
     #[test]
+    fn a_tally_counts_although_its_request_makes_its_row() {
+        let tables = |sold: u32| state(&json!({"sales": [{"id": 1, "sold": sold, "fee": 3}]}));
+        let trial = |_| Trial { after: tables(7), ..Trial::default() };
+        let (trials, tallies) = ((0..3).map(trial).collect(), tallies(&tables(7), &tables(14)));
+        let rules = rules(&[Repeats { trials, tallies, ..Repeats::default() }], &Noise::default()).remove(0);
+        assert_eq!(
+            Vec::from_iter(rules.iter().map(Rule::to_string)),
+            ["+1 rows in sales", "+7 sum of sales.sold"]
+        );
+    }
+
+    #[test]
     fn a_log_may_get_rows_of_other_kinds() {
         let after = |number, _: &str| json!({"log": [{"id": number, "event": "sent"}]});
         let expected = ["at least +1 rows in log", r#"at most +1 rows in log where event = "sent""#];
@@ -497,6 +543,22 @@ mod tests {
             learned(&json!({}), after, "", &Noise::default()),
             ["+1 rows in a", "at least +1 rows in log"]
         );
+    }
+
+    #[test]
+    fn a_thing_that_is_started_counts_like_any_other() {
+        let after = |number, _: &str| json!({"rides": [{"id": number, "status": "started"}]});
+        let rules = learned(&json!({}), after, "", &Noise::default());
+        assert!(
+            rules.contains(&r#"at most +1 rows in rides where status = "started""#.to_owned()),
+            "{rules:?}"
+        );
+    }
+
+    #[test]
+    fn only_whole_words_make_keys_technical() {
+        assert!(["redis.lock:*", "redis.user:*:version"].into_iter().all(is_technical));
+        assert!(!["redis.locker:*", "redis.user:*:tokens", "cache.order:*"].into_iter().any(is_technical));
     }
 
     #[test]

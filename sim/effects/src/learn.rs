@@ -7,7 +7,7 @@ use crate::rules::{Count, Rule};
 use crate::state::State;
 use crate::traffic::{Step, StepKind};
 use crate::views::{self, AS_SENT, Fields, STATUS, View};
-use crate::{Unlearned, description, inputs, settings, things};
+use crate::{Unlearned, description, inputs, quotas, settings, things};
 use sim::history::{Limit, NodeIndex};
 use sim::stack::Task;
 use sim::time::sleep;
@@ -52,10 +52,12 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
     let explored = api.explore(app, &app.settings.account, app.settings.unix_seconds).await;
     let explored = explored.map_err(|error| Unlearned::Refused(error.to_string()))?;
     notes.extend(explored.notes());
-    app.session.replace(explored.session);
+    app.accounts.borrow_mut().all[0].session = explored.session;
     app.until_quiet(AFTERMATH).await;
     let mut nodes = BTreeMap::new();
-    app.deployment.nodes.iter().for_each(|node| *nodes.entry(node.role.clone()).or_default() += 1);
+    let pairs = app.plans.iter().zip(&app.deployment.nodes).filter(|(first, own)| first.role != own.role);
+    let twins = pairs.map(|(first, own)| (own.role.clone(), first.role.clone())).collect();
+    app.plans.iter().for_each(|node| *nodes.entry(node.role.clone()).or_default() += 1);
     let is_home_broken = app.home().await.is_ok_and(|response| response.status == 500);
     let mut learned = Learned {
         behaviours: vec![Behaviour::default(); explored.api.operations.len()],
@@ -65,36 +67,15 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
         servers: BTreeMap::new(),
         start: Vec::new(),
         nodes,
+        twins,
+        quotas: BTreeMap::new(),
         stores: app.stores.borrow().iter().flat_map(|stores| stores.roles()).collect(),
         is_home_broken,
         piles: BTreeMap::new(),
         notes,
     };
     app.top_up(&learned).await;
-    let mut all = Vec::new();
-    for operation in 0..learned.api.operations.len() {
-        let name = learned.api.operations[operation].name.clone();
-        let mut learn =
-            async |learned: &mut Learned| match repeat(app, learned, operation, &mut noise, false).await {
-                Err(_) if !learned.ancestors(operation).is_empty() => {
-                    repeat(app, learned, operation, &mut noise, true).await
-                }
-                repeats => repeats,
-            };
-        let mut repeats = learn(&mut learned).await;
-        if repeats.is_err()
-            && let Some(earlier) = app.renew_account(&learned).await
-        {
-            repeats = learn(&mut learned).await;
-            if repeats.is_err() {
-                app.return_to(earlier);
-            }
-        }
-        all.push(repeats.unwrap_or_else(|why| {
-            learned.notes.push(format!("{name} isn't judged: {why}"));
-            Repeats { name, ..Repeats::default() }
-        }));
-    }
+    let all = repeat_all(app, &mut learned, &mut noise).await;
     inputs::learn(app, &mut learned).await;
     app.until_quiet(AFTERMATH).await;
     watch_idle(app, &mut noise).await.map_err(Unlearned::Down)?;
@@ -107,10 +88,48 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
     Ok(learned)
 }
 
+/// Repeats each operation. If one is refused for a quota, all are repeated anew with accounts that have room.
+async fn repeat_all(app: &App, learned: &mut Learned, noise: &mut Noise) -> Vec<Repeats> {
+    let (mut all, mut are_quotas_known) = (Vec::new(), false);
+    while let Some(name) = learned.api.operations.get(all.len()).map(|operation| operation.name.clone()) {
+        let operation = all.len();
+        let mut learn =
+            async |learned: &mut Learned| match repeat(app, learned, operation, noise, false).await {
+                Err(_) if !learned.ancestors(operation).is_empty() => {
+                    repeat(app, learned, operation, noise, true).await
+                }
+                repeats => repeats,
+            };
+        let mut repeats = learn(learned).await;
+        if repeats.is_err() && !std::mem::replace(&mut are_quotas_known, true) {
+            learned.quotas = quotas::measure(app, learned).await;
+            if !learned.quotas.is_empty() {
+                // Exploring has used the first account.
+                app.renew_account(learned).await;
+                all.clear();
+                continue;
+            }
+        }
+        if repeats.is_err()
+            && let Some(earlier) = app.renew_account(learned).await
+        {
+            repeats = learn(learned).await;
+            if repeats.is_err() {
+                app.return_to(earlier);
+            }
+        }
+        all.push(repeats.unwrap_or_else(|why| {
+            learned.notes.push(format!("{name} isn't judged: {why}"));
+            Repeats { name, ..Repeats::default() }
+        }));
+    }
+    all
+}
+
 /// Lets one replica of each role start before the others, and returns the state once all have.
 async fn start_in_turn(app: &App, ready: Task, notes: &mut Vec<String>) -> Result<State, String> {
     let is_later = |node: &NodeIndex| {
-        let plan = &app.deployment.nodes[node.0 as usize];
+        let plan = &app.plans[node.0 as usize];
         !plan.is_client() && app.nodes(&plan.role).first() != Some(node)
     };
     let later: Vec<NodeIndex> =
@@ -185,14 +204,22 @@ async fn repeat(
         all.iter().map(|traced| &traced.path).min_by_key(|path| path.len()).cloned().unwrap_or_default();
     path.retain(|step| all.iter().all(|traced| traced.path.iter().any(|other| other.key == step.key)));
     let keepers = path.iter().filter(|step| matches!(step.kind, StepKind::Sql | StepKind::Message));
-    let keepers =
+    let mut keepers: BTreeSet<String> =
         keepers.filter(|step| learned.stores.contains(&step.to)).map(|step| step.from.clone()).collect();
+    for pair in
+        path.windows(2).rev().filter(|pair| pair[0].to == pair[1].from && pair[0].words == pair[1].words)
+    {
+        // A proxy passes a repeat on.
+        keepers.extend(keepers.contains(&pair[1].to).then(|| pair[1].from.clone()));
+    }
     let steps = all.iter().flat_map(|traced| traced.path.iter().zip(&traced.times_ns));
     let usual = steps.filter(|(step, _)| path.iter().any(|other| other.key == step.key));
     let takes_ns = usual.map(|(_, after_ns)| *after_ns).max().unwrap_or(0);
     learned.behaviours[operation] = Behaviour { path, takes_ns, is_exclusive, ..Behaviour::default() };
+    let mut tallies = BTreeSet::new();
     if let Some(last) = all.last().filter(|_| is_write) {
         learned.behaviours[operation].is_once = is_refused_again(app, learned, &last.draft).await;
+        tallies = infer::tallies(&last.trial.after, &app.state(false).await?);
     }
     if is_write && learned.api.operations[operation].takes_key {
         learned.behaviours[operation].is_key_optional = works_without_key(app, learned, operation).await;
@@ -201,7 +228,7 @@ async fn repeat(
     if !is_write {
         trials.drain(..).for_each(|trial| noise.add(&trial.before, &trial.after));
     }
-    Ok(Repeats { name: learned.api.operations[operation].name.clone(), trials, updates, keepers })
+    Ok(Repeats { name: learned.api.operations[operation].name.clone(), trials, updates, tallies, keepers })
 }
 
 async fn is_refused_again(app: &App, learned: &Learned, first: &Draft) -> bool {
@@ -235,6 +262,8 @@ async fn trial(
     takes: Option<Duration>,
 ) -> Result<Traced, String> {
     let is_write = learned.api.operations[operation].is_write;
+    // The last repeat is sent again.
+    things::make_room(app, learned, operation, 2).await;
     let draft = app.draft(&learned.api, operation, parents, app.new_mark(), (Text::Plain, Numbers::Usual));
     let mut views = if is_write { views::of_parents(&learned.api, &draft.parents) } else { Vec::new() };
     for view in &mut views {

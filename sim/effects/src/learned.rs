@@ -25,6 +25,12 @@ pub struct Learned {
     pub(crate) start: Vec<Rule>,
     /// The number of nodes by role.
     pub(crate) nodes: BTreeMap<String, usize>,
+    /// The roles that are [twins](crate::twins) of another, with that one.
+    #[serde(default)]
+    pub(crate) twins: BTreeMap<String, String>,
+    /// By operation, how many requests one account may send, if that is few.
+    #[serde(default)]
+    pub(crate) quotas: BTreeMap<usize, usize>,
     /// The roles whose data is read.
     pub(crate) stores: BTreeSet<String>,
     /// Whether `GET /` gets status 500 without faults.
@@ -150,7 +156,7 @@ impl Learned {
     }
 
     /// The operations that write, with their index.
-    pub(crate) fn writes(&self) -> impl Iterator<Item = (usize, &str, &Behaviour)> {
+    pub(crate) fn writes(&self) -> impl Iterator<Item = (usize, &str, &Behaviour)> + Clone {
         let all = self.api.operations.iter().zip(&self.behaviours).enumerate();
         all.filter(|(_, (operation, _))| operation.is_write)
             .map(|(index, (operation, behaviour))| (index, &*operation.name, behaviour))
@@ -209,7 +215,18 @@ impl Learned {
 
     /// The roles that call each other for a request.
     pub fn links(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.behaviours.iter().flat_map(|behaviour| &behaviour.path).map(|step| (&*step.from, &*step.to))
+        let steps = self.behaviours.iter().flat_map(|behaviour| &behaviour.path);
+        steps.flat_map(|step| {
+            self.with_twins(&step.from).flat_map(|from| self.with_twins(&step.to).map(move |to| (from, to)))
+        })
+    }
+
+    fn with_twins<'a>(&'a self, role: &'a str) -> impl Iterator<Item = &'a str> {
+        self.twins
+            .iter()
+            .filter(move |(_, first)| *first == role)
+            .map(|(twin, _)| twin.as_str())
+            .chain([role])
     }
 
     /// Each operation that writes, and what it leads to.

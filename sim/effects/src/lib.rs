@@ -10,12 +10,19 @@ mod aim;
 mod app;
 mod caches;
 mod command;
+mod credit;
+mod declined;
 mod description;
+mod given_up;
 mod infer;
 mod inputs;
 mod learn;
 mod learned;
+mod lists;
 mod load;
+mod logout;
+mod poison;
+mod quotas;
 mod race;
 mod receipts;
 mod repeated;
@@ -30,6 +37,8 @@ mod strike;
 mod things;
 mod traffic;
 mod trap;
+mod twins;
+mod updates;
 mod views;
 
 pub use aim::Aim;
@@ -162,18 +171,22 @@ async fn work(deployment: std::sync::Arc<Deployment>, lesson: Option<Lesson>, re
         }
     };
     let users = Rc::new(Users::new(App::new(deployment.clone(), learned.idle.clone(), shell), learned));
-    ready.await;
     match deployment.setting(AIMS).trim() {
         "" => {
+            ready.await;
             // The other clients hand in their times first.
             sim::time::sleep(Duration::from_millis(1)).await;
             let mut operations = OPERATIONS.take();
             operations.sort_by_key(|operation| operation.at_ns);
+            if !deployment.setting("workload.poison-at").is_empty() {
+                let node = sim::control::current().expect("clients run on a node");
+                drop(sim::control::spawn(node, poison::send(users.clone())));
+            }
             load::run(users, operations).await;
         }
         named => {
             match chosen(&users.learned, named) {
-                Ok(aims) => script::run(&users, &aims).await,
+                Ok(aims) => script::run(&users, &aims, ready).await,
                 Err(id) => sim::node::record(Fact::RunError {
                     reason: format!("`{AIMS}` has `{id}`, which isn't an aim of this application"),
                 }),

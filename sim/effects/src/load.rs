@@ -1,16 +1,21 @@
 //! A steady load of all operations, for faults that come by the clock. A round ends in a pause of the load, or with it.
 
-use crate::app::{Failed, START, nanos, now_ns, persist};
+use crate::accounts::owner;
+use crate::app::{Draft, Failed, START, nanos, now_ns, persist};
+use crate::quotas::{may_be_quota, says_used_up};
 use crate::round::{Round, Sent, Users};
+use clients::restraint::{Restraint, SHED};
 use sim::history::{Fact, Id, Manner};
+use sim::rng::Stream;
 use sim::stack::Operation;
 use sim::time::sleep;
 use std::cell::RefCell;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::io;
 use std::rc::Rc;
 use std::time::Duration;
-use users::{Numbers, Text, Thing};
+use users::{Numbers, Response, Text, Thing};
 
 /// A pause of the load from this length on is used to judge.
 pub const PAUSE: Duration = Duration::from_secs(8);
@@ -40,15 +45,24 @@ struct Progress {
 struct Load {
     users: Rc<Users>,
     progress: RefCell<Progress>,
+    restraint: Restraint,
+    jitter: RefCell<Stream>,
 }
 
 /// Sends a request at the time of each of `operations`, from when the system serves.
 pub(crate) async fn run(users: Rc<Users>, operations: Vec<Operation>) {
-    let (app, load) = (&users.app, Rc::new(Load { users: users.clone(), progress: RefCell::default() }));
+    let app = &users.app;
+    let load = Rc::new(Load {
+        users: users.clone(),
+        progress: RefCell::default(),
+        restraint: Restraint::of(&app.deployment),
+        jitter: sim::node::stream("retries").into(),
+    });
     let start = async {
         app.until_up(START).await?;
         app.prepare().await?;
-        persist(START, async || app.log_in(&users.learned.api).await).await?;
+        persist(START, async || app.log_in(&users.learned.api, 0).await).await?;
+        app.register_spares(&users.learned).await;
         app.top_up(&users.learned).await;
         app.without_locked_stores().await;
         // The later the first look, the less of the system's own start falls into the first round.
@@ -125,6 +139,7 @@ impl Load {
         let learned = &self.users.learned;
         let turn = self.progress.borrow().turns;
         self.progress.borrow_mut().turns += 1;
+        self.restraint.earn();
         let of_kind = |is_write: bool| -> Vec<usize> {
             let all = learned.api.operations.iter().enumerate();
             let of_kind = all.filter(|(_, operation)| operation.is_write == is_write).map(|(index, _)| index);
@@ -151,40 +166,82 @@ impl Load {
         let Users { app, learned, .. } = &*self.users;
         let draft = app.draft(&learned.api, operation, parents, String::new(), (Text::Plain, Numbers::Usual));
         self.users.tell(Fact::Submit { id, attempt: 1 });
-        let mut answer = app.ask(&learned.api, &draft.request, app.settings.timeout).await;
-        // The service answers. Whether the thing should be there is for the law to say.
-        answer
-            .iter_mut()
-            .filter(|response| matches!(response.status, 404 | 410))
-            .for_each(|response| response.status = 200);
-        self.users.answered(id, 1, &answer, &learned.api.operations[operation], false);
+        drop(self.send(id, &draft, 1).await);
     }
 
-    /// Sends `wanted`, or else the operation that makes what it lacks.
-    async fn write(&self, id: Id, wanted: usize) {
+    /// Sends a request whose `attempt` is recorded. As SDKs do, users repeat only reads, and writes with an idempotency key.
+    async fn send(&self, id: Id, draft: &Draft, mut attempt: u32) -> io::Result<Response> {
+        let (Users { app, learned, .. }, restraint) = (&*self.users, self.restraint);
+        let operation = &learned.api.operations[draft.operation];
+        let retries = if !operation.is_write || operation.takes_key { restraint.retries } else { 0 };
+        loop {
+            let mut answer = match restraint.admit() {
+                Some(_admitted) => app.ask(&learned.api, &draft.request, app.settings.timeout).await,
+                None => Ok(shed()),
+            };
+            // The service answers. Whether the thing should be there is for the law to say.
+            answer
+                .iter_mut()
+                .filter(|response| !operation.is_write && matches!(response.status, 404 | 410))
+                .for_each(|response| response.status = 200);
+            let is_used_up = |response: &Response| {
+                let is_over = app.accounts.borrow().is_over_quota(learned, draft.operation, &draft.request);
+                says_used_up(response) || (is_over && may_be_quota(response))
+            };
+            if operation.is_write && answer.as_ref().is_ok_and(is_used_up) {
+                // The service works.
+                self.users.served(id);
+                return answer;
+            }
+            let may_retry = attempt <= retries && restraint.has_budget();
+            if !self.users.answered(id, attempt, &answer, operation, may_retry) {
+                return answer;
+            }
+            attempt = self.back_off(id, attempt).await;
+        }
+    }
+
+    /// Waits after a failed `attempt`, and records the next.
+    async fn back_off(&self, id: Id, attempt: u32) -> u32 {
+        self.restraint.pay();
+        let pause = self.restraint.pause(attempt, &mut self.jitter.borrow_mut());
+        sleep(pause).await;
+        self.users.tell(Fact::Submit { id, attempt: attempt + 1 });
+        attempt + 1
+    }
+
+    /// Reads what `wanted` needs, or else the operation that makes what it lacks. Nothing is written yet, so a failure can be repeated.
+    async fn approach(&self, id: Id, wanted: usize) -> Result<Option<Sent>, Failed> {
         let Users { app, learned, .. } = &*self.users;
+        let _admitted = self.restraint.admit().ok_or_else(|| Failed::from(&shed()))?;
         let operation = self.next_towards(wanted);
         let spares: Vec<Spare> = {
             let mut progress = self.progress.borrow_mut();
             let parents = learned.api.operations[operation].parents.iter();
             parents.filter_map(|parent| progress.spare.get_mut(parent)?.pop_front()).collect()
         };
-        self.users.tell(Fact::Submit { id, attempt: 1 });
         let prepared = sim::time::timeout(app.settings.timeout, self.prepare(id, operation, spares)).await;
-        let mut sent = match prepared
-            .unwrap_or_else(|_| Err((&std::io::Error::from(std::io::ErrorKind::TimedOut)).into()))
-        {
-            Ok(Some(sent)) => sent,
-            // Reading was all that this user could do.
-            Ok(None) => return self.users.served(id),
-            Err(failed) => {
-                self.users.failed(id, 1, failed, false);
+        prepared.unwrap_or_else(|_| Err((&io::Error::from(io::ErrorKind::TimedOut)).into()))
+    }
+
+    async fn write(&self, id: Id, wanted: usize) {
+        let (learned, mut attempt) = (&self.users.learned, 1);
+        self.users.tell(Fact::Submit { id, attempt });
+        let mut sent = loop {
+            let failed = match self.approach(id, wanted).await {
+                Ok(Some(sent)) => break sent,
+                // Reading was all that this user could do.
+                Ok(None) => return self.users.served(id),
+                Err(failed) => failed,
+            };
+            let may_retry = attempt <= self.restraint.retries && self.restraint.has_budget();
+            if !self.users.failed(id, attempt, failed, may_retry) {
                 return;
             }
+            attempt = self.back_off(id, attempt).await;
         };
         self.users.perform(&sent);
-        let answer = app.ask(&learned.api, &sent.draft.request, app.settings.timeout).await;
-        self.users.answered(id, 1, &answer, &learned.api.operations[operation], false);
+        let (operation, answer) = (sent.draft.operation, self.send(id, &sent.draft, attempt).await);
         self.users.made(&mut sent, answer);
         let mut progress = self.progress.borrow_mut();
         if let Some(thing) = sent.thing.clone() {
@@ -224,7 +281,7 @@ impl Load {
         parents.iter().find(is_missing).map_or(wanted, |parent| self.next_towards(*parent))
     }
 
-    /// The request for these things; `None` if one of them isn't finished, and so stays with the request that made it.
+    /// The request for these things; `None` if they have different owners, or one isn't finished and so stays with the request that made it.
     async fn prepare(&self, id: Id, operation: usize, spares: Vec<Spare>) -> Result<Option<Sent>, Failed> {
         let Users { app, learned, .. } = &*self.users;
         let requests: Vec<usize> = spares.iter().filter_map(|spare| spare.request).collect();
@@ -240,11 +297,22 @@ impl Load {
                 }
             }
         }
-        let parents = spares.into_iter().map(|spare| spare.thing).collect();
+        let parents: Vec<Thing> = spares.into_iter().map(|spare| spare.thing).collect();
+        let made = parents.iter().filter(|parent| learned.api.operations[parent.operation].is_write);
+        match BTreeSet::from_iter(made.map(|parent| owner(&parent.request))).len() {
+            0 => app.accounts.borrow_mut().take_spare(learned, operation),
+            1 => {}
+            _ => return Ok(None),
+        }
         let draft =
             app.draft(&learned.api, operation, parents, app.new_mark(), (Text::Plain, Numbers::Usual));
         let sent = self.users.prepare(id, draft, false).await?;
         requests.iter().for_each(|index| self.progress.borrow_mut().sent[*index].is_only_counted = true);
         Ok(Some(sent))
     }
+}
+
+/// The answer of a gateway that has too many requests under way.
+fn shed() -> Response {
+    Response { status: 503, body: SHED.into(), ..Response::default() }
 }

@@ -1,7 +1,7 @@
 //! Makes requests overlap. Those for the same things are first sent one by one, which shows how they may end.
 
 use crate::aim::{Aim, BURST};
-use crate::app::{TIMEOUT, nanos, now_ns, persist};
+use crate::app::{TIMEOUT, brief, nanos, now_ns, persist};
 use crate::round::{Round, Sent};
 use crate::rules::Count;
 use crate::script::{Script, USUAL};
@@ -15,16 +15,16 @@ use sim::time::sleep;
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::time::Duration;
-use users::{Numbers, Session, Text};
+use users::{Numbers, Text};
 
 /// How many equal requests race.
-const EQUALS: usize = 3;
+pub(crate) const EQUALS: usize = 3;
 /// The delay of each write while equal requests race: for a role that users wait for, and for a worker, whose rivals poll.
 const OVERLAP: [Duration; 2] = [Duration::from_millis(40), Duration::from_millis(1100)];
 /// The same in a burst, which must not fill a pool by its delays.
 const CROWDED: [Duration; 2] = [Duration::from_millis(5), Duration::ZERO];
 /// How long one request is held for another: longer than a poll, and shorter than usual timeouts.
-const HOLD: Duration = Duration::from_millis(1200);
+pub(crate) const HOLD: Duration = Duration::from_millis(1200);
 /// How long a request with a lock is held: within the usual timeouts of a query, and within that of its user.
 const STALLS: [Duration; 2] = [Duration::from_millis(1500), Duration::from_secs(11)];
 /// The longest that a commit is late.
@@ -34,33 +34,55 @@ const SHED: Duration = Duration::from_secs(1);
 
 impl Script<'_> {
     /// Equal requests. All but the first come from the `others`, if there are any.
-    pub(crate) async fn equals(
+    pub(crate) async fn equals(&self, aim: &Aim, numbers: Numbers, others: &[usize]) -> Result<bool, String> {
+        self.race(aim, async || self.equal_requests(aim, numbers, others).await).await
+    }
+
+    /// Sends what `requests` gives one by one, and then what it gives next at once.
+    pub(crate) async fn race(
         &self,
         aim: &Aim,
-        numbers: Numbers,
-        others: &[Session],
+        requests: impl AsyncFn() -> Result<Vec<Sent>, String>,
     ) -> Result<bool, String> {
         let counts = self.users.counts([aim.index].into_iter());
-        self.one_by_one(aim, self.equal_requests(aim, numbers, others).await?, &counts).await?;
-        let mut all = self.equal_requests(aim, numbers, others).await?;
+        self.one_by_one(aim, requests().await?, &counts).await?;
+        let mut all = requests().await?;
         let before = self.begin(aim, Manner::AtOnce, &all).await?;
         self.overlapping(aim.index, OVERLAP, join_all(all.iter_mut().map(|sent| self.send(sent, false))))
             .await;
         Ok(self.end(aim, Round::counting(before, all, counts)).await)
     }
 
+    /// Requests that each have their own parent at `position`. Shared parents have enough for one, unless the own ones draw on them.
+    pub(crate) async fn apart(&self, aim: &Aim, position: usize) -> Result<bool, String> {
+        let (app, learned) = (&self.users.app, &self.users.learned);
+        let parent = learned.api.operations[aim.index].parents[position];
+        let numbers = if learned.ancestors(parent).is_empty() { Numbers::Scarce } else { Numbers::Usual };
+        let requests = async || {
+            let (shared, mut all) = (self.parents(aim.index, numbers).await?, Vec::new());
+            for _ in 0..EQUALS {
+                let (mut parents, mut above) =
+                    (shared.clone(), things::with_ancestors(&shared[position].parents));
+                parents[position] = things::make_among(app, learned, parent, &mut above).await?;
+                all.push(self.request(aim.index, parents, app.new_mark(), (Text::Plain, numbers)).await?);
+            }
+            Ok(all)
+        };
+        self.race(aim, requests).await
+    }
+
     async fn equal_requests(
         &self,
         aim: &Aim,
         numbers: Numbers,
-        others: &[Session],
+        others: &[usize],
     ) -> Result<Vec<Sent>, String> {
         let (parents, mark) = (self.parents(aim.index, numbers).await?, self.users.app.new_mark());
         let mut all = Vec::new();
         for _ in 0..EQUALS {
             all.push(self.request(aim.index, parents.clone(), mark.clone(), (Text::Plain, numbers)).await?);
         }
-        all.iter_mut().skip(1).zip(others).for_each(|(sent, other)| sent.draft.sender = Some(other.clone()));
+        all.iter_mut().skip(1).zip(others).for_each(|(sent, other)| sent.draft.sender = Some(*other));
         Ok(all)
     }
 
@@ -68,8 +90,16 @@ impl Script<'_> {
     pub(crate) async fn of_other_users(&self, aim: &Aim) -> Result<bool, String> {
         let mut others = Vec::new();
         for _ in 1..EQUALS {
-            others.push(self.users.app.other_session(&self.users.learned).await?);
+            others.push(self.users.app.other_user(&self.users.learned).await?);
         }
+        let (app, api) = (&self.users.app, &self.users.learned.api);
+        let mut draft = self.fresh(aim.index, (Text::Plain, Numbers::Scarce)).await?.draft;
+        draft.sender = others.first().copied();
+        let response = app.submit(api, &draft).await.map_err(|error| error.to_string())?;
+        if !api.operations[aim.index].accepts(&response) {
+            return Err(format!("another user's request gets {}", brief(&response)));
+        }
+        things::settle(app, &self.users.learned, aim.index).await;
         self.equals(aim, Numbers::Scarce, &others).await
     }
 
@@ -309,8 +339,7 @@ impl Script<'_> {
         requests: impl Future<Output = T>,
     ) {
         let (users, workers) = (self.users, self.users.learned.workers());
-        let is_worker =
-            |node: NodeIndex| workers.contains(&*users.app.deployment.nodes[node.0 as usize].role);
+        let is_worker = |node: NodeIndex| workers.contains(&*users.app.plans[node.0 as usize].role);
         let work = async {
             requests.await;
             if users.learned.behaviours[operation].has_background() && !delays[1].is_zero() {

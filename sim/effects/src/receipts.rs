@@ -1,6 +1,6 @@
 //! Counts the calls that took effect at their receiver. A retry is no second effect if the receiver can recognise it.
 
-use crate::state::{Calls, marks};
+use crate::state::{Calls, failures, is_bookkeeping, is_time, marks};
 use decode::{Call, Reply};
 use serde_json::{Map, Value};
 use sim::history::Digest;
@@ -8,6 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A receipt that calls about this many things get is a mock's constant. Two may get one from a counter that a restart has reset.
 const SUBJECTS_MAX: usize = 3;
+
+/// Fields by which a receiver tells a message's repeats. An `event_id` without a type may be that of a concert.
+const MESSAGE_IDS: [&str; 2] = ["messageid", "notificationid"];
 
 #[derive(Debug, Default)]
 pub(crate) struct Receipts {
@@ -22,7 +25,11 @@ impl Receipts {
     /// The receiver has accepted `call`.
     pub(crate) fn add(&mut self, kind: &str, call: &Call, reply: &Reply) {
         let mut identities = keys(call);
-        if let Some((receipt, subject)) = receipt(call, reply) {
+        let receipt = receipt(call, reply);
+        // A receiver that gives each repeat a new ID doesn't recognise it.
+        let given = receipt.as_ref().map_or("", |(receipt, _)| receipt);
+        identities.extend(named_message(call).map(|message| format!("message {message} {given}")));
+        if let Some((receipt, subject)) = receipt {
             let subjects = self.subjects.entry((kind.to_owned(), receipt.clone())).or_default();
             if subjects.len() < SUBJECTS_MAX {
                 subjects.insert(subject.clone());
@@ -37,7 +44,12 @@ impl Receipts {
         let content = format!("content {}", Digest::of(call.text.as_bytes()));
         let is_distinct = self.known.insert((kind.to_owned(), content));
         let calls = self.calls.entry(kind.to_owned()).or_default();
-        calls.count += usize::from(new == count);
+        let is_effect = new == count && (is_distinct || !is_recognised(reply));
+        let is_notice =
+            call.http.as_ref().is_none_or(|request| failures(&fields(&request.body)).next().is_some());
+        calls.count += usize::from(is_effect);
+        calls.unnamed += usize::from(call.http.is_none() && call.key.is_none());
+        calls.notices += usize::from(is_effect && is_notice);
         calls.distinct += usize::from(is_distinct);
         calls.marks.extend(marks(&call.text));
     }
@@ -49,6 +61,16 @@ fn fields(body: &[u8]) -> Map<String, Value> {
 
 fn is_key(name: &str) -> bool {
     ["idempoten", "dedup"].iter().any(|word| name.to_lowercase().contains(word))
+}
+
+/// Whether the receiver says that it has had this call before.
+fn is_recognised(reply: &Reply) -> bool {
+    let is_word =
+        |text: &str| ["duplicate", "replay", "already"].iter().any(|word| text.to_lowercase().contains(word));
+    let says = |(name, value): (&String, &Value)| {
+        (is_word(name) && *value == true) || value.as_str().is_some_and(is_word)
+    };
+    reply.http.as_ref().is_some_and(|response| fields(&response.body).iter().any(says))
 }
 
 /// Each of these is equal only for a retry of the same call.
@@ -63,6 +85,18 @@ fn keys(call: &Call) -> Vec<String> {
         sent.iter().filter(|(name, key)| is_key(name) && !key.is_null() && key.as_str() != Some(""));
     keys.extend(in_body.map(|(_, key)| format!("key {key}")));
     keys
+}
+
+/// The content of a call that has the ID of a message or an event, without what differs between its tries.
+fn named_message(call: &Call) -> Option<Value> {
+    let mut sent = fields(&call.http.as_ref()?.body);
+    let plain = |name: &String| name.to_lowercase().replace('_', "");
+    let is_event = sent.keys().any(|name| ["type", "event", "eventtype"].contains(&&*plain(name)));
+    let is_id =
+        |name: &String| MESSAGE_IDS.contains(&&*plain(name)) || (is_event && plain(name) == "eventid");
+    let is_named = sent.iter().any(|(name, id)| is_id(name) && !id.is_null());
+    sent.retain(|name, _| !is_bookkeeping(name) && !is_time(name));
+    is_named.then_some(Value::Object(sent))
 }
 
 /// The ID that the receiver gives, and what the call is about: its target, its text and its own IDs.
@@ -137,6 +171,22 @@ mod tests {
         assert_eq!(count(&[(key, r#"{"at": 1}"#, "{}"), (key, r#"{"at": 2}"#, "{}")]), 1);
         assert_eq!(count(&[("", "{}", r#"{"id": 7}"#), ("", "{}", r#"{"id": 7, "again": true}"#)]), 1);
         assert_eq!(count(&[("", "{}", r#"{"id": 7}"#), ("", "{}", r#"{"id": 8}"#)]), 2);
+        assert_eq!(count(&[("", "{}", "{}"), ("", "{}", r#"{"duplicate": true}"#)]), 1, "it says so");
+        assert_eq!(count(&[("", "{}", r#"{"duplicate": false}"#); 2]), 2);
+        assert_eq!(count(&[("", r#"{"event_id": 7, "type": "paid"}"#, "{}"); 2]), 1);
+        assert_eq!(count(&[("", r#"{"event_id": 7, "seats": 1}"#, "{}"); 2]), 2);
+        assert_eq!(count(&[("", r#"{"messageId": "a"}"#, "{}"); 2]), 1);
+        let message = r#"{"message_id": 7}"#;
+        assert_eq!(
+            count(&[("", message, r#"{"id": 1}"#), ("", message, r#"{"id": 2}"#)]),
+            2,
+            "a new receipt"
+        );
+        let seats = [
+            r#"{"event_id": 7, "type": "booked", "seat": 1}"#,
+            r#"{"event_id": 7, "type": "booked", "seat": 2}"#,
+        ];
+        assert_eq!(count(&seats.map(|body| ("", body, "{}"))), 2, "other content");
         assert_eq!(count(&[("", "{}", r#"{"data": {"id": 7}}"#); 2]), 1, "in an envelope");
         assert_eq!(count(&[("", "{}", r#"{"charge": "ch_7"}"#); 2]), 1, "a reference");
         assert_eq!(count(&[("", "{}", r#"{"state": "ok", "at": "2026-01-01"}"#); 2]), 2, "no reference");

@@ -3,13 +3,13 @@
 use crate::app::{App, Draft, Failed, nanos, now_ns};
 use crate::learned::Learned;
 use crate::rules::{Count, Rule};
-use crate::state::{self, Row, State, changes};
+use crate::state::State;
 use crate::views::{self, ABSENT, Fields, STATUS, View};
-use invariants::effects::{Breach, Damage, Judge};
+use invariants::effects::{Breach, Damage, FAILURE_RECORD, Judge};
 use sim::history::{Digest, Fact, FailureKind, Id, Manner, Then};
 use sim::net::tap::Stream;
 use sim::time::sleep;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
@@ -19,6 +19,8 @@ use users::{Operation, Response, Thing};
 const LOOK: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(16)];
 /// How long an application gets to take back an effect that happened twice.
 const TAKING_BACK: Duration = Duration::from_secs(10);
+/// The most mails that are being sent when a fault hits a steady load.
+const MAILS_UNDER_WAY: usize = 4;
 
 /// Users who know what their requests must lead to.
 pub(crate) struct Users {
@@ -30,6 +32,8 @@ pub(crate) struct Users {
     pub(crate) leases: RefCell<BTreeMap<String, Duration>>,
     /// The connections that stay silent until their round is judged.
     pub(crate) silent: RefCell<Vec<Stream>>,
+    /// How often a fault may fall between a mail and the note that it was sent. Its sender must then repeat it.
+    pub(crate) mail_repeats: Cell<usize>,
 }
 
 /// A request of a round.
@@ -75,7 +79,7 @@ impl Users {
     pub(crate) fn new(app: App, learned: Learned) -> Self {
         app.quiet.set(Duration::from_nanos(learned.quiet_ns));
         let (judge, leases, silent) = Default::default();
-        let users = Self { app, learned, judge, leases, silent };
+        let users = Self { app, learned, judge, leases, silent, mail_repeats: Cell::new(MAILS_UNDER_WAY) };
         users.learned.facts().for_each(|fact| users.tell(fact));
         users
     }
@@ -88,6 +92,16 @@ impl Users {
     /// Whether the latest round has requests, and all were refused.
     pub(crate) fn is_refused(&self) -> bool {
         self.judge.borrow().is_refused()
+    }
+
+    /// Whether a fault may have hit the requests of the latest round.
+    pub(crate) fn is_struck(&self) -> bool {
+        self.judge.borrow().is_struck()
+    }
+
+    /// Whether the application has given up an acknowledged request of the latest round.
+    pub(crate) fn has_given_up(&self) -> bool {
+        self.judge.borrow().has_given_up()
     }
 
     /// Reads what `draft` will change. This also fills the caches that it must then invalidate.
@@ -240,15 +254,18 @@ impl Users {
     async fn observe(&self, round: &Round, is_last: bool) -> Result<(Vec<Fact>, State), String> {
         let state = self.app.state(self.lacks_tables(&round.before)).await?;
         let rules = |operation: usize| &self.learned.behaviours[operation].rules;
-        let given_up = self.given_up(round, &state);
+        let (given_up, net) = self.given_up(round, &state);
         let counts = round
             .counts
             .clone()
             .unwrap_or_else(|| self.counts(round.sent.iter().map(|sent| sent.draft.operation)));
-        let mut facts = match given_up.len() == round.sent.len() && !given_up.is_empty() {
-            true => effects(&counts, &round.before, &state.without_new_rows(&round.before)),
-            false => effects(&counts, &round.before, &state),
-        };
+        let mut facts = effects(&counts, &round.before, net.as_ref().unwrap_or(&state));
+        let accepted = round.sent.iter().filter(|sent| sent.thing.is_some() && given_up.contains(&sent.id));
+        facts.extend(accepted.map(|sent| Fact::Trace {
+            id: sent.id,
+            effect: FAILURE_RECORD.to_owned(),
+            found: true,
+        }));
         let traced =
             || round.sent.iter().filter(|sent| !sent.is_only_counted && !given_up.contains(&sent.id));
         for sent in traced() {
@@ -276,30 +293,6 @@ impl Users {
         )
     }
 
-    /// The requests that weren't acknowledged, and that the application has stored as failed. Such a record is no effect.
-    fn given_up(&self, round: &Round, state: &State) -> Vec<Id> {
-        if round.sent.iter().all(|sent| sent.thing.is_some()) {
-            return Vec::new();
-        }
-        let (changes, is_alone) = (changes(&round.before, state), round.sent.len() == 1);
-        // Several new rows of one request are a log, which may also note a failed attempt.
-        let added = changes
-            .values()
-            .filter(|change| !is_alone || change.added.len() == 1)
-            .flat_map(|change| &change.added);
-        let failed: Vec<&&Row> = added.filter(|row| state::failures(row).next().is_some()).collect();
-        let is_given_up = |sent: &&Sent| {
-            let rules = &self.learned.behaviours[sent.draft.operation].rules;
-            let is_unusual = |failure: &str| rules.iter().all(|rule| !rule.to_string().contains(failure));
-            let is_own = |row: &Row| {
-                is_alone || row.values().any(|value| value.to_string().contains(&sent.draft.mark))
-            };
-            sent.thing.is_none()
-                && failed.iter().any(|row| is_own(row) && state::failures(row).any(is_unusual))
-        };
-        round.sent.iter().filter(is_given_up).map(|sent| sent.id).collect()
-    }
-
     /// Whether rules count a table that isn't in `state`. An application may make it at its first use.
     fn lacks_tables(&self, state: &State) -> bool {
         let is_lacking = |rule: &Rule| matches!(rule, Rule::Moves { count: Count::Rows { table, .. }, .. } if !state.tables.contains_key(table));
@@ -321,12 +314,17 @@ impl Users {
         within: Duration,
         must_end: bool,
     ) -> Option<(Option<State>, bool)> {
-        let (begun_ns, mut pause) = (now_ns(), LOOK[0]);
+        let (begun_ns, mut pause, mut within) = (now_ns(), LOOK[0], within);
+        let longest = if must_end && self.is_struck() { until_expired(within) } else { within };
         loop {
             let waited_ns = now_ns() - begun_ns;
             let observed = self.observe(round, must_end && waited_ns >= nanos(within)).await;
             let breaches = observed.as_ref().ok().map(|(facts, _)| self.breaches(facts));
             let is_right = breaches.as_ref().is_some_and(Vec::is_empty);
+            let is_stale = |breach: &Breach| breach.damage == Damage::Stale;
+            if breaches.as_ref().is_some_and(|all| all.iter().all(is_stale)) {
+                within = longest;
+            }
             let is_final = |damage| matches!(damage, Damage::DoneTwice | Damage::RetryStorm | Damage::Fails);
             let is_settled = breaches.is_some_and(|all| all.iter().all(|breach| is_final(breach.damage)));
             let is_late = waited_ns >= nanos(if is_settled { within.min(TAKING_BACK) } else { within });
@@ -348,6 +346,11 @@ impl Users {
             pause = (pause * 2).min(LOOK[1]);
         }
     }
+}
+
+/// How long a cache entry may stay if a fault has cost it its invalidation. By default, that outlasts the usual TTL of five minutes.
+pub(crate) fn until_expired(within: Duration) -> Duration {
+    within / 3 * 8
 }
 
 /// The counts that `rules` are about.

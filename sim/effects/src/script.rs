@@ -1,17 +1,18 @@
 //! Tries one [aim](crate::aim) after the other. Each is judged before the next can hide its harm.
 
 use crate::aim::{Aim, Strike, Trial};
-use crate::app::{START, persist};
+use crate::app::{Failed, START, persist};
 use crate::learn::WARM_UP;
 use crate::learned::Behaviour;
 use crate::round::{self, Round, Sent, Users};
 use crate::state::State;
-use crate::traffic::Step;
+use crate::traffic::{Step, StepKind};
 use crate::{strike, things};
 use futures_util::future::join;
 use sim::history::{Fact, Id, Manner};
 use sim::net::tap;
-use sim::time::sleep;
+use sim::stack::Task;
+use sim::time::{sleep, timeout};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,6 +24,8 @@ const RETRIES: [u64; 6] = [1, 2, 4, 8, 16, 16];
 const AFTER_RESTART: Duration = Duration::from_secs(8);
 /// How long a store may take to flush in the background. A loss of the request's own things would be taken for its effect.
 const FLUSH: Duration = Duration::from_secs(2);
+/// How late the stores are at a first start: about as long as a database takes to make its files.
+const LATE_STORES: Duration = Duration::from_secs(5);
 /// The number of requests before a fault, so that each replica has connections, caches and counters that it can harm.
 const WARM: usize = 3;
 pub(crate) const USUAL: (Text, Numbers) = (Text::Plain, Numbers::Usual);
@@ -35,14 +38,23 @@ pub(crate) struct Script<'a> {
 }
 
 /// Tries `aims` until the system no longer works, or the load is over.
-pub(crate) async fn run(users: &Users, aims: &[Aim]) {
+pub(crate) async fn run(users: &Users, aims: &[Aim], ready: Task) {
     let script = Script { users, requests: Cell::new(0), warm: RefCell::default() };
-    if let Err(obstacle) = script.start(aims).await {
-        return users.tell(Fact::Quiet { obstacle });
+    if let Some(aim) = aims.iter().find(|aim| aim.trial == Trial::LateStores) {
+        if !script.start_late(aim, aims, ready).await {
+            return;
+        }
+    } else {
+        ready.await;
+        if let Err(obstacle) = script.start(aims).await {
+            return users.tell(Fact::Quiet { obstacle });
+        }
     }
-    for aim in aims.iter().filter(|aim| aim.trial != Trial::Start).take_while(|_| !sim::fault::are_over()) {
+    let later = aims.iter().filter(|aim| !matches!(aim.trial, Trial::Start | Trial::LateStores));
+    for aim in later.take_while(|_| !sim::fault::are_over()) {
         match script.insist(aim).await {
-            Ok(true) => {}
+            Ok(true) if !users.has_given_up() || script.has_recovered(aim).await => {}
+            Ok(true) => return,
             // The next aim would be blamed for what this one has left behind.
             Ok(false) if !aim.has_fault || script.is_healthy(aim).await => {}
             Ok(false) => return,
@@ -69,9 +81,44 @@ impl Script<'_> {
             self.users.tell(Fact::Quiet { obstacle: String::new() });
         }
         app.prepare().await?;
-        persist(START, async || app.log_in(&learned.api).await).await?;
+        persist(START, async || app.log_in(&learned.api, 0).await).await?;
         app.top_up(learned).await;
         Ok(())
+    }
+
+    /// Starts while the stores are still busy with their own first start. Returns whether the operation of `aim` then works.
+    async fn start_late(&self, aim: &Aim, aims: &[Aim], ready: Task) -> bool {
+        let users @ Users { app, learned, .. } = self.users;
+        let stores = Vec::from_iter(learned.stores.iter().flat_map(|role| app.nodes(role)));
+        stores.iter().copied().for_each(sim::control::pause);
+        sleep(LATE_STORES).await;
+        stores.iter().copied().for_each(sim::control::resume);
+        // If a program never gets ready, the requests say so.
+        let _ = timeout(START, ready).await;
+        let prepared = async {
+            self.start(aims).await?;
+            persist(app.settings.within, async || things::make(app, learned, aim.index, USUAL.1, 1).await)
+                .await?;
+            let all = [self.fresh(aim.index, USUAL).await?];
+            Ok::<_, String>((self.begin(aim, Manner::Served, &all).await?, all))
+        };
+        let strike = Fact::Strike { what: format!("the stores start {} s late", LATE_STORES.as_secs()) };
+        match prepared.await {
+            Ok((before, mut all)) => {
+                users.tell(strike);
+                self.send(&mut all[0], false).await;
+                self.end(aim, Round::thorough(before, all.into())).await
+            }
+            Err(detail) => {
+                let id = self.next_id();
+                users.begin(Manner::Served, &aim.id);
+                users.tell(strike);
+                users.tell(Fact::Perform { id, operation: aim.operation.clone() });
+                users.tell(Fact::Submit { id, attempt: 1 });
+                users.failed(id, 1, Failed { kind: std::io::ErrorKind::Other.into(), detail }, false);
+                self.give_up(String::new())
+            }
+        }
     }
 
     /// Like [`Script::attempt`], and once more as a new user if the account may be used up.
@@ -82,6 +129,10 @@ impl Script<'_> {
                 || (*result == Ok(true) && users.is_refused() && !matches!(aim.trial, Trial::OddText(_)))
         };
         if is_refused(&result)
+            && !matches!(
+                aim.trial,
+                Trial::OtherUsers | Trial::LastCredit | Trial::Halves | Trial::Logout | Trial::PartlyRefused
+            )
             && let Some(earlier) = users.app.renew_account(&users.learned).await
         {
             let again = self.attempt(aim).await;
@@ -95,8 +146,28 @@ impl Script<'_> {
 
     /// Whether the operation of `aim` still works without a fault. Its round belongs to no aim.
     async fn is_healthy(&self, aim: &Aim) -> bool {
+        let Users { app, learned, .. } = self.users;
+        if !learned.api.operations[aim.index].is_write {
+            let Ok(sent) = self.fresh(aim.index, USUAL).await else { return false };
+            return app.submit(&learned.api, &sent.draft).await.is_ok_and(|response| response.is_success());
+        }
         let aim = Aim { id: String::new(), trial: Trial::Plain, ..aim.clone() };
         self.attempt(&aim).await == Ok(true)
+    }
+
+    /// Whether a request is done again, after the fault of `aim` has made the application give one up.
+    async fn has_recovered(&self, aim: &Aim) -> bool {
+        let users = self.users;
+        // A circuit breaker stays open for a while.
+        sleep(users.app.settings.within / 2).await;
+        let again = async {
+            let mut all = [self.fresh(aim.index, USUAL).await?];
+            let before = self.begin(aim, Manner::Served, &all).await?;
+            users.tell(Fact::Strike { what: "an earlier request was given up".to_owned() });
+            self.send(&mut all[0], false).await;
+            Ok::<_, String>(self.end(aim, Round::thorough(before, all.into())).await)
+        };
+        again.await == Ok(true)
     }
 
     /// Whether all is right after `aim`.
@@ -109,9 +180,24 @@ impl Script<'_> {
             persist(START, async || things::make(app, learned, aim.index, Numbers::Usual, count).await)
                 .await?;
         }
+        let is_at_mail = |at: usize| {
+            let path = &learned.behaviours[aim.index].path;
+            let is_note = at > 0 && path[at - 1].kind == StepKind::Mail && !path[at].kind.is_http();
+            path[at].kind == StepKind::Mail || is_note
+        };
+        self.users.mail_repeats.set(matches!(aim.trial, Trial::Strike(at, _) if is_at_mail(at)).into());
         match aim.trial {
             Trial::AtOnce(numbers) => self.equals(aim, numbers, &[]).await,
             Trial::OtherUsers => self.of_other_users(aim).await,
+            Trial::Apart(position) => self.apart(aim, position).await,
+            Trial::Crossed(at) => self.crossed(aim, at).await,
+            Trial::PartlyRefused => self.partly_refused(aim).await,
+            Trial::Halves => self.halves(aim).await,
+            Trial::Repeated => self.repeated(aim).await,
+            Trial::Declined(at) => self.declined(aim, at).await,
+            Trial::Logout => self.logout(aim).await,
+            Trial::LastCredit => self.last_credit(aim).await,
+            Trial::Overtaken(at) => self.overtaken(aim, at).await,
             Trial::Stalled(at) => self.stalled(aim, at).await,
             Trial::BrokenOften(at) => self.break_often(aim, at).await,
             Trial::Burst => self.burst(aim).await,
@@ -121,6 +207,7 @@ impl Script<'_> {
             Trial::Again => self.again(aim).await,
             Trial::Followed(user) => self.followed(aim, user).await,
             Trial::AfterUpdate(update) => self.after_update(aim, update).await,
+            Trial::WithoutCache(at) => self.without_cache(aim, at).await,
             Trial::AfterReads => self.after_reads(aim, None).await,
             Trial::LateRead(read, at) => self.after_reads(aim, Some((read, at))).await,
             Trial::Keyless(at, strike) => self.keyless(aim, at, strike).await,
@@ -249,6 +336,7 @@ impl Script<'_> {
         mark: String,
         values: (Text, Numbers),
     ) -> Result<Sent, String> {
+        things::make_room(&self.users.app, &self.users.learned, operation, 1).await;
         let draft = self.users.app.draft(&self.users.learned.api, operation, parents, mark, values);
         Ok(self.users.prepare(self.next_id(), draft, true).await?)
     }

@@ -1,6 +1,6 @@
 //! Requests that follow others for the same things, without a fault.
 
-use crate::aim::Aim;
+use crate::aim::{Aim, BURST};
 use crate::app::TIMEOUT;
 use crate::round::{Round, Users};
 use crate::rules::Count;
@@ -15,6 +15,8 @@ use users::{Numbers, Request, Thing};
 
 /// How many requests of an operation are refused, so that each replica gets one.
 const REFUSALS: usize = 4;
+/// They are repeated up to this number, at which two usual pools have run dry if each refusal keeps its connection.
+const REFUSED_MOST: usize = 2 * BURST;
 
 impl Script<'_> {
     /// A second request for the same things. Only its calls with new content are judged: their receiver must not take them for retries.
@@ -104,6 +106,21 @@ impl Script<'_> {
         Ok(self.end(aim, Round::counting(before, all.into(), counts)).await)
     }
 
+    /// A request that undoes its parent, with one repeat at once and one after its job. It must undo it once.
+    pub(crate) async fn repeated(&self, aim: &Aim) -> Result<bool, String> {
+        let Users { app, learned, .. } = self.users;
+        let mut all = [self.fresh(aim.index, USUAL).await?];
+        let parents = all[0].draft.parents.clone();
+        let before = self.begin(aim, Manner::Later, &all).await?;
+        self.send(&mut all[0], false).await;
+        for _ in 0..2 {
+            drop(things::send(app, learned, aim.index, parents.clone(), USUAL.1).await);
+            things::settle(app, learned, aim.index).await;
+        }
+        let counts = learned.undone(aim.index, parents[0].operation);
+        Ok(self.end(aim, Round::counting(before, all.into(), counts)).await)
+    }
+
     /// Requests that will be refused, since equal ones have been accepted.
     pub(crate) async fn refusals(&self) -> Result<Vec<Request>, String> {
         let Users { app, learned, .. } = self.users;
@@ -124,8 +141,17 @@ impl Script<'_> {
 
     /// Sends `requests`, and returns the state after them. It is read without the application, whose connections stay as they are.
     pub(crate) async fn refuse(&self, requests: &[Request]) -> Result<State, String> {
-        for request in requests {
-            drop(self.users.app.ask(&self.users.learned.api, request, TIMEOUT).await);
+        for (number, request) in requests.iter().cycle().take(requests.len().max(REFUSED_MOST)).enumerate() {
+            let answer = self.users.app.ask(&self.users.learned.api, request, TIMEOUT).await;
+            // A rate limit would refuse the request that is judged too.
+            if answer.as_ref().is_ok_and(|response| response.status == 429) {
+                sleep(self.users.app.settings.within).await;
+                break;
+            }
+            if number >= requests.len() && !answer.is_ok_and(|response| (400..500).contains(&response.status))
+            {
+                break;
+            }
         }
         self.users.app.state(false).await
     }

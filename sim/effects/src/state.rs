@@ -30,6 +30,10 @@ pub(crate) struct Calls {
     pub(crate) count: usize,
     /// The number of calls that differ in their content, whatever their receiver takes them for.
     pub(crate) distinct: usize,
+    /// How many of `count` may tell of a failure: mails, and calls with such a state.
+    pub(crate) notices: usize,
+    /// How many are mails without a `Message-ID`.
+    pub(crate) unnamed: usize,
     pub(crate) marks: BTreeSet<String>,
 }
 
@@ -45,27 +49,52 @@ impl State {
         self.tables.get(table).map_or(&[], |table| &table.rows)
     }
 
-    /// This state without the rows that are new since `before`.
-    pub(crate) fn without_new_rows(&self, before: &Self) -> Self {
+    /// This state without the rows that are new since `before`, and for which `is_dropped` holds with their table.
+    pub(crate) fn without_new_rows(&self, before: &Self, is_dropped: impl Fn(&str, &Row) -> bool) -> Self {
         let mut state = self.clone();
         for (name, change) in changes(before, self) {
-            state
-                .tables
-                .get_mut(name)
-                .into_iter()
-                .for_each(|table| table.rows.retain(|row| !change.added.contains(&row)));
+            let stays = |row: &Row| !(is_dropped(name, row) && change.added.contains(&row));
+            state.tables.get_mut(name).into_iter().for_each(|table| table.rows.retain(stays));
         }
         state
+    }
+
+    /// Gives `row` of `table` its values from `before`, except for amounts.
+    pub(crate) fn restore_states(&mut self, table: &str, row: &Row, before: &Row) {
+        let rows = self.tables.get_mut(table).into_iter().flat_map(|table| &mut table.rows);
+        let states = || before.iter().filter(|(_, value)| amount(value).is_none());
+        for found in rows.filter(|other| *other == row) {
+            found.extend(states().map(|(column, value)| (column.clone(), value.clone())));
+        }
     }
 }
 
 /// The texts in `row` that say that its request has failed, such as `declined`.
 pub(crate) fn failures(row: &Row) -> impl Iterator<Item = &str> {
-    const WORDS: [&str; 7] = ["fail", "declin", "reject", "cancel", "abort", "void", "error"];
-    let is_state =
-        |text: &&str| text.chars().all(|letter| letter.is_ascii_alphabetic() || "_-".contains(letter));
-    let states = row.values().filter_map(Value::as_str).filter(is_state);
-    states.filter(|state| WORDS.iter().any(|word| state.to_lowercase().contains(word)))
+    row.values().filter_map(Value::as_str).filter(|text| is_failure(text))
+}
+
+/// Whether `text` is a state that says that a request has failed or is taken back.
+pub(crate) fn is_failure(text: &str) -> bool {
+    const WORDS: [&str; 14] = [
+        "fail",
+        "declin",
+        "reject",
+        "cancel",
+        "abort",
+        "void",
+        "error",
+        "denied",
+        "expired",
+        "refunded",
+        "reversed",
+        "compensated",
+        "rolled_back",
+        "released",
+    ];
+    let is_state = text.chars().all(|letter| letter.is_ascii_alphabetic() || "_-".contains(letter));
+    let text = text.to_lowercase();
+    is_state && WORDS.iter().any(|word| text.contains(word))
 }
 
 /// How a table differs between two states.
@@ -130,19 +159,31 @@ pub(crate) fn amount(value: &Value) -> Option<i64> {
 
 /// Whether a column or field of this name says how work was done rather than what, so that faults may change it.
 pub(crate) fn is_bookkeeping(name: &str) -> bool {
-    const STARTS: [&str; 14] = [
-        "attempt", "retr", "tries", "lock", "lease", "claim", "worker", "version", "revision", "token",
-        "fenc", "epoch", "error", "etag",
+    const STARTS: [&str; 15] = [
+        "cache", "attempt", "retr", "tries", "lock", "lease", "claim", "worker", "version", "revision",
+        "token", "fenc", "epoch", "error", "etag",
     ];
-    let spaced: String = name
-        .chars()
-        .flat_map(|letter| [letter.is_uppercase().then_some('_'), Some(letter)])
-        .flatten()
-        .collect();
-    let spaced = spaced.to_lowercase();
+    words(name).iter().any(|word| word == "rev" || STARTS.iter().any(|start| word.starts_with(start)))
+}
+
+/// Whether a field of this name holds a time.
+pub(crate) fn is_time(name: &str) -> bool {
+    words(name)
+        .last()
+        .is_some_and(|word| ["at", "ts", "time", "timestamp", "modified"].contains(&word.as_str()))
+}
+
+/// The words of a name in whatever style, in lower case.
+pub(crate) fn words(name: &str) -> Vec<String> {
+    let spaced = name.chars().zip(" ".chars().chain(name.chars())).flat_map(|(letter, earlier)| {
+        [(letter.is_uppercase() && !earlier.is_uppercase()).then_some('_'), Some(letter)]
+    });
+    let spaced = String::from_iter(spaced.flatten()).to_lowercase();
     spaced
-        .split(|letter: char| !letter.is_alphabetic())
-        .any(|word| STARTS.iter().any(|start| word.starts_with(start)))
+        .split(|sign: char| !sign.is_alphabetic())
+        .filter(|word| !word.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 #[cfg(test)]

@@ -46,7 +46,7 @@ for database = 0, 15 do
 end
 if #rows == 0 then return '[]' end
 return cjson.encode(rows)";
-const REDIS_KEY: &str = "(key)";
+pub(crate) const REDIS_KEY: &str = "(key)";
 
 /// A table, and the SQL that gives its rows.
 #[derive(Clone, Debug, Deserialize)]

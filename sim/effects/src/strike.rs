@@ -10,6 +10,7 @@ use sim::control;
 use sim::history::{Fact, NodeIndex};
 use sim::net::tap::{self, Stream};
 use sim::time::{sleep, timeout};
+use std::collections::BTreeSet;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -28,6 +29,8 @@ const ARRIVAL: Duration = Duration::from_millis(3);
 /// How far a wrong clock is ahead: a wrong time zone.
 const AHEAD_NS: i64 = 3_600_000_000_000;
 const POLL: Duration = Duration::from_millis(500);
+/// The most calls of one node that stay without an answer.
+const THREADS_MAX: usize = 4;
 /// How many tries of a call are recorded.
 const TRIES_MAX: usize = 200;
 const UNAVAILABLE: &[u8] =
@@ -197,12 +200,22 @@ impl Users {
         }
     }
 
-    /// Each node of the caller may get one call that is never answered.
+    /// Each node of the caller may get one call that is never answered. While it waits for all of these, so does each further thread.
     async fn silence(&self, step: &Step, first: Stream) {
         self.silent.borrow_mut().push(first);
-        for _ in 1..self.app.nodes(&step.from).len() {
+        let nodes = self.app.nodes(&step.from).len();
+        let waits =
+            || self.silent.borrow().iter().all(|stream| self.app.traffic.borrow().is_awaited(*stream));
+        for count in 1..nodes * THREADS_MAX {
+            if count >= nodes && !waits() {
+                break;
+            }
             self.set_trap(Some(Prey::Answer(step.key.clone(), 0)));
             let Some(Caught { stream, .. }) = self.caught(LATE).await else { break };
+            if count >= nodes && !waits() {
+                tap::release(stream);
+                break;
+            }
             self.silent.borrow_mut().push(stream);
         }
         self.open_trap();
@@ -219,20 +232,23 @@ impl Users {
         control::resume(caller);
     }
 
-    /// The consumers are paused, as if they were busy, so that the message is still there.
+    /// The consumers are down, so that the message is still there. One that is only paused would find it in its socket.
     async fn crash_callee(&self, behaviour: &Behaviour, step: &Step, Caught { stream, callee, .. }: Caught) {
         let consumers = behaviour
             .path
             .iter()
             .filter(|other| other.is_background && other.to == step.to && other.from != step.from);
-        let consumers: Vec<NodeIndex> = consumers.flat_map(|other| self.app.nodes(&other.from)).collect();
-        consumers.iter().copied().for_each(control::pause);
+        let roles: BTreeSet<&String> = consumers.map(|other| &other.from).collect();
+        let consumers: Vec<NodeIndex> = roles.into_iter().flat_map(|role| self.app.nodes(role)).collect();
+        consumers.iter().copied().for_each(control::crash);
+        sleep(POLL / 10).await;
         tap::release(stream);
         sleep(POLL / 2).await;
         control::crash(callee);
-        consumers.iter().copied().for_each(control::resume);
         sleep(AWAY).await;
         control::bring_up(callee);
+        sleep(AWAY).await;
+        consumers.into_iter().for_each(control::bring_up);
     }
 
     /// Waits until a node other than `but` takes the last step of `path` after `since_ns`, for a lease at most. `is_crash` says that a
@@ -272,9 +288,13 @@ async fn crash(caller: NodeIndex, stream: Stream) {
     control::bring_up(caller);
 }
 
+fn refuse(caught: Caught) {
+    answer_for_callee(caught, UNAVAILABLE);
+}
+
 /// Answers in the name of the callee, who never gets the call.
-fn refuse(Caught { stream, .. }: Caught) {
-    tap::answer(stream, UNAVAILABLE.into());
+pub(crate) fn answer_for_callee(Caught { stream, .. }: Caught, answer: &'static [u8]) {
+    tap::answer(stream, answer.into());
     control::after(POLL, move || tap::reset(stream));
 }
 

@@ -2,10 +2,31 @@
 
 use crate::app::{App, TIMEOUT, brief};
 use crate::learned::Learned;
+use crate::race::EQUALS;
 use users::{Numbers, Text, Thing};
 
 /// `count` sets of parents for `operation`, whose background work is over.
 pub(crate) async fn parents(
+    app: &App,
+    learned: &Learned,
+    operation: usize,
+    numbers: Numbers,
+    count: usize,
+) -> Result<Vec<Vec<Thing>>, String> {
+    if learned.quotas.is_empty() {
+        return together(app, learned, operation, numbers, count).await;
+    }
+    let mut sets = Vec::new();
+    for _ in 0..count {
+        // The things of one set must have one owner.
+        app.make_room(learned, operation, EQUALS).await;
+        sets.extend(app.pinned(together(app, learned, operation, numbers, 1)).await?);
+    }
+    Ok(sets)
+}
+
+/// Like [`parents`], with one wait for all things of a kind.
+async fn together(
     app: &App,
     learned: &Learned,
     operation: usize,
@@ -71,7 +92,7 @@ pub(crate) fn with_ancestors(things: &[Thing]) -> Vec<Thing> {
     things.iter().flat_map(|thing| [vec![thing.clone()], with_ancestors(&thing.parents)].concat()).collect()
 }
 
-async fn send(
+pub(crate) async fn send(
     app: &App,
     learned: &Learned,
     operation: usize,
@@ -79,11 +100,19 @@ async fn send(
     numbers: Numbers,
 ) -> Result<Thing, String> {
     let name = &learned.api.operations[operation].name;
+    make_room(app, learned, operation, 1).await;
     let draft = app.draft(&learned.api, operation, parents, app.new_mark(), (Text::Plain, numbers));
     match app.ask(&learned.api, &draft.request, TIMEOUT).await {
         Ok(response) if learned.api.operations[operation].accepts(&response) => Ok(draft.thing(response)),
         Ok(response) => Err(format!("{name} gets {}", brief(&response))),
         Err(error) => Err(format!("{name} fails: {error}")),
+    }
+}
+
+/// Sees to it that `operation` can be sent this many `times`. One that needs things has got its account with these.
+pub(crate) async fn make_room(app: &App, learned: &Learned, operation: usize, times: usize) {
+    if learned.ancestors(operation).is_empty() {
+        Box::pin(app.make_room(learned, operation, times)).await;
     }
 }
 

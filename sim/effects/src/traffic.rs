@@ -2,7 +2,7 @@
 
 use crate::receipts::Receipts;
 use crate::trap::{Caught, Trap};
-use decode::{Call, Decoder, Message, Protocol, Reply, Side, Verb};
+use decode::{Call, Decoder, HttpRequest, Message, Protocol, Reply, Side, Verb};
 use serde::{Deserialize, Serialize};
 use sim::history::{Digest, NodeIndex};
 use sim::net::tap::{self, Passage, Stream, Written};
@@ -75,8 +75,17 @@ pub(crate) struct Notes {
     pub(crate) called: BTreeSet<String>,
     /// The last role that got a user's request unchanged, and its port.
     pub(crate) server: Option<(String, u16)>,
+    /// While they are wanted: the PUTs between services, in the order of their answers.
+    pub(crate) puts: Option<Vec<Put>>,
     /// Links that can't be decoded, and why.
     pub(crate) undecodable: BTreeSet<String>,
+}
+
+/// A PUT that its receiver has accepted.
+#[derive(Debug)]
+pub(crate) struct Put {
+    pub(crate) sent_ns: u64,
+    pub(crate) request: HttpRequest,
 }
 
 /// Where jobs wait.
@@ -96,12 +105,15 @@ struct Link {
     open: BTreeMap<u64, Open>,
     /// The writes of its transaction, by their number.
     written: BTreeMap<u64, String>,
+    /// Whether its caller is known to listen still. Behind the stand-in of outside services, that isn't seen.
+    is_awaited: bool,
 }
 
 /// A call without an answer yet.
 struct Open {
     call: Call,
     step: Step,
+    sent_ns: u64,
     /// Whether it is a step, unless it is idle.
     is_lasting: bool,
     is_held: bool,
@@ -123,7 +135,7 @@ pub(crate) struct Traffic {
 
 impl Traffic {
     pub(crate) fn new(deployment: &Deployment, idle: Idle) -> Self {
-        let nodes = deployment.nodes.to_vec();
+        let nodes = crate::twins::nodes(deployment);
         let outside =
             nodes.iter().map(|node| node.role.clone()).find(|role| crate::is_outside(deployment, role));
         let (links, notes, receipts, trap) = Default::default();
@@ -138,6 +150,11 @@ impl Traffic {
     pub(crate) fn start_log(&mut self) {
         self.log = Some(Vec::new());
         self.notes.called.clear();
+    }
+
+    /// Whether the caller of `stream` still waits for an answer on it.
+    pub(crate) fn is_awaited(&self, stream: Stream) -> bool {
+        tap::is_open(stream) && self.links.get(&stream).is_some_and(|link| link.is_awaited)
     }
 
     /// Forgets the connections that are over.
@@ -167,6 +184,7 @@ impl Traffic {
             return if is_used_up { Passage::Pass } else { self.hear(written) };
         };
         let side = if written.is_callers { Side::Client } else { Side::Server };
+        link.is_awaited &= !(written.is_callers && written.bytes.is_empty());
         let messages = if written.bytes.is_empty() {
             link.decoder.close(side)
         } else {
@@ -212,6 +230,7 @@ impl Traffic {
             host: host.to_owned(),
             open: BTreeMap::new(),
             written: BTreeMap::new(),
+            is_awaited: written.caller != written.callee,
         };
         let (caller, callee) =
             (&self.nodes[written.caller.0 as usize], &self.nodes[written.callee.0 as usize]);
@@ -278,12 +297,10 @@ impl Traffic {
             self.step(written.at_ns, link.caller, &step);
         }
         // A claim of a job is a write too, but to hold each idle poll would only slow the worker down.
-        let holds = is_work
-            && (is_lasting || call.verb == Verb::Write)
-            && self.trap.wants_call(&step, call.verb != Verb::Read);
+        let holds = is_work && (is_lasting || call.verb == Verb::Write) && self.trap.wants_call(&step, &call);
         let is_held = !holds && is_work && is_lasting && self.trap.wants_answer(&step.key);
         if call.protocol != Protocol::Amqp || is_held {
-            link.open.insert(call.number, Open { call, step, is_lasting, is_held });
+            link.open.insert(call.number, Open { call, step, sent_ns: written.at_ns, is_lasting, is_held });
         }
         match (holds, is_held) {
             (true, _) => Passage::Hold,
@@ -293,7 +310,8 @@ impl Traffic {
     }
 
     fn reply(&mut self, link: &mut Link, reply: &Reply, at_ns: u64) -> Passage {
-        let Some(Open { call, step, is_lasting, mut is_held }) = link.open.remove(&reply.call) else {
+        let Some(Open { call, step, sent_ns, is_lasting, mut is_held }) = link.open.remove(&reply.call)
+        else {
             return Passage::Pass;
         };
         let is_sql = matches!(call.protocol, Protocol::Postgres | Protocol::Mysql);
@@ -323,6 +341,13 @@ impl Traffic {
                 .filter(|_| self.outside.as_ref() == Some(&link.host));
             let host = headers.find(|(name, _)| name == "host").map_or(&link.host, |(_, host)| host);
             self.receipts.add(&format!("{} to {host}", step.words), &call, reply);
+            if let Some(puts) = &mut self.notes.puts {
+                puts.extend(
+                    call.http
+                        .filter(|request| request.method == "PUT")
+                        .map(|request| Put { sent_ns, request }),
+                );
+            }
         }
         if is_held { Passage::Hold } else { Passage::Pass }
     }

@@ -1,9 +1,10 @@
 //! Holds back the messages at which a fault is aimed.
 
 use crate::traffic::Step;
+use decode::{Call, Verb};
 use sim::history::NodeIndex;
 use sim::net::tap::Stream;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::task::Waker;
 
 /// What a trap waits for. A key is that of a [step](crate::traffic::Step).
@@ -15,7 +16,9 @@ pub(crate) enum Prey {
     Answer(String, usize),
     /// All calls with a key.
     Calls(String),
-    /// The answers to all of them.
+    /// Those of them that repeat one of these calls.
+    Repeats(String, BTreeSet<String>),
+    /// The answers to all calls with a key.
     Answers(String),
     /// All that one role sends to another.
     Link(String, String),
@@ -52,6 +55,8 @@ pub(crate) struct Caught {
 #[derive(Debug, Default)]
 pub(crate) struct Trap {
     pub(crate) prey: Option<Prey>,
+    /// Whether [`Prey::Repeats`] also takes calls that it doesn't know yet.
+    pub(crate) takes_new: bool,
     pub(crate) caught: VecDeque<Caught>,
     /// The task that takes what is caught.
     pub(crate) hunter: Option<Waker>,
@@ -59,8 +64,13 @@ pub(crate) struct Trap {
 
 impl Trap {
     /// Whether to hold the call of `step`.
-    pub(crate) fn wants_call(&mut self, Step { key, to, .. }: &Step, is_write: bool) -> bool {
-        match &self.prey {
+    pub(crate) fn wants_call(&mut self, Step { key, to, .. }: &Step, call: &Call) -> bool {
+        let is_write = call.verb != Verb::Read;
+        match &mut self.prey {
+            Some(Prey::Repeats(wanted, known)) if wanted == key => {
+                known.extend(self.takes_new.then(|| call.text.clone()));
+                known.contains(&call.text)
+            }
             Some(Prey::Call(..)) => self.is_due(key),
             Some(Prey::Calls(wanted)) => wanted == key,
             Some(Prey::Writes) => is_write,

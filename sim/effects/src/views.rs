@@ -1,5 +1,6 @@
 //! What the application's own reads show of a request.
 
+use crate::accounts::OWNER;
 use crate::app::{Address, App, Failed, TIMEOUT};
 use crate::learned::Learned;
 use serde_json::Value;
@@ -36,7 +37,8 @@ pub(crate) struct View {
 
 /// Adds the views of `thing` that `views` lacks.
 pub(crate) fn add(views: &mut Vec<View>, api: &Api, thing: &Thing, is_own: bool) {
-    for view in api.views(thing) {
+    for mut view in api.views(thing) {
+        view.request.headers.extend(thing.request.headers.iter().find(|(name, _)| name == OWNER).cloned());
         if views.iter().all(|known| known.request.target != view.request.target) {
             let name = api.operations[view.operation].name.clone();
             let earlier = views.iter().filter(|known| known.name == name).count();
@@ -63,7 +65,7 @@ pub(crate) fn of_parents(api: &Api, parents: &[Thing]) -> Vec<View> {
 /// The nodes of `server`, a role with its port, or else of the front; `None` stands for the front if there is no choice.
 pub(crate) fn replicas(app: &App, server: Option<&(String, u16)>) -> Vec<Option<Address>> {
     let own = |(role, port): &(String, u16)| {
-        app.deployment.of_role(role).map(|node| Some((node.name.clone(), *port))).collect()
+        app.nodes(role).into_iter().map(|node| Some((app.name(node).to_owned(), *port))).collect()
     };
     let all: Vec<_> = server.map_or_else(|| app.settings.fronts.iter().cloned().map(Some).collect(), own);
     if all.len() > 1 { all } else { vec![None] }

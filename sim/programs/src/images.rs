@@ -35,6 +35,7 @@ pub fn origins(settings: &BTreeMap<String, String>) -> Vec<(&str, Origin<'_>)> {
         let key = |key: &str| settings.get(&format!("{role}.{key}")).map_or("", String::as_str);
         let origin = match key(IMAGE) {
             _ if key(outside::KEY) == "true" => return None,
+            _ if key(cluster::STAND_IN) == cluster::StandIn::Always.word() => return None,
             _ if [cluster::CONTROL_PLANE, cluster::HOST].contains(&role) && is_cluster => return None,
             image if has_image(key) => Origin::Image(image),
             "" => Origin::Host,

@@ -170,6 +170,11 @@ pub(crate) const PROGRAM: &[Setting] = &[
         cluster::PACKED,
         "for that role: the workload whose first pods share hosts and zones as far as its rules allow",
     ),
+    Setting::choice(
+        cluster::STAND_IN,
+        "for a container of a cluster: when a server that answers each request with success replaces its program. `fallback`: in `survive` and `review`, if the program doesn't work without faults",
+        &cluster::StandIn::WORDS,
+    ),
     Setting {
         name: "ready",
         why: "the port that it answers on once it is ready; 0: ready at its start. Without it, `after` waits for the port of a known product that has no command or files of its own",

@@ -8,7 +8,10 @@ mod container;
 mod kubelet;
 mod operator;
 mod proxy;
+mod stand_in;
 mod state;
+
+pub(crate) use stand_in::is_stand_in;
 
 use crate::Program;
 use cluster::{CONTROL_PLANE, HOST, OBJECTS, Setup};
@@ -22,7 +25,7 @@ use std::time::Duration;
 
 /// The interval in which kubelets and the control plane look at what has changed.
 const TICK: Duration = Duration::from_millis(100);
-/// Users wait at most this long for all workloads to be ready.
+/// Users wait at most this long for all workloads to be ready, beside the delays of probes.
 const START: Duration = Duration::from_secs(120);
 
 /// Whether `deployment` is a cluster.
@@ -71,7 +74,11 @@ pub(crate) fn boot(program: Program, process: &Process) -> Result<Task, Box<Prog
 /// Waits until all workloads are ready, and users can reach them.
 pub(crate) async fn until_started(deployment: &Arc<Deployment>) {
     begin(deployment);
-    while state::exists() && control::now() < START && !state::with(|state| state.has_started()) {
+    if !state::exists() {
+        return;
+    }
+    let end = START + Duration::from_secs(state::with(|state| state.cluster.objects.unready_seconds()));
+    while control::now() < end && !state::with(|state| state.has_started()) {
         time::sleep(TICK).await;
     }
 }

@@ -157,7 +157,10 @@ impl<S: Stack> Stack for Hosting<S> {
         }
         let restart = container::restart(&process.deployment, role);
         let file_system = process.deployment.program(role, FILE_SYSTEM).and_then(FileSystem::named);
-        let program = self.keys(&process.deployment, &process.node).program(Extent::Whole);
+        let program = match kube::is_stand_in(&process.deployment, role) {
+            true => Some(Ok(crate::Program::default())),
+            false => self.keys(&process.deployment, &process.node).program(Extent::Whole),
+        };
         let process: Task = match program {
             None if outside::is_stand_in(&process.deployment, role) => {
                 match stand_in::answers(&process.deployment, role) {

@@ -93,7 +93,12 @@ impl Api {
     fn moved(&self, from: &str, to: &str) -> Self {
         let mut api = self.clone();
         let login = &mut api.login;
-        let operations = api.operations.iter_mut().chain(&mut login.logins).chain(&mut login.registers);
+        let operations = api
+            .operations
+            .iter_mut()
+            .chain(&mut login.logins)
+            .chain(&mut login.registers)
+            .chain(&mut login.logouts);
         operations
             .filter(|operation| operation.base == from)
             .for_each(|operation| operation.base = to.into());

@@ -1,7 +1,7 @@
 //! Registers and logs in.
 
 use crate::http::{Request, Response, Transport};
-use crate::login::{BASIC, Login, Scheme, is_setup, is_signup, token};
+use crate::login::{BASIC, Login, Scheme, is_key_signup, is_setup, is_signup, token};
 use crate::operation::{Operation, Place};
 use crate::own::{self, Identity};
 use crate::shape::Shape;
@@ -29,7 +29,22 @@ struct Visitor<'a, T> {
 impl Api {
     /// Whether [`Api::log_in`] may work for an account that doesn't exist yet.
     pub fn can_register(&self) -> bool {
-        self.login.needs.is_empty() && self.login.registers.iter().any(is_signup)
+        self.login.needs.is_empty()
+            && self.login.registers.iter().any(|step| is_signup(step) || !is_setup(step))
+    }
+
+    /// The name of the operation that logs out, its unsigned request, and a read that needs a login.
+    pub fn logout(&self) -> Option<(String, Request, Request)> {
+        let (step, probe) = (self.login.logouts.first()?, self.login.probe.as_ref()?);
+        let inputs = Inputs {
+            mark: "",
+            text: Text::Plain,
+            numbers: Numbers::Usual,
+            parents: &[],
+            key: "",
+            unix_seconds: 0,
+        };
+        Some((step.name.clone(), step.request(&[], &inputs), Request::get(probe)))
     }
 
     /// Logs in, and registers first if the account doesn't exist. The session is empty if there is no login.
@@ -117,7 +132,11 @@ impl<T: Transport> Visitor<'_, T> {
             self.login.schemes.contains(&Scheme::Basic) || may_exist && self.login.logins.is_empty();
         if self.login.logins.is_empty()
             && !has_basic
-            && self.login.registers.iter().all(|step| !is_signup(step) && !is_setup(step))
+            && self
+                .login
+                .registers
+                .iter()
+                .all(|step| !is_signup(step) && !is_setup(step) && !is_key_signup(step))
         {
             return Ok(());
         }

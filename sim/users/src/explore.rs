@@ -64,7 +64,12 @@ impl Api {
         account: &Account,
         unix_seconds: u64,
     ) -> Result<Explored, Error> {
-        let mut api = Self { login: self.login.clone(), limit: self.limit, ..Self::default() };
+        let mut api = Self {
+            login: self.login.clone(),
+            limit: self.limit,
+            has_failure_states: self.has_failure_states,
+            ..Self::default()
+        };
         let (session, login_error) = match api.find_session(transport, account).await {
             Ok(session) => (session, None),
             Err(error) if account.password.is_some() => return Err(error),
@@ -73,9 +78,10 @@ impl Api {
                 (api.log_in(transport, account).await?, Some(error))
             }
         };
-        let mut explorer = Explorer::new(transport, account, unix_seconds, api, session);
+        let mut explorer = Explorer::new(transport, account, unix_seconds, api, session.clone());
         let failed = explorer.try_all(&self.operations).await?;
-        let Explorer { mut api, session, .. } = explorer;
+        let session = if explorer.renewals == 0 { explorer.session } else { session };
+        let mut api = explorer.api;
         // To register is of no use if all else is locked.
         let locked = failed.iter().find(|(operation, failure)| operation.is_write && failure.is_logged_out());
         let counts = |write: &Operation| write.is_write && (locked.is_none() || !login::has_password(write));

@@ -15,6 +15,8 @@ const MAX_REPAIRS: usize = 5;
 const MAX_UNANSWERED: usize = 8;
 /// As how many requests a wait or a timeout counts, so that the limit also bounds the time.
 const WAIT_COST: usize = 5;
+/// How many further accounts are registered.
+const MAX_RENEWALS: usize = 10;
 
 /// Why a request didn't succeed.
 #[derive(Clone)]
@@ -56,7 +58,11 @@ struct Failed {
 
 pub(crate) struct Explorer<'a, T> {
     transport: &'a T,
-    account: &'a Account,
+    account: Account,
+    /// Whether a write that worked has been refused.
+    is_used_up: bool,
+    /// How often the account was replaced.
+    pub(crate) renewals: usize,
     unix_seconds: u64,
     /// Holds the operations that work so far.
     pub(crate) api: Api,
@@ -78,7 +84,7 @@ pub(crate) struct Explorer<'a, T> {
 impl<'a, T: Transport> Explorer<'a, T> {
     pub(crate) fn new(
         transport: &'a T,
-        account: &'a Account,
+        account: &Account,
         unix_seconds: u64,
         api: Api,
         session: Session,
@@ -87,7 +93,9 @@ impl<'a, T: Transport> Explorer<'a, T> {
         let attempts = *ATTEMPTS.end();
         Self {
             transport,
-            account,
+            account: account.clone(),
+            is_used_up: false,
+            renewals: 0,
             unix_seconds,
             api,
             session,
@@ -122,7 +130,10 @@ impl<'a, T: Transport> Explorer<'a, T> {
             has_written |= operation.is_write;
             let result = match self.left() == 0 || !has_written && self.spent > self.limit() / 4 {
                 true => Err((Failure::Untried(self.limit()), None)),
-                false => self.try_variants(operation).await,
+                false => match self.try_variants(operation).await {
+                    Err(_) if self.renew().await => self.try_variants(operation).await,
+                    result => result,
+                },
             };
             if let Err((failure, closest)) = result {
                 self.check_alive(operation)?;
@@ -140,7 +151,40 @@ impl<'a, T: Transport> Explorer<'a, T> {
                 }
             }
             if self.api.operations.len() == before {
+                self.try_options().await;
                 return Ok(all.into_iter().map(|failed| (failed.operation, failed.failure)).collect());
+            }
+        }
+    }
+
+    /// Goes on with a new account if a write that worked has been refused since, as for a quota.
+    async fn renew(&mut self) -> bool {
+        let is_own = self.account.password.is_none() && self.account.headers.is_empty();
+        if !(std::mem::take(&mut self.is_used_up)
+            && is_own
+            && self.api.can_register()
+            && self.renewals < MAX_RENEWALS)
+        {
+            return false;
+        }
+        self.renewals += 1;
+        let account = Account { user: format!("explorer{}", self.renewals), ..Account::default() };
+        let Ok(session) = self.api.log_in(self.transport, &account).await else { return false };
+        (self.account, self.session) = (account, session);
+        self.spares.clear();
+        true
+    }
+
+    /// Keeps the variants with an optional reference that work at once.
+    async fn try_options(&mut self) {
+        for mut variant in Vec::from_iter(self.api.operations.iter().flat_map(vary::with_options)) {
+            let references = variant.references().count();
+            let is_linked = vary::relink(&mut variant, &self.api.operations).is_ok()
+                && variant.references().count() == references
+                && variant.parents.iter().all(|parent| self.api.operations[*parent].is_write);
+            let is_new = |other: &Operation| other.path != variant.path || other.parents != variant.parents;
+            if is_linked && self.left() > 0 && self.api.operations.iter().all(is_new) {
+                drop(self.attempt(&variant, true).await);
             }
         }
     }
@@ -272,7 +316,7 @@ impl<'a, T: Transport> Explorer<'a, T> {
     async fn log_in(&mut self) {
         self.spent += WAIT_COST;
         self.may_have_expired = false;
-        if let Ok(session) = self.api.log_in(self.transport, self.account).await {
+        if let Ok(session) = self.api.log_in(self.transport, &self.account).await {
             self.session = session;
         }
     }
@@ -372,6 +416,7 @@ impl<'a, T: Transport> Explorer<'a, T> {
                 self.settle().await;
             }
             let thing = self.send(&maker, *index, parents).await;
+            self.is_used_up |= matches!(&thing, Err(Failure::Refused(response)) if response.status < 500);
             things.push(thing.map_err(|failure| {
                 Failure::Final(format!("{} must come first, and {}", maker.name, failure.reason()))
             })?);

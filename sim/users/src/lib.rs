@@ -55,6 +55,9 @@ pub struct Api {
     /// How many requests of its recording it took to show all operations, if these use things that the recording made.
     #[serde(default, skip_serializing_if = "is_default")]
     prelude: usize,
+    /// Whether its description lets a thing end as failed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    has_failure_states: bool,
     /// Replaces [`EXPLORE_REQUESTS`].
     #[serde(skip)]
     limit: Option<usize>,
@@ -127,6 +130,11 @@ impl std::fmt::Display for Error {
 impl std::error::Error for Error {}
 
 impl Api {
+    /// Whether its description has a state such as `failed` or `declined`.
+    pub fn has_failure_states(&self) -> bool {
+        self.has_failure_states
+    }
+
     /// The unsigned request of the operation with this index.
     ///
     /// # Panics

@@ -55,6 +55,9 @@ pub(crate) struct Login {
     /// Ways to send a token, the likeliest first.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) schemes: Vec<Scheme>,
+    /// The operation that ends a session, if there is one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) logouts: Vec<Operation>,
     /// The target of a read that needs a login.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) probe: Option<String>,
@@ -117,8 +120,24 @@ pub(crate) fn is_named_login(operation: &Operation) -> bool {
         || words::mentions(&operation.path, &["withpassword"])
 }
 
+fn is_logout(step: &Operation) -> bool {
+    let is_named = words::mentions(&step.path, &["logout", "signout", "logoff"])
+        || step.method == "DELETE" && words::has(&step.path, &["session"]);
+    is_named && step.parts.is_empty()
+}
+
 pub(crate) fn is_signup(operation: &Operation) -> bool {
     has_password(operation) && is_named_signup(operation)
+}
+
+/// Whether a step may make an account without a password, and answer with its API key.
+pub(crate) fn is_key_signup(step: &Operation) -> bool {
+    let nouns =
+        ["user", "account", "customer", "member", "client", "tenant", "merchant", "key", "apikey", "token"];
+    step.method == "POST"
+        && !step.path.contains('{')
+        && !has_password(step)
+        && (is_named_signup(step) || nouns.contains(&words::noun(&step.path).as_str()))
 }
 
 /// Whether a step with a password makes what it lets the client into, such as a project.
@@ -147,7 +166,15 @@ impl Login {
         token_url: Option<String>,
     ) -> Self {
         let logins = logins(operations, declared.contains(&Scheme::Basic), token_url);
-        let registers = registers(operations);
+        let mut registers = registers(operations);
+        let gives_key = logins.is_empty()
+            && registers.is_empty()
+            && declared.iter().any(|scheme| *scheme != Scheme::Basic);
+        if gives_key && secured.contains(&true) {
+            let mut open = operations.iter().zip(secured).filter(|(_, is_secured)| !**is_secured);
+            registers.extend(open.find(|(step, _)| is_key_signup(step)).map(|(step, _)| step.clone()));
+            registers.iter_mut().for_each(keep_credentials);
+        }
         // Accounts without a login are for basic authentication.
         let is_implied = declared.is_empty() && logins.is_empty() && !registers.is_empty();
         let mut schemes = Vec::from_iter(is_implied.then_some(Scheme::Basic));
@@ -181,6 +208,7 @@ impl Login {
         Self {
             registers,
             logins,
+            logouts: operations.iter().filter(|step| is_logout(step)).take(1).cloned().collect(),
             schemes,
             probe: probe.map(target),
             me: me.map(target),

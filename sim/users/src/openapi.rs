@@ -39,7 +39,7 @@ impl Api {
 
     pub(crate) fn from_document(document: &Value) -> Result<Self, Error> {
         let described = described(document)?;
-        let mut api = Self::default();
+        let mut api = Self { has_failure_states: has_failure_states(document), ..Self::default() };
         let (mut operations, mut kept) = (Vec::new(), Vec::new());
         for entry in described {
             match entry.operation() {
@@ -66,6 +66,14 @@ impl Api {
         api.add_linked(operations, vary::prepare);
         Ok(api)
     }
+}
+
+fn has_failure_states(value: &Value) -> bool {
+    let is_failure = |state: &Value| {
+        state.as_str().is_some_and(|state| words::has(state, &["failed", "declined", "rejected"]))
+    };
+    items(&value["enum"]).iter().any(is_failure)
+        || entries(value).map(|(_, inner)| inner).chain(items(value)).any(has_failure_states)
 }
 
 pub(crate) fn parse(text: &str) -> Result<Value, Error> {

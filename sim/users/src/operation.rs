@@ -81,6 +81,26 @@ impl Operation {
         response.is_success() && !(self.redirects && response.status == 200)
     }
 
+    /// Whether it sends a password, as a registration does.
+    pub fn has_password(&self) -> bool {
+        crate::login::has_password(self)
+    }
+
+    /// Whether it is a PATCH with several fields in JSON.
+    pub fn is_partial_update(&self) -> bool {
+        let has_several = |(place, body): &(Place, Field)| matches!((place, &body.shape), (Place::Body(media), Shape::Object(fields)) if media.contains("json") && fields.len() > 1);
+        self.method == "PATCH" && self.parts.iter().any(has_several)
+    }
+
+    /// Whether it sends a list whose items name things, as an order of products does.
+    pub fn lists_things(&self) -> bool {
+        self.fields().into_iter().filter(|field| matches!(field.shape, Shape::List(..))).any(|list| {
+            let mut inner = Vec::new();
+            list.collect(&mut inner);
+            inner.iter().any(|field| field.reference.is_some())
+        })
+    }
+
     /// Its path without the base path, with `{name}` for each parameter.
     pub fn path(&self) -> &str {
         &self.path

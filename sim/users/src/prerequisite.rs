@@ -85,7 +85,7 @@ impl Api {
     }
 }
 
-fn is_supply(write: &Operation) -> bool {
+pub(crate) fn is_supply(write: &Operation) -> bool {
     words::mentions(&write.path, SUPPLIES)
 }
 

@@ -253,8 +253,13 @@ fn string(name: &str, schema: &Merged<'_>) -> Shape {
         && schema.get("contentEncoding").is_null();
     let fits = |known: &&str| regex.is_none() && (min..=max.unwrap_or(usize::MAX)).contains(&known.len());
     let example = schema.example().filter(|example| example.is_string());
+    let is_described_as_key = words::ends_with(name, &["id", "key", "token", "reference", "ref"])
+        && schema
+            .get("description")
+            .as_str()
+            .is_some_and(|text| text.to_lowercase().contains("idempotency key"));
     match format {
-        _ if words::is_idempotency_key(name) => return Shape::Key,
+        _ if words::is_idempotency_key(name) || is_described_as_key => return Shape::Key,
         _ if format == "binary" || is_binary => return file(name),
         "decimal" | "int64" | "uint64" | "double" => {
             return Shape::Number(Range { is_quoted: true, ..range(schema) });

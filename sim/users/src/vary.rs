@@ -3,7 +3,7 @@
 use crate::operation::{Operation, Place};
 use crate::shape::{Field, Shape};
 use crate::text::{Format, Wording};
-use crate::{link, own, safety, schema, words};
+use crate::{link, own, prerequisite, safety, schema, words};
 use serde_json::Value;
 
 /// The usual number by the operation's depth: plenty in things that others draw on, and little in those that draw.
@@ -34,7 +34,9 @@ pub(crate) fn select(operation: &mut Operation, selection: Selection) {
             let takes_references = is_creator && fields.iter().all(|field| field.is_optional);
             for field in fields.iter_mut().filter(|field| field.is_optional) {
                 field.is_omitted = match selection {
-                    Selection::Usual => !is_usual(field, takes_references),
+                    Selection::Usual => {
+                        !(is_usual(field, takes_references) || !is_creator && is_coded(field))
+                    }
                     Selection::Required | Selection::Marked => field.shape != Shape::Key,
                     Selection::All => false,
                 };
@@ -58,6 +60,12 @@ pub(crate) fn select(operation: &mut Operation, selection: Selection) {
             }
         });
     }
+}
+
+/// Whether a field is text of a fixed form, such as a phone number. An update of it may start other work than one of a name.
+fn is_coded(field: &Field) -> bool {
+    let is_own = field.reference.is_none() && !words::is_id(&field.name);
+    is_own && matches!(&field.shape, Shape::Text(Wording { format: Format::Pattern(_) | Format::Phone, .. }))
 }
 
 fn is_usual(field: &Field, takes_references: bool) -> bool {
@@ -100,6 +108,10 @@ pub(crate) fn choose_id(field: &mut Field) {
 pub(crate) fn prepare(operation: &mut Operation, ready: &[Operation]) -> Result<(), String> {
     relink(operation, ready)?;
     let amount = AMOUNTS[link::depth(ready, &operation.parents).min(AMOUNTS.len() - 1)];
+    // What no operation creates must last for all requests.
+    let is_shared =
+        !operation.parents.is_empty() && operation.parents.iter().all(|parent| !ready[*parent].is_write);
+    let amount = if is_shared && !prerequisite::is_supply(operation) { 1.0 } else { amount };
     let is_write = operation.is_write;
     operation.visit(|field| {
         if let Shape::Number(range) = &mut field.shape {
@@ -230,6 +242,22 @@ pub(crate) fn variants(usual: &Operation) -> Vec<Operation> {
         variants.extend(with_bodies(usual, &words::noun(&usual.path), &texts));
     }
     variants
+}
+
+/// A variant of a working POST for each optional reference that it omits, such as to a coupon. Each is an operation of its own.
+pub(crate) fn with_options(working: &Operation) -> Vec<Operation> {
+    const OPTIONS_MAX: usize = 2;
+    let (mut names, mut all) = (Vec::new(), working.clone());
+    all.visit(|field| {
+        let is_other = field.reference.as_ref().is_some_and(|reference| reference.kind != working.makes);
+        names.extend((field.is_omitted && is_other && working.method == "POST").then(|| field.name.clone()));
+    });
+    let with = |name: String| {
+        let mut operation = Operation { name: format!("{} with {name}", working.name), ..working.clone() };
+        operation.visit(|field| field.is_omitted &= field.name != name);
+        operation
+    };
+    names.into_iter().take(OPTIONS_MAX).map(with).collect()
 }
 
 /// Whether the description says nothing of a body that the operation may well need.

@@ -1,6 +1,7 @@
 //! How often things happen to a cluster: labelled defaults, which a file or an incident log replaces.
 
 use crate::evidence::{self, Options};
+use crate::models::real;
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +38,19 @@ pub struct Frequency {
     /// Whether they are hogwash's own.
     #[serde(skip_deserializing)]
     pub is_default: bool,
+    /// For figures from a log: the number of components that it names with this cause.
+    #[serde(skip)]
+    pub components: u64,
+}
+
+impl Frequency {
+    /// The frequency for a cluster with so many `places` that can have it. A log names only those that had it, so all share its events.
+    #[must_use]
+    pub fn among(&self, places: u64) -> Self {
+        let share =
+            if (1..places).contains(&self.components) { real(self.components) / real(places) } else { 1.0 };
+        Self { per_year_each: share * self.per_year_each, ..self.clone() }
+    }
 }
 
 /// The frequencies of all kinds of event.
@@ -55,6 +69,7 @@ impl Default for Frequencies {
             down_hours,
             source: source.to_owned(),
             is_default: true,
+            components: 0,
         };
         Self { all: DEFAULTS.map(one).into() }
     }
@@ -96,10 +111,11 @@ impl Frequencies {
             let usual = self.of(&cause.name.to_lowercase().replace([' ', '_'], "-"))?;
             Some(Frequency {
                 name: usual.name.clone(),
-                per_year_each: cause.per_year_each,
+                per_year_each: cause.per_year * cause.components_mean / real(cause.components_hit),
                 down_hours: cause.down_hours_mean.unwrap_or(usual.down_hours),
                 source: cause.source,
                 is_default: false,
+                components: cause.components_hit,
             })
         };
         Ok(causes.into_iter().filter_map(frequency).collect())
@@ -121,6 +137,10 @@ mod tests {
         let log = "start,end,component,cause\n2025-01-01 00:00,2025-01-01 02:00,h1,host lost\n2025-12-31 22:00,2026-01-01 00:00,h1,host lost\n";
         let host = Frequencies::read(log, "a.csv").unwrap().of("host-lost").cloned().unwrap();
         assert!((host.down_hours - 2.0).abs() < 0.01 && (1.0..2.1).contains(&host.per_year_each), "{host:?}");
+        // Other components and causes change nothing, and further hosts share the two events.
+        let log = format!("{log}2025-06-01 00:00,2025-06-01 00:10,api,bad image\n");
+        let same = Frequencies::read(&log, "a.csv").unwrap().of("host-lost").cloned().unwrap();
+        assert!((4.0 * same.among(4).per_year_each / host.per_year_each - 1.0).abs() < 0.01, "{same:?}");
         let wrong = Frequencies::read("[[event]]\nname = 'meteor'\nper-year-each = 1\nsource = ''", "a.toml");
         assert!(wrong.unwrap_err().to_string().contains("isn't one of host-lost"));
     }

@@ -2,7 +2,7 @@
 
 use super::{Answer, Contribution, Frequency, Hours, Saving};
 use crate::models::HOURS_PER_YEAR;
-use render::figures::{Unit, figure, rough};
+use render::figures::{Unit, rough};
 use sim::text::harmless;
 
 const TIME: Unit = Unit::Hours(1.0);
@@ -12,14 +12,15 @@ pub(crate) const INPUTS: &str =
 /// The lines of `answer`.
 pub fn lines(answer: &Answer) -> Vec<String> {
     let [promised, formula, simulated] = downtime(answer);
-    let mut lines = vec![
+    let mut lines = Vec::from_iter(answer.warnings.iter().map(|warning| format!("warning: {warning}")));
+    lines.extend([
         "downtime a year".to_owned(),
         format!("  P^N says         {promised}"),
         format!("                   {formula}"),
         format!("  simulation says  {simulated}"),
         String::new(),
         "causes".to_owned(),
-    ];
+    ]);
     let width = answer.events.iter().map(|event| event.name.chars().count()).max().unwrap_or(0);
     lines.extend(answer.events.iter().map(|event| {
         format!("  {:width$}  {:>5} a year  {}", event.name, rough(event.per_year), cost(event))
@@ -49,7 +50,7 @@ pub(crate) fn downtime(answer: &Answer) -> [String; 3] {
         answer.promises.iter().map(|promise| format!("P^{} for {}", promise.replicas, promise.role));
     [
         format!("{}, or {} available", TIME.with(promised, 2), available(promised)),
-        format!("{}, with P = {} for a host", Vec::from_iter(replicas).join(" + "), figure(answer.p)),
+        format!("{}, with P = {} for a host", Vec::from_iter(replicas).join(" + "), rough(answer.p)),
         format!("{}, or {} available", time(simulated), available(simulated.value)),
     ]
 }

@@ -29,6 +29,9 @@ pub struct InitiatingEvent {
     pub per_year_each: f64,
     /// Number of components in the log.
     pub components: u64,
+    /// Number of those that had this cause.
+    #[serde(skip)]
+    pub components_hit: u64,
     /// Mean number of components per event.
     pub components_mean: f64,
     /// Maximum number of components per event.
@@ -183,6 +186,7 @@ impl Log<'_> {
             confidence,
             per_year_each: real(sizes.iter().sum()) / years / self.fleet.in_service,
             components: self.fleet.components,
+            components_hit: clusters::components(incidents),
             components_mean: real(sizes.iter().sum()) / real(number),
             components_max: sizes.iter().copied().max().unwrap_or(1),
             down_hours_median: down.median,

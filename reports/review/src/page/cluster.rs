@@ -15,6 +15,9 @@ const BARS: std::ops::Range<f64> = 4.0..516.0;
 pub fn html(system: &str, answer: &Answer, command: &str, notes: &[String]) -> String {
     document(system, |body| {
         body.leaf("h1", &[], format!("{system}: reliability review"));
+        for warning in &answer.warnings {
+            body.element("p", &[("class", &"open")], |line| line.prose(&format!("Warning: {warning}")));
+        }
         let [promised, formula, simulated] = words::downtime(answer);
         let rows = [
             ["P^N says".to_owned(), format!("{promised}: {formula}")],
@@ -23,7 +26,7 @@ pub fn html(system: &str, answer: &Answer, command: &str, notes: &[String]) -> S
         table(body, &["", "downtime a year"], rows.map(|row| row.map(|text| plain(unbroken(&text))).into()));
         body.element("p", &[], |line| line.leaf("code", &[], command));
         body.leaf("h2", &[("id", &"causes")], "Causes");
-        body.element("div", &[("class", &"plots")], |plots| picture(plots, answer));
+        body.element("div", &[("class", &"single")], |plots| picture(plots, answer));
         let causes = answer.events.iter().map(|event| {
             vec![plain(&event.name), plain(rough(event.per_year)), plain(unbroken(&words::cost(event)))]
         });
@@ -53,7 +56,7 @@ fn cures(body: &mut Markup, answer: &Answer) {
     for (rank, cure) in (1..).zip(words::helpful(answer)) {
         let saved = unbroken(&words::time(cure.hours));
         body.element("h3", &[], |title| title.prose(&format!("{rank}. {}: saves {saved} a year", cure.name)));
-        body.element("pre", &[("class", &"scroll")], |patch| patch.leaf("code", &[], &cure.patch));
+        body.element("pre", &[("class", &"scroll patch")], |patch| patch.leaf("code", &[], &cure.patch));
     }
 }
 

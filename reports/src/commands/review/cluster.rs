@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::program::Program;
 use anyhow::{Context, Result, ensure};
 use programs::cluster::Cure;
-use review::cluster::{Frequencies, Runs, SEEDS_LEAST, Sample, Trial};
+use review::cluster::{Answer, Frequencies, Runs, SEEDS_LEAST, Sample, Trial};
 use serde_json::json;
 use sim::plan::Plan;
 use sim::text::quoted;
@@ -18,10 +18,11 @@ use survive::start::Start;
 use survive::system::System;
 use survive::trial::{Event, Loss};
 
-/// With the default cluster, each host is lost once.
+/// Each seed has its own placement and delays.
 const SEEDS: u64 = 6;
 /// A cure that leaves less than this share of an event's downtime makes larger ones needless.
 const CURED: f64 = 0.1;
+const WITH_STAND_INS: &str = "they call no other workload, and serve on after their stop signal, so the real downtime can only be longer";
 
 /// A system that serves, and the number of runs of each event.
 struct Study<'a> {
@@ -47,24 +48,32 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
         compose: arguments.compose.clone(),
         ..SurviveArgs::default()
     };
-    let (system, start, mut notes) = match started(program, &survey)? {
+    let (system, mut start, notes) = match started(program, &survey)? {
         Ok(started) => started,
         Err(exit) => return Ok(exit),
     };
+    if cluster::stand_ins::replace_application(&system.plan, &start.usage) {
+        let replaced = cluster::stand_ins::workloads(&system.plan).join(", ");
+        start.warnings.push(format!(
+            "the application doesn't run here, and stand-ins replace {replaced}: {WITH_STAND_INS}"
+        ));
+    }
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
-    notes.extend(start.warnings.iter().cloned());
     let study = Study { program, system, start, seeds };
     let (mut events, mut trials) = (Vec::new(), Vec::new());
-    for event in study.system.events(&study.start) {
-        let frequency = frequencies.of(event.kind.word()).context("an event has no frequency")?.clone();
-        let losses = study.losses(&study.system.plan, &event, "")?;
+    let all = study.system.events(&study.start);
+    for event in &all {
+        let places = all.iter().filter(|other| other.kind == event.kind).map(Event::places).sum::<usize>();
+        let frequency =
+            frequencies.of(event.kind.word()).context("an event has no frequency")?.among(places as u64);
+        let losses = study.losses(&study.system.plan, event, "")?;
         let runs = Runs {
             name: event.name.clone(),
             frequency,
             places: event.places() as u64,
             samples: samples(&losses),
         };
-        study.try_cures((events.len(), &event, &runs), &losses, &mut trials)?;
+        study.try_cures((events.len(), event, &runs), &losses, &mut trials)?;
         events.push(runs);
         if study.system.stop.load(Ordering::Relaxed) {
             return Ok(Exit::Interrupted);
@@ -75,6 +84,7 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
         .filter(|role| study.start.usage.roles.contains(&role.name));
     let workloads: Vec<(String, u64)> = needed.map(|role| (role.name, role.replicas as u64)).collect();
     let answer = review::cluster::answer(&workloads, &events[0].frequency, &events, &trials)?;
+    let answer = Answer { warnings: study.start.warnings.clone(), ..answer };
     let name = &study.system.plan.scenario;
     let page = program.common.store.join("reviews").join(format!("{}.html", super::file_name(name)));
     let html = review::page::of_cluster(name, &answer, &command(program, &survey, arguments), &notes);

@@ -207,8 +207,9 @@ def seed() -> None:
         redis("hset", "list:" + redis("incr", "lists"), "name", "inbox")
 
 
-if sys.argv[1] == "worker":
-    work()
-if BUG == "seeds-twice":
-    seed()
-ThreadingHTTPServer(("", 8000), Api if sys.argv[1] == "api" else Receiver).serve_forever()
+if __name__ == "__main__":
+    if sys.argv[1] == "worker":
+        work()
+    if BUG == "seeds-twice":
+        seed()
+    ThreadingHTTPServer(("", 8000), Api if sys.argv[1] == "api" else Receiver).serve_forever()

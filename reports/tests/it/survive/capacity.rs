@@ -89,6 +89,24 @@ fn a_spiral_of_restarts_is_named_and_a_quick_probe_ends_it() {
 }
 
 #[test]
+#[ignore = "it takes a minute"]
+fn users_who_know_the_application_retry_as_the_workload_says() {
+    if is_missing("redis") {
+        return;
+    }
+    let (folder, system) = (
+        tempfile::tempdir().unwrap(),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/effects/tasks.toml"),
+    );
+    let settings =
+        ["api.cost=50ms", "workload.retries=3", "workload.timeout=1s"].map(|setting| ["--set", setting]);
+    let storm =
+        survive(system, folder.path(), &[], &[settings.as_flattened(), &["--only", "loaded-stall"]].concat());
+    storm.has(1, &["overload:retries:users"]);
+    storm.says("survived with a retry budget of 10 % for users");
+}
+
+#[test]
 fn shards_share_a_measured_profile_and_merge_into_one_survey() {
     let (folder, system) =
         (tempfile::tempdir().unwrap(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/flawed"));

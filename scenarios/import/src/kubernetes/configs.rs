@@ -84,6 +84,10 @@ impl<'a> Reference<'a> {
                 None => format!("{}_{key}", object.name).to_uppercase().replace(['-', '.'], "_"),
             };
             let password = !PLAIN_KEYS.iter().any(|end| key.to_lowercase().ends_with(end));
+            // A host's name would be hidden wherever its workload is named.
+            if !password && context.of_kind("Service").any(|service| service.name == value.trim_end()) {
+                continue;
+            }
             context.outside.add(
                 &variable,
                 value.trim_end(),

@@ -2,12 +2,16 @@
 
 use crate::Selection;
 use crate::build::tools;
+use crate::files;
 use crate::secrets::Hidden;
 use crate::service::Service;
 use crate::write::quoted;
 use anyhow::{Result, ensure};
-use programs::cluster::{CONTROL_PLANE, Check, Container, HOST, OBJECTS, Objects, Topology, Workload};
+use programs::cluster::{
+    CONTROL_PLANE, Check, Container, HOST, OBJECTS, Objects, Stage, StandIn, Topology, Workload,
+};
 use programs::known_products::Protocol;
+use std::path::Path;
 
 /// The default cluster, and the least size of its hosts.
 const ZONES: u32 = 3;
@@ -15,6 +19,8 @@ const HOSTS: u32 = 6;
 pub(super) const CORES: u64 = 4;
 pub(super) const MEMORY_BYTES: u64 = 16 << 30;
 const HOSTS_MAX: u32 = 200;
+/// The words with which a script may begin, and that name no program.
+const SHELL_WORDS: &str = ". case cd command declare eval exit export for function if local read set source trap type ulimit unset until while";
 
 /// What manifests add to their containers.
 #[derive(Debug)]
@@ -42,6 +48,30 @@ impl Cluster {
     /// Whether `role` is that of a workload that serves, and not of a Job or of another container of a pod.
     pub(crate) fn serves(&self, role: &str) -> bool {
         self.objects.workloads.iter().any(|workload| workload.role == role && !workload.kind.ends())
+    }
+
+    /// Whether `role` is a container of a Job or CronJob.
+    pub(super) fn is_job(&self, role: &str) -> bool {
+        self.objects.workload_of(role).is_some_and(|workload| workload.kind.ends())
+    }
+
+    /// The roles of the containers that run beside the main one in the pods of `role`.
+    pub(super) fn beside<'a>(&'a self, role: &'a str) -> impl Iterator<Item = &'a str> {
+        let containers = self.objects.workload_of(role).into_iter().flat_map(|workload| &workload.containers);
+        containers
+            .filter(move |one| one.stage != Stage::Init && one.role != role)
+            .map(|one| one.role.as_str())
+    }
+
+    /// Removes the other containers of the workload `role`, and returns their roles. Any of their readiness probes may ask the main one.
+    pub(super) fn keep_only_main(&mut self, role: &str) -> Vec<String> {
+        let Some(index) = self.objects.index_of(role) else { return Vec::new() };
+        let containers = &mut self.objects.workloads[index].containers;
+        let others = Vec::from_iter(containers.extract_if(.., |container| container.role != role));
+        for main in containers.iter_mut().filter(|main| main.readiness.is_none()) {
+            main.readiness = others.iter().find_map(|other| other.readiness.clone());
+        }
+        others.into_iter().map(|other| other.role).collect()
     }
 
     /// Keeps the workloads whose main container is among `services`, and of those the containers that are.
@@ -145,19 +175,38 @@ fn checks(container: &mut Container) -> impl Iterator<Item = &mut Check> {
 
 /// Replaces the commands of probes and hooks that only the container's image has. Probes then ask its `port`.
 fn fit_checks(container: &mut Container, service: &mut Service, port: Option<u16>) {
-    if service.is_shipped() {
+    if service.is_shipped() || service.stand_in == StandIn::Always {
         return;
     }
     if service.known().is_some_and(|product| product.protocol == Protocol::Postgres) && service.runs_server()
     {
         // The host's server has its socket there.
         service.environment.entry("PGHOST".to_owned()).or_insert_with(|| "/tmp".to_owned());
+        let texts = service.texts.iter().map(|(_, text)| text);
+        if texts
+            .chain(&service.command)
+            .chain(service.environment.values())
+            .any(|text| text.contains("en_US"))
+        {
+            service.environment.insert("LOCPATH".to_owned(), "/tmp/locales".to_owned());
+            service.left_out.push("the locale en_US: text is sorted as in C".to_owned());
+        }
+        // Debian's wrapper of `pg_isready` is in Perl, and would take most of a run's time.
+        let newest =
+            service.known().and_then(|product| files::matching(Path::new("/"), product.program).pop());
+        if let Some(folder) = newest.as_deref().and_then(Path::parent) {
+            service.environment.entry("PATH".to_owned()).or_insert_with(|| folder.display().to_string());
+        }
     }
     let mut missing = Vec::new();
     let mut is_missing = |check: &Check| {
         let Check::Exec(words) = check else { return false };
         let script = crate::shell::script(words).and_then(programs::words).unwrap_or_default();
-        let called = script.iter().find(|word| *word != "exec").filter(|word| word.starts_with('/'));
+        let is_program = |word: &&String| {
+            word.chars().all(|letter| letter.is_ascii_alphanumeric() || "/._-".contains(letter))
+                && SHELL_WORDS.split(' ').all(|own| own != *word)
+        };
+        let called = script.iter().find(|word| *word != "exec").filter(is_program);
         let exists = |program: &String| {
             tools::is_installed(program) || service.texts.iter().any(|(path, _)| path == program)
         };

@@ -1,16 +1,16 @@
 //! Where manifests come from: files, folders, standard input, and the team's own `helm` and `kustomize`.
 
+use super::chart::{CHART, Completed};
 use super::document::{self, Object, Source};
 use super::stories::Story;
 use crate::files;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The path that stands for standard input.
 const STDIN: &str = "-";
-const CHART: &str = "Chart.yaml";
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// How deep folders are searched.
 const DEPTH_MAX: usize = 5;
@@ -19,11 +19,21 @@ const BYTES_MAX: u64 = 64 << 20;
 
 /// Whether `path` names manifests, and no compose file.
 pub(crate) fn are_manifests(path: &Path) -> bool {
+    if rendered_folder(path).is_some() {
+        return true;
+    }
     if path.is_dir() {
         return crate::compose::files(path, &[]).is_empty()
             && (is_rendered(path) || !search(path, 0).is_empty());
     }
     path == Path::new(STDIN) || Story::at(path).is_some() || is_manifest(path)
+}
+
+/// The folder of a chart or an overlay, if `file` is the one that makes it so.
+pub(super) fn rendered_folder(file: &Path) -> Option<PathBuf> {
+    let is_its_file =
+        KUSTOMIZATIONS.iter().chain([&CHART]).any(|name| file.ends_with(name)) && file.is_file();
+    is_its_file.then(|| files::folder_of(file))
 }
 
 fn is_rendered(folder: &Path) -> bool {
@@ -36,7 +46,9 @@ fn is_manifest(file: &Path) -> bool {
         .extension()
         .is_some_and(|extension| ["yaml", "yml", "json"].iter().any(|known| extension == *known));
     let has = |text: &str, key: &str| {
-        text.lines().any(|line| line.starts_with(&format!("{key}:"))) || text.contains(&format!("\"{key}\":"))
+        let own = format!("{key}:");
+        text.lines().any(|line| line.starts_with(&own) || line.starts_with('{') && line.contains(&own))
+            || text.contains(&format!("\"{key}\":"))
     };
     is_yaml
         && text_of(file).is_ok_and(|text| {
@@ -90,7 +102,7 @@ pub(super) fn read(path: &Path, others: &[PathBuf], notes: &mut Vec<String>) -> 
         others.iter().cloned().partition(|file| is_chart && !is_manifest(file));
     let (sources, mut patches) = match Story::at(path) {
         Some((story, is_fixed)) => story.sources(is_fixed),
-        None if is_chart => (vec![helm(path, &values)?], Vec::new()),
+        None if is_chart => (vec![helm(path, &values, notes)?], Vec::new()),
         None => (sources(path, notes)?, Vec::new()),
     };
     for file in &others {
@@ -152,14 +164,24 @@ fn sources(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Source>> {
     plain.iter().map(|file| of_file(file)).collect()
 }
 
-fn helm(chart: &Path, values: &[PathBuf]) -> Result<Source> {
+fn helm(chart: &Path, values: &[PathBuf], notes: &mut Vec<String>) -> Result<Source> {
+    let completed = Completed::of(&files::whole(chart))?;
+    let differences = completed.as_ref().map(Completed::notes).unwrap_or_default();
+    let folder = completed.as_ref().map_or_else(|| files::whole(chart), |completed| completed.folder.clone());
     let mut command = Command::new("helm");
-    command.arg("template").arg(name(chart).replace('_', "-")).arg(files::whole(chart));
+    command.arg("template").arg(name(chart).replace('_', "-")).arg(folder);
     for file in values {
         command.arg("--values").arg(file);
     }
-    rendered(&mut command, "helm template")?
-        .context("a chart needs `helm`, which isn't installed; or pipe its output into `-`")
+    let hint = values.is_empty().then(|| "if the chart needs values, `-f` adds a file with them".to_owned());
+    let source = rendered(&mut command, "helm template").map_err(|error| {
+        anyhow!(
+            "{}",
+            [vec![format!("{error:#}")], differences.clone(), Vec::from_iter(hint)].concat().join("\n")
+        )
+    })?;
+    notes.extend(differences);
+    source.context("a chart needs `helm`, which isn't installed; or pipe its output into `-`")
 }
 
 fn kustomize(folder: &Path) -> Result<Source> {
@@ -180,7 +202,8 @@ fn rendered(command: &mut Command, name: &str) -> Result<Option<Source>> {
     };
     if !output.status.success() {
         let said = String::from_utf8_lossy(&output.stderr);
-        let lines = said.lines().filter(|line| !line.trim().is_empty() && !line.starts_with("WARNING"));
+        let is_remark = |line: &str| line.starts_with("WARNING") || line.contains("found symbolic link");
+        let lines = said.lines().filter(|line| !line.trim().is_empty() && !is_remark(line));
         bail!("`{name}` fails:\n  {}", Vec::from_iter(lines.map(sim::text::harmless)).join("\n  "));
     }
     Ok(Some(Source {

@@ -189,3 +189,53 @@ fn each_story_has_a_source_and_a_fix_that_changes_it() {
         assert!(story.why().contains("Source: "), "{}", story.name);
     }
 }
+
+#[test]
+fn stand_ins_replace_only_an_application_that_cannot_run() {
+    let other = "{apiVersion: v1, kind: Pod, metadata: {name: search}, spec: {containers: [{name: a, image: example/search}]}}";
+    let modes = |manifest: &str| {
+        let (_, plan, _) = imported(manifest, other).unwrap();
+        ["api", "api-wait", "search"].map(|role| {
+            let mode = plan.settings.get(&format!("{role}.stand-in")).map_or("never", String::as_str);
+            if plan.nodes.iter().any(|node| node.role == role) { mode.to_owned() } else { "gone".to_owned() }
+        })
+    };
+    assert_eq!(modes(&API.replace("app.py", "-c")), ["never", "fallback", "gone"]);
+    assert_eq!(modes(API), ["fallback", "fallback", "always"], "`app.py` may be only in its image");
+    assert_eq!(
+        modes(&API.replace("python3", "/app/server").replace("python", "example/api")),
+        ["always", "gone", "always"]
+    );
+}
+
+#[test]
+fn a_chart_gets_the_dependencies_that_are_beside_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let shop = "name: shop\ndependencies: [{name: db, version: 1.x}, {name: kept}, {name: far}]";
+    let files = [
+        ("shop/Chart.yaml", shop),
+        ("shop/charts/kept-1.0.tgz", ""),
+        ("shop/values.yaml", "a: 1"),
+        (
+            "db/Chart.yaml",
+            "name: db\nversion: 2.0.0\ndependencies: [{name: common, repository: 'file://../lib/c'}]",
+        ),
+        ("lib/c/Chart.yaml", "name: common\nversion: 3.0.0"),
+    ];
+    for (name, text) in files {
+        let path = folder.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).and_then(|()| std::fs::write(&path, text)).unwrap();
+    }
+    let completed = super::chart::Completed::of(&folder.path().join("shop")).unwrap().unwrap();
+    let (copy, notes) = (completed.folder.clone(), completed.notes());
+    assert!(notes[0].ends_with(": common, db") && notes[1].ends_with("left out: far"), "{notes:?}");
+    let linked = ["values.yaml", "charts/kept-1.0.tgz", "charts/db/charts/common/Chart.yaml"];
+    assert!(linked.iter().all(|name| copy.join(name).is_file()));
+    let listing = std::fs::read_to_string(copy.join("Chart.yaml")).unwrap();
+    assert!(listing.contains("2.0.0") && !listing.contains("far"), "{listing}");
+    drop(completed);
+    assert!(!copy.exists());
+    assert!(
+        files.iter().all(|(name, text)| std::fs::read_to_string(folder.path().join(name)).unwrap() == *text)
+    );
+}

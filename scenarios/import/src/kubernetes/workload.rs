@@ -52,7 +52,9 @@ pub(super) fn declared(objects: &[Object]) -> Result<Vec<Declared<'_>>> {
     let mut taken: BTreeSet<String> = [CLIENT_ROLE, CONTROL_PLANE, HOST, "outside"].map(str::to_owned).into();
     let mut role = |name: &str| {
         let name = crate::role_name(name).unwrap_or_else(|| "app".to_owned());
-        let name = name[name.len().saturating_sub(ROLE_LETTERS_MAX)..].trim_start_matches('-');
+        let cut = name.len().saturating_sub(ROLE_LETTERS_MAX);
+        let word = name.match_indices('-').map(|(at, _)| at + 1).find(|at| cut > 0 && *at >= cut);
+        let name = name[word.unwrap_or(cut)..].trim_start_matches('-');
         // A number after a dash would be that of a node.
         let mut names =
             std::iter::once(name.to_owned()).chain((2..).map(|number| format!("{name}_{number}")));

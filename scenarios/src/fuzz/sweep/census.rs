@@ -6,6 +6,8 @@ use crate::error::ScenarioError;
 use crate::expectation::Judgement;
 use crate::fuzz::work::lock;
 use crate::sandbox::{self, Budget, Ending, Sandbox};
+use crate::store::RunSummary;
+use invariants::Verdict;
 use sim::coverage::{MOMENTS_MAX, Moment};
 use sim::fault::{After, Call, Cause, Fault, Inject, On, Sequence, WHERE_IT_HAPPENED};
 use sim::history::{Event, Fact, NodeIndex, Observer};
@@ -25,9 +27,10 @@ pub(super) struct Census {
     pub(super) marks: BTreeSet<String>,
     /// The nodes that made requests.
     pub(super) askers: BTreeSet<NodeIndex>,
-    /// Just after the first change was confirmed, or else the first read answered.
+    /// Just after the first change was confirmed, or else the first read or check.
     pub(super) served_ns: Option<u64>,
     pub(super) has_failed: bool,
+    pub(super) is_undecided: bool,
     /// Whether the run exceeded its budget or hit a bug, and so has counted nothing.
     pub(super) is_cut_off: bool,
 }
@@ -56,6 +59,13 @@ pub(super) fn listening(plan: &Plan, from_ns: u64) -> Plan {
     plan
 }
 
+/// Whether a run ended before it showed whether the system recovers.
+pub(super) fn is_undecided(summary: &RunSummary) -> bool {
+    let law = invariants::recovers::LAW.name;
+    summary.verdicts.get(law) == Some(&Verdict::Undecided)
+        && summary.judgements.get(law) == Some(&Judgement::Weak)
+}
+
 /// Whether a role's disk is prepared before its program starts. Striking that would test the preparation, and repeat it in
 /// each run.
 fn is_prepared(plan: &Plan) -> bool {
@@ -63,6 +73,15 @@ fn is_prepared(plan: &Plan) -> bool {
         plan.settings.get(&format!("{role}.{key}")).is_some_and(|text| !text.is_empty())
     };
     plan.nodes.iter().any(|node| has(&node.role, "setup") || has(&node.role, IMAGE))
+}
+
+/// When a run that counts is stopped.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Until {
+    Ended,
+    /// When its first change is confirmed.
+    Changed,
+    Time(u64),
 }
 
 /// Makes runs that count. They return `None` if time was up.
@@ -75,22 +94,19 @@ pub(super) struct Counter<'a> {
 impl Counter<'_> {
     /// Runs `plan` until its first change is confirmed. It has no moments if disks are prepared.
     pub(super) fn first_start(&self, plan: &Plan) -> Result<Option<Census>, ScenarioError> {
-        let census = self.run(&if is_prepared(plan) { plan.clone() } else { listening(plan, 0) }, true)?;
+        let census =
+            self.count(&if is_prepared(plan) { plan.clone() } else { listening(plan, 0) }, Until::Changed)?;
         let is_in_time = |served_ns: &u64| *served_ns < plan.duration_ns;
         Ok(census.map(|census| Census { served_ns: census.served_ns.filter(is_in_time), ..census }))
     }
 
-    /// Runs a plan that is [`listening`].
-    pub(super) fn count(&self, plan: &Plan) -> Result<Option<Census>, ScenarioError> {
-        self.run(plan, false)
-    }
-
-    fn run(&self, plan: &Plan, stops: bool) -> Result<Option<Census>, ScenarioError> {
+    /// Runs `plan`, which has moments if it is [`listening`].
+    pub(super) fn count(&self, plan: &Plan, until: Until) -> Result<Option<Census>, ScenarioError> {
         if (self.is_over)() {
             return Ok(None);
         }
         let (seen, stop) = (Arc::new(Mutex::new(Seen::default())), Arc::new(AtomicBool::new(false)));
-        let observer = Requests { seen: seen.clone(), stop: stops.then(|| stop.clone()) };
+        let observer = Requests { seen: seen.clone(), until, stop: stop.clone() };
         let sandbox = Sandbox { budget: self.budget, ..Sandbox::default() };
         let ending = sandbox::run_stoppable(
             plan,
@@ -111,6 +127,7 @@ impl Counter<'_> {
         let serves_nobody = report.nothing_served.is_some() && report.broken().is_empty();
         Ok(Some(Census {
             has_failed: serves_nobody || report.has(Judgement::Unexpected),
+            is_undecided: is_undecided(&report.summary()),
             marks: report.coverage.marks.keys().map(|mark| (*mark).to_owned()).collect(),
             moments: report.coverage.moments,
             askers,
@@ -130,24 +147,33 @@ struct Seen {
 /// Notes who makes requests, and when the first ones succeed.
 struct Requests {
     seen: Arc<Mutex<Seen>>,
-    /// Ends the run at the first change.
-    stop: Option<Arc<AtomicBool>>,
+    until: Until,
+    stop: Arc<AtomicBool>,
 }
 
 impl Observer for Requests {
     fn observe(&mut self, event: &Event) {
+        if matches!(self.until, Until::Time(until_ns) if event.at_ns > until_ns) {
+            self.stop.store(true, Ordering::Relaxed);
+        }
         match event.fact {
             Fact::Submit { .. }
             | Fact::Read { .. }
             | Fact::Write { .. }
             | Fact::Delete { .. }
             | Fact::Add { .. }
+            | Fact::Publish { .. }
+            | Fact::Transact { .. }
             | Fact::CompareAndSet { .. } => drop(lock(&self.seen).askers.insert(event.node)),
-            Fact::Written { .. } | Fact::Acknowledge { .. } | Fact::Receive { .. } => {
+            Fact::Written { .. }
+            | Fact::Acknowledge { .. }
+            | Fact::Receive { .. }
+            | Fact::Confirm { .. }
+            | Fact::Commit { .. } => {
                 lock(&self.seen).changed_ns.get_or_insert(event.at_ns);
-                self.stop.iter().for_each(|stop| stop.store(true, Ordering::Relaxed));
+                self.stop.fetch_or(self.until == Until::Changed, Ordering::Relaxed);
             }
-            Fact::Found { .. } | Fact::Sum { .. } => {
+            Fact::Found { .. } | Fact::Sum { .. } | Fact::Check { .. } | Fact::Done { .. } => {
                 lock(&self.seen).read_ns.get_or_insert(event.at_ns);
             }
             _ => {}
@@ -155,6 +181,6 @@ impl Observer for Requests {
     }
 
     fn is_patient(&self) -> bool {
-        self.stop.is_none()
+        self.until == Until::Ended
     }
 }

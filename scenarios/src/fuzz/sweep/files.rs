@@ -25,6 +25,17 @@ pub(super) fn kinds(moments: &[Moment]) -> BTreeMap<&str, String> {
     kinds
 }
 
+/// `kinds` in their order, with one pattern for those that have the same name in several folders.
+pub(super) fn names(kinds: &[String]) -> Vec<String> {
+    let name = |kind: &str| kind.rsplit('/').next().unwrap_or_default().to_owned();
+    let mut seen = BTreeSet::new();
+    let merged = kinds.iter().map(|kind| {
+        let is_shared = kinds.iter().any(|other| other != kind && name(other) == name(kind));
+        if is_shared && name(kind) != "*" { name(kind) } else { kind.clone() }
+    });
+    merged.filter(|pattern| seen.insert(pattern.clone())).collect()
+}
+
 /// The file of a call.
 pub(super) fn path(moment: &Moment) -> Option<&str> {
     match &moment.step {
@@ -33,9 +44,10 @@ pub(super) fn path(moment: &Moment) -> Option<&str> {
     }
 }
 
-/// Whether a file may be part of a program's state, unlike devices and Python's caches.
+/// Whether a file may be part of a program's state, unlike devices, unnamed temporary files and Python's caches.
 pub(super) fn is_state(path: &str) -> bool {
-    !["/dev/", "/proc/"].iter().any(|folder| path.starts_with(folder)) && !path.contains("/__pycache__/")
+    let is_special = ["/dev/", "/proc/"].iter().any(|folder| path.starts_with(folder));
+    !is_special && path != "/tmp" && !path.contains("/__pycache__/")
 }
 
 /// `path` with `*` for each word that looks counted or random.
@@ -101,6 +113,12 @@ mod tests {
             assert_eq!(pattern(path), kind);
             assert!(FilePattern::new(kind).unwrap().matches(path), "{kind}");
         }
+    }
+
+    #[test]
+    fn one_name_in_several_folders_is_one_pattern() {
+        let kinds = ["/a/*.blk", "/a/meta", "/b/*.blk", "/a/*", "/b/*"].map(str::to_owned);
+        assert_eq!(names(&kinds), ["*.blk", "/a/meta", "/a/*", "/b/*"]);
     }
 
     #[test]

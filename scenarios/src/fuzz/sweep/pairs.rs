@@ -1,8 +1,9 @@
-//! Second strikes: while a node recovers from the first, and at other points soon after it.
+//! What follows a strike: second ones while a node recovers and at other points, or a longer run that shows whether it recovers.
 
-use super::census::Census;
+use super::census::{self, Census};
 use super::points::{self, Harm, Point};
 use super::queue::Job;
+use super::series;
 use super::strike::{Family, SECOND, Strike};
 use super::system::System;
 use crate::fuzz::RunResult;
@@ -14,13 +15,15 @@ use std::collections::{BTreeMap, BTreeSet};
 /// For how many strikes of one kind on one role the calls are counted again. Recoveries differ with what they find.
 const COUNTS_MAX: u32 = 3;
 /// A second strike comes within this time after the first is over.
-const SOON_NS: u64 = 10 * SECOND;
+pub(super) const SOON_NS: u64 = 10 * SECOND;
 /// A node that doesn't answer anybody counts as recovering for this time.
 const RECOVERY_NS: u64 = 3 * SECOND;
 /// Pairs are many, so only points up to this rank are second ones, unless their node recovers.
 const PAIR_RANK_MAX: u32 = 1;
 
 pub(super) struct Pairs {
+    /// Whether the run without strikes shows that the system works.
+    is_decidable: bool,
     /// The marks that any run has reached.
     marks: BTreeSet<String>,
     /// By kind and role of a strike, how often calls were counted after one.
@@ -31,20 +34,29 @@ pub(super) struct Pairs {
 
 impl Pairs {
     pub(super) fn new(census: &Census) -> Self {
-        Self { marks: census.marks.clone(), counts: BTreeMap::new(), tried: BTreeSet::new() }
+        Self {
+            is_decidable: !census.is_undecided,
+            marks: census.marks.clone(),
+            counts: BTreeMap::new(),
+            tried: BTreeSet::new(),
+        }
     }
 
-    /// The job that counts what follows `strike`, if the system has survived that, and may do something new afterwards.
+    /// The next job if the system has survived `strike`: its longer run, or a count if it may do something new afterwards.
     pub(super) fn after(&mut self, strike: Strike, entry: &Entry) -> Option<Job> {
         let RunResult::Ended(summary) = &entry.result else { return None };
         if entry.result.has_failed() || entry.run.strike.as_ref().is_some_and(|struck| struck.missed) {
             return None;
+        }
+        if self.is_decidable && census::is_undecided(summary) {
+            return strike.prolonged().map(Job::Strike);
         }
         let known = self.marks.len();
         self.marks.extend(summary.marks.keys().cloned());
         let rank = match strike.family {
             _ if self.marks.len() > known => 0,
             Family::Recovery | Family::Pair | Family::Clock | Family::FirstStart => return None,
+            _ if strike.is_lasting => return None,
             _ => {
                 let count = self.counts.entry((strike.kind(), strike.role.clone())).or_default();
                 *count += 1;
@@ -76,16 +88,33 @@ impl Pairs {
                     || point.rank <= PAIR_RANK_MAX && point.harm != Harm::LatePowerLoss
                     || point.harm == Harm::Cut
             };
-            for point in points::merge(system, &census.moments, from_ns, wanted).into_iter().filter(is_likely)
-            {
+            let mut points = points::merge(system, &census.moments, from_ns, wanted);
+            points.retain(is_likely);
+            let is_recovery = family == Family::Recovery;
+            if is_recovery && self.tried.insert((first.kind(), first.role.clone(), true, 0)) {
+                strikes.extend(series::of_start(
+                    system,
+                    &first.then(family, 0, &first.role),
+                    &points,
+                    from_ns,
+                ));
+            }
+            for mut point in points {
                 // What other roles do after a fault seldom depends on it, unless that is rare enough for a mark.
                 let is_related = first.role.is_empty()
                     || first.role == point.role.name
                     || matches!(point.moment.step, Step::Mark(_));
                 let role = if is_related { first.role.clone() } else { String::new() };
-                if self.tried.insert((first.kind(), role, family == Family::Recovery, point.key)) {
-                    let strike = first.then(family, point.rank + u32::from(!is_related), &point.role.name);
-                    strikes.push(point.add_to(strike, from_ns, system));
+                if !self.tried.insert((first.kind(), role, is_recovery, point.key)) {
+                    continue;
+                }
+                let second = first.then(family, point.rank + u32::from(!is_related), &point.role.name);
+                strikes.push(point.add_to(second.clone(), from_ns, system));
+                // A replica that copies from the others may take a part for all.
+                if is_recovery && point.harm == Harm::Crash && point.has_file() && point.role.nodes.len() > 1
+                {
+                    point.harm = Harm::Cut;
+                    strikes.push(point.add_to(second, from_ns, system));
                 }
             }
         }

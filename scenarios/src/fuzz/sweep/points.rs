@@ -5,7 +5,8 @@
 
 use super::census::Census;
 use super::files;
-use super::strike::{DOWN_NS, Family, MILLISECOND, Strike};
+use super::series;
+use super::strike::{COMMITTED_NS, DOWN_NS, Family, LONG_NS, MILLISECOND, Strike};
 use super::system::{Role, System};
 use sim::coverage::{Moment, Step};
 use sim::fault::{After, Call, Cause, Cut, FilePattern, Inject, On, Trigger, WHERE_IT_HAPPENED};
@@ -22,8 +23,8 @@ const PAUSE_NS: u64 = 20 * MILLISECOND;
 const POINTS_MAX: u32 = 24;
 /// Time after which a sync has written some of its sectors.
 const SYNCING_NS: u64 = 50_000;
-/// Time after a commit of names at which that has surely happened.
-const COMMITTED_NS: u64 = 100 * MILLISECOND;
+/// A node that never pauses has pieces of work of this length.
+const WORK_NS: u64 = 200 * MILLISECOND;
 
 /// What a strike does at a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -53,6 +54,10 @@ struct Group<'a> {
     file: Option<&'a str>,
     /// Whether it syncs what the group before has written.
     syncs_last_write: bool,
+    /// Whether its piece of work changes a file.
+    changes: bool,
+    /// Just before its piece of work.
+    work_ns: u64,
     /// What it has in common with equivalent groups, at each level.
     keys: Vec<u64>,
 }
@@ -65,7 +70,16 @@ pub(super) struct Point<'a> {
     pub(super) rank: u32,
     /// The same for this call and harm between the same two calls, in every run.
     pub(super) key: u64,
+    /// Whether it stands for its call on its kind of file, whatever the neighbours.
+    pub(super) is_of_new_kind: bool,
+    /// Whether it is the answer to a change, after which work may be left to do.
+    pub(super) is_promise: bool,
+    /// Just before its piece of work.
+    pub(super) work_ns: u64,
     event: Cause,
+    /// Which of these events it is: of all that were counted, and since `work_ns`.
+    nth: u64,
+    pub(super) nth_of_work: u64,
 }
 
 fn hash(value: impl Hash) -> u64 {
@@ -83,9 +97,9 @@ pub(super) fn count(system: &System, census: &Census) -> u64 {
 }
 
 /// The strikes after the warm start.
-pub(super) fn steady(system: &System, census: &Census) -> Vec<Strike> {
+pub(super) fn steady(system: &System, points: &[Point<'_>]) -> Vec<Strike> {
     let from_ns = system.plan.disk.warm_ns;
-    let strike = |point: Point<'_>| {
+    let strike = |point: &Point<'_>| {
         let family = match point.harm {
             Harm::Crash => Family::Crash,
             Harm::PowerLoss | Harm::PowerLossOfOne | Harm::PowerLossInSync => Family::PowerLoss,
@@ -94,7 +108,7 @@ pub(super) fn steady(system: &System, census: &Census) -> Vec<Strike> {
         };
         point.add_to(Strike::new(family, point.rank, &point.role.name), from_ns, system)
     };
-    merge(system, &census.moments, from_ns, &|_| true).into_iter().map(strike).collect()
+    points.iter().map(strike).chain(series::spread(system, points)).collect()
 }
 
 /// Strikes without a warm start: crashes before a node accepts its first connection, since clients needn't survive a failure
@@ -116,15 +130,12 @@ pub(super) fn first_start(system: &System, start: &Census) -> Vec<Strike> {
         start.moments.iter().rev().filter(|moment| matches!(moment.step, Step::Call { name: "accept", .. }));
     let ready_ns: BTreeMap<NodeIndex, u64> = accepts.map(|moment| (moment.node, moment.at_ns)).collect();
     let is_early = |moment: &Moment| moment.at_ns < ready_ns.get(&moment.node).copied().unwrap_or(served_ns);
-    let points = merge(system, &start.moments, 0, &is_early).into_iter();
-    let points = points.filter(|point| {
-        matches!(point.harm, Harm::Crash | Harm::PowerLoss) && files::path(point.moment).is_some()
-    });
-    strikes.extend(
-        points.map(|point| {
-            point.add_to(Strike::new(Family::FirstStart, point.rank, &point.role.name), 0, system)
-        }),
-    );
+    let mut points = merge(system, &start.moments, 0, &is_early);
+    points.retain(|point| matches!(point.harm, Harm::Crash | Harm::PowerLoss) && point.has_file());
+    strikes.extend(series::of_start(system, &Strike::new(Family::FirstStart, 0, ""), &points, 0));
+    strikes.extend(points.iter().map(|point| {
+        point.add_to(Strike::new(Family::FirstStart, point.rank + 1, &point.role.name), 0, system)
+    }));
     strikes
 }
 
@@ -166,7 +177,22 @@ pub(super) fn merge<'a>(
                     u32::try_from(level).expect("few") + penalty,
                     hash((group.keys[1], harm, index == group.last)),
                 );
-                points.push(Point { moment, role, harm, rank, key, event: numbers.event(group, index) });
+                let work_ns = group.work_ns.max(moment.at_ns.saturating_sub(WORK_NS)).max(from_ns);
+                let [nth, nth_of_work] = numbers.of(group, index, [from_ns, work_ns]);
+                let (event, is_of_new_kind) = (group.event(), level == 0 && index == group.last);
+                points.push(Point {
+                    moment,
+                    role,
+                    harm,
+                    rank,
+                    key,
+                    is_of_new_kind,
+                    is_promise: group.name == "answer" && group.returned && group.changes,
+                    work_ns,
+                    event,
+                    nth,
+                    nth_of_work,
+                });
             }
         }
     }
@@ -209,6 +235,8 @@ fn groups<'a>(
                     returned,
                     file,
                     syncs_last_write,
+                    changes: false,
+                    work_ns: 0,
                     keys: Vec::new(),
                 });
             }
@@ -219,9 +247,13 @@ fn groups<'a>(
         for work in
             groups.chunk_by_mut(|one, next| moments[next.first].at_ns - moments[one.last].at_ns <= PAUSE_NS)
         {
-            let own: Vec<u64> =
-                work.iter().map(|group| hash((&group.role.name, group.name, group.file, returned))).collect();
+            let changes = work.iter().any(|group| group.file.is_some());
+            let own =
+                work.iter().map(|group| hash((&group.role.name, group.name, group.file, returned, changes)));
+            let own: Vec<u64> = own.collect();
+            let work_ns = moments[work[0].first].at_ns.saturating_sub(PAUSE_NS / 2);
             for (index, group) in work.iter_mut().enumerate() {
+                (group.changes, group.work_ns) = (changes, work_ns);
                 let around = |(before, after): (usize, usize)| {
                     hash((
                         &own[index.saturating_sub(before)..=index],
@@ -239,6 +271,14 @@ fn groups<'a>(
 }
 
 impl Group<'_> {
+    fn event(&self) -> Cause {
+        if self.is_mark {
+            return Cause::Mark(self.name.to_owned());
+        }
+        let (role, file) = (Some(self.role.name.clone()), self.file.map(str::to_owned));
+        Cause::Call(Call { name: self.name.to_owned(), role, file, returned: self.returned })
+    }
+
     /// What to do at which of its moments, and by how many ranks that is less likely to find a bug.
     ///
     /// What a crash leaves changes with each call that returns. What a power loss leaves changes at a sync, so most is
@@ -253,6 +293,10 @@ impl Group<'_> {
             ("truncate" | "create", false) => vec![(Harm::LatePowerLoss, 1)],
             ("rename" | "unlink" | "truncate" | "create", true) => vec![(Harm::Crash, 0)],
             ("write", true) => vec![(Harm::Crash, 0), (Harm::PowerLoss, 2)],
+            // A read, or a heartbeat.
+            ("answer" | "send", true) if !self.changes && !self.role.files.is_empty() => {
+                vec![(Harm::Crash, 3), (Harm::PowerLoss, 2)]
+            }
             ("answer", true) => vec![(Harm::Crash, 1), (Harm::PowerLoss, 0)],
             ("send", true) => vec![(Harm::Crash, 1), (Harm::PowerLoss, 2)],
             // Its work may be in another service, which no call of a file shows.
@@ -283,8 +327,8 @@ struct Numbers<'a> {
 }
 
 impl Numbers<'_> {
-    /// The trigger for moment `index` of `group`.
-    fn event(&mut self, group: &Group<'_>, index: usize) -> Cause {
+    /// The number of moment `index` of `group`, for triggers that wait from each of these times on.
+    fn of(&mut self, group: &Group<'_>, index: usize, times_ns: [u64; 2]) -> [u64; 2] {
         let Self { system, moments, known } = self;
         let counted = known.entry(group.keys[0]).or_insert_with(|| {
             let (pattern, mut matches) = (group.file.and_then(FilePattern::new), BTreeMap::new());
@@ -304,31 +348,59 @@ impl Numbers<'_> {
             };
             (0..moments.len()).filter(counts).collect()
         });
-        let event = if group.is_mark {
-            Cause::Mark(group.name.to_owned())
-        } else {
-            let (role, file) = (Some(group.role.name.clone()), group.file.map(str::to_owned));
-            Cause::Call(Call { name: group.name.to_owned(), role, file, returned: group.returned })
-        };
-        Trigger { event, nth: counted.partition_point(|other| *other <= index) as u64, every: false }.into()
+        let until = counted.partition_point(|other| *other <= index);
+        times_ns
+            .map(|from_ns| (until - counted.partition_point(|other| moments[*other].at_ns < from_ns)) as u64)
     }
 }
 
 impl Point<'_> {
+    pub(super) fn has_file(&self) -> bool {
+        files::path(self.moment).is_some()
+    }
+
     /// `strike` with a fault at this point, which waits from `from_ns` on.
     pub(super) fn add_to(&self, strike: Strike, from_ns: u64, system: &System) -> Strike {
-        let (here, all) = (vec![WHERE_IT_HAPPENED.to_owned()], self.role.nodes.clone());
-        let node = vec![system.plan.nodes[self.moment.node.0 as usize].name.clone()];
-        let power_loss = |nodes| Inject::PowerLoss(On { nodes });
-        let (inject, hit, delay_ns) = match self.harm {
-            Harm::Crash => (Inject::Crash(On { nodes: here }), node, 0),
-            Harm::PowerLoss => (power_loss(all.clone()), all, 0),
-            Harm::PowerLossOfOne => (power_loss(here), node, 0),
-            Harm::PowerLossInSync => (power_loss(all.clone()), all, SYNCING_NS),
-            Harm::LatePowerLoss => (power_loss(all.clone()), all, self.role.commit_ns + COMMITTED_NS),
-            Harm::Cut => (Inject::Cut(Cut { from: here, to: system.nodes(), both_ways: true }), node, 0),
-        };
-        let after = After { event: self.event.clone(), delay_ns, length_ns: DOWN_NS };
+        self.add_for(strike, from_ns, if self.harm == Harm::Cut { LONG_NS } else { DOWN_NS }, system)
+    }
+
+    /// The same with a fault of this length.
+    pub(super) fn add_for(&self, strike: Strike, from_ns: u64, length_ns: u64, system: &System) -> Strike {
+        let (after, inject) = self.fault(self.nth, length_ns, system);
+        let node = system.plan.nodes[self.moment.node.0 as usize].name.clone();
+        let hit =
+            inject.targets().into_iter().map(|name| if name == WHERE_IT_HAPPENED { &node } else { name });
+        let hit = hit.map(str::to_owned).collect();
         strike.after([from_ns, self.moment.at_ns], after, inject, hit)
+    }
+
+    /// `strike` with a fault at the `nth` event of this point's kind between two times.
+    pub(super) fn add_within(
+        &self,
+        strike: Strike,
+        times_ns: [u64; 2],
+        nth: u64,
+        length_ns: u64,
+        system: &System,
+    ) -> Strike {
+        let (after, inject) = self.fault(nth, length_ns, system);
+        strike.within(times_ns, after, inject)
+    }
+
+    fn fault(&self, nth: u64, length_ns: u64, system: &System) -> (After, Inject) {
+        let (here, all) = (vec![WHERE_IT_HAPPENED.to_owned()], self.role.nodes.clone());
+        let power_loss = |nodes| Inject::PowerLoss(On { nodes });
+        let is_sent = matches!(self.moment.step, Step::Call { name: "answer" | "send", .. });
+        let arrival_ns = if is_sent { system.arrival_ns() } else { 0 };
+        let (inject, delay_ns) = match self.harm {
+            Harm::Crash => (Inject::Crash(On { nodes: here }), 0),
+            Harm::PowerLoss => (power_loss(all), arrival_ns),
+            Harm::PowerLossOfOne => (power_loss(here), arrival_ns),
+            Harm::PowerLossInSync => (power_loss(all), SYNCING_NS),
+            Harm::LatePowerLoss => (power_loss(all), self.role.commit_ns + COMMITTED_NS),
+            Harm::Cut => (Inject::Cut(Cut { from: here, to: system.nodes(), both_ways: true }), 0),
+        };
+        let event = Trigger { event: self.event.clone(), nth, every: false }.into();
+        (After { event, delay_ns, length_ns }, inject)
     }
 }

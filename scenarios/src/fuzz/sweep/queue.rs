@@ -1,8 +1,10 @@
 //! The order of a sweep's jobs: families take turns, and each begins with its lowest rank.
 
 use super::strike::{Family, Strike};
-use super::{Count, fingerprints};
+use super::{Count, Find};
 use crate::fuzz::journal::Entry;
+use crate::fuzz::{RunResult, causes};
+use crate::store::Broken;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) enum Job {
@@ -11,23 +13,44 @@ pub(super) enum Job {
     Count(Strike),
 }
 
-/// How long a family waits after each turn. Those that have found most known bugs of public servers wait least.
+/// How long a family waits after a turn, which grows with the rank of its strike. Those that have found most known bugs of public servers wait least.
 fn pause(family: Family) -> u64 {
     match family {
-        Family::Crash | Family::PowerLoss | Family::Clock => 2,
-        Family::Outage | Family::Recovery => 3,
-        Family::LatePowerLoss | Family::Damage => 4,
-        Family::FirstStart | Family::Pair => 6,
+        Family::Clock | Family::Outage | Family::CrashSeries => 2,
+        Family::PowerLossSeries => 3,
+        Family::Crash | Family::PowerLoss | Family::Damage => 4,
+        Family::LatePowerLoss | Family::FirstStart | Family::Recovery | Family::Disk => 6,
+        Family::Pair => 10,
+    }
+}
+
+/// By how many ranks a strike is put off if it would most likely show a known bug again.
+const SPENT_RANKS: u32 = 6;
+
+/// How the runs with a kind of fault have ended.
+#[derive(Default)]
+struct Record {
+    held: u32,
+    failed: u32,
+}
+
+impl Record {
+    /// Whether it fails whatever the moment, as a power loss does if a server never syncs.
+    fn is_spent(&self) -> bool {
+        self.failed >= 2 && self.failed > 2 * self.held
     }
 }
 
 #[derive(Default)]
 pub(super) struct Queue {
+    /// By [`Strike::means`].
+    records: BTreeMap<(&'static str, bool), Record>,
     lanes: BTreeMap<Family, Lane>,
     /// The turn of the last job.
     now: u64,
     added: u64,
     pub(super) counts: BTreeMap<Family, Count>,
+    pub(super) finds: Vec<Find>,
 }
 
 /// The jobs of a family.
@@ -37,13 +60,15 @@ struct Lane {
     jobs: BTreeMap<(u32, u64), Job>,
     /// When its next turn is.
     turn: u64,
+    /// The fingerprints of its failures, and the laws that it left undecided.
+    known: BTreeSet<String>,
 }
 
 impl Queue {
     pub(super) fn add(&mut self, job: Job) {
         let (family, rank) = match &job {
             Job::Strike(strike) => {
-                self.counts.entry(strike.family).or_default().planned += 1;
+                self.counts.entry(strike.family).or_default().planned += u64::from(!strike.is_prolonged());
                 (strike.family, strike.rank)
             }
             Job::Count(strike) if strike.down.is_empty() => (Family::Pair, strike.rank),
@@ -51,34 +76,61 @@ impl Queue {
         };
         let lane = self.lanes.entry(family).or_default();
         if lane.jobs.is_empty() {
-            lane.turn = lane.turn.max(self.now + pause(family) / 2);
+            lane.turn = lane.turn.max(self.now + pause(family) / 3);
         }
         self.added += 1;
         lane.jobs.insert((rank, self.added), job);
     }
 
     pub(super) fn next(&mut self) -> Option<Job> {
-        let waiting = self.lanes.iter_mut().filter(|(_, lane)| !lane.jobs.is_empty());
-        let (family, lane) = waiting.min_by_key(|(_, lane)| lane.turn)?;
-        self.now = lane.turn;
-        lane.turn += pause(*family);
-        lane.jobs.pop_first().map(|(_, job)| job)
+        loop {
+            let waiting = self.lanes.iter_mut().rev().filter(|(_, lane)| !lane.jobs.is_empty());
+            let (family, lane) = waiting.min_by_key(|(_, lane)| lane.turn)?;
+            self.now = lane.turn;
+            let ((rank, number), job) = lane.jobs.pop_first()?;
+            let is_spent = |means| self.records.get(&means).is_some_and(Record::is_spent);
+            if matches!(&job, Job::Strike(strike) if strike.rank == rank && strike.means().into_iter().any(is_spent))
+            {
+                lane.jobs.insert((rank + SPENT_RANKS, number), job);
+                // Otherwise a family that has nothing else would keep its turn.
+                lane.turn += 1;
+                continue;
+            }
+            lane.turn += pause(*family) * (2 + u64::from(rank));
+            return Some(job);
+        }
     }
 
-    /// Counts a run. A family whose runs fail in `known` ways loses turns, so that one bug doesn't take all the time.
-    pub(super) fn struck(&mut self, family: Family, entry: &Entry, known: &mut BTreeSet<String>) {
-        let count = self.counts.entry(family).or_default();
-        if entry.result.has_failed() {
-            (count.struck, count.failed) = (count.struck + 1, count.failed + 1);
-            let before = known.len();
-            known.extend(fingerprints(&entry.result).into_iter().map(str::to_owned));
-            if known.len() == before {
-                self.lanes.entry(family).or_default().turn += 2 * pause(family);
-            }
-        } else if entry.run.strike.as_ref().is_some_and(|strike| strike.missed) {
-            count.missed += 1;
-        } else {
-            count.struck += 1;
+    /// Counts the run of `strike`.
+    pub(super) fn struck(&mut self, strike: &Strike, entry: &Entry) {
+        let (family, has_failed) = (strike.family, entry.result.has_failed());
+        let (count, lane) = (self.counts.entry(family).or_default(), self.lanes.entry(family).or_default());
+        let Some(struck) = &entry.run.strike else { return };
+        // The first run of a prolonged strike is counted already.
+        let new = u64::from(!strike.is_prolonged());
+        if struck.missed && !has_failed {
+            count.missed += new;
+            return;
+        }
+        (count.struck, count.failed) = (count.struck + new, count.failed + u64::from(has_failed));
+        for means in strike.means() {
+            let record = self.records.entry(means).or_default();
+            *(if has_failed { &mut record.failed } else { &mut record.held }) += 1;
+        }
+        let RunResult::Ended(summary) = &entry.result else { return };
+        let mut new = causes::unexpected(summary);
+        new.retain(|one| lane.known.insert(one.fingerprint.clone()));
+        let find = |Broken { invariant, message, .. }| Find {
+            family,
+            law: invariant,
+            message,
+            strike: struck.clone(),
+        };
+        self.finds.extend(new.into_iter().next().map(find));
+        let law = invariants::recovers::LAW.name.to_owned();
+        if !has_failed && strike.hangs(&entry.result) && lane.known.insert(law.clone()) {
+            let message = "undecided, also with a longer load, but not without this strike".to_owned();
+            self.finds.push(Find { family, law, message, strike: struck.clone() });
         }
     }
 }

@@ -1,17 +1,29 @@
 //! A strike: the faults that one run adds to the plan.
 
+use super::census;
 use super::system::System;
+use crate::fuzz::RunResult;
+use invariants::{errors, outages, processes, recovers, service};
 use serde::Serialize;
 use sim::fault::{After, Fault, Inject};
 use sim::plan::Plan;
+use sim::stack::PROGRAMS;
+use std::collections::BTreeSet;
+use std::ops::Range;
 
 pub(super) const MILLISECOND: u64 = 1_000_000;
 pub(super) const SECOND: u64 = 1_000 * MILLISECOND;
 
 /// How long a struck node is down.
 pub(super) const DOWN_NS: u64 = SECOND;
+/// An outage in which replicas notice that one is gone, and fall behind.
+pub(super) const LONG_NS: u64 = 4 * SECOND;
+/// Time after a commit of names at which that has surely happened.
+pub(super) const COMMITTED_NS: u64 = 100 * MILLISECOND;
 /// The load goes on for at least this time after a strike, so that requests show what it did.
 const AFTER_NS: u64 = 2 * SECOND;
+/// The same if that was too short to decide whether the system recovers.
+const PROLONGED_NS: u64 = 20 * SECOND;
 
 /// A family of strikes. Families take turns, so that each has had its likeliest strikes when time is up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -22,13 +34,19 @@ pub enum Family {
     Crash,
     /// A power loss at a point.
     PowerLoss,
+    /// Crashes at many points, in one run.
+    CrashSeries,
+    /// Power losses at many points, in one run.
+    PowerLossSeries,
     /// A power loss when a changed name is durable, and unsynced data isn't.
     LatePowerLoss,
     /// Nodes go down or are cut off, at a time.
     Outage,
-    /// A step of clocks that stays.
+    /// Steps of clocks.
     Clock,
-    /// Damage to a file of one replica.
+    /// A disk is full, fails or hangs.
+    Disk,
+    /// Damage to a file or the disk of one replica.
     Damage,
     /// A crash or power loss without a warm start.
     FirstStart,
@@ -44,9 +62,12 @@ impl Family {
         match self {
             Self::Crash => "crash points",
             Self::PowerLoss => "power-loss points",
+            Self::CrashSeries => "series of crashes",
+            Self::PowerLossSeries => "series of power losses",
             Self::LatePowerLoss => "power losses after a changed name",
             Self::Outage => "outages",
             Self::Clock => "clock steps",
+            Self::Disk => "failing disks",
             Self::Damage => "damaged files",
             Self::FirstStart => "points of the first start",
             Self::Recovery => "points during recovery",
@@ -60,7 +81,7 @@ pub(super) struct Strike {
     pub(super) family: Family,
     /// Strikes of a lower rank are likelier to find a bug.
     pub(super) rank: u32,
-    /// Without names. One with a trigger has no end yet.
+    /// Without names. One that waits until the load ends has no end yet.
     faults: Vec<Fault>,
     /// When its last fault begins, and when all are over.
     pub(super) at_ns: u64,
@@ -69,18 +90,57 @@ pub(super) struct Strike {
     pub(super) role: String,
     pub(super) down: Vec<String>,
     is_cold: bool,
+    /// Whether it is one fault after another, or one that no failover ends.
+    pub(super) is_lasting: bool,
+    /// The faults of each series, of which only one must happen.
+    pub(super) series: Vec<Range<usize>>,
+    /// How long the load goes on after it.
+    after_ns: u64,
 }
 
 impl Strike {
     /// A strike without faults yet.
     pub(super) fn new(family: Family, rank: u32, role: &str) -> Self {
         let (faults, down, is_cold) = (Vec::new(), Vec::new(), family == Family::FirstStart);
-        Self { family, rank, faults, at_ns: 0, over_ns: 0, role: role.to_owned(), down, is_cold }
+        let (role, after_ns) = (role.to_owned(), AFTER_NS);
+        Self {
+            family,
+            rank,
+            faults,
+            at_ns: 0,
+            over_ns: 0,
+            role,
+            down,
+            is_cold,
+            is_lasting: false,
+            series: Vec::new(),
+            after_ns,
+        }
+    }
+
+    pub(super) fn lasting(self) -> Self {
+        Self { is_lasting: true, ..self }
+    }
+
+    pub(super) fn is_prolonged(&self) -> bool {
+        self.after_ns == PROLONGED_NS
+    }
+
+    /// The same with a longer load after it, unless it has that.
+    pub(super) fn prolonged(&self) -> Option<Self> {
+        (!self.is_prolonged()).then(|| Self { rank: 0, after_ns: PROLONGED_NS, ..self.clone() })
+    }
+
+    /// Whether its run shows no recovery, although it is prolonged.
+    pub(super) fn hangs(&self, result: &RunResult) -> bool {
+        self.is_prolonged() && matches!(result, RunResult::Ended(summary) if census::is_undecided(summary))
     }
 
     /// A strike that begins with the faults of this one.
     pub(super) fn then(&self, family: Family, rank: u32, role: &str) -> Self {
-        Self { family, rank, role: role.to_owned(), ..self.clone() }
+        // The empty series keeps later faults from joining an earlier one.
+        let series = self.series.iter().cloned().chain(std::iter::once(0..0)).collect();
+        Self { family, rank, role: role.to_owned(), after_ns: AFTER_NS, series, ..self.clone() }
     }
 
     /// Adds a fault at a time.
@@ -106,10 +166,26 @@ impl Strike {
         self.with(fault, times, hit)
     }
 
+    /// Adds a fault to its series. It happens between two times, if its event comes.
+    pub(super) fn within(mut self, [start_ns, end_ns]: [u64; 2], after: After, inject: Inject) -> Self {
+        let next = self.faults.len();
+        match self.series.last_mut().filter(|series| series.end == next) {
+            Some(series) => series.end += 1,
+            None => self.series.push(next..next + 1),
+        }
+        self.is_lasting = true;
+        let fault = Fault { name: String::new(), start_ns, end_ns, after: Some(after), shared: None, inject };
+        self.with(fault, [end_ns, end_ns], Vec::new())
+    }
+
     fn with(mut self, fault: Fault, [at_ns, end_ns]: [u64; 2], hit: Vec<String>) -> Self {
         let restarts = matches!(
             fault.inject,
-            Inject::Crash(_) | Inject::PowerLoss(_) | Inject::GracefulStop(_) | Inject::Damage(_)
+            Inject::Crash(_)
+                | Inject::PowerLoss(_)
+                | Inject::GracefulStop(_)
+                | Inject::Damage(_)
+                | Inject::LostDisk(_)
         );
         self.down = if restarts { hit } else { Vec::new() };
         self.faults.push(fault);
@@ -121,6 +197,11 @@ impl Strike {
         self.faults.last().map_or("", |fault| fault.inject.word())
     }
 
+    /// The kinds of its faults, and whether each hits several nodes.
+    pub(super) fn means(&self) -> BTreeSet<(&'static str, bool)> {
+        self.faults.iter().map(|fault| (fault.inject.word(), fault.inject.targets().len() > 1)).collect()
+    }
+
     /// Whether its run must be longer than `duration_ns`.
     pub(super) fn is_late(over_ns: u64, duration_ns: u64) -> bool {
         over_ns + AFTER_NS > duration_ns
@@ -129,22 +210,40 @@ impl Strike {
     /// The plan of its run.
     pub(super) fn plan(&self, system: &System) -> Plan {
         let mut plan = system.plan.clone();
-        if Self::is_late(self.over_ns, plan.duration_ns) {
-            plan.duration_ns = (self.over_ns + AFTER_NS).next_multiple_of(SECOND);
+        let from_ns = if self.is_prolonged() { self.over_ns.max(plan.duration_ns) } else { self.over_ns };
+        if from_ns + self.after_ns > plan.duration_ns {
+            plan.duration_ns = (from_ns + self.after_ns).next_multiple_of(SECOND);
         }
         if self.is_cold {
             plan.disk.warm_ns = 0;
         }
         for (number, fault) in (1..).zip(&self.faults) {
-            let end_ns = if fault.after.is_some() { plan.duration_ns } else { fault.end_ns };
+            let end_ns = if fault.end_ns == 0 { plan.duration_ns } else { fault.end_ns };
             plan.faults.push(Fault { name: format!("sweep-{number}"), end_ns, ..fault.clone() });
         }
-        if self.faults.iter().any(|fault| matches!(fault.inject, Inject::Damage(_))) {
-            // A node that refuses to start with a damaged file is right, though its clients wait for it.
-            for law in [&invariants::recovers::LAW, &invariants::outages::LAW] {
-                plan.expect.insert(law.name.to_owned(), "any".to_owned());
-            }
-        }
+        let excused = self.excused(plan.stack == PROGRAMS);
+        plan.expect.extend(excused.into_iter().map(|law| (law.to_owned(), "any".to_owned())));
         plan
+    }
+
+    /// The laws that a correct system may break under this strike.
+    fn excused(&self, are_programs: bool) -> Vec<&'static str> {
+        let has = |is_it: fn(&Inject) -> bool| self.faults.iter().any(|fault| is_it(&fault.inject));
+        let is_emptied = are_programs && has(|inject| matches!(inject, Inject::LostDisk(_)));
+        // A node may refuse to start without its data, though its clients wait for it.
+        let may_refuse = is_emptied || has(|inject| matches!(inject, Inject::Damage(_)));
+        // Limits of outages are meant for one fault.
+        let is_repeated = self.is_lasting || self.family == Family::Disk;
+        [
+            (processes::LAW.name, is_emptied),
+            (recovers::LAW.name, may_refuse),
+            (errors::LAW.name, may_refuse),
+            (outages::LAW.name, may_refuse || is_repeated),
+            (service::SERVICE.name, is_repeated),
+            (service::RESILIENCE.name, is_repeated),
+        ]
+        .into_iter()
+        .filter_map(|(law, is_excused)| is_excused.then_some(law))
+        .collect()
     }
 }

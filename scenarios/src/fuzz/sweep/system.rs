@@ -2,12 +2,19 @@
 
 use super::census::Census;
 use super::files;
+use super::strike::{MILLISECOND, SECOND};
+use sim::fault::On;
 use sim::fs::FileSystem;
 use sim::history::NodeIndex;
 use sim::plan::{NodePlan, Plan};
 use sim::stack::{FILE_SYSTEM, program_roles};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The least and the most time that a node is given to serve again, before its next strike.
+const RECOVERY_NS: (u64, u64) = (SECOND, 4 * SECOND);
+/// Only this many nodes of a role are struck one by one.
+const NODES_MAX: usize = 5;
 
 pub(super) struct System {
     /// The plan without strikes, with its warm start.
@@ -62,8 +69,27 @@ impl System {
     /// The time at this many percent between the warm start and the end of the load, in whole milliseconds.
     pub(super) fn at(&self, percent: u64) -> u64 {
         let warm_ns = self.plan.disk.warm_ns;
-        warm_ns + self.plan.duration_ns.saturating_sub(warm_ns) / 100 * percent / 1_000_000 * 1_000_000
+        warm_ns + self.plan.duration_ns.saturating_sub(warm_ns) / 100 * percent / MILLISECOND * MILLISECOND
     }
+
+    /// Time after which a packet has most likely arrived. A power loss takes those that haven't.
+    pub(super) fn arrival_ns(&self) -> u64 {
+        let is_spread = self.plan.nodes.iter().any(|node| !node.domains.is_empty());
+        2 * if is_spread { self.plan.network.same_region_ns } else { self.plan.network.same_rack_ns }
+    }
+
+    /// Time after a restart at which a node most likely serves or catches up, judging by the first start.
+    pub(super) fn recovery_ns(&self) -> u64 {
+        self.plan.disk.warm_ns.clamp(RECOVERY_NS.0, RECOVERY_NS.1)
+    }
+}
+
+pub(super) fn on(nodes: &[String]) -> On {
+    On { nodes: nodes.to_vec() }
+}
+
+pub(super) fn without(all: &[String], some: &[String]) -> Vec<String> {
+    all.iter().filter(|node| !some.contains(node)).cloned().collect()
 }
 
 fn node_of(plan: &Plan, node: NodeIndex) -> Option<&NodePlan> {
@@ -71,6 +97,11 @@ fn node_of(plan: &Plan, node: NodeIndex) -> Option<&NodePlan> {
 }
 
 impl Role {
+    /// Each of its nodes alone, with its number from 0.
+    pub(super) fn each(&self) -> impl Iterator<Item = (u32, &[String])> {
+        (0..).zip(self.nodes.chunks(1).take(NODES_MAX))
+    }
+
     fn of(name: &str, plan: &Plan, censuses: [&Census; 2]) -> Self {
         let mut calls: BTreeMap<String, u64> = BTreeMap::new();
         for Census { moments, .. } in censuses {

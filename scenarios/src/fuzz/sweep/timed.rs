@@ -1,121 +1,162 @@
-//! Strikes at a time: outages, steps of clocks and damaged files.
+//! Strikes at a time: outages, failing disks and damaged files.
 
-use super::strike::{DOWN_NS, Family, MILLISECOND, SECOND, Strike};
-use super::system::{Role, System};
-use sim::fault::{ClockStep, Cut, Damage, FileDamage, GracefulStop, Inject, On};
+use super::files;
+use super::strike::{COMMITTED_NS, DOWN_NS, Family, LONG_NS, SECOND, Strike};
+use super::system::{Role, System, on, without};
+use sim::fault::{Cut, Damage, Delay, FileDamage, GracefulStop, Inject, OnChance};
 
-/// An outage in which replicas notice that one is gone, and fall behind.
-const LONG_NS: u64 = 4 * SECOND;
+/// An outage in which most clusters elect another leader.
+const ELECTION_NS: u64 = 10 * SECOND;
+/// An outage that outlasts sessions, retries and the slowest failovers.
+const ABSENCE_NS: u64 = 50 * SECOND;
 /// The usual time that a supervisor gives a program to stop.
 const GRACE_NS: u64 = 10 * SECOND;
-/// Time after a restart at which the node has most likely asked the others for what it missed, and still waits.
-const CATCHING_UP_NS: u64 = 1_500 * MILLISECOND;
-/// Steps of clocks in seconds, the likeliest to find a bug first: few programs expect time to go back.
-const STEPS_S: [i64; 7] = [-3_600, 3_600, -20, -2 * 86_400, 2 * 86_400, 20, 40 * 86_400];
-/// Only this many nodes of a role are struck one by one.
-const NODES_MAX: usize = 5;
 /// With fewer replicas, no majority is left to repair damage.
 const REPLICAS_MIN: usize = 3;
+/// The ways to damage a file, and where.
+const DAMAGES: [(FileDamage, f64); 6] = [
+    (FileDamage::Flip, 0.5),
+    (FileDamage::Truncate, 0.5),
+    (FileDamage::Flip, 1.0),
+    (FileDamage::Delete, 0.5),
+    (FileDamage::Zero, 0.5),
+    (FileDamage::Flip, 0.0),
+];
 
 pub(super) fn all(system: &System) -> Vec<Strike> {
-    let mut strikes = outages(system);
-    strikes.extend(clock_steps(system));
-    for role in &system.roles {
-        strikes.extend(damage(system, role));
-    }
-    strikes
-}
-
-fn on(nodes: &[String]) -> On {
-    On { nodes: nodes.to_vec() }
-}
-
-/// Each node of `role` alone, with its number from 0.
-fn each(role: &Role) -> impl Iterator<Item = (u32, &[String])> {
-    (0..).zip(role.nodes.chunks(1).take(NODES_MAX))
-}
-
-fn without(all: &[String], some: &[String]) -> Vec<String> {
-    all.iter().filter(|node| !some.contains(node)).cloned().collect()
-}
-
-fn outages(system: &System) -> Vec<Strike> {
     let (all, mut strikes) = (system.nodes(), Vec::new());
-    let mut add = |rank, role: &str, percent, length_ns, inject| {
-        strikes.push(Strike::new(Family::Outage, rank, role).at(system.at(percent), length_ns, inject));
-    };
     for (rank, percent) in [(0, 70), (3, 30), (5, 95)].into_iter().filter(|_| !all.is_empty()) {
-        add(rank, "", percent, DOWN_NS, Inject::PowerLoss(on(&all)));
+        let strike = Strike::new(Family::Outage, rank, "");
+        strikes.push(strike.at(system.at(percent), DOWN_NS, Inject::PowerLoss(on(&all))));
     }
     for role in &system.roles {
-        let (name, nodes) = (&role.name, &role.nodes);
-        add(0, name, 20, DOWN_NS, Inject::Crash(on(nodes)));
-        add(
-            2,
-            name,
-            50,
-            LONG_NS,
-            Inject::GracefulStop(GracefulStop { nodes: nodes.clone(), grace_ns: GRACE_NS }),
-        );
-        for (number, node) in each(role).filter(|_| all.len() > 1) {
-            let cut = Cut { from: node.to_vec(), to: without(&all, node), both_ways: true };
-            add(1 + number, name, 30, LONG_NS, Inject::Crash(on(node)));
-            add(1 + number, name, 50, LONG_NS, Inject::PowerLoss(on(node)));
-            add(2 + number, name, 30, LONG_NS, Inject::Cut(cut));
-            add(3 + number, name, 40, LONG_NS, Inject::Pause(on(node)));
+        strikes.extend(outages(system, role));
+        if !role.files.is_empty() {
+            strikes.extend(disks(system, role));
+        }
+        if !role.files.is_empty() && role.nodes.len() >= REPLICAS_MIN {
+            strikes.extend(damage(system, role));
         }
     }
     strikes
 }
 
-/// Each step on each node, on its own, with a restart, and while another node catches up.
-fn clock_steps(system: &System) -> Vec<Strike> {
-    let (all, at_ns, mut strikes) = (system.nodes(), system.at(25), Vec::new());
-    for (size, by_s) in (0..).zip(STEPS_S) {
-        let step = |nodes: &[String]| {
-            Inject::ClockStep(ClockStep {
-                nodes: nodes.to_vec(),
-                by_ns: by_s * SECOND.cast_signed(),
-                stays: true,
-            })
-        };
-        let mut add = |rank: u32, role: &str, nodes: &[String]| {
-            let new = |rank| Strike::new(Family::Clock, 2 * size + rank, role);
-            strikes.push(new(rank).at(at_ns, MILLISECOND, step(nodes)));
-            let restart = Inject::Crash(on(nodes));
-            strikes.push(new(rank + 1).at(at_ns, MILLISECOND, step(nodes)).at(
-                at_ns + MILLISECOND,
-                DOWN_NS,
-                restart,
-            ));
-            let others = without(&all, nodes);
-            if !others.is_empty() {
-                let away = new(rank + 1).at(at_ns, LONG_NS, Inject::Crash(on(nodes)));
-                strikes.push(away.at(at_ns + LONG_NS + CATCHING_UP_NS, MILLISECOND, step(&others)));
-            }
-        };
-        for role in &system.roles {
-            each(role).for_each(|(number, node)| add(3 * number, &role.name, node));
-        }
+fn stop(nodes: &[String]) -> Inject {
+    Inject::GracefulStop(GracefulStop { nodes: nodes.to_vec(), grace_ns: GRACE_NS })
+}
+
+fn outages(system: &System, role: &Role) -> Vec<Strike> {
+    let all = system.nodes();
+    let new = |rank| Strike::new(Family::Outage, rank, &role.name);
+    let one = |rank, percent, length_ns, inject| new(rank).at(system.at(percent), length_ns, inject);
+    let cut = |node: &[String], both_ways| {
+        Inject::Cut(Cut { from: node.to_vec(), to: without(&all, node), both_ways })
+    };
+    let mut strikes = vec![
+        one(0, 20, DOWN_NS, Inject::Crash(on(&role.nodes))),
+        one(2, 50, LONG_NS, stop(&role.nodes)),
+        one(4, 40, ABSENCE_NS, Inject::Crash(on(&role.nodes))),
+    ];
+    let clients = without(&Vec::from_iter(system.plan.nodes.iter().map(|node| node.name.clone())), &all);
+    if !clients.is_empty() {
+        let cut = Cut { from: role.nodes.clone(), to: clients, both_ways: false };
+        strikes.push(one(3, 40, ELECTION_NS, Inject::Cut(cut)));
+    }
+    if all.len() > 1 {
+        let (from, to) = (role.nodes.clone(), all.clone());
+        let delay = Delay { from, to, both_ways: true, by_ns: SECOND / 2, jitter_ns: SECOND };
+        strikes.push(one(3, 30, ELECTION_NS, Inject::Delay(delay)).lasting());
+    }
+    // One of them is the leader.
+    let in_turn = |rank, length_ns: u64, inject: &dyn Fn(&[String]) -> Inject| {
+        role.each().fold(new(rank).lasting(), |strike, (number, node)| {
+            let at_ns = system.at(15) + u64::from(number) * (length_ns + system.recovery_ns());
+            strike.at(at_ns, length_ns, inject(node))
+        })
+    };
+    let is_replicated = role.nodes.len() > 1;
+    if is_replicated {
+        strikes.extend([
+            in_turn(0, LONG_NS, &|node| Inject::PowerLoss(on(node))),
+            in_turn(0, ELECTION_NS, &|node| cut(node, true)),
+            in_turn(1, ELECTION_NS, &|node| Inject::Pause(on(node))),
+            in_turn(2, LONG_NS, &stop),
+            in_turn(3, ELECTION_NS, &|node| cut(node, false)),
+        ]);
+    }
+    for (number, node) in role.each().filter(|_| role.nodes.len() >= REPLICAS_MIN) {
+        // Two don't reach each other, and the third reaches both.
+        let next = role.nodes[(number as usize + 1) % role.nodes.len()].clone();
+        let partial = Cut { from: node.to_vec(), to: vec![next], both_ways: true };
+        strikes.push(one(3 + number, 30, ELECTION_NS, Inject::Cut(partial)).lasting());
+        // Only a bare majority has the last changes. Then one of it forgets what it hasn't synced, and the next is away.
+        let [forgets, away] =
+            [1, 2].map(|step| &role.nodes[(number as usize + step) % role.nodes.len()..][..1]);
+        let then_ns = system.at(25) + ELECTION_NS;
+        let behind = one(1 + number, 25, ELECTION_NS, cut(node, true)).lasting();
+        strikes.push(behind.at(then_ns, DOWN_NS, Inject::PowerLoss(on(forgets))).at(
+            then_ns,
+            ELECTION_NS,
+            cut(away, true),
+        ));
+    }
+    for (number, node) in role.each() {
+        let rank = number + 2 * u32::from(is_replicated);
+        strikes.push(one(rank + 2, 40, ELECTION_NS, Inject::Pause(on(node))));
         if all.len() > 1 {
-            add(1, "", &all);
+            strikes.extend([
+                one(rank, 50, LONG_NS, Inject::PowerLoss(on(node))),
+                one(rank + 1, 30, LONG_NS, Inject::Crash(on(node))),
+                one(rank + 1, 30, LONG_NS, cut(node, true)),
+                one(number + 2, 30, ABSENCE_NS, cut(node, true)),
+                one(rank + 3, 30, ABSENCE_NS, Inject::PowerLoss(on(node))),
+            ]);
         }
     }
     strikes
 }
 
-/// Each kind of file on one replica. If all restart, the damaged one may become their leader.
+/// A program may refuse to go on after an error of its disk, so each ends with a restart.
+fn disks(system: &System, role: &Role) -> Vec<Strike> {
+    let (at_ns, all, first) = (system.at(30), &role.nodes[..], &role.nodes[..1]);
+    let new = |rank| Strike::new(Family::Disk, rank, &role.name);
+    let later_ns = at_ns + LONG_NS + system.recovery_ns();
+    let full = |rank, nodes| new(rank).at(at_ns, LONG_NS, Inject::FullDisk(on(nodes)));
+    let failed_syncs = Inject::FailedSync(OnChance { nodes: first.to_vec(), probability: 1.0 });
+    // What a program writes when it stops and starts is seldom synced.
+    let restart = Strike::new(Family::LatePowerLoss, 0, &role.name).at(at_ns, DOWN_NS, stop(all));
+    let committed_ns = at_ns + DOWN_NS + system.recovery_ns() + role.commit_ns + COMMITTED_NS;
+    let mut strikes = vec![
+        full(0, all).at(later_ns, DOWN_NS, Inject::Crash(on(all))),
+        new(1).at(at_ns, DOWN_NS, failed_syncs).at(later_ns, DOWN_NS, Inject::PowerLoss(on(first))),
+        full(2, all).at(at_ns + LONG_NS / 4, LONG_NS, stop(all)),
+        restart.at(committed_ns, DOWN_NS, Inject::PowerLoss(on(all))),
+    ];
+    if system.nodes().len() > 1 {
+        strikes.push(new(3).at(at_ns, ELECTION_NS, Inject::StuckDisk(on(first))));
+    }
+    if all.len() > 1 {
+        strikes.push(full(3, first).at(later_ns, DOWN_NS, Inject::Crash(on(first))));
+    }
+    strikes
+}
+
+/// Each kind of file on one replica, and its whole disk. If all restart, the damaged one may become their leader.
 fn damage(system: &System, role: &Role) -> Vec<Strike> {
-    let (at_ns, mut strikes) = (system.at(60), Vec::new());
-    let ways = [FileDamage::Flip, FileDamage::Truncate, FileDamage::Zero, FileDamage::Delete];
-    for (index, file) in role.files.iter().enumerate().filter(|_| role.nodes.len() >= REPLICAS_MIN) {
-        for ((rank, how), turn) in (0..).zip(ways).zip(index..) {
-            let nodes = vec![role.nodes[turn % role.nodes.len()].clone()];
+    let at_ns = system.at(60);
+    let new = |rank| Strike::new(Family::Damage, rank, &role.name);
+    let lost =
+        role.each().map(|(number, node)| new(2 + number).at(at_ns, DOWN_NS, Inject::LostDisk(on(node))));
+    let mut strikes: Vec<Strike> = lost.collect();
+    // Files of one name come first, together. One that is seldom changed may be a temporary one, and gone by then.
+    let names = files::names(&role.files);
+    let alone = role.files.iter().filter(|kind| !names.contains(kind));
+    for (index, file) in (0..).zip(names.iter().chain(alone)) {
+        for (way, (how, position)) in (0..).zip(DAMAGES) {
+            let nodes = vec![role.nodes[(index + way) as usize % role.nodes.len()].clone()];
+            let rank = index / 2 + way;
             let others = Inject::Crash(on(&without(&role.nodes, &nodes)));
-            let damage = Inject::Damage(Damage { nodes, file: file.clone(), how, position: 0.5 });
-            // A file that is seldom changed may be a temporary one, and gone by then.
-            let new =
-                |rank| Strike::new(Family::Damage, rank + u32::try_from(index).unwrap_or(0), &role.name);
+            let damage = Inject::Damage(Damage { nodes, file: file.clone(), how, position });
             strikes.push(new(rank).at(at_ns, 2 * DOWN_NS, others).at(at_ns, DOWN_NS, damage.clone()));
             strikes.push(new(rank + 2).at(at_ns, DOWN_NS, damage));
         }

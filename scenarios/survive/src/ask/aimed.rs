@@ -96,6 +96,7 @@ fn answer(question: &Question, watching: &Watching) -> Answer {
         (broken.cause, broken.headline) = (rounds::cause(Damage::Fails, &aim.roles[0]), failure.clone());
         broken.is_transient = true;
     }
+    let has_given_up = watching.rounds.all.iter().any(|round| round.aim == question.id && round.has_given_up);
     let (outcome, causes) = match &round.obstacle {
         Some(why) if round.requests == 0 => (Outcome::NotTested, vec![short(why)]),
         Some(why) => {
@@ -107,6 +108,10 @@ fn answer(question: &Question, watching: &Watching) -> Answer {
         None if !aim.has_fault && round.requests > 0 && round.judged == 0 => (
             Outcome::NotTested,
             vec!["no request was accepted and had an effect that can be seen".to_owned()],
+        ),
+        None if has_given_up => (
+            Outcome::Survived,
+            vec!["the request is acknowledged, and then stored as failed and taken back".to_owned()],
         ),
         None => (Outcome::Survived, Vec::new()),
     };
@@ -126,7 +131,11 @@ fn answer(question: &Question, watching: &Watching) -> Answer {
     Answer {
         outcome,
         causes: causes.collect(),
-        effects: (round.obstacle.is_none() && broken.is_empty()).then_some(round.judged),
+        effects: (round.obstacle.is_none() && broken.is_empty()).then_some(if has_given_up {
+            0
+        } else {
+            round.judged
+        }),
         back_ns: round.obstacle.is_none().then_some(0),
         is_back_in_time: round.obstacle.is_none(),
         requests: round.requests,

@@ -73,6 +73,7 @@ impl Work<'_> {
             tried.push(Tried {
                 with: safeguard.with.join(" and "),
                 survived,
+                has_stand_ins: false,
                 then: then.brief(),
                 patch: None,
             });

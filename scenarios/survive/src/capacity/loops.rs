@@ -2,7 +2,7 @@
 
 use super::trials::{Trial, Trigger};
 use crate::roles::{Link, Role};
-use crate::{setting, stores};
+use crate::setting;
 use programs::clients::restraint::{BACKOFF, IN_FLIGHT, RETRY_BUDGET};
 use serde::{Deserialize, Serialize};
 use sim::plan::{CLIENT_ROLE, Plan};
@@ -106,6 +106,19 @@ pub(super) fn find(plan: &Plan, roles: &[Role], trigger: &Trigger, trial: &Trial
             found.push((if misses { Loop::Misses(link.clone()) } else { Loop::Retries(link.clone()) }, text));
         }
     }
+    // Users wait for no worker. Unless its calls reach a loaded role, they are only an effect, as of another mix of jobs.
+    let mut upstream = trial.loaded.clone();
+    while let Some(link) =
+        tally.calls.keys().find(|link| upstream.contains(&link.to) && !upstream.contains(&link.from))
+    {
+        upstream.insert(link.from.clone());
+    }
+    found.retain(|(by, _)| match by {
+        Loop::Misses(link) | Loop::Retries(link) => {
+            upstream.contains(&link.to) || tally.calls.keys().any(|other| other.to == link.from)
+        }
+        _ => true,
+    });
     found.sort();
     let unseen = "no link carries more requests than before, so the extra work arises inside a program";
     match found.first() {
@@ -115,7 +128,7 @@ pub(super) fn find(plan: &Plan, roles: &[Role], trigger: &Trigger, trial: &Trial
 }
 
 /// The safeguards that fit a loop, each with its settings, in the order in which they are tried.
-pub(super) fn cures(plan: &Plan, by: &Loop, trial: &Trial) -> Vec<(String, Vec<(String, String)>)> {
+pub(super) fn cures(by: &Loop, trial: &Trial) -> Vec<(String, Vec<(String, String)>)> {
     let cure =
         |with: &str, name: &str, value: &str| (with.to_owned(), vec![(name.to_owned(), value.to_owned())]);
     let mut all = Vec::new();
@@ -133,13 +146,10 @@ pub(super) fn cures(plan: &Plan, by: &Loop, trial: &Trial) -> Vec<(String, Vec<(
         }
         Loop::Endings(_) | Loop::Misses(_) | Loop::Retries(_) | Loop::Unseen => {}
     }
-    // Only the simple clients have a gateway.
-    if !stores::has_app_users(plan) {
-        let most = (2..u32::MAX)
-            .find(|most| f64::from(*most) >= 2.0 * trial.tally.backlog(&trial.calm) + 1.0)
-            .unwrap_or(u32::MAX);
-        let with = format!("load shedding beyond {} at once", counted(most, "request"));
-        all.push(cure(&with, IN_FLIGHT, &most.to_string()));
-    }
+    let most = (2..u32::MAX)
+        .find(|most| f64::from(*most) >= 2.0 * trial.tally.backlog(&trial.calm) + 1.0)
+        .unwrap_or(u32::MAX);
+    let with = format!("load shedding beyond {} at once", counted(most, "request"));
+    all.push(cure(&with, IN_FLIGHT, &most.to_string()));
     all
 }

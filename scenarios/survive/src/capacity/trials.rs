@@ -5,6 +5,7 @@
 use super::tally::{Seconds, Tally};
 use super::{Capacity, HIGH, Study};
 use crate::costs::{core_of, real};
+use crate::roles::Role;
 use crate::system::unshared;
 use crate::targets::Targets;
 use crate::{SECOND_NS, setting, stores};
@@ -15,6 +16,7 @@ use sim::fault::{Fault, Inject};
 use sim::history::{Event, Observer};
 use sim::plan::{Arrivals, Plan, Step};
 use sim::world;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -129,6 +131,8 @@ pub(super) struct Trial {
     pub(super) calm: Seconds,
     pub(super) after: Seconds,
     pub(super) end: Seconds,
+    /// The roles that were at least half as busy as the busiest; all, if waits limit the system.
+    pub(super) loaded: BTreeSet<String>,
     plan: Plan,
 }
 
@@ -228,10 +232,7 @@ impl Study<'_> {
         };
         let over = steps[1..].iter().filter(|(step, _)| step.end <= end);
         let served_per_s = over.map(|(step, rate)| tally.served.rate(step).min(*rate)).fold(0.0, f64::max);
-        let busy = |role: &crate::roles::Role| {
-            let of_role = plan.nodes.iter().zip(&busy_ns).filter(|(node, _)| node.role == role.name);
-            real(of_role.map(|(_, busy_ns)| *busy_ns).max().unwrap_or(0)) / core_of(&plan, role)
-        };
+        let busy = |role: &Role| busy(&plan, &busy_ns, role);
         let mut roles: Vec<_> = self.roles.iter().collect();
         roles.sort_by(|one, other| busy(other).total_cmp(&busy(one)));
         let core = roles.first().map_or(1.0, |role| core_of(&plan, role));
@@ -308,7 +309,7 @@ impl Study<'_> {
         plan.settings.extend(settings.iter().cloned());
         (plan.duration_ns, plan.variant) = ((after.end + 1) * SECOND_NS, Some(trigger.name.clone()));
         let (usual, before, later, last) = (ramp.usual_share, calm.clone(), after.clone(), end.clone());
-        let (tally, verdict, _) = self.run(&plan, move |tally, second| {
+        let (tally, verdict, busy_ns) = self.run(&plan, move |tally, second| {
             let keeps_up = |seconds: &Seconds| {
                 tally.served_share(seconds) >= KEEPS_UP * usual
                     && tally.failed_share(seconds) <= 1.0 - usual + (1.0 - KEEPS_UP) / 2.0
@@ -329,7 +330,12 @@ impl Study<'_> {
                 () => Some(Verdict::Stuck),
             }
         })?;
+        let busy = |role: &Role| busy(&plan, &busy_ns, role);
+        let most = self.roles.iter().map(busy).filter(|_| ramp.is_cpu_bound).fold(0.0, f64::max);
+        let loaded =
+            self.roles.iter().filter(|role| 2.0 * busy(role) >= most).map(|role| role.name.clone()).collect();
         Ok(Trial {
+            loaded,
             rate_per_s,
             verdict: verdict.unwrap_or(Verdict::Unfinished),
             tally,
@@ -384,6 +390,12 @@ impl Study<'_> {
         let result = result.filter(|_| tally.error.is_none());
         Ok((tally, result, outcome.busy_ns))
     }
+}
+
+/// The nanoseconds for which the busiest node of `role` has used up its core.
+fn busy(plan: &Plan, busy_ns: &[u64], role: &Role) -> f64 {
+    let of_role = plan.nodes.iter().zip(busy_ns).filter(|(node, _)| node.role == role.name);
+    real(of_role.map(|(_, busy_ns)| *busy_ns).max().unwrap_or(0)) / core_of(plan, role)
 }
 
 type Decide<T> = Box<dyn Fn(&Tally, u64) -> Option<T> + Send>;

@@ -18,14 +18,14 @@ const AWAY: u64 = 90;
 const LONG_AWAY: u64 = 420;
 /// Seconds until an operator takes a bad change back. Mounted files need up to a minute to change.
 const BAD: u64 = 100;
-/// No rollout or drain is waited for longer.
+/// No rollout or drain is waited for longer, beside the delays of probes.
 const ROLLOUT_MAX: u64 = 400;
 
 /// The questions of the cluster in `plan`. Its roles connect as in `links`, and it serves after `ready_ns`.
 pub(crate) fn all(plan: &Plan, links: &BTreeSet<Link>, ready_ns: u64) -> Vec<Question> {
     let Some(setup) = Setup::of(plan) else { return Vec::new() };
     let mut concerns = vec![Concern::new(Kind::ClusterRestart, "", "")];
-    if matches!(crate::setting(plan, "workload.client"), "http" | "web") {
+    if matches!(crate::setting(plan, "workload.client"), "http" | "web" | programs::effects::CLIENT) {
         concerns.push(Concern::new(Kind::Poison, "", ""));
     }
     for workload in setup.objects.workloads.iter().filter(|workload| !workload.kind.ends()) {
@@ -33,8 +33,7 @@ pub(crate) fn all(plan: &Plan, links: &BTreeSet<Link>, ready_ns: u64) -> Vec<Que
         concerns.extend(workload.replaces_pods().then(|| Concern::new(Kind::Rollout, &workload.role, "")));
         concerns.extend(can_roll(workload).then(|| Concern::new(Kind::BadImage, &workload.role, "")));
         let is_used = |other: &&Workload| other.role != workload.role && connects(links, workload, other);
-        let used =
-            setup.objects.workloads.iter().filter(is_used).filter(|_| deep_probes(workload).next().is_some());
+        let used = setup.objects.workloads.iter().filter(is_used);
         concerns.extend(used.map(|other| Concern::new(Kind::SlowDependency, &workload.role, &other.role)));
     }
     let roles = roles::all(plan);
@@ -107,7 +106,7 @@ pub(crate) fn domain(host: &cluster::Host, topology: Topology) -> &str {
 }
 
 /// The number of pods of `role` in the host or zone with this `name`.
-pub(super) fn pods_in(cluster: &Cluster, role: &str, topology: Topology, name: &str) -> usize {
+pub(crate) fn pods_in(cluster: &Cluster, role: &str, topology: Topology, name: &str) -> usize {
     let pods = cluster.objects.index_of(role).into_iter().flat_map(|workload| cluster.pods_of(workload));
     pods.filter(|pod| pod.host.is_some_and(|host| domain(&cluster.hosts[host], topology) == name)).count()
 }
@@ -132,7 +131,8 @@ fn rollout_seconds(workload: &Workload, start: u64, is_drain: bool) -> u64 {
     let each = start + u64::from(workload.min_ready_seconds);
     let is_serial = is_drain || workload.kind != cluster::Kind::Deployment;
     // What is blocked is reported after 40 s.
-    (pods * (each + if is_serial { grace } else { 0 }) + grace).clamp(50, ROLLOUT_MAX)
+    (pods * (each + if is_serial { grace } else { 0 }) + grace)
+        .clamp(50, ROLLOUT_MAX + pods * workload.unready_seconds())
 }
 
 impl Concern {
@@ -258,6 +258,7 @@ impl Concern {
             jitter_ns: 0,
         };
         question.link = Some(Link::new(&self.role, &self.other));
+        question.is_rare = deep_probes(own).next().is_none();
         let question = question.set(TIMEOUT.0.to_owned(), Setting::Text(format!("{UNANSWERED_NS}ns")));
         Some(question.and(0, seconds.unwrap_or(0).clamp(30, 180), Inject::Delay(delay)))
     }

@@ -63,7 +63,7 @@ impl Risk {
             Self::SharedZone => {
                 format!("One zone takes all of {subject} down: nothing spreads its replicas over zones")
             }
-            Self::OneReplica => format!("{subject} has one replica, so users wait whenever it is away"),
+            Self::OneReplica => format!("{subject} has one replica, so requests fail whenever it is away"),
             Self::SlowFailover => {
                 format!("Requests keep failing after a pod of {subject} is lost, though others are ready")
             }
@@ -163,6 +163,10 @@ impl Concern {
             Kind::BadImage if is_over(REPLICA_OUTAGE_NS) => {
                 found(Risk::BadImage, role, &without_readiness(workload?))
             }
+            // Only a rollout brings such a ConfigMap, as it does an image.
+            Kind::BadConfigMap if is_over(REPLICA_OUTAGE_NS) && is_versioned(setup, &self.other) => {
+                found(Risk::BadImage, role, &without_readiness(workload?))
+            }
             Kind::BadConfigMap if is_over(REPLICA_OUTAGE_NS) => found(Risk::SharedConfig, &self.other, &[]),
             Kind::RotatedSecret if !answer.is_back_in_time => found(Risk::StaleSecret, &self.other, &[]),
             Kind::SlowDependency if has_errors => match reports.unhealthy.first() {
@@ -200,7 +204,7 @@ impl Concern {
         let ((cluster, name), topology) = (self.placed(setup, seed), topology(self.kind));
         let emptied =
             || setup.objects.workloads.iter().filter(|workload| seen.cluster.was_empty(&workload.role));
-        let Some(Workload { role, replicas, kind, .. }) =
+        let Some(Workload { role, replicas, kind, affinities, spreads, .. }) =
             emptied().find(|workload| workload.role == self.role).or_else(|| emptied().next())
         else {
             let hit = setup
@@ -220,6 +224,16 @@ impl Concern {
         let waits =
             seen.cluster.blocked.iter().filter(|(blocked, _)| blocked == role).map(|(_, why)| why.clone());
         evidence.extend(waits.take(1));
+        let is_preferred = affinities
+            .iter()
+            .any(|term| term.is_anti && term.topology == topology && term.roles.contains(role))
+            || spreads.iter().any(|spread| spread.topology == topology && !spread.is_required);
+        if is_preferred && *replicas > 1 && pods == *replicas as usize {
+            evidence.push(
+                "its rules only prefer to spread them, which the scheduler ignores when it lacks room"
+                    .to_owned(),
+            );
+        }
         if *kind == cluster::Kind::StatefulSet {
             evidence.push(
                 "a StatefulSet replaces no pod on a lost host, until that is back or an operator acts"
@@ -250,6 +264,10 @@ impl Concern {
         }
         Some((risk, workload.role.clone(), evidence))
     }
+}
+
+fn is_versioned(setup: &Setup, id: &str) -> bool {
+    setup.objects.configs.iter().any(|config| config.id == id && config.is_versioned)
 }
 
 /// Whether a StatefulSet still lacks a pod after its rollback.

@@ -153,6 +153,7 @@ impl System<'_> {
 
     /// Takes roles that end without faults out of the survey.
     pub(super) fn note_endings(&mut self, watching: &Watching, start: &mut Start) {
+        start.suspects.extend(super::fallback::of_start(&self.plan, watching));
         let endings = &watching.logs.endings;
         let is_loop = |role: &String| {
             let again = endings.iter().filter(|ending| ending.role == *role && !ending.is_for_good);
@@ -169,6 +170,7 @@ impl System<'_> {
                 () => None,
             };
             if self.idle.insert(role.clone()) {
+                start.suspects.insert(role.clone(), why.clone());
                 start.warnings.push(format!("{role} ends without faults, and isn't asked: {why}"));
             }
             how.into_iter().for_each(|how| self.blame(start, ("ends", &role), how, why.clone()));

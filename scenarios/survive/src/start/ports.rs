@@ -14,6 +14,9 @@ const OTHERS: &str = "workload.other-ports";
 impl System<'_> {
     /// Runs the system without faults until it serves. What clients find out becomes part of the plan.
     pub fn start(&mut self, on: &dyn Fn(Phase)) -> Result<Result<Start, Failure>> {
+        if crate::cluster::is_cluster(&self.plan) {
+            return self.start_cluster(on);
+        }
         let others = self.plan.settings.remove(OTHERS).unwrap_or_default();
         let before = self.plan.clone();
         let (role, mut tried) = (setting(&before, "workload.target"), vec![setting(&before, PORT)]);

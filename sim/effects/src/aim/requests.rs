@@ -22,8 +22,26 @@ impl Learned {
             }));
         }
         aims.extend(self.of_races(index, behaviour));
+        aims.extend(self.of_lists(index, behaviour));
         aims.extend(self.of_sequences(index, behaviour));
         aims.extend(self.of_caches(index, behaviour));
+        aims
+    }
+
+    fn of_lists(&self, index: usize, behaviour: &Behaviour) -> Vec<Aim> {
+        let takes = behaviour.counts().any(|(_, amount)| amount < 0);
+        if !(takes && self.api.operations[index].lists_things() && self.can_overlap(index)) {
+            return Vec::new();
+        }
+        let aim =
+            self.aim(index, Trial::PartlyRefused, "partly-refused", "there isn't enough of its second item");
+        let mut aims = vec![Aim { has_fault: true, ..aim }];
+        let first = |kind| behaviour.path.iter().position(|step| step.kind == kind && !step.is_background);
+        if let Some(at) = first(StepKind::Sql).or(first(StepKind::Message)) {
+            let question = "two come at once, with the same items in opposite orders";
+            let aim = self.aim(index, Trial::Crossed(at), "crossed", question);
+            aims.push(Aim { roles: vec![behaviour.path[at].from.clone()], ..aim });
+        }
         aims
     }
 
@@ -73,6 +91,7 @@ impl Learned {
             let question = "different users send it at once, with enough for one";
             aims.push(self.aim(index, Trial::OtherUsers, "other-users", question));
         }
+        aims.extend(self.of_neighbours(index, behaviour));
         // What it writes elsewhere before its transaction may be a lock that expires.
         let first = |kind| behaviour.path.iter().position(|step| step.kind == kind && !step.is_background);
         if let Some((_, at)) =
@@ -116,6 +135,50 @@ impl Learned {
                     &question,
                 ));
             }
+        }
+        aims
+    }
+
+    /// Races of requests that share only some things. A lock on one of the others hides these from equal requests.
+    fn of_neighbours(&self, index: usize, behaviour: &Behaviour) -> Vec<Aim> {
+        let (operations, mut aims) = (&self.api.operations, Vec::new());
+        let (parents, ancestors) = (&operations[index].parents, self.ancestors(index));
+        if !self.can_overlap(index) {
+            return aims;
+        }
+        let is_tallied = behaviour.counts().any(|(count, _)| match count {
+            Count::Sum { table, .. } | Count::Rows { table, .. } => behaviour.changes.contains(table),
+            Count::Calls(_) => false,
+        });
+        for (position, parent) in parents.iter().enumerate().take(RIVALS_MAX) {
+            let shares = parents.len() > 1 || ancestors.len() > 1;
+            if is_tallied && shares && operations[*parent].is_write {
+                let again = if parents[..position].contains(parent) { " (2)" } else { "" };
+                let name = format!("{}{again}", operations[*parent].name);
+                let question = format!("requests come at once, each after its own {name}");
+                aims.push(self.aim(index, Trial::Apart(position), &format!("apart:{name}"), &question));
+            }
+        }
+        let is_credit = |count: &Count| {
+            let mut raising =
+                self.writes().filter(|(.., other)| other.counts().any(|(own, by)| own == count && by > 0));
+            matches!(count, Count::Sum { .. })
+                && raising.clone().all(|(other, ..)| !ancestors.contains(&other))
+                && raising.any(|(other, ..)| self.ancestors(other).is_empty())
+        };
+        let spends = behaviour.counts().any(|(count, amount)| amount < 0 && is_credit(count));
+        if self.quotas.contains_key(&index) || (spends && self.api.can_register()) {
+            let question = "one user sends several at once, with credit or quota for one";
+            aims.push(self.aim(index, Trial::LastCredit, "last-credit", question));
+        }
+        let is_update = ["PUT ", "PATCH "].iter().any(|start| operations[index].name.starts_with(start));
+        let is_job =
+            |step: &Step| step.is_background && !matches!(step.kind, StepKind::Take | StepKind::HttpRead);
+        let jobs = behaviour.path.iter().enumerate().filter(|(_, step)| is_update && is_job(step));
+        for (number, (at, Step { from, to, words, .. })) in (1..).zip(jobs.take(RIVALS_MAX)) {
+            let question = format!("a later one is done while {words} of {from} is on its way to {to}");
+            let aim = self.aim(index, Trial::Overtaken(at), &format!("overtaken:{number}"), &question);
+            aims.push(Aim { roles: vec![from.clone(), to.clone()], has_fault: true, ..aim });
         }
         aims
     }
@@ -172,6 +235,20 @@ impl Learned {
                     &format!("it undoes {} after {update}", name(parent)),
                 )
             }));
+        }
+        if let [parent] = self.api.operations[index].parents[..]
+            && !behaviour.is_once
+            && !self.undone(index, parent).is_empty()
+        {
+            aims.push(self.aim(
+                index,
+                Trial::Repeated,
+                "repeated",
+                "it is sent three times for the same thing",
+            ));
+        }
+        if self.api.operations[index].is_partial_update() && self.can_overlap(index) {
+            aims.push(self.aim(index, Trial::Halves, "halves", "two come at once, for different fields"));
         }
         let is_in_sql = behaviour.path.iter().any(|step| step.kind == StepKind::Sql && !step.is_background);
         if is_in_sql && self.refusable().next().is_some() {

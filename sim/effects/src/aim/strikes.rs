@@ -2,6 +2,7 @@
 
 use super::{Aim, Trial};
 use crate::learned::{Behaviour, Learned};
+use crate::rules::Rule;
 use crate::traffic::{Step, StepKind};
 use std::collections::BTreeSet;
 
@@ -118,6 +119,23 @@ impl Learned {
         let calls = steps().filter(|(_, (_, step))| step.kind == StepKind::HttpWrite && step.is_background);
         let firsts = calls.filter(|(_, (_, step))| workers.insert(&step.from));
         aims.extend(firsts.map(|(index, (at, _))| self.strike(index, at, Strike::Stop)));
+        let mut declined = BTreeSet::new();
+        for (index, (at, Step { key, from, to, words, kind, is_background })) in steps() {
+            // An application whose things can't fail expects no such answer.
+            let may_fail =
+                self.api.has_failure_states() && self.can_overlap(index) && !crate::given_up::is_undo(words);
+            let is_traced =
+                self.behaviours[index].rules.iter().any(|rule| !matches!(rule, Rule::Moves { .. }));
+            if may_fail && is_traced && *kind == StepKind::HttpWrite && *is_background && declined.insert(key)
+            {
+                let (id, question) = (
+                    format!("declined:{from}>{to}:{words}"),
+                    format!("{to} declines {words} of {from} for good"),
+                );
+                let aim = self.aim(index, Trial::Declined(at), &id, &question);
+                aims.push(Aim { roles: vec![from.clone(), to.clone()], has_fault: true, ..aim });
+            }
+        }
         aims.extend(judged.iter().flat_map(|(index, behaviour)| self.keyless(*index, behaviour)));
         for (index, (_, step)) in
             steps().filter(|(_, (_, step))| !step.kind.is_http() && step.kind != StepKind::Mail)
@@ -125,6 +143,30 @@ impl Learned {
             aims.extend(callees.insert(&step.to).then(|| self.after_restart(index, &step.to)));
         }
         aims
+    }
+
+    /// One for each read that fills a cache in a store that has jobs too. Users may need that store, so its outage is no finding.
+    pub(super) fn without_caches(&self) -> Vec<Aim> {
+        let has_jobs = |role: &String| {
+            let mut steps = self.behaviours.iter().flat_map(|behaviour| &behaviour.path);
+            steps.any(|step| step.kind == StepKind::Take && step.to == *role)
+        };
+        let is_fill = |step: &Step| {
+            step.kind == StepKind::Message
+                && step.words.starts_with("SET")
+                && !step.is_background
+                && has_jobs(&step.to)
+        };
+        let reads =
+            self.behaviours.iter().enumerate().filter(|(index, _)| !self.api.operations[*index].is_write);
+        let aim = |(index, behaviour): (usize, &Behaviour)| {
+            let at = behaviour.path.iter().position(is_fill)?;
+            let Step { from, to, .. } = &behaviour.path[at];
+            let question = format!("{from} can't reach its cache in {to}");
+            let aim = self.aim(index, Trial::WithoutCache(at), "without-cache", &question);
+            Some(Aim { roles: vec![from.clone(), to.clone()], has_fault: true, ..aim })
+        };
+        reads.filter_map(aim).collect()
     }
 
     /// One for each role that takes jobs from a SQL database, whose clock could time their leases. A broker's client library
@@ -191,8 +233,9 @@ impl Learned {
             &id,
             &format!("{}{again}", strike.describe(&step.from, step)),
         );
-        let failure =
-            Some(format!("Each deployment drops requests: {} doesn't finish them after SIGTERM", step.from));
+        let failure = (strike == Strike::Stop).then(|| {
+            format!("Each deployment drops requests: {} doesn't finish them after SIGTERM", step.from)
+        });
         Aim { roles: vec![step.from.clone(), step.to.clone()], has_fault: true, failure, ..aim }
     }
 

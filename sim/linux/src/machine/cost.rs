@@ -26,8 +26,10 @@ use tokio::sync::Mutex;
 const SLICE_NS: u64 = 3_000_000;
 /// The period of a CPU limit, as in Docker and Kubernetes.
 const PERIOD_NS: u64 = 100_000_000;
-/// If no message costs more, each is charged after it was sent, which saves a hand-over.
-const LIGHT_NS: u64 = 100_000;
+/// If no message costs more, each is charged after it was sent. That saves a hand-over, which takes a tenth of this.
+const LIGHT_NS: u64 = 250_000;
+/// While a start is measured, a thread waits this long for those that it has woken.
+const WOKEN: Duration = Duration::from_micros(200);
 /// The longest time between two reads of the clock in a loop.
 const LAP_NS_MAX: u64 = 1_000_000_000;
 /// Interpreters whose threads share one lock, and so one core.
@@ -41,6 +43,8 @@ pub(crate) struct Account {
     is_light: bool,
     log: Option<Log>,
     has_listened: Cell<bool>,
+    has_accepted: Cell<bool>,
+    has_answered: Cell<bool>,
     /// Whether something has arrived since the last turn ended.
     has_received: Cell<bool>,
     /// The cost of requests that were closed without an answer, which the next thread pays.
@@ -70,6 +74,8 @@ impl Account {
             computing: computing.map(|computing| (computing, sim::node::stream("costs").into())),
             log: Recording::current().map(|recording| Log::new(recording, node)),
             has_listened: Cell::new(false),
+            has_accepted: Cell::new(false),
+            has_answered: Cell::new(false),
             has_received: Cell::new(false),
             owed_ns: Cell::new(0),
             jobs: Cell::new(0),
@@ -80,6 +86,12 @@ impl Account {
 
     fn is_measured(&self) -> bool {
         self.log.as_ref().is_some_and(Log::is_detailed)
+    }
+
+    /// Whether a thread lets those go first that it wakes, while the time until the first answer is measured.
+    /// On Linux, a JIT compiler interrupts the loop that has asked for it. Here, that loop would be interpreted to its end.
+    pub(crate) fn prefers_woken(&self) -> bool {
+        self.is_measured() && self.has_accepted.get() && !self.has_answered.get()
     }
 
     fn follows_messages(&self) -> bool {
@@ -151,6 +163,9 @@ impl Thread {
             account.lap_ns.set(None);
             self.process.host.shared.with(|page| page.lap_ns = lap_ns.min(LAP_NS_MAX));
         }
+        if message.as_ref().is_some_and(|message| message.is_answer) {
+            account.has_answered.set(true);
+        }
         if let Some(log) = &account.log {
             let has_received = account.has_received.take();
             let then = match message {
@@ -176,6 +191,9 @@ impl Thread {
         if answer.is_ok() && self.listens_first(call) {
             account.has_listened.set(true);
             cost_ns += account.charging().map_or(0, |(computing, _)| computing.costs.warm_up_ns);
+        }
+        if account.prefers_woken() && call.number == call::futex && matches!(answer, Ok(Reply::Answer(1..))) {
+            sim::time::sleep(WOKEN).await;
         }
         self.compute(cost_ns).await;
     }

@@ -19,6 +19,8 @@ const FAMILY_FROM: usize = 5;
 const KINDS_MAX: usize = 64;
 /// Loops that watch the clock need no entry if their laps are shorter.
 const LAP_NS_LEAST: u64 = 20_000;
+/// Before a program listens, fewer laps in a row are its runtime's own timing, as that of Node's compiler. A deadline of 3 ms takes more.
+const LAPS_OF_START: u64 = 400;
 /// Times are rounded to these digits, since they differ by a tenth between runs anyway.
 const DIGITS: [u64; 11] = [10, 12, 15, 20, 25, 30, 40, 50, 60, 80, 100];
 
@@ -102,10 +104,18 @@ struct Sample {
 
 impl Life {
     fn of(boot: &Boot, role: &str, cores: u32) -> Self {
-        let lap_ns = lap_ns(&boot.stretches);
-        let all = &lap_ns
-            .map_or_else(|| boot.stretches.clone(), |lap_ns| without_loops(&boot.stretches, lap_ns))[..];
+        let mut all = boot.stretches.clone();
         let listens = all.iter().position(|stretch| stretch.then == Then::Listens);
+        let loading = &mut all[..listens.unwrap_or(0)];
+        for row in loading.chunk_by_mut(|one, next| laps(one) > 0 && laps(next) > 0) {
+            if (1..LAPS_OF_START).contains(&row.iter().map(laps).sum()) {
+                row.iter_mut().for_each(|stretch| stretch.then = Then::Nothing);
+            }
+        }
+        let lap_ns = lap_ns(&all);
+        if let Some(lap_ns) = lap_ns {
+            all = without_loops(&all, lap_ns);
+        }
         let from_ns = all.get(listens.unwrap_or(0)).map_or(0, |stretch| stretch.at_ns);
         let late = all.partition_point(|stretch| stretch.at_ns < from_ns + STARTED_NS);
         let answer = |stretch: &Stretch| match &stretch.then {
@@ -384,6 +394,16 @@ mod tests {
             [("GET /", 5), (CLOCK_LOOP, 1), (OTHER, 5)].map(|(kind, ms)| (kind.to_owned(), vec![ms]))
         );
         assert_eq!(of(3_250), ["GET /", OTHER].map(|kind| (kind.to_owned(), vec![4_000])));
+    }
+
+    #[test]
+    fn a_few_reads_of_the_clock_leave_a_start_its_time() {
+        let of = |laps| {
+            let loading = (0..4).map(|at| (at, 1, 25, Then::Loops(laps)));
+            costs(loading.chain([(4, 1, 20, Then::Listens)]).collect())
+        };
+        assert_eq!(of(40), [(START.to_owned(), vec![120])]);
+        assert_eq!(of(1_000), [(CLOCK_LOOP, 0), (START, 20)].map(|(kind, ms)| (kind.to_owned(), vec![ms])));
     }
 
     #[test]

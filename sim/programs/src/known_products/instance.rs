@@ -180,6 +180,9 @@ impl Instance {
     /// What `role` runs according to a plan's `settings`: its image, or else the program of its command.
     pub fn of_role(settings: &BTreeMap<String, String>, role: &str) -> Option<Self> {
         let key = |key: &str| settings.get(&format!("{role}.{key}")).map_or("", String::as_str);
+        if key(cluster::STAND_IN) == cluster::StandIn::Always.word() {
+            return None;
+        }
         let config = Config::of_role(key);
         let product = Product::of_role(key).or_else(|| Product::of_program(config.command.first()?))?;
         Some(Self { product, config })

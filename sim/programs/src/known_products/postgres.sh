@@ -15,6 +15,8 @@ user=$(secret POSTGRES_USER) password=$(secret POSTGRES_PASSWORD) database=$(sec
 user=${user:-${POSTGRESQL_USERNAME:-}} password=${password:-${POSTGRESQL_PASSWORD:-}} database=${database:-${POSTGRESQL_DATABASE:-}}
 export POSTGRES_USER="${user:-postgres}"
 export POSTGRES_DB="${database:-$POSTGRES_USER}"
+# The image has this locale, and few hosts do. The importer of manifests asks for it.
+if [ "${LOCPATH:-}" = /tmp/locales ]; then mkdir -p /tmp/locales && ln -sfn /usr/lib/locale/C.utf8 /tmp/locales/en_US.utf8; fi
 method=${POSTGRES_HOST_AUTH_METHOD:-password}
 if ! [ -f $PGDATA/hogwash-ready ]; then
   if [ -z "$password" ] && [ "$method" != trust ]; then

@@ -3,6 +3,7 @@ case "${1:--}" in
 esac
 case "$1" in
   redis-server | redis-stack-server | valkey-server | /entrypoint.sh) shift ;;
+  redis-sentinel | valkey-sentinel) shift && exec redis-server "$@" --sentinel ;;
   *) exec "$@" ;;
 esac
 mkdir -p /data && cd /data

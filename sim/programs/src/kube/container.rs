@@ -4,6 +4,7 @@
 
 use super::cell::{Cell, Phase};
 use super::operator::Changes;
+use super::stand_in::{Server, is_stand_in};
 use super::state::{self, State};
 use crate::probe::{self, LIVENESS, Probe};
 use crate::starts::Start;
@@ -32,6 +33,7 @@ struct Launch {
     /// Whether an exit with code 0 is for good, and one with another code.
     ends: [bool; 2],
     is_bad_image: bool,
+    stand_in: Option<Server>,
 }
 
 /// Why a container's run is over, or has to be.
@@ -101,6 +103,10 @@ async fn supervise(
             drop(signalled.await);
             return Ok(End::Exited(0));
         }
+        if let Some(server) = &launch.stand_in {
+            return Ok(server.run(async { drop(signalled.await) }).await);
+        }
+        let _commands = crate::operator::attend();
         linux::run_until(program, names, node.0 as usize, say, async { drop(signalled.await) }).await
     });
     let (start, launched) = (start_time(process), Instant::now());
@@ -216,7 +222,7 @@ impl State {
 
     /// Gives `program` what the pod on `node` adds to it.
     fn prepare(&self, node: NodeIndex, program: &mut Program) -> Option<Launch> {
-        let (container, changes) = self.changes_of(node)?;
+        let (mut container, changes) = self.changes_of(node)?;
         let sandbox = self.sandboxes.iter().find(|sandbox| sandbox.nodes.contains(&node))?;
         let workload = &self.cluster.objects.workloads[sandbox.workload];
         changes.apply(&container, program);
@@ -245,9 +251,13 @@ impl State {
             .shared
             .extend(shared.map(|(path, name)| (format!("{}/{pod}/{name}", workload.role), path.clone())));
         let is_job = workload.kind.ends() && container.stage != Stage::Sidecar;
+        let ends = [is_job || container.stage == Stage::Init, is_job && !workload.job.restarts_in_place];
         Some(Launch {
+            stand_in: is_stand_in(&self.deployment, &container.role).then(|| {
+                Server::replacing(&mut container, (&self.deployment, &self.cluster.objects), ends[0])
+            }),
             grace: Duration::from_secs(workload.grace_seconds.into()),
-            ends: [is_job || container.stage == Stage::Init, is_job && !workload.job.restarts_in_place],
+            ends,
             is_bad_image: container.role == workload.role
                 && self.operator.is_bad_image(sandbox.workload, sandbox.revision),
             container,
@@ -275,7 +285,7 @@ async fn until<T>(node: NodeIndex, look: impl Fn(&Cell) -> Option<T>) -> T {
 }
 
 /// The output of whichever ends first.
-async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = T>) -> T {
+pub(super) async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = T>) -> T {
     let (mut one, mut other) = (pin!(one), pin!(other));
     poll_fn(|context| match one.as_mut().poll(context) {
         Poll::Pending => other.as_mut().poll(context),

@@ -163,7 +163,11 @@ impl State {
         let product =
             Product::of_role(|key| self.deployment.program(&declared.role, key).unwrap_or_default());
         // Clients of a replicated store find its leader themselves.
-        if declared.kind == Kind::StatefulSet && product.is_some_and(|product| product.kind.holds_data()) {
+        let is_store = product.is_some_and(|product| product.kind.holds_data());
+        if declared.kind == Kind::StatefulSet
+            && is_store
+            && !super::is_stand_in(&self.deployment, &declared.role)
+        {
             return None;
         }
         let time = self.endpoints.known_to("users", BALANCER_LAG);

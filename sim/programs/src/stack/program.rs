@@ -6,6 +6,7 @@ use crate::keys::{DIGEST, ENTRYPOINT, PRODUCT};
 use crate::known_products::{Config, PRODUCTS, Product};
 use crate::starts::Extent;
 use crate::{Program, Refusal, health, probe, rollout};
+use cluster::{STAND_IN, StandIn};
 use images::{Image, Sources};
 use sim::fs::FileSystem;
 use sim::stack::{CannotRun, Deployment, FILE_SYSTEM, FILES, IMAGE, RUN, is_image_path};
@@ -42,7 +43,10 @@ impl Keys<'_> {
     /// The node's program, if it runs one.
     pub(super) fn program(&self, extent: Extent) -> Option<Result<Program, CannotRun>> {
         let (deployment, role) = (self.deployment, self.target.role);
-        if outside::is_stand_in(deployment, role) || crate::kube::is_built_in(deployment, role) {
+        if outside::is_stand_in(deployment, role)
+            || crate::kube::is_built_in(deployment, role)
+            || crate::kube::is_stand_in(deployment, role)
+        {
             return None;
         }
         let run = rollout::command(self.deployment, self.target.role)?;
@@ -144,6 +148,17 @@ impl Keys<'_> {
     /// Checks that the node's program can run, if it has one.
     pub(super) fn check(&self, sources: Option<&Sources>) -> Result<(), CannotRun> {
         stand_in::answers(self.deployment, self.target.role)?;
+        let mode = StandIn::named(self.get(STAND_IN));
+        if mode != StandIn::Never {
+            let setup = crate::kube::setup(self.deployment)?;
+            let reason = format!("only the containers of a cluster can have a `{STAND_IN}`");
+            setup
+                .and_then(|setup| setup.objects.workload_of(self.target.role).map(drop))
+                .ok_or(CannotRun { program: self.target.role.to_owned(), reason })?;
+        }
+        if mode == StandIn::Always {
+            return Ok(());
+        }
         self.check_keys()?;
         if self.has_image() { self.image(sources).map(drop) } else { self.check_package(sources) }?;
         crate::costs::check(self.deployment, self.target.role)?;
@@ -165,6 +180,8 @@ impl Keys<'_> {
         }
         crate::supported()
             .and_then(|()| match program.root {
+                // A missing program shows in the run, where a survey can replace it.
+                _ if mode == StandIn::Fallback => Ok(()),
                 Some(_) => linux::check_in_image(&program),
                 None => linux::check_start(&program).and_then(|()| crate::check(&program.command)),
             })

@@ -63,6 +63,16 @@ static void epolls(void) {
     long count;
     HOLDS(read(timer, &count, 8) == 8 && count > 90000000);
     FAILS(read(eventfd(1, 0), bytes, 4), EINVAL);
+    // What arrives after a program has asked how much there is to read is an event.
+    int pair[2], waiting, edged = epoll_create1(0);
+    socketpair(AF_UNIX, SOCK_STREAM, 0, pair);
+    epoll_ctl(edged, EPOLL_CTL_ADD, pair[0], &(struct epoll_event){EPOLLIN | EPOLLET});
+    write(pair[1], "ab", 2);
+    IS(epoll_wait(edged, &event, 1, 0), 1);
+    ioctl(pair[0], FIONREAD, &waiting);
+    write(pair[1], "c", 1);
+    IS(read(pair[0], bytes, waiting), 2);
+    IS(epoll_wait(edged, &event, 1, 0), 1);
 }
 
 // What a target doesn't take stays in the source.

@@ -53,6 +53,30 @@ fn basic_authentication_is_traded_for_a_token() {
 }
 
 #[test]
+fn a_registration_without_a_password_gives_an_api_key() {
+    let text = "{openapi: 3.0.0, components: {securitySchemes: {a: {type: apiKey, in: header, name: X-Key}}}, \
+                paths: {/customers: {post: {}}, /notes: {post: {security: [{a: []}]}}}}";
+    let app = |request: &Request| match (request.target.as_str(), header(request, "x-key")) {
+        ("/customers", _) => answer(201, &json!({"id": 1, "api_key": "fresh-key"})),
+        ("/notes", "fresh-key") => answer(201, &json!({})),
+        _ => answer(401, &json!({})),
+    };
+    assert!(names(&explore(&Api::from_openapi(text).unwrap(), app).unwrap()).contains(&"POST /notes"));
+}
+
+#[test]
+fn an_optional_reference_is_sent_by_an_operation_of_its_own() {
+    let text = "{openapi: 3.0.0, paths: {/coupons: {post: {}}, /orders: {post: {requestBody: {content: {application/json: \
+                {schema: {required: [note], properties: {note: {type: string}, coupon_id: {type: integer}}}}}}}}}}";
+    let app = |request: &Request| {
+        let is_valid = [Value::Null, json!(17)].contains(&body(request)["coupon_id"]);
+        answer(if is_valid { 201 } else { 404 }, &json!({"id": 17}))
+    };
+    let explored = explore(&Api::from_openapi(text).unwrap(), app).unwrap();
+    assert_eq!(names(&explored), ["POST /coupons", "POST /orders", "POST /orders with coupon_id"]);
+}
+
+#[test]
 fn to_register_alone_is_no_use_of_the_application() {
     let api = Api::from_openapi(&format!("{{openapi: 3.0.0, paths: {{{SIGNUP}, /notes: {{post: {{}}}}}}}}"))
         .unwrap();

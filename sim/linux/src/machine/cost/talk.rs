@@ -37,6 +37,7 @@ impl Talk {
     /// The program has accepted the connection.
     pub(crate) fn accept(&mut self) {
         (self.called, self.is_due) = (None, false);
+        self.account.has_accepted.set(true);
     }
 
     pub(crate) fn receive(&mut self, bytes: &[u8]) {

@@ -137,6 +137,8 @@ impl Thread {
             (libc::FIONREAD, FileKind::File(_)) => return Ok(self.perform(call::ioctl, args)),
             (libc::FIONREAD, _) => {
                 let arrived = open.arrived(&mut Context::from_waker(&self.process.host.waker))?;
+                // nginx reads just this much, and counts on an event for what arrives meanwhile.
+                open.is_drained();
                 self.fill(at, &i32::try_from(arrived).unwrap_or(i32::MAX).to_le_bytes());
             }
             (FIOASYNC, _) => {

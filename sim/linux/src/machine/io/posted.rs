@@ -57,6 +57,9 @@ impl Thread {
                     _ => continue,
                 };
             }
+            if process.host.costs.prefers_woken() {
+                return;
+            }
             post.futex_count = 0;
             for futex in sleepers.private(process.number).take(FUTEXES + 1) {
                 if let Some(place) = post.futexes.get_mut(post.futex_count as usize) {

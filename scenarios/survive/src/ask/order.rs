@@ -1,0 +1,73 @@
+//! Divides questions into runs, and orders these.
+
+use super::Job;
+use crate::question::Question;
+use std::collections::VecDeque;
+
+/// Number of questions in the first run and in the last ones. It doubles: short runs answer soon, and long ones save starts.
+const SHARED: (usize, usize) = (4, 8);
+const AIMED: (usize, usize) = (12, 32);
+/// The place of the last run.
+const END: usize = 1 << 16;
+
+/// The runs for the questions with the indexes `open`. Each sort of question has its likeliest first, and all sorts advance
+/// together. So a time limit leaves none out, and no long run of a single question keeps one core busy at the end.
+pub(super) fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
+    let (mut struck, mut unusual, mut shared, mut alone) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for index in open {
+        match &questions[index] {
+            Question { aim: Some(aim), .. } if aim.has_fault => struck.push(index),
+            Question { aim: Some(_), .. } => unusual.push(index),
+            Question { is_last: true, .. } => alone.push(Job::Alone(index, None)),
+            _ => shared.push(index),
+        }
+    }
+    let mut placed = Vec::new();
+    for (sort, first) in [
+        (growing(&struck, AIMED).map(Job::Aimed).collect(), 0),
+        (growing(&unusual, AIMED).map(Job::Aimed).collect(), 0),
+        (growing(&shared, SHARED).map(Job::Shared).collect(), 0),
+        (alone, 1),
+    ] {
+        let places = sort.len() + 2 * first;
+        placed.extend((first..).zip(sort).map(|(place, job)| (place * END / places, job)));
+    }
+    placed.sort_by_key(|(place, _)| *place);
+    placed.into_iter().map(|(_, job)| job).collect()
+}
+
+/// The questions of each run.
+fn growing(mut rest: &[usize], (first, most): (usize, usize)) -> impl Iterator<Item = Vec<usize>> {
+    let sizes = std::iter::successors(Some(first), move |size| Some(most.min(2 * size)));
+    sizes.map_while(move |size| {
+        let run = rest.split_off(..size.min(rest.len()))?;
+        (!run.is_empty()).then(|| run.to_vec())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::question::Kind;
+
+    #[test]
+    fn runs_grow_and_keep_the_order() {
+        let all = Vec::from_iter(0..80);
+        assert_eq!(Vec::from_iter(growing(&all, AIMED).map(|run| run.len())), [12, 24, 32, 12]);
+        assert_eq!(Vec::from_iter(growing(&all, AIMED).flatten()), all);
+        assert_eq!(growing(&[], AIMED).count(), 0);
+    }
+
+    #[test]
+    fn questions_with_a_run_of_their_own_come_neither_first_nor_last() {
+        let question = |index| Question::new(Kind::AllCrash, &[], String::new()).last_if(index >= 28);
+        let questions = Vec::from_iter((0..30).map(question));
+        let first = |job| match job {
+            Job::Shared(indexes) => indexes[0],
+            Job::Alone(index, _) => index,
+            _ => unreachable!("there is no other sort"),
+        };
+        let order = Vec::from_iter(jobs(&questions, (0..30).collect()).into_iter().map(first));
+        assert_eq!(order, [0, 4, 28, 12, 29, 20]);
+    }
+}
