@@ -160,12 +160,12 @@ impl Judge {
         found
     }
 
-    /// The counts that `operation` changes by a known amount.
+    /// The counts that `operation` changes by a known amount, or must leave as they were.
     fn promises(&self, operation: &str) -> impl Iterator<Item = (&String, Limit, i64)> {
         let rules = self.rules.get(operation).into_iter().flatten();
         rules
             .map(|(effect, (limit, amount))| (effect, *limit, *amount))
-            .filter(|rule| rule.1 != Limit::Any && rule.2 != 0)
+            .filter(|rule| rule.1 == Limit::Exactly || (rule.1 != Limit::Any && rule.2 != 0))
     }
 
     /// The promises of `operation` by which `round` is judged.
@@ -393,6 +393,8 @@ impl Check {
     fn of_count((effect, limit, amount): (&String, Limit, i64), found: i64) -> Option<Self> {
         let (expected, moved) = (amount.saturating_abs(), found.saturating_mul(amount.signum()));
         let state = match () {
+            // It is the same whether the request is done or not.
+            () if amount == 0 => (found != 0).then_some(State::Partial)?,
             () if moved > expected && limit != Limit::AtLeast => State::Extra,
             () if limit == Limit::AtMost => return None,
             () if moved >= expected => State::Done,

@@ -175,7 +175,7 @@ const MARKET: [&str; 10] = [
 
 #[test]
 fn a_correct_saga_with_quotas_and_rights_has_no_finding() {
-    let words = ["stored as failed and taken back", "another user's request gets 404", "survived (10)"];
+    let words = ["stored as failed and taken back", "another user's request gets 404", "survived (9)"];
     ask_market("none", &MARKET, 0, &words);
 }
 
@@ -211,6 +211,49 @@ fn requests_with_two_items_show_a_deadlock_and_what_a_refusal_leaves_behind() {
     };
     ask("none", 0, &["survived (2)"]);
     ask("any-order,takes-early", 1, &["POST /baskets with two items fails", "POST /baskets stays half done"]);
+}
+
+/// Asks the wallets with their `bugs` the questions `only`.
+#[track_caller]
+fn ask_wallets(bugs: &str, only: &[&str], code: i32, words: &[&str]) {
+    let bugs = ["api", "worker"].map(|role| format!("--set={role}.env=BUG={bugs}"));
+    let only = only.iter().flat_map(|question| ["--only", question]);
+    let arguments = Vec::from_iter(bugs.iter().map(String::as_str).chain(only).chain(["--costs=none", "-v"]));
+    expect_of("wallets.toml", "survive", &arguments, code, words);
+}
+
+const WALLET_RACES: [&str; 5] = [
+    "holds: equal requests come at once, each for most",
+    "opposite orders",
+    "different fields",
+    "finds it due too",
+    "as it is due",
+];
+
+const STUCK_KEY: &str = "POST /wallets: api crashes before its EVAL";
+
+#[test]
+fn correct_wallets_survive_their_races_and_the_end_of_a_hold() {
+    let only = [&WALLET_RACES[..], &["due soon: worker", STUCK_KEY]].concat();
+    ask_wallets("none", &only, 0, &["sum of redis.wallet:*.balance ends as it was", "survived (9)"]);
+}
+
+#[test]
+fn requests_race_for_a_welcome_credit_for_two_locks_and_with_a_timer() {
+    let findings = [
+        "3 of 3 are accepted at once, and 1 one by one",
+        "POST /transfers with two items fails",
+        "Concurrent PATCH /wallets/{id} end as no order",
+        "with ttl due soon is done twice",
+        "Concurrent POST /holds/{id}/capture and POST /wallets/{id}/holds with ttl due soon end",
+    ];
+    ask_wallets("overdraft,any-order,write-back,unclaimed", &WALLET_RACES, 1, &findings);
+}
+
+#[test]
+fn what_expires_must_be_given_back_and_a_key_must_not_stay_in_use() {
+    let evidence = ["sum of redis.wallet:*.balance: -7 instead of 0", "POST /wallets fails", "in_progress"];
+    ask_wallets("two-steps,stuck-key", &["worker crashes before its HINCRBY", STUCK_KEY], 1, &evidence);
 }
 
 #[test]

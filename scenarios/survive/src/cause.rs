@@ -134,11 +134,11 @@ impl Case<'_> {
     /// The targets that the answer misses.
     pub(crate) fn symptoms(&self) -> Vec<Symptom> {
         let Self { seen, answer, .. } = self;
-        let mut symptoms = if self.targets.is_too_much(answer) { self.losses() } else { Vec::new() };
-        if self.question.kind.effect() == Effect::LosesDisk && !symptoms.is_empty() {
+        if self.has_lost_only_copy() {
             // All else follows from the data being gone.
-            return symptoms;
+            return self.losses();
         }
+        let mut symptoms = if self.targets.is_too_much(answer) { self.losses() } else { Vec::new() };
         let mut down: Vec<&Ending> = seen.down.iter().collect();
         down.dedup_by_key(|ending| &ending.role);
         symptoms.extend(down.into_iter().map(|ending| self.ending(ending)));
@@ -168,6 +168,17 @@ impl Case<'_> {
                 && has_lost
                 && !role.is_cache
         })
+    }
+
+    /// Whether data is gone with a disk. If the tables of a single database are gone too, no loss can be counted.
+    pub(crate) fn has_lost_only_copy(&self) -> bool {
+        let Self { question, seen, answer, .. } = self;
+        let is_single =
+            |role: &Role| question.hits(role) && role.is_store() && !role.is_cache && role.nodes.len() == 1;
+        let is_unreadable = seen.round.as_ref().is_some_and(|round| round.obstacle.is_some());
+        question.kind.effect() == Effect::LosesDisk
+            && (self.targets.is_too_much(answer)
+                || (is_unreadable && !answer.is_back_in_time && self.roles.iter().any(is_single)))
     }
 
     fn losses(&self) -> Vec<Symptom> {

@@ -194,6 +194,7 @@ fn extent(Sign { answer, broken, symptom }: &Sign<'_>) -> String {
         (Cause::Cluster { .. }, _) if answer.is_back_in_time => answer.failures(),
         (Cause::Cluster { .. }, _) => format!("{}, {}", answer.failures(), answer.recovery()),
         (Cause::Overload { .. }, _) => answer.brief(),
+        (Cause::OneDisk { .. }, _) if answer.lost.is_empty() => answer.recovery(),
         (Cause::Lost { .. } | Cause::NotDurable { .. } | Cause::OneDisk { .. }, _) => answer.data(),
         (Cause::Outage { .. } | Cause::LongOutage, _) => answer.outage.map_or_else(String::new, |outage| {
             format!("{} % of requests for {}", outage.failed_percent(), seconds(outage.length_ns))

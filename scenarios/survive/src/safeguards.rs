@@ -1,7 +1,6 @@
 //! Known safeguards, of which those that fit the evidence are tried with the same seed when a question fails.
 
 use super::cause::Case;
-use super::question::Effect;
 use super::roles::{Link, Restart, Role};
 use super::{SECOND_NS, stores};
 use programs::known_products::Product;
@@ -105,8 +104,7 @@ pub(crate) fn fitting(case: &Case<'_>, plan: &Plan, links: &BTreeSet<Link>) -> V
     }
     let mut found = Vec::new();
     // No timeout or restart brings back what was only on a lost disk.
-    let is_final = question.kind.effect() == Effect::LosesDisk && case.targets.is_too_much(answer);
-    if !answer.is_back_in_time && seen.down.is_empty() && !is_final {
+    if !answer.is_back_in_time && seen.down.is_empty() && !case.has_lost_only_copy() {
         let mut timeouts = base.clone();
         let waits = seen.last_failure.as_ref().is_some_and(|(_, last)| last.kind == FailureKind::Timeout);
         for store in roles.iter().filter(|store| waits && question.hits(store)) {

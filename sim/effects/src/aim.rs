@@ -49,6 +49,8 @@ pub(crate) enum Trial {
     Plain,
     OddText(usize),
     AtOnce(Numbers),
+    /// Equal requests, each for most of what their things have.
+    Large,
     /// Equal requests of different users, with enough for one.
     OtherUsers,
     /// Requests that each have their own parent at this position, and share all other things.
@@ -78,6 +80,10 @@ pub(crate) enum Trial {
     Rival(usize),
     /// The operation with the second index comes for the new thing, while a worker waits at the step with the first.
     During(usize, usize),
+    /// Its timer ends, and a worker waits before the step with this index while another looks.
+    SlowWorker(usize),
+    /// The operation with the second index comes for the new thing as its timer ends, which leads to the step with the first.
+    WhenDue(usize, usize),
     /// It comes a second time for the same things.
     Again,
     /// The operation with this index follows it, and must use the new values.
@@ -112,7 +118,9 @@ impl Learned {
             .filter(|(_, behaviour)| behaviour.is_seen())
             .collect();
         // The more steps a request has, the more can go wrong.
-        judged.sort_by_key(|(_, behaviour)| std::cmp::Reverse(behaviour.path.len()));
+        judged.sort_by_key(|(index, behaviour)| {
+            (self.is_timed(*index), std::cmp::Reverse(behaviour.path.len()))
+        });
         let mut aims = Vec::new();
         if !self.start.is_empty()
             && self.nodes.iter().any(|(role, count)| *count > 1 && role != sim::plan::CLIENT_ROLE)
@@ -143,6 +151,11 @@ impl Learned {
         aims.extend(self.without_caches());
         aims.sort_by_key(Aim::is_last);
         aims
+    }
+
+    /// Whether `operation` differs from another only in its short timer. That one gets the questions about its request.
+    fn is_timed(&self, operation: usize) -> bool {
+        self.api.operations[operation].timer.is_some()
     }
 
     fn aim(&self, index: usize, trial: Trial, id: &str, question: &str) -> Aim {

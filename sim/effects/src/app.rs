@@ -294,7 +294,9 @@ impl App {
         let key =
             format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32]);
         let (text, numbers) = values;
-        let unix_seconds = self.settings.unix_seconds;
+        let is_timed = api.operations[operation].timer.is_some();
+        let unix_seconds =
+            if is_timed { sim::time::wall_now().as_secs() } else { self.settings.unix_seconds };
         let request = api.request(
             operation,
             &Inputs { mark: &mark, text, numbers, parents: &parents, key: &key, unix_seconds },

@@ -133,8 +133,12 @@ impl Script<'_> {
         let (needs_login, mut reads) =
             (!is_public(&self.fresh(aim.index, USUAL).await?.draft).await, Vec::new());
         for (index, operation) in learned.api.operations.iter().enumerate() {
+            let mut alike = learned
+                .writes()
+                .map(|(write, ..)| write)
+                .filter(|write| learned.api.operations[*write].path() == operation.path());
             if !operation.is_write
-                && operation.parents.iter().any(is_made_here)
+                && (operation.parents.iter().any(is_made_here) || alike.any(|write| is_made_here(&write)))
                 && learned.behaviours[index].path.is_empty()
                 && let Ok(Sent { draft, .. }) = self.fresh(index, USUAL).await
                 && !(needs_login && is_public(&draft).await)

@@ -1,4 +1,4 @@
-//! Lets requests race for the last of an account's credit or quota.
+//! Lets requests race for the last of an account's credit or quota, or of a thing's balance.
 
 use crate::accounts::TOP_UPS;
 use crate::aim::Aim;
@@ -6,10 +6,12 @@ use crate::race::EQUALS;
 use crate::round::Users;
 use crate::script::{Script, USUAL};
 use crate::things;
-use users::Numbers;
+use users::{Numbers, Text};
 
 /// The most top-ups that pay for one request, and the most requests that use up a credit.
 const STEPS_MAX: usize = 12;
+/// The largest amount that is tried. Each further one is half of the last, so at most two requests fit.
+const AMOUNT_MAX: u32 = 1 << 20;
 
 /// How a new account gets to have enough credit for one request.
 #[derive(Clone, Copy)]
@@ -41,6 +43,27 @@ impl Script<'_> {
         let result = app.pinned(race).await;
         app.return_to(earlier);
         result
+    }
+
+    /// Equal requests for a large amount. Small ones never use up what a thing has from the start, such as a welcome credit.
+    pub(crate) async fn large(&self, aim: &Aim) -> Result<bool, String> {
+        let Users { app, learned, .. } = self.users;
+        let (parents, mut amount) = (self.parents(aim.index, USUAL.1).await?, AMOUNT_MAX);
+        while let Err(why) =
+            things::send(app, learned, aim.index, parents.clone(), Numbers::Near(amount)).await
+        {
+            amount = Some(amount / 2).filter(|half| *half > 0).ok_or(why)?;
+        }
+        things::settle(app, learned, aim.index).await;
+        let requests = async || {
+            let (parents, mut all) = (self.parents(aim.index, USUAL.1).await?, Vec::new());
+            for _ in 0..EQUALS {
+                let values = (Text::Plain, Numbers::Near(amount));
+                all.push(self.request(aim.index, parents.clone(), app.new_mark(), values).await?);
+            }
+            Ok(all)
+        };
+        self.race(aim, requests).await
     }
 
     /// Sends `count` requests, for as few things as it can, since these may have a quota too.

@@ -7,7 +7,7 @@ use crate::rules::{Count, Rule};
 use crate::state::State;
 use crate::traffic::{Step, StepKind};
 use crate::views::{self, AS_SENT, Fields, STATUS, View};
-use crate::{Unlearned, description, inputs, quotas, settings, things};
+use crate::{Unlearned, description, inputs, quotas, settings, things, timers};
 use sim::history::{Limit, NodeIndex};
 use sim::stack::Task;
 use sim::time::sleep;
@@ -22,7 +22,7 @@ const IDLE: Duration = Duration::from_secs(35);
 /// The longest that a job may work without a step. What happens as often without requests is seen while the system is idle.
 const SILENT_JOB: Duration = Duration::from_secs(25);
 /// The wait after a request's last step, in which short delays and the entries of caches end.
-const AFTERMATH: Duration = Duration::from_secs(7);
+pub(crate) const AFTERMATH: Duration = Duration::from_secs(7);
 /// A poll that is rarer than this is a sweep for what faults leave behind, and no request waits for it.
 const POLL_MAX_NS: u64 = 6_000_000_000;
 /// A worker that hasn't asked for a job for this long may be stuck. It is if it doesn't ask within the time of a long job either.
@@ -30,6 +30,17 @@ const STUCK_NS: u64 = 60_000_000_000;
 const LONG_JOB: Duration = Duration::from_secs(15 * 60);
 /// The time from the first answer until the state of the start is read.
 pub(crate) const WARM_UP: Duration = Duration::from_secs(12);
+
+/// How the requests of an operation are repeated.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pace {
+    /// The things of all repeats are made in advance.
+    Usual,
+    /// Each uses up all things of a kind, so it gets its own just before.
+    Exclusive,
+    /// The same, and its timer has had its effects after this time.
+    Timed(Duration),
+}
 
 /// One request without faults, with its steps.
 struct Traced {
@@ -48,7 +59,8 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
     app.prepare().await.map_err(Unlearned::Unusable)?;
     let api = description::api(app).await?;
     app.until_quiet(AFTERMATH).await;
-    app.quiet.set(watch_idle(app, &mut noise).await.map_err(Unlearned::Down)?);
+    let [quiet, _] = watch_idle(app, &mut noise).await.map_err(Unlearned::Down)?;
+    app.quiet.set(quiet);
     let explored = api.explore(app, &app.settings.account, app.settings.unix_seconds).await;
     let explored = explored.map_err(|error| Unlearned::Refused(error.to_string()))?;
     notes.extend(explored.notes());
@@ -75,11 +87,13 @@ pub(crate) async fn learn(app: &App, ready: Task) -> Result<Learned, Unlearned> 
         notes,
     };
     app.top_up(&learned).await;
-    let all = repeat_all(app, &mut learned, &mut noise).await;
+    let mut all = repeat_all(app, &mut learned, &mut noise).await;
     inputs::learn(app, &mut learned).await;
     app.until_quiet(AFTERMATH).await;
-    watch_idle(app, &mut noise).await.map_err(Unlearned::Down)?;
+    let [_, sweep] = watch_idle(app, &mut noise).await.map_err(Unlearned::Down)?;
     learned.piles = piles(app).await.map_err(Unlearned::Down)?;
+    // These come last, since a timer that is noticed very late would be taken for noise.
+    all.extend(timers::learn(app, &mut learned, &mut noise, explored.timed, sweep).await);
     conclude(app, &mut learned, &all, noise, &start);
     if let Some(text) = settings::file(&app.deployment, settings::RULES).map_err(Unlearned::Unusable)? {
         let text = sim::node::with_mask(|mask| mask.reveal(&text));
@@ -94,9 +108,9 @@ async fn repeat_all(app: &App, learned: &mut Learned, noise: &mut Noise) -> Vec<
     while let Some(name) = learned.api.operations.get(all.len()).map(|operation| operation.name.clone()) {
         let operation = all.len();
         let mut learn =
-            async |learned: &mut Learned| match repeat(app, learned, operation, noise, false).await {
+            async |learned: &mut Learned| match repeat(app, learned, operation, noise, Pace::Usual).await {
                 Err(_) if !learned.ancestors(operation).is_empty() => {
-                    repeat(app, learned, operation, noise, true).await
+                    repeat(app, learned, operation, noise, Pace::Exclusive).await
                 }
                 repeats => repeats,
             };
@@ -148,16 +162,17 @@ async fn start_in_turn(app: &App, ready: Task, notes: &mut Vec<String>) -> Resul
     persist(START, async || app.state(true).await).await
 }
 
-/// Notes what happens without requests. Returns how long a job may wait for a poll.
-async fn watch_idle(app: &App, noise: &mut Noise) -> Result<Duration, String> {
+/// Notes what happens without requests. Returns how long a job may wait for a poll, and how long for a sweep.
+async fn watch_idle(app: &App, noise: &mut Noise) -> Result<[Duration; 2], String> {
     let before = app.state(true).await?;
     app.traffic.borrow_mut().notes.polled = Some(BTreeMap::new());
     sleep(IDLE).await;
     let polled = app.traffic.borrow_mut().end_idle();
     noise.add(&before, &app.state(true).await?);
     let pauses = polled.values().flat_map(|times| times.windows(2)).map(|pair| pair[1] - pair[0]);
-    Ok(Duration::from_nanos(pauses.filter(|pause_ns| *pause_ns <= POLL_MAX_NS).max().unwrap_or(0))
-        + Duration::from_millis(750))
+    let longest = |most_ns| pauses.clone().filter(|pause_ns| *pause_ns <= most_ns).max().unwrap_or(0);
+    Ok([POLL_MAX_NS, u64::MAX]
+        .map(|most_ns| Duration::from_nanos(longest(most_ns)) + Duration::from_millis(750)))
 }
 
 /// The lists whose workers have stopped to take jobs, with the number of jobs that wait.
@@ -176,14 +191,16 @@ async fn piles(app: &App) -> Result<BTreeMap<String, u64>, String> {
     Ok(piles)
 }
 
-/// Repeats `operation`. Its things are made in advance, unless it `is_exclusive`.
-async fn repeat(
+/// Repeats `operation`.
+pub(crate) async fn repeat(
     app: &App,
     learned: &mut Learned,
     operation: usize,
     noise: &mut Noise,
-    is_exclusive: bool,
+    pace: Pace,
 ) -> Result<Repeats, String> {
+    let (is_exclusive, wait) =
+        (pace != Pace::Usual, if let Pace::Timed(wait) = pace { wait } else { Duration::ZERO });
     let is_write = learned.api.operations[operation].is_write;
     let (count, mut all, mut sets) = (if is_write { REPEATS } else { 1 }, Vec::new(), Vec::new());
     let mut updates = BTreeSet::new();
@@ -196,7 +213,7 @@ async fn repeat(
         let takes = all
             .first()
             .map(|first: &Traced| Duration::from_nanos(first.times_ns.last().copied().unwrap_or(0)));
-        all.push(trial(app, learned, operation, sets.remove(0), noise, takes).await?);
+        all.push(trial(app, learned, operation, sets.remove(0), noise, takes, wait).await?);
         updates.append(&mut app.traffic.borrow_mut().notes.updates);
     }
     // Periodic work falls into some repeats only.
@@ -214,7 +231,7 @@ async fn repeat(
     }
     let steps = all.iter().flat_map(|traced| traced.path.iter().zip(&traced.times_ns));
     let usual = steps.filter(|(step, _)| path.iter().any(|other| other.key == step.key));
-    let takes_ns = usual.map(|(_, after_ns)| *after_ns).max().unwrap_or(0);
+    let takes_ns = usual.map(|(_, after_ns)| *after_ns).max().unwrap_or(0).max(nanos(wait));
     learned.behaviours[operation] = Behaviour { path, takes_ns, is_exclusive, ..Behaviour::default() };
     let mut tallies = BTreeSet::new();
     if let Some(last) = all.last().filter(|_| is_write) {
@@ -252,7 +269,7 @@ async fn works_without_key(app: &App, learned: &Learned, operation: usize) -> bo
     answer.is_ok_and(|response| learned.api.operations[operation].accepts(&response))
 }
 
-/// One request. `takes` is the time to the last step of the first repeat.
+/// One request. `takes` is the time to the last step of the first repeat, and `wait` that of its timer.
 async fn trial(
     app: &App,
     learned: &mut Learned,
@@ -260,6 +277,7 @@ async fn trial(
     parents: Vec<Thing>,
     noise: &mut Noise,
     takes: Option<Duration>,
+    wait: Duration,
 ) -> Result<Traced, String> {
     let is_write = learned.api.operations[operation].is_write;
     // The last repeat is sent again.
@@ -277,12 +295,16 @@ async fn trial(
     if !learned.api.operations[operation].accepts(&response) {
         return Err(format!("it worked once, and then got {}", brief(&response)));
     }
+    if !wait.is_zero() {
+        sleep(wait).await;
+    }
     app.until_quiet(if is_write { AFTERMATH.max(app.quiet.get()) } else { Duration::from_millis(100) }).await;
     let is_front = |role: &String| called.contains(role) || app.settings.front_roles.contains(role);
     let is_background = |at_ns: u64, step: &Step| at_ns > answered_ns || !is_front(&step.from);
     let has_job =
         app.traffic.borrow().log.iter().flatten().any(|(at_ns, _, step)| is_background(*at_ns, step));
     match takes {
+        _ if !wait.is_zero() => {}
         None if has_job && is_write => app.until_quiet(SILENT_JOB.saturating_sub(AFTERMATH)).await,
         Some(takes) if takes > AFTERMATH => app.until_quiet(takes - AFTERMATH / 2).await,
         _ => {}
@@ -334,6 +356,7 @@ fn conclude(app: &App, learned: &mut Learned, all: &[Repeats], mut noise: Noise,
     {
         (behaviour.rules, behaviour.changes) = (rules, infer::changed_tables(repeats));
     }
+    learned.add_returns();
     learned.notes.extend(learned.unjudged_calls());
     // What was a step of a request stays one, even if it also happens later.
     let steps: BTreeSet<&String> =

@@ -119,6 +119,7 @@ impl Behaviour {
                 value.as_ref().map(|value| format!("{table}.{column} becomes {value}"))
             }
             Rule::Moves { count: Count::Rows { having, .. }, .. } if !having.is_empty() => None,
+            Rule::Moves { count, amount: 0, .. } => Some(format!("{count} ends as it was")),
             rule => Some(rule.to_string().trim_start_matches("at least ").replace("1 rows in", "1 row in")),
         };
         let mut parts: Vec<String> = main.iter().filter_map(words).collect();

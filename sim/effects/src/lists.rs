@@ -1,4 +1,4 @@
-//! Requests with two items in a list, such as an order of two products. Learning sends only one.
+//! Requests with two items: the sides of a transfer, or two products in the list of an order, of which learning sends only one.
 
 use crate::aim::Aim;
 use crate::app::{Draft, brief};
@@ -43,7 +43,8 @@ impl Script<'_> {
         for rule in &behaviour.rules {
             let Rule::Moves { count, limit, .. } = rule else { continue };
             let (effect, both) = (count.to_string(), count.between(&before, &after));
-            let limit = if both % 2 == 0 { *limit } else { Limit::Any };
+            // Opposite transfers cancel each other, which says nothing about one of them.
+            let limit = if both % 2 == 0 && both != 0 { *limit } else { Limit::Any };
             users.tell(Fact::Rule { operation: operation.clone(), effect, limit, amount: both / 2 });
         }
         let link = || Prey::Link(behaviour.path[at].from.clone(), behaviour.path[at].to.clone());
@@ -102,7 +103,15 @@ impl Script<'_> {
 
     /// Two requests for the same two new things, the second by `sender`.
     async fn pair(&self, aim: &Aim, sender: Option<usize>, is_crossed: bool) -> Result<[Draft; 2], String> {
-        let (one, other) = (self.parents(aim.index, USUAL.1).await?, self.parents(aim.index, USUAL.1).await?);
+        let Users { app, learned, .. } = self.users;
+        let one = self.parents(aim.index, USUAL.1).await?;
+        if !learned.api.operations[aim.index].lists_things() {
+            let draft = |parents| app.draft(&learned.api, aim.index, parents, app.new_mark(), USUAL);
+            let mut other = one.clone();
+            other.rotate_left(is_crossed.into());
+            return Ok([draft(one), Draft { sender, ..draft(other) }]);
+        }
+        let other = self.parents(aim.index, USUAL.1).await?;
         let second = if is_crossed { [&other, &one] } else { [&one, &other] };
         Ok([self.with_both(aim, [&one, &other])?, Draft { sender, ..self.with_both(aim, second)? }])
     }

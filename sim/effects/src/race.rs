@@ -139,7 +139,7 @@ impl Script<'_> {
         self.overlapping(operation, OVERLAP, join(self.send(sent, true), copies)).await;
     }
 
-    /// Two operations for the same things. Each in turn is held at its first write while the other runs.
+    /// Two operations for the same things. Each in turn is held before it writes, while the other runs.
     pub(crate) async fn rivals(&self, aim: &Aim, rival: usize) -> Result<bool, String> {
         let (users, app) = (self.users, &self.users.app);
         let both = async |is_swapped: bool| {
@@ -165,15 +165,20 @@ impl Script<'_> {
                 self.end(aim, Round::counting(before, all.into(), counts.clone())).await;
             }
         }
-        for is_swapped in [false, true] {
+        let holds = [(false, aim.index), (true, rival)].into_iter().flat_map(|(is_swapped, held)| {
+            Prey::before_writes(&users.learned.behaviours[held])
+                .into_iter()
+                .map(move |prey| (is_swapped, prey))
+        });
+        for (is_swapped, prey) in holds {
             let mut all = both(is_swapped).await?;
             let before = self.begin(aim, Manner::AtOnce, &all).await?;
             let [held, other] = &mut all;
             let name = &users.learned.api.operations[held.draft.operation].name;
-            users.set_trap(Some(Prey::Writes));
+            users.set_trap(Some(prey));
             let between = async {
                 if users.hold_first(HOLD, HOLD).await.is_some() {
-                    users.tell(Fact::Strike { what: format!("{name} waits before its first write") });
+                    users.tell(Fact::Strike { what: format!("{name} waits before it writes") });
                 }
                 self.send(other, false).await;
             };
@@ -192,13 +197,7 @@ impl Script<'_> {
         // Without rules of the action, a call that takes back the job's call isn't known.
         counts
             .retain(|count| users.learned.behaviours[action].is_seen() || !matches!(count, Count::Calls(_)));
-        let follow = async |made: &Sent| {
-            let thing = made.thing.clone().ok_or_else(|| format!("{} isn't accepted", aim.operation))?;
-            let mut sent = self.request(action, vec![thing], app.new_mark(), USUAL).await?;
-            users.perform(&sent);
-            self.send(&mut sent, false).await;
-            Ok::<_, String>(sent)
-        };
+        let follow = async |made: &Sent| self.follow(aim, made, action).await;
         let behaviour = &users.learned.behaviours[aim.index];
         for moment in [Moment::After, Moment::Before, Moment::During] {
             let mut all = vec![self.fresh(aim.index, USUAL).await?];
@@ -239,6 +238,15 @@ impl Script<'_> {
             }
         }
         Ok(true)
+    }
+
+    /// Sends `action` for the thing that the request of `aim` has `made`, in the open round.
+    pub(crate) async fn follow(&self, aim: &Aim, made: &Sent, action: usize) -> Result<Sent, String> {
+        let thing = made.thing.clone().ok_or_else(|| format!("{} isn't accepted", aim.operation))?;
+        let mut sent = self.request(action, vec![thing], self.users.app.new_mark(), USUAL).await?;
+        self.users.perform(&sent);
+        self.send(&mut sent, false).await;
+        Ok(sent)
     }
 
     /// Many requests, each for things of its own.

@@ -188,6 +188,7 @@ impl Script<'_> {
         self.users.mail_repeats.set(matches!(aim.trial, Trial::Strike(at, _) if is_at_mail(at)).into());
         match aim.trial {
             Trial::AtOnce(numbers) => self.equals(aim, numbers, &[]).await,
+            Trial::Large => self.large(aim).await,
             Trial::OtherUsers => self.of_other_users(aim).await,
             Trial::Apart(position) => self.apart(aim, position).await,
             Trial::Crossed(at) => self.crossed(aim, at).await,
@@ -203,6 +204,8 @@ impl Script<'_> {
             Trial::Burst => self.burst(aim).await,
             Trial::Rival(rival) => self.rivals(aim, rival).await,
             Trial::During(at, action) => self.during(aim, at, action).await,
+            Trial::SlowWorker(at) => self.slow_worker(aim, at).await,
+            Trial::WhenDue(at, action) => self.when_due(aim, at, action).await,
             Trial::Late(at) => self.late(aim, at).await,
             Trial::Again => self.again(aim).await,
             Trial::Followed(user) => self.followed(aim, user).await,
@@ -255,8 +258,12 @@ impl Script<'_> {
         {
             return Ok(self.give_up(obstacle));
         }
-        let is_right = self.end(aim, Round::thorough(before, vec![sent])).await;
+        let is_right = self.end(aim, Round::thorough(before, vec![sent.clone()])).await;
         users.silent.take().into_iter().for_each(tap::reset);
+        if is_right && is_struck && sent.thing.is_none() && users.learned.api.operations[aim.index].takes_key
+        {
+            return self.is_key_released(aim, sent).await;
+        }
         Ok(is_right)
     }
 

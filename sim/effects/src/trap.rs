@@ -1,5 +1,6 @@
 //! Holds back the messages at which a fault is aimed.
 
+use crate::learned::Behaviour;
 use crate::traffic::Step;
 use decode::{Call, Verb};
 use sim::history::NodeIndex;
@@ -26,12 +27,21 @@ pub(crate) enum Prey {
     Writes,
     /// Those to this role.
     WritesTo(String),
+    /// Those to these tables.
+    WritesIn(BTreeSet<String>),
 }
 
 impl Prey {
     /// The call of step `at`.
     pub(crate) fn call(path: &[Step], at: usize) -> Self {
         Self::Call(path[at].key.clone(), earlier(path, at))
+    }
+
+    /// The moments between a request's reads and its writes. Its first write may come before its reads, as for an idempotency key
+    /// or a rate limit.
+    pub(crate) fn before_writes(behaviour: &Behaviour) -> Vec<Self> {
+        let changes = Some(behaviour.changes.clone()).filter(|tables| !tables.is_empty());
+        [Self::Writes].into_iter().chain(changes.map(Self::WritesIn)).collect()
     }
 
     /// The answer to it.
@@ -75,6 +85,7 @@ impl Trap {
             Some(Prey::Calls(wanted)) => wanted == key,
             Some(Prey::Writes) => is_write,
             Some(Prey::WritesTo(wanted)) => is_write && wanted == to,
+            Some(Prey::WritesIn(tables)) => is_write && tables.contains(&format!("{to}.{}", call.object)),
             _ => false,
         }
     }

@@ -66,7 +66,7 @@ impl Script<'_> {
             .await)
     }
 
-    /// Two updates that each have half of the fields. They come in turn, and then one is held at its first write while the other runs.
+    /// Two updates that each have half of the fields. They come in turn, and then one is held before it writes, while the other runs.
     pub(crate) async fn halves(&self, aim: &Aim) -> Result<bool, String> {
         let (users, app) = (self.users, &self.users.app);
         users.tell(Fact::Rule {
@@ -89,18 +89,23 @@ impl Script<'_> {
                 return Err("reads don't show an update of only some fields".to_owned());
             }
         }
-        let mut all = self.two_halves(aim).await?;
-        let before = self.begin(aim, Manner::AtOnce, &all).await?;
-        let [held, other] = &mut all;
-        users.set_trap(Some(Prey::Writes));
-        let between = async {
-            users.hold_first(HOLD, HOLD).await;
-            self.send(other, false).await;
-        };
-        join(self.send(held, false), between).await;
-        things::settle(app, &users.learned, aim.index).await;
-        users.tell(Fact::Effect { effect: SHOWN.to_owned(), amount: self.shown(&all).await? });
-        Ok(self.end(aim, Round::counting(before, all.into(), BTreeSet::new())).await)
+        for prey in Prey::before_writes(&users.learned.behaviours[aim.index]) {
+            let mut all = self.two_halves(aim).await?;
+            let before = self.begin(aim, Manner::AtOnce, &all).await?;
+            let [held, other] = &mut all;
+            users.set_trap(Some(prey));
+            let between = async {
+                users.hold_first(HOLD, HOLD).await;
+                self.send(other, false).await;
+            };
+            join(self.send(held, false), between).await;
+            things::settle(app, &users.learned, aim.index).await;
+            users.tell(Fact::Effect { effect: SHOWN.to_owned(), amount: self.shown(&all).await? });
+            if !self.end(aim, Round::counting(before, all.into(), BTreeSet::new())).await {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     async fn two_halves(&self, aim: &Aim) -> Result<[Sent; 2], String> {

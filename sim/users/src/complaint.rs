@@ -224,6 +224,7 @@ fn change_value(field: &mut Field, complaint: &str) {
             field.shape = Shape::fixed(&"2024-01-15T12:00:00Z".into());
         }
         Shape::Choice(values) if values.len() > 1 => drop(values.remove(0)),
+        Shape::Number(range) if range.is_timer && range.usual > 24.0 => range.usual /= 24.0,
         Shape::Number(range) if range.usual > 1.0 => range.usual = if range.usual > 7.0 { 7.0 } else { 1.0 },
         Shape::File(extension) if extension == "txt" => *extension = "png".into(),
         Shape::Text(wording) => {

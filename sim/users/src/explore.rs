@@ -2,7 +2,7 @@
 
 use crate::explorer::{Explorer, Failure};
 use crate::http::Transport;
-use crate::{Account, Api, Error, Operation, Session, login, own, secrets, vary};
+use crate::{Account, Api, Error, Operation, Session, login, own, secrets, timers, vary};
 
 /// How many requests exploring may take by default. A wait for background work counts as five.
 pub const EXPLORE_REQUESTS: usize = 2000;
@@ -16,6 +16,8 @@ pub struct Explored {
     pub session: Session,
     /// The name of each other operation, and why it is left out.
     pub left_out: Vec<(String, String)>,
+    /// Variants of the operations with a short [timer](crate::Timer). They are untried, since their effects would come late.
+    pub timed: Vec<Operation>,
 }
 
 impl Explored {
@@ -89,6 +91,8 @@ impl Api {
             let first = locked.or(failed.iter().find(|(operation, _)| operation.is_write));
             return Err(login_error.unwrap_or_else(|| self.nothing_works(first)));
         }
+        let mut timed = timers::variants(&api.operations);
+        timed.iter_mut().for_each(vary::prune);
         api.trim(account, self.prelude);
         let mut left_out: Vec<_> =
             failed.into_iter().map(|(operation, failure)| (operation.name, reason(&failure))).collect();
@@ -97,7 +101,7 @@ impl Api {
             left_out.retain(|(name, _)| *name != step.name);
             left_out.insert(0, (step.name.clone(), error.0));
         }
-        Ok(Explored { api, session, left_out })
+        Ok(Explored { api, session, left_out, timed })
     }
 
     /// Logs in. If no new account can be registered, takes the recorded one.

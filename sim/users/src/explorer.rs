@@ -17,6 +17,7 @@ const MAX_UNANSWERED: usize = 8;
 const WAIT_COST: usize = 5;
 /// How many further accounts are registered.
 const MAX_RENEWALS: usize = 10;
+const COMES_FIRST: &str = "must come first";
 
 /// Why a request didn't succeed.
 #[derive(Clone)]
@@ -39,6 +40,15 @@ impl Failure {
         }
     }
 
+    /// Whether the request, or one that must come first, may have lacked credit.
+    fn may_be_about_credit(&self) -> bool {
+        match self {
+            Self::Refused(response) => matches!(response.status, 400 | 402 | 409 | 422),
+            Self::Final(reason) => reason.contains(COMES_FIRST),
+            Self::Untried(_) => false,
+        }
+    }
+
     pub(crate) fn is_logged_out(&self) -> bool {
         matches!(self, Self::Refused(response) if response.is_logged_out())
     }
@@ -54,6 +64,8 @@ struct Failed {
     makers: usize,
     /// How many operations have been considered as the write before it.
     seen: usize,
+    /// Whether credit has been added since its variants were tried.
+    may_lack_credit: bool,
 }
 
 pub(crate) struct Explorer<'a, T> {
@@ -138,9 +150,17 @@ impl<'a, T: Transport> Explorer<'a, T> {
             if let Err((failure, closest)) = result {
                 self.check_alive(operation)?;
                 let makers = self.api.operations.len();
-                all.push(Failed { operation: operation.clone(), failure, closest, makers, seen: 0 });
+                all.push(Failed {
+                    operation: operation.clone(),
+                    failure,
+                    closest,
+                    makers,
+                    seen: 0,
+                    may_lack_credit: false,
+                });
             }
         }
+        let mut is_topped_up = false;
         loop {
             let before = self.api.operations.len();
             for mut failed in std::mem::take(&mut all) {
@@ -150,11 +170,33 @@ impl<'a, T: Transport> Explorer<'a, T> {
                     all.push(Failed { seen, ..failed });
                 }
             }
-            if self.api.operations.len() == before {
-                self.try_options().await;
+            if self.api.operations.len() > before {
+                continue;
+            }
+            self.try_options().await;
+            all.iter_mut().for_each(|failed| failed.may_lack_credit = failed.failure.may_be_about_credit());
+            let is_needed = !is_topped_up && all.iter().any(|failed| failed.may_lack_credit);
+            is_topped_up = is_needed && self.top_up().await;
+            if !is_topped_up {
                 return Ok(all.into_iter().map(|failed| (failed.operation, failed.failure)).collect());
             }
         }
+    }
+
+    /// Adds plenty to what all requests draw on, since the things that an operation needs may have used it up. Returns whether it could.
+    async fn top_up(&mut self) -> bool {
+        let mut has_added = false;
+        for index in self.api.supplies() {
+            let usual = &self.api.operations[index];
+            let supply = prerequisite::enlarged(usual).unwrap_or_else(|| usual.clone());
+            if let Ok(parents) = self.new_parents(&supply.parents).await {
+                has_added |= self.send(&supply, index, parents).await.is_ok();
+            }
+        }
+        if has_added {
+            self.settle().await;
+        }
+        has_added
     }
 
     /// Goes on with a new account if a write that worked has been refused since, as for a quota.
@@ -267,7 +309,8 @@ impl<'a, T: Transport> Explorer<'a, T> {
         if failed.failure.is_logged_out() || vary::relink(&mut relinked, &self.api.operations).is_err() {
             return false;
         }
-        if relinked.parents.iter().any(|parent| *parent >= failed.makers) {
+        let has_new_maker = relinked.parents.iter().any(|parent| *parent >= failed.makers);
+        if std::mem::take(&mut failed.may_lack_credit) || has_new_maker {
             let Err((failure, closest)) = self.try_variants(&failed.operation).await else { return true };
             (failed.failure, failed.closest, failed.seen) = (failure, closest, 0);
             failed.makers = self.api.operations.len();
@@ -418,7 +461,7 @@ impl<'a, T: Transport> Explorer<'a, T> {
             let thing = self.send(&maker, *index, parents).await;
             self.is_used_up |= matches!(&thing, Err(Failure::Refused(response)) if response.status < 500);
             things.push(thing.map_err(|failure| {
-                Failure::Final(format!("{} must come first, and {}", maker.name, failure.reason()))
+                Failure::Final(format!("{} {COMES_FIRST}, and {}", maker.name, failure.reason()))
             })?);
         }
         Ok(things)

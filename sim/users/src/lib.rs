@@ -29,6 +29,7 @@ mod secrets;
 mod session;
 mod shape;
 mod text;
+mod timers;
 mod vary;
 mod views;
 mod words;
@@ -38,6 +39,7 @@ pub use http::{Request, Response, Transport};
 pub use login::Account;
 pub use operation::Operation;
 pub use session::Session;
+pub use timers::Timer;
 pub use views::View;
 
 use serde::{Deserialize, Serialize};
@@ -89,7 +91,7 @@ pub struct Inputs<'a> {
     pub parents: &'a [Thing],
     /// The idempotency key, a UUID. If it is empty, none is sent.
     pub key: &'a str,
-    /// The current time. Dates lie some weeks after it.
+    /// The current time. Dates lie some weeks after it, and the deadline of a [`Timer`] some seconds.
     pub unix_seconds: u64,
 }
 
@@ -115,6 +117,8 @@ pub enum Numbers {
     Scarce,
     /// Far more than usual, for a [supply](Api::supplies).
     Plenty,
+    /// All amounts are as close to this as is valid.
+    Near(u32),
 }
 
 /// One sentence that says what failed and what to change.

@@ -2,7 +2,7 @@
 
 use crate::http::{Request, Response, encoded, plain};
 use crate::shape::{Field, Reference, Shape};
-use crate::{Inputs, ids, is_default, text};
+use crate::{Inputs, Numbers, Timer, ids, is_default, text, words};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -31,6 +31,9 @@ pub struct Operation {
     /// Whether it was refused until the background work of its parents was done.
     #[serde(skip_serializing_if = "is_default")]
     pub needs_settling: bool,
+    /// Set in a variant whose delay or deadline ends within seconds.
+    #[serde(skip_serializing_if = "is_default")]
+    pub timer: Option<Timer>,
     pub(crate) method: String,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) base: String,
@@ -71,7 +74,7 @@ pub(crate) enum Place {
 
 impl Operation {
     pub(crate) fn new(method: &str, base: &str, path: &str) -> Self {
-        let is_write = method != "GET" && !(method == "POST" && crate::words::is_query(path));
+        let is_write = method != "GET" && !(method == "POST" && words::is_query(path));
         let (method, base, path) = (method.to_owned(), base.to_owned(), path.to_owned());
         Self { name: format!("{method} {path}"), is_write, method, base, path, ..Self::default() }
     }
@@ -99,6 +102,19 @@ impl Operation {
             list.collect(&mut inner);
             inner.iter().any(|field| field.reference.is_some())
         })
+    }
+
+    /// Whether it sends an amount that can vary.
+    pub fn has_amount(&self) -> bool {
+        self.fields().into_iter().any(|field| {
+            let is_free = matches!(&field.shape, Shape::Number(range) if !range.is_timer);
+            is_free && field.reference.is_none() && words::is_amount(&field.name)
+        })
+    }
+
+    /// Whether it names two things of one kind, as a transfer does.
+    pub fn has_two_sides(&self) -> bool {
+        matches!(self.parents[..], [one, other] if one == other)
     }
 
     /// Its path without the base path, with `{name}` for each parameter.
@@ -172,7 +188,10 @@ impl Filler<'_> {
         match &field.shape {
             Shape::Choice(values) => values.first().and_then(|json| json.parse().ok()).unwrap_or_default(),
             Shape::Text(wording) => wording.text(&field.name, inputs).into(),
-            Shape::Number(range) => range.value(inputs.numbers),
+            Shape::Number(range) => range.value(match inputs.numbers {
+                Numbers::Near(_) if !words::is_amount(&field.name) => Numbers::Usual,
+                numbers => numbers,
+            }),
             Shape::Serial => (1_000_000 + text::hash(inputs.mark) % 2_000_000_000).into(),
             Shape::Key => inputs.key.into(),
             Shape::File(_) => inputs.mark.into(),

@@ -78,6 +78,7 @@ impl Api {
         let adds = |write: &Operation| {
             write.is_write
                 && write.method == "POST"
+                && write.timer.is_none()
                 && SUPPLIES.contains(&words::noun(&write.path).as_str())
                 && is_shared(write)
         };

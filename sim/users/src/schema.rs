@@ -233,7 +233,7 @@ fn range(schema: &Merged<'_>) -> Range {
         max: max.into_iter().chain(open("exclusiveMaximum", max).map(|max| max - gap)).reduce(f64::min),
         step,
         usual: 1.0,
-        is_quoted: false,
+        ..Range::default()
     }
 }
 
@@ -285,5 +285,5 @@ fn string(name: &str, schema: &Merged<'_>) -> Shape {
         (None, None, _) if max.is_some_and(|max| max < 24) && !words::is_identifier(name) => Format::Free,
         (None, None, format) => format,
     };
-    Shape::Text(Wording { format, min, max })
+    Shape::Text(Wording { format, min, max, is_soon: false })
 }

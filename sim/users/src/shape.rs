@@ -61,6 +61,9 @@ pub(crate) struct Range {
     /// Sent as a string, as decimals often are.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) is_quoted: bool,
+    /// Whether it is a [timer](crate::timers), and so stays as it is when amounts change.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_timer: bool,
 }
 
 /// Says which thing a field identifies.
@@ -159,9 +162,11 @@ impl Range {
         let (min, max) = (self.min.unwrap_or(f64::MIN), self.max.unwrap_or(f64::MAX));
         let (least, most) = ((min / step - SLACK).ceil(), (max / step + SLACK).floor());
         let wanted = match numbers {
+            _ if self.is_timer => self.usual,
             Numbers::Plenty if self.usual > 1.0 => self.usual.max(PLENTY),
             Numbers::Usual | Numbers::Plenty => self.usual,
             Numbers::Scarce => 1.0,
+            Numbers::Near(amount) => amount.into(),
         };
         let number = if least > most {
             min.midpoint(max)

@@ -1,6 +1,6 @@
 //! Valid text that carries a request's mark.
 
-use crate::{Inputs, ODD_TEXTS, Text, is_default, pattern, words};
+use crate::{Inputs, ODD_TEXTS, Text, is_default, pattern, timers, words};
 use base64::Engine;
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +24,9 @@ pub(crate) struct Wording {
     pub(crate) min: usize,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) max: Option<usize>,
+    /// Whether it is the deadline of a short [timer](crate::timers).
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) is_soon: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -120,10 +123,17 @@ impl Wording {
             Format::Password => self.framed("", PASSWORD, ""),
             Format::Base64 => base64::engine::general_purpose::STANDARD.encode(mark),
             Format::Date => date(name, inputs.unix_seconds),
-            Format::DateTime => format!("{}T12:00:00Z", date(name, inputs.unix_seconds)),
-            Format::LocalDateTime => format!("{}T12:00:00", date(name, inputs.unix_seconds)),
+            Format::DateTime => format!("{}Z", self.moment(name, inputs.unix_seconds)),
+            Format::LocalDateTime => self.moment(name, inputs.unix_seconds),
             Format::Pattern(regex) => pattern::generate(regex, mark, self.min, self.max)
                 .unwrap_or_else(|| self.framed("", mark, "")),
+        }
+    }
+
+    fn moment(&self, name: &str, unix_seconds: u64) -> String {
+        match self.is_soon {
+            true => written(unix_seconds.saturating_add(timers::SOON), "%Y-%m-%dT%H:%M:%S"),
+            false => format!("{}T12:00:00", date(name, unix_seconds)),
         }
     }
 
@@ -178,6 +188,10 @@ fn date(name: &str, unix_seconds: u64) -> String {
     let ends =
         ["end", "to", "until", "out", "checkout", "due", "return", "expire", "expiry", "finish", "before"];
     let days = if words::has(name, &ends) { 32 } else { 30 };
-    let second = i64::try_from(unix_seconds.saturating_add(days * DAY)).unwrap_or_default();
-    jiff::Timestamp::from_second(second).unwrap_or_default().strftime("%Y-%m-%d").to_string()
+    written(unix_seconds.saturating_add(days * DAY), "%Y-%m-%d")
+}
+
+fn written(unix_seconds: u64, format: &str) -> String {
+    let second = i64::try_from(unix_seconds).unwrap_or_default();
+    jiff::Timestamp::from_second(second).unwrap_or_default().strftime(format).to_string()
 }

@@ -3,7 +3,7 @@
 use crate::operation::{Operation, Place};
 use crate::shape::{Field, Shape};
 use crate::text::{Format, Wording};
-use crate::{link, own, prerequisite, safety, schema, words};
+use crate::{link, own, prerequisite, safety, schema, timers, words};
 use serde_json::Value;
 
 /// The usual number by the operation's depth: plenty in things that others draw on, and little in those that draw.
@@ -85,7 +85,8 @@ fn is_usual(field: &Field, takes_references: bool) -> bool {
                 || takes_references && wording.format == Format::Url
         }
         Shape::Number(_) => {
-            !words::has(name, &["ttl", "timeout", "delay", "version", "expire", "at", "parent"])
+            timers::unit(name).is_none()
+                && !words::has(name, &["timeout", "version", "expire", "at", "parent"])
         }
         Shape::List(item, _) => takes_references && is_usual(item, true),
         Shape::Object(fields) => {
@@ -115,9 +116,10 @@ pub(crate) fn prepare(operation: &mut Operation, ready: &[Operation]) -> Result<
     let is_write = operation.is_write;
     operation.visit(|field| {
         if let Shape::Number(range) = &mut field.shape {
-            let is_amount =
-                is_write && !words::is_id(&field.name) && !words::has(&field.name, &["version", "page"]);
-            range.usual = if is_amount { amount } else { 1.0 };
+            range.usual = if is_write && words::is_amount(&field.name) { amount } else { 1.0 };
+        }
+        if is_write {
+            timers::lengthen(field);
         }
     });
     Ok(())
@@ -188,7 +190,9 @@ fn spread_examples(field: &mut Field) {
 }
 
 pub(crate) fn set_amount(field: &mut Field, amount: f64) {
-    if let Shape::Number(range) = &mut field.shape {
+    if let Shape::Number(range) = &mut field.shape
+        && !range.is_timer
+    {
         range.usual = amount;
     }
 }
@@ -225,6 +229,12 @@ pub(crate) fn variants(usual: &Operation) -> Vec<Operation> {
             choose_id(field);
         }
     };
+    // A timer may have a limit that the description doesn't give.
+    let shorter = |field: &mut Field| {
+        if let Shape::Number(range) = &mut field.shape {
+            range.usual = if range.is_timer { (range.usual / 96.0).ceil() } else { 1.0 };
+        }
+    };
     let text = |name: &str| Field { is_optional: true, ..Field::new(name, Shape::Text(Wording::default())) };
     let texts = ["name", "title", "description", "body", "text", "content"].map(text);
     let mut variants = vec![
@@ -237,6 +247,7 @@ pub(crate) fn variants(usual: &Operation) -> Vec<Operation> {
         changed(Selection::All, &examples(true)),
         changed(Selection::Required, &examples(false)),
         changed(Selection::Usual, &serial),
+        changed(Selection::Marked, &shorter),
     ];
     if lacks_body(usual) {
         variants.extend(with_bodies(usual, &words::noun(&usual.path), &texts));

@@ -84,6 +84,11 @@ pub(crate) fn is_id(name: &str) -> bool {
     ends_with(name, &["id", "uuid", "guid", "uid", "pk"])
 }
 
+/// Whether a number of this name may be an amount.
+pub(crate) fn is_amount(name: &str) -> bool {
+    !is_id(name) && !has(name, &["version", "page"])
+}
+
 pub(crate) fn is_login(path: &str) -> bool {
     mentions(path, &["login", "signin", "logon"]) || path.trim_end_matches('/').ends_with("session/new")
 }

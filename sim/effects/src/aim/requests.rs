@@ -15,6 +15,10 @@ const RIVALS_MAX: usize = 4;
 impl Learned {
     pub(super) fn of_requests(&self, index: usize, behaviour: &Behaviour) -> Vec<Aim> {
         let mut aims = vec![self.aim(index, Trial::Plain, "plain", "it is read back at each replica")];
+        if self.is_timed(index) {
+            aims.extend(self.of_timer(index, behaviour).into_iter().flatten());
+            return aims;
+        }
         if behaviour.has_text() {
             aims.extend((0..ODD_TEXTS).map(|kind| {
                 let question = format!("it has unusual text ({})", kind + 1);
@@ -28,14 +32,40 @@ impl Learned {
         aims
     }
 
+    fn of_timer(&self, index: usize, behaviour: &Behaviour) -> Option<Vec<Aim>> {
+        let (usual, at) = (self.api.operations[index].timer?.usual, self.timed_step(index)?);
+        let (step, mut aims) = (&behaviour.path[at], Vec::new());
+        if self.nodes.get(&step.from) > Some(&1) {
+            let question = format!("one {} is so slow that another finds it due too", step.from);
+            let aim = self.aim(index, Trial::SlowWorker(at), "slow-worker", &question);
+            aims.push(Aim { roles: vec![step.from.clone()], has_fault: true, ..aim });
+        }
+        let is_action = |other: usize| self.api.operations[other].parents == [usual] && !self.is_timed(other);
+        let actions = self.writes().filter(|(other, _, action)| is_action(*other) && action.is_seen());
+        for (action, name, _) in actions.take(RIVALS_MAX) {
+            let question = format!("{name} comes just as it is due");
+            aims.push(self.aim(index, Trial::WhenDue(at, action), &format!("when-due:{name}"), &question));
+        }
+        Some(aims)
+    }
+
     fn of_lists(&self, index: usize, behaviour: &Behaviour) -> Vec<Aim> {
         let takes = behaviour.counts().any(|(_, amount)| amount < 0);
-        if !(takes && self.api.operations[index].lists_things() && self.can_overlap(index)) {
-            return Vec::new();
+        let (operation, mut aims) = (&self.api.operations[index], Vec::new());
+        let has_two =
+            if operation.lists_things() { takes } else { operation.has_two_sides() && !behaviour.is_once };
+        if !(has_two && self.can_overlap(index)) {
+            return aims;
         }
-        let aim =
-            self.aim(index, Trial::PartlyRefused, "partly-refused", "there isn't enough of its second item");
-        let mut aims = vec![Aim { has_fault: true, ..aim }];
+        if operation.lists_things() {
+            let aim = self.aim(
+                index,
+                Trial::PartlyRefused,
+                "partly-refused",
+                "there isn't enough of its second item",
+            );
+            aims.push(Aim { has_fault: true, ..aim });
+        }
         let first = |kind| behaviour.path.iter().position(|step| step.kind == kind && !step.is_background);
         if let Some(at) = first(StepKind::Sql).or(first(StepKind::Message)) {
             let question = "two come at once, with the same items in opposite orders";
@@ -124,6 +154,7 @@ impl Learned {
             let is_action = |other: &usize| {
                 let changes = &self.behaviours[*other].changes;
                 self.api.operations[*other].parents == [index]
+                    && !self.is_timed(*other)
                     && (!changes.is_empty() || !self.behaviours[*other].is_seen())
             };
             for action in self.writes().map(|(other, ..)| other).filter(is_action).take(RIVALS_MAX) {
@@ -160,8 +191,10 @@ impl Learned {
             }
         }
         let is_credit = |count: &Count| {
-            let mut raising =
-                self.writes().filter(|(.., other)| other.counts().any(|(own, by)| own == count && by > 0));
+            let mut raising = self
+                .writes()
+                .filter(|(other, ..)| !self.is_timed(*other))
+                .filter(|(.., other)| other.counts().any(|(own, by)| own == count && by > 0));
             matches!(count, Count::Sum { .. })
                 && raising.clone().all(|(other, ..)| !ancestors.contains(&other))
                 && raising.any(|(other, ..)| self.ancestors(other).is_empty())
@@ -170,6 +203,24 @@ impl Learned {
         if self.quotas.contains_key(&index) || (spends && self.api.can_register()) {
             let question = "one user sends several at once, with credit or quota for one";
             aims.push(self.aim(index, Trial::LastCredit, "last-credit", question));
+        }
+        // What all requests share is the credit's question, and a large request would leave nothing for the others.
+        let is_own = |count: &Count| {
+            let makes =
+                |maker: &usize| self.behaviours[*maker].counts().any(|(own, by)| own == count && by > 0);
+            ancestors.iter().any(makes)
+        };
+        let mut drawn =
+            behaviour.counts().filter(|(count, by)| *by < 0 && matches!(count, Count::Sum { .. })).peekable();
+        let is_transfer = operations[index].has_two_sides() && !ancestors.is_empty();
+        if (drawn.peek().is_some() || is_transfer)
+            && drawn.all(|(count, _)| is_own(count))
+            && operations[index].has_amount()
+            && operations[index].name.starts_with("POST ")
+            && !(behaviour.is_once || spends)
+        {
+            let question = "equal requests come at once, each for most of what there is";
+            aims.push(self.aim(index, Trial::Large, "large", question));
         }
         let is_update = ["PUT ", "PATCH "].iter().any(|start| operations[index].name.starts_with(start));
         let is_job =

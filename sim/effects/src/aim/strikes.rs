@@ -93,7 +93,8 @@ impl Learned {
             }
         }
         aims.extend(self.wrong_clocks(steps().map(|(index, (at, step))| (index, at, step)).collect()));
-        aims.extend(judged.iter().filter_map(|(index, behaviour)| self.late(*index, behaviour)));
+        let untimed = || judged.iter().filter(|(index, _)| !self.is_timed(*index));
+        aims.extend(untimed().filter_map(|(index, behaviour)| self.late(*index, behaviour)));
         let others = self
             .behaviours
             .iter()
@@ -106,8 +107,9 @@ impl Learned {
             };
             for (at, step) in behaviour.path.iter().enumerate() {
                 // Operations that share a worker's code share its faults.
-                let is_new =
-                    !step.is_background || asked.insert([at.checked_sub(1), Some(at), Some(at + 1)].map(key));
+                let is_new = self.is_worth_striking(index, at)
+                    && (!step.is_background
+                        || asked.insert([at.checked_sub(1), Some(at), Some(at + 1)].map(key)));
                 if is_new && (behaviour.is_seen() || step.kind == StepKind::HttpRead) {
                     aims.extend(
                         self.strikes(behaviour, at).into_iter().map(|strike| self.strike(index, at, strike)),
@@ -136,13 +138,22 @@ impl Learned {
                 aims.push(Aim { roles: vec![from.clone(), to.clone()], has_fault: true, ..aim });
             }
         }
-        aims.extend(judged.iter().flat_map(|(index, behaviour)| self.keyless(*index, behaviour)));
+        aims.extend(untimed().flat_map(|(index, behaviour)| self.keyless(*index, behaviour)));
         for (index, (_, step)) in
             steps().filter(|(_, (_, step))| !step.kind.is_http() && step.kind != StepKind::Mail)
         {
             aims.extend(callees.insert(&step.to).then(|| self.after_restart(index, &step.to)));
         }
         aims
+    }
+
+    /// Of a request with a timer, that is what follows the timer, and a handover from one store to another. If its own job were late,
+    /// the timer could rightly overtake it.
+    fn is_worth_striking(&self, index: usize, at: usize) -> bool {
+        let Some(timer) = self.api.operations[index].timer else { return true };
+        let usual = &self.behaviours[timer.usual];
+        self.timed_step(index).is_some_and(|first| at >= first)
+            || (usual.path.len() > 1 && !usual.has_background())
     }
 
     /// One for each read that fills a cache in a store that has jobs too. Users may need that store, so its outage is no finding.

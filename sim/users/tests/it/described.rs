@@ -80,7 +80,7 @@ fn a_stored_api_has_no_token_and_works_on_a_new_instance() {
     let (api, app): (Api, _) = (serde_json::from_str(&stored).unwrap(), Library::default());
     assert_eq!(api, explored.api);
     let session = block_on(api.log_in(&app, &Account::default())).unwrap();
-    let explored = Explored { api, session, left_out: Vec::new() };
+    let explored = Explored { api, session, left_out: Vec::new(), timed: Vec::new() };
     make(&app, &explored, index(&explored.api, "POST /loans/{id}/give-back"));
 }
 

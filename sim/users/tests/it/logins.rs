@@ -177,7 +177,7 @@ fn the_secrets_of_a_recording_are_needed_again_and_never_stored() {
     let api = api.with_secrets_of(&recording);
     assert_eq!(Vec::from_iter(api.secrets()), ["anns-secret", "12-34", "the-key"]);
     let session = block_on(api.log_in(&Plain(app), &account)).unwrap();
-    make(&Plain(app), &Explored { api, session, left_out: Vec::new() }, 0);
+    make(&Plain(app), &Explored { api, session, left_out: Vec::new(), timed: Vec::new() }, 0);
 }
 
 #[test]

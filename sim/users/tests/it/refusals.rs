@@ -1,7 +1,7 @@
 //! Operations that are refused at first.
 
-use crate::fake::{NOW, Plain, answer, block_on, body, index, make, parents};
-use hogwash_users::{Account, Api, Explored, Request, Response};
+use crate::fake::{NOW, Plain, answer, block_on, body, index, inputs, make, parents};
+use hogwash_users::{Account, Api, Explored, Inputs, Numbers, Request, Response};
 use serde_json::{Value, json};
 use std::cell::Cell;
 
@@ -93,6 +93,45 @@ fn a_deposit_is_made_large_enough() {
                        "/wallets/{id}/purchases": {"post": {}}});
     let explored = explore(&paths, app);
     make(&Plain(app), &explored, index(&explored.api, "POST /wallets/{id}/purchases"));
+}
+
+#[test]
+fn credit_is_added_if_the_things_of_an_operation_have_used_it_up() {
+    let credit = Cell::new(2000_u64);
+    let app = |request: &Request| {
+        let amount = body(request)["amount"].as_u64().unwrap_or_default();
+        let left = match request.target.as_str() {
+            "/topups" => Some(credit.get() + amount),
+            // It isn't for sale in small amounts.
+            _ => credit.get().checked_sub(amount.max(1000)),
+        };
+        credit.set(left.unwrap_or(credit.get()));
+        answer(if left.is_some() { 201 } else { 409 }, &json!({"id": 1}))
+    };
+    let paying = post(&json!({"amount": {"type": "integer"}}));
+    let paths = json!({"/drives": paying, "/drives/{id}/gifts": paying, "/topups": paying});
+    assert_eq!(explore(&paths, app).left_out, []);
+}
+
+#[test]
+fn timers_are_long_and_a_variant_has_a_short_one() {
+    let app = |_: &Request| answer(201, &json!({"id": 1}));
+    let paths = json!({
+        "/holds": post(&json!({"seats": {"type": "integer"}, "hold_seconds": {"type": "integer", "minimum": 5, "maximum": 900}})),
+        "/letters": post(&json!({"send_at": {"type": "string", "format": "date-time"}})),
+        "/passes": post(&json!({"valid_days": {"type": "integer"}})),
+    });
+    let Explored { mut api, timed, .. } = explore(&paths, app);
+    let seconds = Vec::from_iter(timed.iter().filter_map(|variant| Some(variant.timer?.seconds)));
+    assert_eq!(seconds, [5, 4]);
+    api.operations.extend(timed);
+    let scarce = |name| {
+        body(&api.request(index(&api, name), &Inputs { numbers: Numbers::Scarce, ..inputs("mk000001", &[]) }))
+    };
+    assert_eq!(scarce("POST /holds"), json!({"seats": 1, "hold_seconds": 900}));
+    assert_eq!(scarce("POST /holds with hold_seconds due soon"), json!({"seats": 1, "hold_seconds": 5}));
+    assert_eq!(scarce("POST /letters"), json!({"send_at": "2027-02-14T12:00:00Z"}));
+    assert_eq!(scarce("POST /letters with send_at due soon"), json!({"send_at": "2027-01-15T08:00:04Z"}));
 }
 
 #[test]
