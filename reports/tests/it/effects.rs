@@ -175,7 +175,7 @@ const MARKET: [&str; 10] = [
 
 #[test]
 fn a_correct_saga_with_quotas_and_rights_has_no_finding() {
-    let words = ["stored as failed and taken back", "another user's request gets 404", "survived (9)"];
+    let words = ["stored as failed and taken back", "another user's request gets 404", "survived (10)"];
     ask_market("none", &MARKET, 0, &words);
 }
 
@@ -222,7 +222,8 @@ fn ask_wallets(bugs: &str, only: &[&str], code: i32, words: &[&str]) {
     expect_of("wallets.toml", "survive", &arguments, code, words);
 }
 
-const WALLET_RACES: [&str; 5] = [
+const WALLET_RACES: [&str; 6] = [
+    "PUT /wallets/{id}/note:at-once",
     "holds: equal requests come at once, each for most",
     "opposite orders",
     "different fields",
@@ -235,7 +236,7 @@ const STUCK_KEY: &str = "POST /wallets: api crashes before its EVAL";
 #[test]
 fn correct_wallets_survive_their_races_and_the_end_of_a_hold() {
     let only = [&WALLET_RACES[..], &["due soon: worker", STUCK_KEY]].concat();
-    ask_wallets("none", &only, 0, &["sum of redis.wallet:*.balance ends as it was", "survived (9)"]);
+    ask_wallets("none", &only, 0, &["sum of redis.wallet:*.balance ends as it was", "survived (10)"]);
 }
 
 #[test]
@@ -244,10 +245,11 @@ fn requests_race_for_a_welcome_credit_for_two_locks_and_with_a_timer() {
         "3 of 3 are accepted at once, and 1 one by one",
         "POST /transfers with two items fails",
         "Concurrent PATCH /wallets/{id} end as no order",
+        "accepted updates of one version: +3 at once, and +1 one by one",
         "with ttl due soon is done twice",
         "Concurrent POST /holds/{id}/capture and POST /wallets/{id}/holds with ttl due soon end",
     ];
-    ask_wallets("overdraft,any-order,write-back,unclaimed", &WALLET_RACES, 1, &findings);
+    ask_wallets("overdraft,any-order,write-back,blind-update,unclaimed", &WALLET_RACES, 1, &findings);
 }
 
 #[test]

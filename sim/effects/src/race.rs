@@ -1,6 +1,6 @@
 //! Makes requests overlap. Those for the same things are first sent one by one, which shows how they may end.
 
-use crate::aim::{Aim, BURST};
+use crate::aim::{Aim, BURST, Trial};
 use crate::app::{TIMEOUT, brief, nanos, now_ns, persist};
 use crate::round::{Round, Sent};
 use crate::rules::Count;
@@ -9,8 +9,9 @@ use crate::state::State;
 use crate::things;
 use crate::trap::Prey;
 use futures_util::future::{join, join_all, select};
+use invariants::effects::ONE;
 use sim::control;
-use sim::history::{Fact, Manner, NodeIndex};
+use sim::history::{Fact, Limit, Manner, NodeIndex};
 use sim::time::sleep;
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -50,7 +51,20 @@ impl Script<'_> {
         let before = self.begin(aim, Manner::AtOnce, &all).await?;
         self.overlapping(aim.index, OVERLAP, join_all(all.iter_mut().map(|sent| self.send(sent, false))))
             .await;
+        self.count_replacements(aim, &all);
         Ok(self.end(aim, Round::counting(before, all, counts)).await)
+    }
+
+    /// Equal updates leave the same values however many are accepted. Under an optimistic lock, only one may be.
+    fn count_replacements(&self, aim: &Aim, requests: &[Sent]) {
+        let (users, effect) = (self.users, "accepted updates of one version".to_owned());
+        if matches!(aim.trial, Trial::AtOnce(_)) && users.learned.api.operations[aim.index].replaces_version()
+        {
+            let (operation, accepted) =
+                (aim.operation.clone(), requests.iter().filter(|sent| sent.thing.is_some()));
+            users.tell(Fact::Rule { operation, effect: effect.clone(), limit: Limit::AtMost, amount: 0 });
+            users.tell(Fact::Effect { effect, amount: accepted.map(|_| ONE).sum() });
+        }
     }
 
     /// Requests that each have their own parent at `position`. Shared parents have enough for one, unless the own ones draw on them.
@@ -320,6 +334,7 @@ impl Script<'_> {
             let manner = if position == 0 { Manner::First } else { Manner::InTurn };
             let before = self.begin(aim, manner, std::slice::from_ref(&sent)).await?;
             self.send(&mut sent, false).await;
+            self.count_replacements(aim, std::slice::from_ref(&sent));
             self.end(aim, Round::counting(before, vec![sent], counts.clone())).await;
         }
         Ok(())

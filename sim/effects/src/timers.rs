@@ -129,7 +129,7 @@ impl Script<'_> {
         Ok(true)
     }
 
-    /// A request for a new thing just as its timer ends: while the worker waits before its first write, and before it commits.
+    /// A request for a new thing just as its timer ends: when the worker has found it, before its first write, and before it commits.
     /// It must end as if it came before the timer's end, or after it.
     pub(crate) async fn when_due(&self, aim: &Aim, at: usize, action: usize) -> Result<bool, String> {
         let (users, learned) = (self.users, &self.users.learned);
@@ -155,7 +155,9 @@ impl Script<'_> {
         end(before, vec![made, early]).await;
 
         let step = &behaviour.path[at];
-        for prey in [Prey::WritesTo(step.to.clone()), Prey::call(&behaviour.path, at)] {
+        for prey in
+            [Prey::Find(step.from.clone()), Prey::WritesTo(step.to.clone()), Prey::call(&behaviour.path, at)]
+        {
             let (before, made) = make(Manner::AtOnce).await?;
             sleep(Duration::from_secs(timer).saturating_sub(EARLY)).await;
             users.set_trap(Some(prey));

@@ -332,6 +332,7 @@ impl Traffic {
             self.step(at_ns, link.caller, &step);
             is_held = self.trap.wants_answer(&step.key);
         }
+        is_held |= step.kind == StepKind::Take && !reply.is_empty && self.trap.wants_find(&step.from);
         if reply.is_ok && matches!(step.kind, StepKind::HttpWrite | StepKind::Mail) {
             // Without TLS, only the request says which outside service it is for.
             let mut headers = call

@@ -21,6 +21,8 @@ pub(crate) enum Prey {
     Repeats(String, BTreeSet<String>),
     /// The answers to all calls with a key.
     Answers(String),
+    /// The answer to a poll of this role that finds something.
+    Find(String),
     /// All that one role sends to another.
     Link(String, String),
     /// All calls that write.
@@ -97,6 +99,10 @@ impl Trap {
             Some(Prey::Answers(wanted)) => wanted == key,
             _ => false,
         }
+    }
+
+    pub(crate) fn wants_find(&self, from: &str) -> bool {
+        matches!(&self.prey, Some(Prey::Find(role)) if role == from)
     }
 
     pub(crate) fn wants_link(&self, from: &str, to: &str) -> bool {

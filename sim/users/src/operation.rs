@@ -104,6 +104,13 @@ impl Operation {
         })
     }
 
+    /// Whether it is an update that names the version which it replaces.
+    pub fn replaces_version(&self) -> bool {
+        let is_version =
+            |field: &&Field| words::ends_with(&field.name, &["version", "revision", "rev", "etag", "match"]);
+        ["PUT", "PATCH"].contains(&self.method.as_str()) && self.fields().iter().any(is_version)
+    }
+
     /// Whether it sends an amount that can vary.
     pub fn has_amount(&self) -> bool {
         self.fields().into_iter().any(|field| {

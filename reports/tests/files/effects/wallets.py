@@ -21,6 +21,7 @@ DESCRIPTION = {
     "paths": {
         "/wallets": {"parameters": [KEY], "post": OK},
         "/wallets/{id}": {"parameters": ID, "get": OK, "patch": NAMES},
+        "/wallets/{id}/note": {"parameters": ID, "put": fields(note="string", version="integer")},
         "/wallets/{id}/holds": {"parameters": ID, "post": fields(amount="integer", ttl="integer")},
         "/holds/{id}/capture": {"parameters": ID, "post": OK},
         "/transfers": {"post": fields(from_wallet_id="integer", to_wallet_id="integer", amount="integer")},
@@ -30,6 +31,10 @@ OPEN = """
 local id = redis.call('incr', 'last')
 redis.call('hset', 'wallet:' .. id, 'balance', 1000, 'expiries', 0, 'owner', '', 'label', '')
 return redis.call('set', ARGV[1], id, 'ex', 86400)"""
+NOTE = """
+if ARGV[4] == 'check' and (redis.call('hget', ARGV[1], 'version') or '1') ~= ARGV[3] then return 0 end
+redis.call('hset', ARGV[1], 'note', ARGV[2], 'version', ARGV[3] + 1)
+return 1"""
 HOLD = """
 if ARGV[5] == 'check' and tonumber(redis.call('hget', ARGV[2], 'balance')) < tonumber(ARGV[3]) then return 0 end
 redis.call('hincrby', ARGV[2], 'balance', -ARGV[3])
@@ -100,6 +105,13 @@ class Api(Handler):
         names = (self.names() if "write-back" in BUG else {}) | self.body()
         redis("hset", self.wallet(), *[word for pair in names.items() for word in pair])
         self.answer(200, self.names())
+
+    def do_PUT(self) -> None:
+        body = self.body()
+        if int(redis("hget", self.wallet(), "version") or 1) != body["version"]:
+            return self.answer(409, {})
+        is_done = int(redis("eval", NOTE, 0, self.wallet(), body["note"], body["version"], check("blind-update")))
+        self.answer(200 if is_done else 409, {})
 
     def do_POST(self) -> None:
         if self.path == "/transfers":

@@ -83,14 +83,16 @@ impl Learned {
         };
         // For these, the longest path of a role stands for its others.
         let (mut callers, mut links, mut callees) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-        let mut aims = Vec::new();
+        let (mut aims, mut commits) = (Vec::new(), BTreeSet::new());
         for (index, (at, step)) in
             steps().filter(|(_, (_, step))| step.kind == StepKind::Sql && !step.is_background)
         {
             aims.extend(callers.insert(&step.from).then(|| self.strike(index, at, Strike::Stop)));
-            if links.insert((&step.from, &step.to)) {
-                aims.extend([self.strike(index, at, Strike::PowerLoss), self.broken_often(index, at)]);
+            // Each transaction may choose not to wait for the disk.
+            if !self.is_timed(index) && commits.insert((index, &step.to)) {
+                aims.push(self.strike(index, at, Strike::PowerLoss));
             }
+            aims.extend(links.insert((&step.from, &step.to)).then(|| self.broken_often(index, at)));
         }
         aims.extend(self.wrong_clocks(steps().map(|(index, (at, step))| (index, at, step)).collect()));
         let untimed = || judged.iter().filter(|(index, _)| !self.is_timed(*index));
