@@ -44,7 +44,7 @@ pub struct Frequency {
 }
 
 impl Frequency {
-    /// The frequency for a cluster with so many `places` that can have it. A log names only those that had it, so all share its events.
+    /// The frequency for a cluster in which this number of `places` can fail. A log names only those that failed, so all share its events.
     #[must_use]
     pub fn among(&self, places: u64) -> Self {
         let share =

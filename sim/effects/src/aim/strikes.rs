@@ -149,8 +149,8 @@ impl Learned {
         aims
     }
 
-    /// Of a request with a timer, that is what follows the timer, and a handover from one store to another. If its own job were late,
-    /// the timer could rightly overtake it.
+    /// Whether step `at` gets faults. With a timer, only the steps after it do, and a handover from one store to another: if the
+    /// request's own job were late, the timer could rightly overtake it.
     fn is_worth_striking(&self, index: usize, at: usize) -> bool {
         let Some(timer) = self.api.operations[index].timer else { return true };
         let usual = &self.behaviours[timer.usual];

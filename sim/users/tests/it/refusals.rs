@@ -102,14 +102,14 @@ fn credit_is_added_if_the_things_of_an_operation_have_used_it_up() {
         let amount = body(request)["amount"].as_u64().unwrap_or_default();
         let left = match request.target.as_str() {
             "/topups" => Some(credit.get() + amount),
-            // It isn't for sale in small amounts.
-            _ => credit.get().checked_sub(amount.max(1000)),
+            _ => credit.get().checked_sub(amount),
         };
         credit.set(left.unwrap_or(credit.get()));
         answer(if left.is_some() { 201 } else { 409 }, &json!({"id": 1}))
     };
     let paying = post(&json!({"amount": {"type": "integer"}}));
-    let paths = json!({"/drives": paying, "/drives/{id}/gifts": paying, "/topups": paying});
+    let paths =
+        json!({"/drives": paying, "/drives/{id}/gifts": paying, "/topups": paying, "/withdrawals": paying});
     assert_eq!(explore(&paths, app).left_out, []);
 }
 
