@@ -490,16 +490,26 @@ fn make_node(real: &Path, mode: u32) -> io::Result<()> {
 
 /// The folders for temporary files that a program's command and environment name, such as `/tmp/build`.
 fn named(program: &Program) -> Vec<String> {
+    const AROUND_PATHS: [char; 11] = [' ', '\t', '\n', ':', ';', '\'', '"', '(', ')', ',', '='];
     let words = program.command.iter().chain(program.environment.values());
     let here = std::env::current_dir().unwrap_or_default();
     let words = words.cloned().chain([text_of(here.as_os_str().as_bytes())]);
     let words = words.chain(program.volumes.iter().map(|(source, _)| text_of(source.as_os_str().as_bytes())));
+    let words: Vec<String> = words.collect();
+    // A path may lead there through a link. Only folders count: `/dev/stdout` leads wherever hogwash writes.
+    let linked =
+        words.iter().flat_map(|word| word.split(AROUND_PATHS).chain([word.as_str()])).filter_map(|path| {
+            let folder = Path::new(path).ancestors().find(|above| above.is_absolute() && above.is_dir())?;
+            Some(text_of(folder.canonicalize().ok()?.as_os_str().as_bytes()))
+        });
     let mut named = Vec::new();
-    for word in words {
+    for word in words.iter().cloned().chain(linked) {
         for folder in ["/tmp/", "/var/tmp/"] {
             for (start, _) in word.match_indices(folder) {
                 let rest = &word[start + folder.len()..];
-                let end = rest.find(|letter: char| "/ \t\n:;'\"(),=".contains(letter)).unwrap_or(rest.len());
+                let end = rest
+                    .find(|letter: char| letter == '/' || AROUND_PATHS.contains(&letter))
+                    .unwrap_or(rest.len());
                 if end > 0 {
                     named.push(format!("{folder}{}", &rest[..end]));
                 }

@@ -332,6 +332,15 @@ fn other_file_systems_are_other_devices_and_the_machines_files_have_one_date() {
 }
 
 #[test]
+fn a_temporary_folder_is_visible_if_a_command_names_it_through_a_link() {
+    let [named, linked] = [(); 2].map(|()| tempfile::tempdir_in("/var/tmp").unwrap());
+    std::fs::create_dir(linked.path().join("inside")).unwrap();
+    std::os::unix::fs::symlink(linked.path(), named.path().join("link")).unwrap();
+    let script = format!("cd {}/link && ls; sleep 100", named.path().display());
+    assert_eq!(World::new(1).script("a", &script).run(1).output("a"), ["inside"]);
+}
+
+#[test]
 fn each_name_is_listed_once_while_others_are_removed() {
     let script = "import os\n\
         os.mkdir('d')\n\
