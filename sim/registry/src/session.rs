@@ -85,7 +85,11 @@ impl<'a> Session<'a> {
         let proof = match Challenge::read(offers, &self.endpoint.repository) {
             Challenge::Basic => Proof::Password,
             Challenge::Bearer(url) => {
-                let answer = self.follow(self.with_password(self.client.get(url))).await?;
+                // Only the registry itself may say who gets its password.
+                let is_own = reqwest::Url::parse(&self.root())
+                    .is_ok_and(|root| root.origin() == answer.url().origin());
+                let request = self.client.get(url);
+                let answer = self.follow(if is_own { self.with_password(request) } else { request }).await?;
                 if matches!(answer.status().as_u16(), 400 | 404) {
                     return Err(self.refused());
                 }

@@ -13,6 +13,8 @@ const LAYER_BYTES: usize = 10_000;
 #[derive(Default)]
 pub(super) struct State {
     pub(super) needs_login: bool,
+    /// Whether the other port says where to log in.
+    pub(super) has_moved: bool,
     /// The number of further manifests that get 429.
     pub(super) limited: u32,
     /// The number of further layers that end halfway. Each time, the token expires.
@@ -77,6 +79,13 @@ impl State {
         let is_storage = lower.contains(&format!("host: {storage}"));
         if is_storage && lower.contains("authorization") {
             return plain("400 Only one kind of authorization", "");
+        } else if self.has_moved && !is_storage {
+            return plain(&format!("307 Elsewhere\r\nLocation: http://{storage}{path}"), "");
+        } else if self.has_moved {
+            return plain(
+                &format!("401 No\r\nWWW-Authenticate: Bearer realm=\"http://{storage}/token\""),
+                "",
+            );
         } else if !is_storage && !head.contains(&format!("Bearer t{}.", self.token)) {
             return plain(
                 &format!("401 No\r\nWWW-Authenticate: Bearer realm=\"http://{own}/token\",service=\"lab\""),

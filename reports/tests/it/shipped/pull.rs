@@ -136,6 +136,10 @@ fn an_image_that_cannot_be_had_gets_one_sentence_and_leaves_the_cache_whole() {
     log_in("dXNlcjp3cm9uZw==");
     refused("app:1", "refuses the stored login");
     log_in(LOGIN);
+    front.state().has_moved = true;
+    lab.import(&["--pull", "--quiet"]).is(2, &[]);
+    assert!(!front.state().requests.concat().contains(&LOGIN.to_lowercase()), "another host got the login");
+    front.state().has_moved = false;
     lab.import(&["--pull"]).is(0, &[]);
     lab.output().is(0, &["runs on amd64"]);
 
