@@ -233,7 +233,8 @@ impl Users {
     }
 
     /// The consumers are down, so that the message is still there. One that is only paused would find it in its socket.
-    async fn crash_callee(&self, behaviour: &Behaviour, step: &Step, Caught { stream, callee, .. }: Caught) {
+    async fn crash_callee(&self, behaviour: &Behaviour, step: &Step, caught: Caught) {
+        let Caught { stream, callee, .. } = caught;
         let consumers = behaviour
             .path
             .iter()
@@ -243,8 +244,15 @@ impl Users {
         consumers.iter().copied().for_each(control::crash);
         sleep(POLL / 10).await;
         tap::release(stream);
-        sleep(POLL / 2).await;
+        let mut held = Vec::new();
+        if consumers.is_empty() {
+            // The sender consumes too. It must live to hear the confirmation, so only the delivery waits.
+            self.trap_for(Prey::Deliveries(caught), POLL / 2, |caught| held.push(caught.stream)).await;
+        } else {
+            sleep(POLL / 2).await;
+        }
         control::crash(callee);
+        held.into_iter().for_each(tap::reset);
         sleep(AWAY).await;
         control::bring_up(callee);
         sleep(AWAY).await;

@@ -200,6 +200,9 @@ impl Traffic {
         {
             passage = Passage::Hold;
         }
+        if !written.is_callers && link.open.is_empty() && self.trap.wants_delivery(caught) {
+            passage = Passage::Hold;
+        }
         for message in messages {
             let wanted = match message {
                 Message::Call(call) => self.call(&mut link, call, &written),

@@ -25,6 +25,8 @@ pub(crate) enum Prey {
     Find(String),
     /// All that one role sends to another.
     Link(String, String),
+    /// What the callee of this connection sends unasked, on all its others.
+    Deliveries(Caught),
     /// All calls that write.
     Writes,
     /// Those to this role.
@@ -57,7 +59,7 @@ fn earlier(path: &[Step], at: usize) -> usize {
 }
 
 /// A connection that is held.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Caught {
     pub(crate) stream: Stream,
     pub(crate) caller: NodeIndex,
@@ -107,6 +109,10 @@ impl Trap {
 
     pub(crate) fn wants_link(&self, from: &str, to: &str) -> bool {
         matches!(&self.prey, Some(Prey::Link(one, other)) if one == from && other == to)
+    }
+
+    pub(crate) fn wants_delivery(&self, on: Caught) -> bool {
+        matches!(&self.prey, Some(Prey::Deliveries(but)) if but.callee == on.callee && but.stream != on.stream)
     }
 
     /// Counts a call. A trap for a single one is sprung by it.
