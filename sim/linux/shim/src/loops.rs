@@ -35,6 +35,7 @@ pub unsafe fn read() -> u64 {
             reads.sites[index] = Site { depth, row: 0, rounds: 0, is_loop: 0 };
             index
         });
+        reads.last = index as u32;
         let site = &mut reads.sites[index];
         site.rounds = site.rounds.saturating_add(if site.row == 0 && !is_go { SHARED_ROUND } else { 1 });
         site.row = site.row.saturating_add(1);
@@ -48,6 +49,21 @@ pub unsafe fn read() -> u64 {
         let jitter = &mut (*page()).jitter;
         *jitter = jitter.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         ROUND_NS + (*jitter >> 40) % JITTER_NS
+    }
+}
+
+/// Notes that a thread tries a semaphore. CPython 3.11 and 3.12 read the clock before each lock, for a timeout that it may have.
+/// Such reads wait for no deadline, so their rounds don't grow.
+#[cfg(not(bare))]
+pub unsafe fn note_lock() {
+    // SAFETY: the loader has set the weak symbol's address, to null unless the program is CPython 3.11 or later.
+    unsafe {
+        let version: *const u64;
+        core::arch::asm!(".weak Py_Version", "mov {}, [rip + Py_Version@GOTPCREL]", out(reg) version, options(readonly, nostack));
+        if (*own()).attached && version.as_ref().is_some_and(|version| version >> 16 <= 0x030c) {
+            let reads = &mut (*slot()).reads;
+            reads.sites[reads.last as usize % reads.sites.len()].rounds = 0;
+        }
     }
 }
 

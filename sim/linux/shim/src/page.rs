@@ -103,6 +103,8 @@ pub struct Reads {
     /// The latest places, and the index of the next one to replace.
     pub sites: [Site; 8],
     pub next: u32,
+    /// The index of the place of its last read.
+    pub last: u32,
     /// Time that its loop has taken, and that the world doesn't know of yet.
     pub owed_ns: u64,
     /// Number of reads in a loop, at all places, since it last did anything but compute.

@@ -1,8 +1,9 @@
 //! Functions that replace libc's wrappers of system calls.
 
 use crate::call;
-use crate::linux::{TCGETS, Time};
+use crate::linux::{EAGAIN, TCGETS, Time};
 use core::ffi::c_int;
+use core::sync::atomic::{AtomicU32, Ordering};
 
 core::arch::global_asm!(
     r#"
@@ -192,6 +193,15 @@ unsafe extern "C" fn clock_gettime(clock: u64, time: *mut Time) -> c_int {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn gettimeofday(time: *mut Time, zone: u64) -> c_int {
     returned(unsafe { crate::call(call::gettimeofday, [time as u64, zone, 0, 0, 0, 0]) }) as c_int
+}
+
+/// A semaphore of glibc begins with its value.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn sem_trywait(value: &AtomicU32) -> c_int {
+    // SAFETY: only the thread whose turn it is runs.
+    unsafe { crate::loops::note_lock() };
+    let taken = value.fetch_update(Ordering::Acquire, Ordering::Relaxed, |value| value.checked_sub(1));
+    returned(if taken.is_ok() { 0 } else { EAGAIN }) as c_int
 }
 
 /// `open` is variadic in C: without a flag that creates a file, `mode` is whatever its register holds.

@@ -137,6 +137,15 @@ fn no_sleep_is_shorter_than_the_timer_slack() {
 }
 
 #[test]
+fn many_locks_in_a_row_are_no_loop_that_waits_for_a_deadline() {
+    let script = "import threading, time\n\
+        lock, begun = threading.Lock(), time.monotonic()\n\
+        for _ in range(50_000): lock.acquire(); lock.release()\n\
+        print(time.monotonic() - begun < 0.5, lock.acquire(False), lock.acquire(False))";
+    assert_eq!(World::new(60).python("a", script).run(1).output("a")[0], "True True False");
+}
+
+#[test]
 fn a_loop_that_allocates_for_a_given_time_takes_little_memory() {
     let script = "import time\n\
         all, end = [], time.monotonic() + 0.04\n\
