@@ -262,9 +262,25 @@ impl Thread {
     }
 }
 
-/// Whether the name of the program that `process` runs begins with one of `names`.
+/// Whether `process` runs one of these programs.
 fn runs(process: &Process, names: &[&str]) -> bool {
     let program = std::fs::read_link(format!("/proc/{}/exe", process.pid.get())).unwrap_or_default();
     let name = program.file_name().unwrap_or_default().to_string_lossy();
-    names.iter().any(|start| name.starts_with(start))
+    names.contains(&without_version(&name))
+}
+
+/// Linux adds " (deleted)" to the name of a file that was replaced.
+fn without_version(name: &str) -> &str {
+    let end = name.find(|letter: char| letter.is_ascii_digit() || letter == ' ').unwrap_or(name.len());
+    name[..end].trim_end_matches('-')
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_runtime_is_known_in_each_version_and_not_by_the_start_of_another_name() {
+        let names = ["python3.11", "pypy3-c", "node-20", "ruby (deleted)", "node_exporter", "node-agent"];
+        let known = ["python", "pypy", "node", "ruby", "node_exporter", "node-agent"];
+        assert_eq!(names.map(super::without_version), known);
+    }
 }

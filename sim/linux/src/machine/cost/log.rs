@@ -14,7 +14,7 @@ const TURNS: u32 = 32;
 /// Turns that follow each other within this simulated time are one stretch.
 const GAP_NS: u64 = 500_000;
 /// Runtimes that compile what runs often.
-const WITH_JIT: [&str; 6] = ["java", "node", "dotnet", "deno", "bun", "pypy"];
+const WITH_JIT: [&str; 7] = ["java", "node", "nodejs", "dotnet", "deno", "bun", "pypy"];
 
 pub(super) struct Log {
     recording: Recording,
