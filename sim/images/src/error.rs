@@ -42,6 +42,11 @@ pub enum Error {
         "{0} limits the rate of pulls: try again later, run `docker login {0}`, or name a mirror in HOGWASH_MIRROR"
     )]
     RateLimited(String),
+    /// This registry rejects the request with this status, so another attempt wouldn't help.
+    #[error(
+        "{0} rejects the request with status {1}: check the image's name, and the registry's port and scheme"
+    )]
+    Rejected(String, u16),
     /// This registry fails, for this reason.
     #[error("{0} can't be reached ({1}): try again, or name a mirror in HOGWASH_MIRROR")]
     Unreachable(String, String),

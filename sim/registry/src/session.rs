@@ -201,6 +201,7 @@ impl<'a> Session<'a> {
             401 | 403 => self.refused(),
             404 => Error::Unknown(host),
             429 => Error::RateLimited(host),
+            status @ 400..500 if status != 408 => Error::Rejected(host, status),
             other => self.unreachable(&format!("it answers with status {other}")),
         })
     }

@@ -15,6 +15,8 @@ pub(super) struct State {
     pub(super) needs_login: bool,
     /// Whether the other port says where to log in.
     pub(super) has_moved: bool,
+    /// Whether manifests get 400.
+    pub(super) rejects: bool,
     /// The number of further manifests that get 429.
     pub(super) limited: u32,
     /// The number of further layers that end halfway. Each time, the token expires.
@@ -95,6 +97,8 @@ impl State {
             return plain(&format!("307 Elsewhere\r\nLocation: http://{storage}/hop{path}"), "");
         } else if let Some(path) = path.strip_prefix("/hop") {
             return plain(&format!("302 Nearby\r\nLocation: {path}"), "");
+        } else if path.contains("/manifests/") && self.rejects {
+            return plain("400 Bad", "");
         } else if path.contains("/manifests/") && self.limited > 0 {
             self.limited -= 1;
             return plain("429 Slower", r#"{"errors": [{"code": "TOOMANYREQUESTS"}]}"#);

@@ -85,6 +85,14 @@ fn count(front: &Front, words: &str) -> usize {
 }
 
 #[test]
+fn a_rejected_request_is_not_repeated() {
+    let Some((lab, _registry, front, _)) = lab(&[]) else { return };
+    front.state().rejects = true;
+    lab.import(&["--pull"]).is(2, &["rejects the request with status 400"]);
+    assert_eq!(count(&front, "/manifests/"), 1);
+}
+
+#[test]
 fn an_image_is_pulled_only_when_asked_through_limits_and_cuts_and_then_kept() {
     let Some((lab, _registry, front, digest)) = lab(&[]) else { return };
     lab.import(&[]).is(2, &["\"app:1\" isn't on this host: `--pull` fetches it"]);
