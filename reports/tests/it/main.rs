@@ -4,7 +4,6 @@
 
 mod batches;
 mod calc;
-mod causes;
 mod check;
 mod commands;
 mod compare;
@@ -20,7 +19,6 @@ mod evidence;
 mod evidence_coverage;
 mod evidence_forms;
 mod evidence_logs;
-mod evidence_shapes;
 mod failing_runs;
 mod forms;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -33,7 +31,6 @@ mod kept;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod kubernetes;
 mod manual;
-mod metastable;
 mod object_store;
 mod oracles;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -21,6 +21,8 @@ use system::ImageStack;
 
 /// Number of seeds on which a variant may show its violation.
 const SEEDS: u64 = 20;
+/// That of `hogwash shrink`.
+const TIME_LIMIT: Duration = Duration::from_secs(45);
 
 /// The laws that the variant must break on some seed.
 fn meant_to_break(variant: &Variant) -> Vec<&str> {
@@ -71,7 +73,12 @@ fn servers(plan: &Plan) -> usize {
 }
 
 /// What is wrong with the shrunk plans of `variant`.
-fn wrong(scenario: &Scenario, variant: &Variant, stack: &Arc<dyn Stack>) -> Option<String> {
+fn wrong(
+    scenario: &Scenario,
+    variant: &Variant,
+    stack: &Arc<dyn Stack>,
+    limit: Option<Duration>,
+) -> Option<String> {
     let Some((plan, run)) = failing(scenario, variant, stack) else {
         return Some("no seed breaks what it is meant to break".to_owned());
     };
@@ -79,8 +86,8 @@ fn wrong(scenario: &Scenario, variant: &Variant, stack: &Arc<dyn Stack>) -> Opti
     let options = ShrinkOptions {
         without_variant: Some(base.clone()),
         jobs: 1,
-        // As on the command line, unless the machine is so busy that this allows few runs.
-        time_limit: Some(Duration::from_secs(45).max(run * 8)),
+        // Longer if the machine is so busy that it allows few runs.
+        time_limit: limit.map(|limit| limit.max(run * 8)),
         ..ShrinkOptions::default()
     };
     let begun = Instant::now();
@@ -115,7 +122,7 @@ fn wrong(scenario: &Scenario, variant: &Variant, stack: &Arc<dyn Stack>) -> Opti
 }
 
 /// Shrinks the chosen variants, one per core at a time. Returns how many, and what is wrong with them.
-fn all_wrong(is_chosen: impl Fn(&str, &str) -> bool) -> (usize, Vec<String>) {
+fn all_wrong(limit: Option<Duration>, is_chosen: impl Fn(&str, &str) -> bool) -> (usize, Vec<String>) {
     let stack: Arc<dyn Stack> = Arc::new(Hosting::new(ImageStack, Vec::new()));
     let scenarios = library::all(stack.as_ref()).unwrap();
     // Shrinking these takes too long: a run of scale takes minutes, and these servers start slowly.
@@ -133,7 +140,7 @@ fn all_wrong(is_chosen: impl Fn(&str, &str) -> bool) -> (usize, Vec<String>) {
     let work = || {
         loop {
             let Some((scenario, variant)) = next.lock().unwrap().next() else { return };
-            let wrong = wrong(scenario, variant, &stack);
+            let wrong = wrong(scenario, variant, &stack, limit);
             let wrong = wrong.map(|wrong| format!("{} {}: {wrong}", scenario.name, variant.name));
             all.lock().unwrap().extend(wrong);
         }
@@ -151,7 +158,7 @@ fn all_wrong(is_chosen: impl Fn(&str, &str) -> bool) -> (usize, Vec<String>) {
 #[test]
 fn an_outage_is_explained_by_what_brought_it_about() {
     let quick = ["poison/exhaust", "config/cloudflare-regex-2019"];
-    let (tried, wrong) = all_wrong(|scenario, _| quick.contains(&scenario));
+    let (tried, wrong) = all_wrong(None, |scenario, _| quick.contains(&scenario));
     assert_eq!(tried, quick.len());
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
@@ -174,10 +181,10 @@ fn replicas_that_fail_together_stay_together() {
 }
 
 #[test]
-#[ignore = "takes many minutes: `.ci/nightly` runs it, in release"]
+#[ignore = "takes many minutes: `.ci/nightly` runs it, optimised"]
 fn nearly_every_variant_is_explained_by_what_it_changes() {
     let only = std::env::var("HOGWASH_ONLY").unwrap_or_default();
-    let (tried, wrong) = all_wrong(|scenario, variant| {
+    let (tried, wrong) = all_wrong(Some(TIME_LIMIT), |scenario, variant| {
         only.split(',').any(|part| format!("{scenario} {variant}").contains(part))
     });
     println!("{} of {tried} aren't explained: {wrong:#?}", wrong.len());

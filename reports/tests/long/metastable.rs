@@ -146,7 +146,7 @@ fn each_safeguard_alone_saves_a_load_that_does_not_recover_without_it() {
 /// The source's figures at its own rates, up to a load near the worker's capacity: half an hour of simulated
 /// time.
 #[test]
-#[ignore = "takes minutes: `.ci/nightly` runs it, in release"]
+#[ignore = "takes minutes: `.ci/nightly` runs it, optimised"]
 fn at_the_sources_load_each_figure_is_met_within_a_tenth() {
     let near = |measured_s: Option<f64>, known_s: f64| {
         let measured_s = measured_s.expect("it recovers");
