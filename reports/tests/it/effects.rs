@@ -61,6 +61,14 @@ fn a_job_that_is_queued_apart_from_its_data_is_lost() {
 }
 
 #[test]
+fn a_broker_that_forgets_loses_a_job_that_its_sender_would_take() {
+    let only = "--only=broker crashes after RPUSH";
+    expect_of("inline.toml", "survive", &[only], 0, &["no finding"]);
+    let forgets = "--set=broker.run=redis-server --protected-mode no";
+    expect_of("inline.toml", "survive", &[only, forgets], 1, &["POST /tasks stays half done"]);
+}
+
+#[test]
 fn jobs_that_a_silent_worker_leaves_in_its_queue_are_a_finding() {
     let only = ["--set", "worker.env=BUG=stuck", "--only", "POST /tasks:plain"];
     expect("survive", &only, 1, &["Jobs pile up in redis.jobs, even without faults"]);

@@ -233,8 +233,7 @@ impl Users {
     }
 
     /// The consumers are down, so that the message is still there. One that is only paused would find it in its socket.
-    async fn crash_callee(&self, behaviour: &Behaviour, step: &Step, caught: Caught) {
-        let Caught { stream, callee, .. } = caught;
+    async fn crash_callee(&self, behaviour: &Behaviour, step: &Step, Caught { stream, callee, .. }: Caught) {
         let consumers = behaviour
             .path
             .iter()
@@ -242,17 +241,19 @@ impl Users {
         let roles: BTreeSet<&String> = consumers.map(|other| &other.from).collect();
         let consumers: Vec<NodeIndex> = roles.into_iter().flat_map(|role| self.app.nodes(role)).collect();
         consumers.iter().copied().for_each(control::crash);
+        if consumers.is_empty() {
+            // The sender consumes too. It must live to hear the confirmation, so only its other connections fail early.
+            self.set_trap(Some(Prey::Deliveries(step.to.clone(), stream)));
+            let polls = self.app.traffic.borrow().waiting_polls(&step.to);
+            polls.into_iter().filter(|poll| *poll != stream).for_each(tap::reset);
+        }
         sleep(POLL / 10).await;
         tap::release(stream);
-        let mut held = Vec::new();
-        if consumers.is_empty() {
-            // The sender consumes too. It must live to hear the confirmation, so only the delivery waits.
-            self.trap_for(Prey::Deliveries(caught), POLL / 2, |caught| held.push(caught.stream)).await;
-        } else {
-            sleep(POLL / 2).await;
-        }
+        sleep(POLL / 2).await;
         control::crash(callee);
-        held.into_iter().for_each(tap::reset);
+        self.set_trap(None);
+        let held = std::mem::take(&mut self.app.traffic.borrow_mut().trap.caught);
+        held.iter().for_each(|caught| tap::reset(caught.stream));
         sleep(AWAY).await;
         control::bring_up(callee);
         sleep(AWAY).await;

@@ -157,6 +157,16 @@ impl Traffic {
         tap::is_open(stream) && self.links.get(&stream).is_some_and(|link| link.is_awaited)
     }
 
+    /// The connections on which a poll waits for the role `to`.
+    pub(crate) fn waiting_polls(&self, to: &str) -> Vec<Stream> {
+        let is_poll = |open: &Open| open.step.kind == StepKind::Take && open.step.to == to;
+        self.links
+            .iter()
+            .filter(|(_, link)| link.open.values().any(is_poll))
+            .map(|(stream, _)| *stream)
+            .collect()
+    }
+
     /// Forgets the connections that are over.
     pub(crate) fn tidy(&mut self) {
         self.links.retain(|stream, _| tap::is_open(*stream));
@@ -191,18 +201,14 @@ impl Traffic {
             link.decoder.feed(side, written.bytes)
         };
         let caught = Caught { stream: written.stream, caller: link.caller, callee: written.callee };
-        let mut passage = Passage::Pass;
-        if written.is_callers
-            && self.trap.wants_link(
-                &self.nodes[link.caller.0 as usize].role,
-                &self.nodes[written.callee.0 as usize].role,
-            )
-        {
-            passage = Passage::Hold;
-        }
-        if !written.is_callers && link.open.is_empty() && self.trap.wants_delivery(caught) {
-            passage = Passage::Hold;
-        }
+        let (from, to) = (self.role(link.caller), self.role(written.callee));
+        let holds = if written.is_callers {
+            self.trap.wants_link(from, to)
+        } else {
+            // What Redis answers has already left its queue, so there the poll is held instead.
+            link.open.is_empty() && self.trap.wants_delivery(from, to, written.stream)
+        };
+        let mut passage = if holds { Passage::Hold } else { Passage::Pass };
         for message in messages {
             let wanted = match message {
                 Message::Call(call) => self.call(&mut link, call, &written),
@@ -300,7 +306,11 @@ impl Traffic {
             self.step(written.at_ns, link.caller, &step);
         }
         // A claim of a job is a write too, but to hold each idle poll would only slow the worker down.
-        let holds = is_work && (is_lasting || call.verb == Verb::Write) && self.trap.wants_call(&step, &call);
+        let holds = if is_work {
+            (is_lasting || call.verb == Verb::Write) && self.trap.wants_call(&step, &call)
+        } else {
+            self.trap.wants_poll(&step)
+        };
         let is_held = !holds && is_work && is_lasting && self.trap.wants_answer(&step.key);
         if call.protocol != Protocol::Amqp || is_held {
             link.open.insert(call.number, Open { call, step, sent_ns: written.at_ns, is_lasting, is_held });

@@ -25,8 +25,8 @@ pub(crate) enum Prey {
     Find(String),
     /// All that one role sends to another.
     Link(String, String),
-    /// What the callee of this connection sends unasked, on all its others.
-    Deliveries(Caught),
+    /// The ways out of the broker with this role: polls, and what it sends to clients except on the publisher's connection.
+    Deliveries(String, Stream),
     /// All calls that write.
     Writes,
     /// Those to this role.
@@ -59,7 +59,7 @@ fn earlier(path: &[Step], at: usize) -> usize {
 }
 
 /// A connection that is held.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Caught {
     pub(crate) stream: Stream,
     pub(crate) caller: NodeIndex,
@@ -111,8 +111,13 @@ impl Trap {
         matches!(&self.prey, Some(Prey::Link(one, other)) if one == from && other == to)
     }
 
-    pub(crate) fn wants_delivery(&self, on: Caught) -> bool {
-        matches!(&self.prey, Some(Prey::Deliveries(but)) if but.callee == on.callee && but.stream != on.stream)
+    pub(crate) fn wants_delivery(&self, from: &str, to: &str, on: Stream) -> bool {
+        // A cluster needs its peers to confirm the message.
+        from != to && matches!(&self.prey, Some(Prey::Deliveries(broker, but)) if broker == to && *but != on)
+    }
+
+    pub(crate) fn wants_poll(&self, Step { from, to, .. }: &Step) -> bool {
+        from != to && matches!(&self.prey, Some(Prey::Deliveries(broker, _)) if broker == to)
     }
 
     /// Counts a call. A trap for a single one is sprung by it.

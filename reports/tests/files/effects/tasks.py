@@ -56,9 +56,9 @@ titles: dict[str, str] = {}
 kept: dict[str, dict[str, Any]] = {}
 
 
-def redis(*words: object) -> Any:
+def redis(*words: object, host: str = "redis") -> Any:
     parts = [str(word).encode() for word in words]
-    with socket.create_connection(("redis", 6379), timeout=2) as link:
+    with socket.create_connection((host, 6379), timeout=2) as link:
         link.sendall(b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts))
         return reply(link.makefile("rb"))
 
