@@ -37,6 +37,9 @@ pub enum Error {
     /// This registry refuses the login.
     #[error("{0} refuses the stored login for it: check its name, and run `docker login {0}` again")]
     Denied(String),
+    /// This registry redirects to that one, which doesn't get its login.
+    #[error("{0} redirects to {1}, which wants a login: name that host in the image, and log in there")]
+    Moved(String, String),
     /// This registry goes on refusing requests for their number.
     #[error(
         "{0} limits the rate of pulls: try again later, run `docker login {0}`, or name a mirror in HOGWASH_MIRROR"

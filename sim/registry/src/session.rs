@@ -86,10 +86,13 @@ impl<'a> Session<'a> {
             Challenge::Basic => Proof::Password,
             Challenge::Bearer(url) => {
                 // Only the registry itself may say who gets its password.
-                let is_own = reqwest::Url::parse(&self.root())
-                    .is_ok_and(|root| root.origin() == answer.url().origin());
+                let asker = answer.url().origin();
+                let is_own = reqwest::Url::parse(&self.root()).is_ok_and(|root| root.origin() == asker);
                 let request = self.client.get(url);
                 let answer = self.follow(if is_own { self.with_password(request) } else { request }).await?;
+                if !is_own && matches!(answer.status().as_u16(), 400..=404) {
+                    return Err(Error::Moved(self.endpoint.host.clone(), asker.ascii_serialization()));
+                }
                 if matches!(answer.status().as_u16(), 400 | 404) {
                     return Err(self.refused());
                 }

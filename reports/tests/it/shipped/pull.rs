@@ -145,7 +145,7 @@ fn an_image_that_cannot_be_had_gets_one_sentence_and_leaves_the_cache_whole() {
     refused("app:1", "refuses the stored login");
     log_in(LOGIN);
     front.state().has_moved = true;
-    lab.import(&["--pull", "--quiet"]).is(2, &[]);
+    lab.import(&["--pull", "--quiet"]).is(2, &["redirects to http://127.0.0.1:"]);
     assert!(!front.state().requests.concat().contains(&LOGIN.to_lowercase()), "another host got the login");
     front.state().has_moved = false;
     lab.import(&["--pull"]).is(0, &[]);
