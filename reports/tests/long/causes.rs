@@ -21,7 +21,7 @@ use system::ImageStack;
 
 /// Number of seeds on which a variant may show its violation.
 const SEEDS: u64 = 20;
-/// That of `hogwash shrink`.
+/// Within the minute of `hogwash shrink`, which also explains.
 const TIME_LIMIT: Duration = Duration::from_secs(45);
 
 /// The laws that the variant must break on some seed.

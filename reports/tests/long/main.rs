@@ -4,3 +4,7 @@
 mod causes;
 mod evidence_shapes;
 mod metastable;
+
+/// As in the program, whose runs these tests make themselves.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
