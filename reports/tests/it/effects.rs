@@ -69,6 +69,14 @@ fn a_broker_that_forgets_loses_a_job_that_its_sender_would_take() {
 }
 
 #[test]
+fn a_state_in_redis_is_judged_although_no_answer_shows_it() {
+    for (form, column) in [("hash", "state"), ("text", "value"), ("json", "value->state")] {
+        let only = [&format!("--set=api.env=FORM={form}"), "--only=api crashes after its BLPOP"];
+        expect_of("inline.toml", "survive", &only, 1, &[&format!("{column} = \"done\"")]);
+    }
+}
+
+#[test]
 fn jobs_that_a_silent_worker_leaves_in_its_queue_are_a_finding() {
     let only = ["--set", "worker.env=BUG=stuck", "--only", "POST /tasks:plain"];
     expect("survive", &only, 1, &["Jobs pile up in redis.jobs, even without faults"]);

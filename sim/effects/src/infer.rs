@@ -1,7 +1,9 @@
 //! From repeated requests to rules: what each repeat has changed in the same way, and nothing else changes.
 
+use crate::rewrites::names;
 use crate::rules::{Count, Rule};
 use crate::state::{Change, Row, State, amount, changes, is_bookkeeping};
+use crate::stores::{INSIDE, REDIS_KEY};
 use crate::traffic::Queue;
 use crate::views::{ABSENT, AS_SENT, Fields, STATUS};
 use serde_json::Value;
@@ -37,7 +39,7 @@ pub(crate) struct Sight {
 pub(crate) struct Repeats {
     pub(crate) name: String,
     pub(crate) trials: Vec<Trial>,
-    /// Tables, each with the assignments of a statement that updates it.
+    /// Tables, each with the assignments of a statement that updates it. For Redis, these are the new words.
     pub(crate) updates: BTreeSet<(String, String)>,
     /// The tables and columns whose numbers a second request for the same things changes.
     pub(crate) tallies: BTreeSet<(String, String)>,
@@ -258,12 +260,14 @@ fn constant(count: &Count, repeats: &Repeats) -> Option<i64> {
 /// Counts for the columns that change after a row is made: tallies and states. Other values of a new row are the application's
 /// choice, and may differ under faults, such as a price from a fallback.
 fn progress(table: &str, each: &[&Change<'_>], repeats: &Repeats, noise: &Noise) -> BTreeSet<Count> {
-    let is_updated = |column: &str| {
-        let assignments =
-            repeats.updates.iter().filter(|(updated, _)| updated == table).map(|(_, text)| text);
-        let mut words =
-            assignments.flat_map(|text| text.split(|sign: char| !sign.is_alphanumeric() && sign != '_'));
-        words.any(|word| word.eq_ignore_ascii_case(column))
+    let is_assigned = |name: &str| {
+        let updates = repeats.updates.iter().filter(|(updated, _)| updated == table);
+        updates.flat_map(|(_, text)| names(text)).any(|word| word.eq_ignore_ascii_case(name))
+    };
+    let is_redis = each.iter().flat_map(|change| &change.added).any(|row| row.contains_key(REDIS_KEY));
+    let is_updated = |column: &str, value: &Value| {
+        is_assigned(column.trim_start_matches(INSIDE))
+            || (is_redis && noise.is_label(value) && names(&value.to_string()).any(is_assigned))
     };
     let having = |column: &str, value: Option<&Value>| Count::Rows {
         table: table.to_owned(),
@@ -271,8 +275,9 @@ fn progress(table: &str, each: &[&Change<'_>], repeats: &Repeats, noise: &Noise)
     };
     let of = |change: &&Change<'_>| {
         let new = change.added.iter().flat_map(|row| row.iter());
-        let new =
-            new.filter(|(column, value)| is_updated(column) || has_moved_on(repeats, column, value, noise));
+        let new = new.filter(|(column, value)| {
+            is_updated(column, value) || has_moved_on(repeats, column, value, noise)
+        });
         let new = new
             .filter(|(_, value)| amount(value).is_none())
             .map(|(column, value)| (column, &Value::Null, value));
@@ -326,7 +331,7 @@ fn gives_ids(table: &str, column: &str, each: &[&Change<'_>], repeats: &Repeats)
         && each.iter().zip(&repeats.trials).all(is_source)
 }
 
-/// Whether answers show another state than `value` for `column`. That tells an update in a store without SQL.
+/// Whether answers show another state than `value` for `column`. That tells an update by a script.
 fn has_moved_on(repeats: &Repeats, column: &str, value: &Value, noise: &Noise) -> bool {
     let is_earlier = |(path, answered): (&String, &String)| {
         let answered: Value = serde_json::from_str(answered).unwrap_or_default();

@@ -300,7 +300,9 @@ async fn trial(
     }
     app.until_quiet(if is_write { AFTERMATH.max(app.quiet.get()) } else { Duration::from_millis(100) }).await;
     let is_front = |role: &String| called.contains(role) || app.settings.front_roles.contains(role);
-    let is_background = |at_ns: u64, step: &Step| at_ns > answered_ns || !is_front(&step.from);
+    // A worker in the same service may take its job before the answer arrives.
+    let is_background =
+        |at_ns: u64, step: &Step| at_ns > answered_ns || step.kind == StepKind::Take || !is_front(&step.from);
     let has_job =
         app.traffic.borrow().log.iter().flatten().any(|(at_ns, _, step)| is_background(*at_ns, step));
     match takes {

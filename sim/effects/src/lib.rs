@@ -26,6 +26,7 @@ mod quotas;
 mod race;
 mod receipts;
 mod repeated;
+mod rewrites;
 mod round;
 mod rules;
 mod script;

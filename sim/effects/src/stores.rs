@@ -1,6 +1,6 @@
 //! Reads all tables and keys of the application's stores, as a client with their logins.
 
-use crate::state::{Row, Table, marks};
+use crate::state::{Row, Table, amount, marks};
 use clients::query::{Language, Store};
 use serde::Deserialize;
 use serde_json::Value;
@@ -47,6 +47,8 @@ end
 if #rows == 0 then return '[]' end
 return cjson.encode(rows)";
 pub(crate) const REDIS_KEY: &str = "(key)";
+/// Begins the name of a field of a string that holds JSON.
+pub(crate) const INSIDE: &str = "value->";
 
 /// A table, and the SQL that gives its rows.
 #[derive(Clone, Debug, Deserialize)]
@@ -155,7 +157,8 @@ fn table(key: Vec<String>, rows: Vec<Row>) -> Table {
 
 async fn keys(store: &mut Store) -> Result<Vec<(String, Table)>, String> {
     let mut by_pattern: BTreeMap<String, Vec<Row>> = BTreeMap::new();
-    for row in json::<Vec<Row>>(store, REDIS_KEYS).await? {
+    for mut row in json::<Vec<Row>>(store, REDIS_KEYS).await? {
+        row.extend(states_inside(&row));
         let pattern = decode::pattern(row.get(REDIS_KEY).and_then(Value::as_str).unwrap_or_default());
         by_pattern.entry(pattern).or_default().push(row);
     }
@@ -163,6 +166,14 @@ async fn keys(store: &mut Store) -> Result<Vec<(String, Table)>, String> {
         .into_iter()
         .map(|(pattern, rows)| (pattern, table(vec![REDIS_KEY.to_owned()], rows)))
         .collect())
+}
+
+/// The texts and flags of a string that holds a JSON object.
+fn states_inside(row: &Row) -> Row {
+    let object: Option<Row> = row.get("value").and_then(|text| serde_json::from_str(text.as_str()?).ok());
+    let is_state = |value: &Value| value.is_boolean() || (value.is_string() && amount(value).is_none());
+    let states = object.into_iter().flatten().filter(|(_, value)| is_state(value));
+    states.map(|(field, value)| (format!("{INSIDE}{field}"), value)).collect()
 }
 
 /// One statement reads all tables, so it sees them at one moment.

@@ -1,6 +1,7 @@
 //! Decodes the calls between services, and tells work from what they do while idle.
 
 use crate::receipts::Receipts;
+use crate::rewrites::Rewrites;
 use crate::trap::{Caught, Trap};
 use decode::{Call, Decoder, HttpRequest, Message, Protocol, Reply, Side, Verb};
 use serde::{Deserialize, Serialize};
@@ -69,8 +70,9 @@ pub(crate) struct Notes {
     pub(crate) queues: BTreeSet<Queue>,
     /// The lists of Redis from which programs take jobs, each with the last time that one asked for a job.
     pub(crate) lists: BTreeMap<String, u64>,
-    /// Tables, each with the assignments of a statement that updates it.
+    /// Tables, each with the assignments of a statement that updates it. For Redis, these are the new words.
     pub(crate) updates: BTreeSet<(String, String)>,
+    rewrites: Rewrites,
     /// The roles that were called by HTTP.
     pub(crate) called: BTreeSet<String>,
     /// The last role that got a user's request unchanged, and its port.
@@ -150,6 +152,7 @@ impl Traffic {
     pub(crate) fn start_log(&mut self) {
         self.log = Some(Vec::new());
         self.notes.called.clear();
+        self.notes.rewrites = Rewrites::default();
     }
 
     /// Whether the caller of `stream` still waits for an answer on it.
@@ -330,6 +333,10 @@ impl Traffic {
         let is_sql = matches!(call.protocol, Protocol::Postgres | Protocol::Mysql);
         if is_sql && reply.is_empty {
             link.written.remove(&reply.call);
+        }
+        if self.log.is_some() && call.protocol == Protocol::Redis && call.verb == Verb::Write {
+            let new = self.notes.rewrites.add(&step.to, &call, reply);
+            self.notes.updates.extend(new.map(|new| (format!("{}.{}", step.to, call.object), new)));
         }
         if let Some(polled) = &mut self.notes.polled {
             let is_poll = reply.is_empty && call.http.is_none() && call.verb != Verb::Commit;

@@ -1,15 +1,31 @@
-"""Tasks whose jobs go through a broker to a thread of the same service."""
+"""Tasks whose jobs go through a broker to a thread of the same service. FORM says how a task is stored."""
 
+import json
+import os
 import threading
 import time
 from http.server import ThreadingHTTPServer
 
 from tasks import ADD, DESCRIPTION, Api, redis
 
+FORM = os.environ.get("FORM", "script")
+
+
+def store(number: str, state: str) -> None:
+    if FORM in ("script", "hash"):
+        redis("hset", "task:" + number, "state", state)
+    else:
+        redis("set", "task:" + number, json.dumps({"id": number, "state": state}) if FORM == "json" else state)
+
 
 class Inline(Api):
     def do_POST(self) -> None:
-        number = redis("eval", ADD, 0, self.body()["title"], "")
+        title = self.body()["title"]
+        if FORM == "script":
+            number = redis("eval", ADD, 0, title, "")
+        else:
+            number = redis("incr", "last")
+            store(number, "open")
         redis("rpush", "jobs", number, host="broker")
         self.answer(201, {"id": int(number)})
 
@@ -18,7 +34,7 @@ def work() -> None:
     while True:
         try:
             if job := redis("blpop", "jobs", 1, host="broker"):
-                redis("hset", "task:" + job[1], "state", "done")
+                store(job[1], "done")
         except OSError:
             time.sleep(0.1)
 
