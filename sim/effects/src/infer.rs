@@ -278,10 +278,11 @@ fn progress(table: &str, each: &[&Change<'_>], repeats: &Repeats, noise: &Noise)
         let new = new.filter(|(column, value)| {
             is_updated(column, value) || has_moved_on(repeats, column, value, noise)
         });
-        let new = new
-            .filter(|(_, value)| amount(value).is_none())
-            .map(|(column, value)| (column, &Value::Null, value));
         let is_tally = |column: &String| repeats.tallies.contains(&(table.to_owned(), column.clone()));
+        // A number that is a job's result must be set, to whatever value.
+        let new = new
+            .filter(|(column, value)| amount(value).is_none() || !is_tally(column))
+            .map(|(column, value)| (column, &Value::Null, value));
         let begun = change.added.iter().flat_map(|row| row.iter()).filter(|(column, _)| is_tally(column));
         let cells = changed_cells(change)
             .chain(new)
@@ -520,6 +521,13 @@ mod tests {
             learned(&before, after, "a set state = ?, at = now(), attempts = ?", &Noise::default()),
             expected
         );
+    }
+
+    #[test]
+    fn a_number_that_is_filled_in_later_must_be_set() {
+        let after = |number, _: &str| json!({"a": [{"id": number, "fee": 30, "score": number * 7}]});
+        let rules = learned(&json!({}), after, "a set score = ?", &Noise::default());
+        assert_eq!(rules, ["+1 rows in a", "+1 rows in a where score is set"]);
     }
 
     #[test]
