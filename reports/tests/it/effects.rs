@@ -77,6 +77,12 @@ fn a_state_in_redis_is_judged_although_no_answer_shows_it() {
 }
 
 #[test]
+fn a_fault_hits_its_write_and_not_an_equal_one_in_an_earlier_transaction() {
+    let only = ["--set=api.env=FORM=twice", "--only=api crashes before its HSET"];
+    expect_of("inline.toml", "survive", &only, 1, &["POST /tasks stays half done"]);
+}
+
+#[test]
 fn jobs_that_a_silent_worker_leaves_in_its_queue_are_a_finding() {
     let only = ["--set", "worker.env=BUG=stuck", "--only", "POST /tasks:plain"];
     expect("survive", &only, 1, &["Jobs pile up in redis.jobs, even without faults"]);

@@ -313,9 +313,12 @@ fn progress(table: &str, each: &[&Change<'_>], repeats: &Repeats, noise: &Noise)
         .filter(|(_, has_value)| *has_value)
         .map(|(column, _)| column.clone())
         .collect();
-    counts.retain(|count| {
-        column_of(count).is_none_or(|(column, has_value)| has_value || !valued.contains(column))
-    });
+    // Where a state says that the job is done, such a number may be a mere measurement.
+    let is_number =
+        |column: &String| each[0].added.iter().any(|row| row.get(column).and_then(amount).is_some());
+    let is_needless = |column: &String| valued.contains(column) || (!valued.is_empty() && is_number(column));
+    counts
+        .retain(|count| column_of(count).is_none_or(|(column, has_value)| has_value || !is_needless(column)));
     counts
 }
 
@@ -524,10 +527,13 @@ mod tests {
     }
 
     #[test]
-    fn a_number_that_is_filled_in_later_must_be_set() {
+    fn a_number_that_is_filled_in_later_must_be_set_unless_a_state_shows_the_job() {
         let after = |number, _: &str| json!({"a": [{"id": number, "fee": 30, "score": number * 7}]});
         let rules = learned(&json!({}), after, "a set score = ?", &Noise::default());
         assert_eq!(rules, ["+1 rows in a", "+1 rows in a where score is set"]);
+        let after = |number, _: &str| json!({"a": [{"id": number, "state": "done", "took": number * 7}]});
+        let rules = learned(&json!({}), after, "a set state = ?, took = ?", &Noise::default());
+        assert_eq!(rules, ["+1 rows in a", r#"+1 rows in a where state = "done""#]);
     }
 
     #[test]

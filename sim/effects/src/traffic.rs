@@ -334,9 +334,13 @@ impl Traffic {
         if is_sql && reply.is_empty {
             link.written.remove(&reply.call);
         }
-        if self.log.is_some() && call.protocol == Protocol::Redis && call.verb == Verb::Write {
-            let new = self.notes.rewrites.add(&step.to, &call, reply);
-            self.notes.updates.extend(new.map(|new| (format!("{}.{}", step.to, call.object), new)));
+        if let (Some(log), Protocol::Redis, Verb::Write) = (&self.log, call.protocol, call.verb) {
+            self.notes.updates.extend(self.notes.rewrites.add(
+                &step.to,
+                (link.caller, log.len()),
+                &call,
+                reply,
+            ));
         }
         if let Some(polled) = &mut self.notes.polled {
             let is_poll = reply.is_empty && call.http.is_none() && call.verb != Verb::Commit;

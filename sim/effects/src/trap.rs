@@ -85,6 +85,8 @@ impl Trap {
                 known.extend(self.takes_new.then(|| call.text.clone()));
                 known.contains(&call.text)
             }
+            // It is no step of the path: its commit is.
+            Some(Prey::Call(..)) if call.verb == Verb::Write && call.in_transaction => false,
             Some(Prey::Call(..)) => self.is_due(key),
             Some(Prey::Calls(wanted)) => wanted == key,
             Some(Prey::Writes) => is_write,

@@ -2,11 +2,12 @@
 
 import json
 import os
+import socket
 import threading
 import time
 from http.server import ThreadingHTTPServer
 
-from tasks import ADD, DESCRIPTION, Api, redis
+from tasks import ADD, DESCRIPTION, Api, redis, reply
 
 FORM = os.environ.get("FORM", "script")
 
@@ -18,9 +19,22 @@ def store(number: str, state: str) -> None:
         redis("set", "task:" + number, json.dumps({"id": number, "state": state}) if FORM == "json" else state)
 
 
+def store_twice(number: str) -> None:
+    with socket.create_connection(("redis", 6379), timeout=2) as link:
+        link.sendall(f"MULTI\r\nHSET task:{number} state new\r\nEXEC\r\n".encode())
+        lines = link.makefile("rb")
+        for _ in range(3):
+            reply(lines)
+    redis("hset", "task:" + number, "state", "open")
+
+
 class Inline(Api):
     def do_POST(self) -> None:
         title = self.body()["title"]
+        if FORM == "twice":
+            number = redis("incr", "last")
+            store_twice(number)
+            return self.answer(201, {"id": int(number)})
         if FORM == "script":
             number = redis("eval", ADD, 0, title, "")
         else:
