@@ -72,7 +72,7 @@ pub fn main_serving(stack: impl Stack, served: &'static [(&'static str, u32)]) -
         Err(error) => {
             let coloured = terminal::coloured(program.common.color, &std::io::stderr());
             eprintln!("{}", program::render(&error, coloured).trim_end());
-            exit::Exit::Usage.into()
+            program::exit(&error).into()
         }
     }
 }

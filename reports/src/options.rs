@@ -2,6 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// Flags that every verb takes.
 #[derive(Clone, Debug, Args)]
@@ -30,6 +31,16 @@ pub struct Common {
     /// Fetch the container images that aren't on this host from their registries
     #[arg(long, global = true, help_heading = "Images")]
     pub pull: bool,
+    /// The CPU time that one run may use, with its programs [default: 10min; none for `run` and `replay`]
+    #[arg(long, global = true, value_name = "DURATION", value_parser = cpu_limit, help_heading = "Limits")]
+    pub cpu_limit: Option<Duration>,
+}
+
+fn cpu_limit(text: &str) -> Result<Duration, String> {
+    match sim::duration_text::parse(text).map_err(|error| error.to_string())? {
+        0 => Err("a run needs some CPU time: give a limit such as `20min`".to_owned()),
+        limit_ns => Ok(Duration::from_nanos(limit_ns)),
+    }
 }
 
 /// How results are written.

@@ -1,5 +1,6 @@
 //! What all verbs share.
 
+use crate::exit::Exit;
 use crate::options::{Common, MessageFormat};
 use sim::stack::Stack;
 use sim::text::quoted;
@@ -35,6 +36,18 @@ impl Program {
     #[cfg(not(live))]
     pub(crate) fn jobs(&self, asked: Option<usize>) -> usize {
         asked.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from))
+    }
+
+    /// The limits of one run among many.
+    #[cfg(not(live))]
+    pub(crate) fn budget(&self) -> scenarios::sandbox::Budget {
+        self.limited(scenarios::sandbox::Budget::default())
+    }
+
+    /// `budget`, with what the command line says.
+    #[cfg(not(live))]
+    pub(crate) fn limited(&self, budget: scenarios::sandbox::Budget) -> scenarios::sandbox::Budget {
+        scenarios::sandbox::Budget { cpu: self.common.cpu_limit.unwrap_or(budget.cpu), ..budget }
     }
 
     #[cfg(not(live))]
@@ -78,6 +91,18 @@ fn workspace(path: &Path) -> Option<(&Path, &Path)> {
             workspace.join("Cargo.toml").is_file().then_some((workspace, built))
         },
     )
+}
+
+/// The exit code for an error: a run that reached a limit is no wrong usage.
+pub(crate) fn exit(error: &anyhow::Error) -> Exit {
+    #[cfg(not(live))]
+    if error.is::<scenarios::sandbox::Cut>()
+        || matches!(error.downcast_ref(), Some(scenarios::shrink::ShrinkError::CutOff(_)))
+    {
+        return Exit::NothingRan;
+    }
+    let _ = error;
+    Exit::Usage
 }
 
 /// An error for people: a scenario's diagnostics unchanged, anything else on one line.

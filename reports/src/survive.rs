@@ -164,12 +164,25 @@ impl<'a> Survey<'a> {
     /// The heading of the findings.
     fn verdict(&self) -> String {
         let count = |is: fn(Outcome) -> bool| self.answers.iter().filter(|answer| is(answer.outcome)).count();
+        let answered = self.answers.iter().filter(|answer| answer.limit.is_none()).count();
+        let so_far = match answered < self.questions {
+            true => format!(" in {answered} of {}", counted(self.questions, "question")),
+            false => String::new(),
+        };
         match (self.findings().len(), count(Outcome::is_untested)) {
-            (0, _) if self.lacks_application() => "no finding, but the application wasn't tested".to_owned(),
-            (0, 0) => "no finding".to_owned(),
-            (0, untested) => format!("no finding, but {} not tested", counted(untested, "question")),
-            (findings, _) => counted(findings, "finding"),
+            (0, _) if self.lacks_application() => {
+                format!("no finding{so_far}, but the application wasn't tested")
+            }
+            (0, 0) => format!("no finding{so_far}"),
+            (0, untested) => format!("no finding{so_far}, but {} not tested", counted(untested, "question")),
+            (findings, _) => format!("{}{so_far}", counted(findings, "finding")),
         }
+    }
+
+    /// Whether a question has no answer or is undecided, which `--strict` doesn't allow.
+    pub(crate) fn is_weak(&self) -> bool {
+        self.answers.len() < self.questions
+            || self.answers.iter().any(|answer| answer.outcome == Outcome::Undecided)
     }
 
     /// The command that shows an answer's run, or asks the question again.

@@ -284,11 +284,8 @@ impl Asker<'_> {
         let Some(fresh_chance) = fresh_chance else {
             return self.answer.outcome(plan, self.stack, self.pace);
         };
-        if self.answer.passes(plan, self.stack, self.pace, fresh_chance) {
-            return Some(Outcome::Holds);
-        }
-        // A run that was cut off says nothing.
-        (!self.pace.is_over()).then_some(Outcome::Same)
+        let holds = self.answer.passes(plan, self.stack, self.pace, fresh_chance)?;
+        Some(if holds { Outcome::Holds } else { Outcome::Same })
     }
 
     /// The plan's faults, the version that operators push, and changes of the load: all that can set off a failure.

@@ -185,8 +185,13 @@ impl RunResult {
     pub fn has_failed(&self) -> bool {
         match self {
             Self::Ended(summary) => summary.shows_nothing().is_some() || has(summary, Judgement::Unexpected),
-            _ => true,
+            _ => !self.is_error(),
         }
+    }
+
+    /// Whether it reached a limit, and so says nothing about the system.
+    pub fn is_error(&self) -> bool {
+        matches!(self, Self::CutOff(cut) if cut.is_error())
     }
 }
 

@@ -1,30 +1,30 @@
 //! Runs a plan in a sandbox: a watchdog enforces its budget, and panics are caught, so one run can't end a
 //! batch.
-#![expect(clippy::disallowed_types, reason = "a watchdog lives in real time")]
+
+mod watchdog;
 
 use crate::error::ScenarioError;
 use crate::runner::{self, Options, RunReport, Until};
 use crate::store::Store;
 use serde::{Deserialize, Serialize};
+use sim::duration_text::readable;
 use sim::history::Observer;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::world::{CutOff, FreshChance, Limits};
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::{Duration, Instant};
-
-/// Polling interval of the watchdog.
-const LOOK: Duration = Duration::from_millis(50);
-/// Time for a run to stop when told to; after that its thread is abandoned.
-const GRACE: Duration = Duration::from_secs(5);
+use std::time::Duration;
+use watchdog::{LOOK, Watchdog};
 
 /// Limits for one run.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
-    /// Real time.
+    /// CPU time of its threads and programs together. It may be blocked for as long, too.
+    pub cpu: Duration,
+    /// Real time. By default there is no such limit, since the host's load would decide.
     pub wall: Duration,
     /// Task polls. Stops a task that spins without time passing, after the same number of polls on every
     /// machine.
@@ -35,7 +35,24 @@ pub struct Budget {
 
 impl Default for Budget {
     fn default() -> Self {
-        Self { wall: Duration::from_secs(300), polls: 2_000_000_000, memory_bytes: 4 << 30 }
+        Self {
+            cpu: Duration::from_secs(600),
+            wall: Duration::MAX,
+            polls: 2_000_000_000,
+            memory_bytes: 4 << 30,
+        }
+    }
+}
+
+impl Budget {
+    /// For a run that has the host to itself: no limit but most of the memory that there is to spare.
+    pub fn of_host() -> Self {
+        Self {
+            cpu: Duration::MAX,
+            wall: Duration::MAX,
+            polls: u64::MAX,
+            memory_bytes: available_bytes() / 4 * 3,
+        }
     }
 }
 
@@ -51,7 +68,7 @@ pub enum Ending {
 
 /// The exceeded limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", rename_all_fields = "kebab-case")]
 pub enum Cut {
     /// Polls: a task spins.
     Polls,
@@ -59,14 +76,44 @@ pub enum Cut {
     Wall,
     /// Memory.
     Memory,
-    /// Real time, and the run didn't stop when told to: a task loops without awaiting. Its thread is
+    /// Another limit, and the run didn't stop when told to: a task loops without awaiting. Its thread is
     /// abandoned and keeps a core busy until the program ends.
     Stuck,
+    /// CPU time.
+    Cpu {
+        /// The limit.
+        limit_ns: u64,
+    },
+    /// Time in which it neither computed nor waited for a core: a task blocks its thread.
+    Blocked {
+        /// The limit.
+        limit_ns: u64,
+    },
 }
+
+impl Cut {
+    /// Whether another host might not have reached this limit, so that it is an error of the run and no failure of the system.
+    pub fn is_error(self) -> bool {
+        self != Self::Polls
+    }
+}
+
+impl std::error::Error for Cut {}
 
 impl fmt::Display for Cut {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
+            Self::Cpu { limit_ns } => {
+                let limit = readable(*limit_ns);
+                return write!(formatter, "the run reached its limit of {limit} of CPU time (`--cpu-limit`)");
+            }
+            Self::Blocked { limit_ns } => {
+                let limit = readable(*limit_ns);
+                return write!(
+                    formatter,
+                    "a task blocks its thread: the run has hung for {limit} (`--cpu-limit`)"
+                );
+            }
             Self::Polls => "a task spins: the run exceeded its budget of polls",
             Self::Wall => "the run exceeded its budget of real time",
             Self::Memory => "the run exceeded its budget of memory",
@@ -142,6 +189,8 @@ pub(crate) fn run_stoppable(
     };
     let (sender, receiver) = mpsc::channel();
     let (plan, stack, owned) = (plan.clone(), stack.clone(), sandbox.clone());
+    let mut watchdog = Watchdog::new(sandbox.budget);
+    let account = watchdog.account.clone();
     let thread = std::thread::Builder::new().name(format!("sandbox-{}", plan.seed)).spawn(move || {
         let options = Options {
             store: owned.store.as_ref(),
@@ -150,51 +199,55 @@ pub(crate) fn run_stoppable(
             until: owned.until_broken.as_deref().map_or(Until::Ended, Until::Broken),
         };
         // The receiver of an abandoned run is gone.
-        let _ = sender.send(runner::run(&plan, &stack, options));
+        let _ = sender.send(account.charge(|| runner::run(&plan, &stack, options)));
     });
     let thread = thread.expect("the machine has a thread to spare");
-    let (begun, memory_bytes) = (Instant::now(), resident_bytes());
-    let mut cut: Option<(Cut, Instant)> = None;
     loop {
         match receiver.recv_timeout(LOOK) {
-            Ok(report) => return Ok(ending(report?, cut.map(|(cut, _)| cut))),
+            Ok(report) => return Ok(ending(report?, watchdog.cut())),
             Err(RecvTimeoutError::Disconnected) => {
                 let payload = thread.join().expect_err("it ended without a report");
                 return Ok(Ending::Bug(panic_text(payload.as_ref())));
             }
             Err(RecvTimeoutError::Timeout) => {}
         }
-        let grown = resident_bytes().saturating_sub(memory_bytes) > sandbox.budget.memory_bytes;
-        match cut {
-            Some((_, at)) if at.elapsed() > GRACE => return Ok(Ending::CutOff(Cut::Stuck)),
-            None if grown || begun.elapsed() > sandbox.budget.wall || is_over() => {
-                cut = Some((if grown { Cut::Memory } else { Cut::Wall }, Instant::now()));
-                stop.store(true, Ordering::Relaxed);
-            }
-            _ => {}
+        watchdog.look(stop, is_over());
+        if let Some(cut) = watchdog.stuck() {
+            return Ok(Ending::CutOff(cut));
         }
     }
+}
+
+/// Calls `run` on this thread, and sets `stop` once it exceeds `budget`, or with [`Cut::Wall`] once `is_over`. Returns which
+/// limit it reached. `run` must count polls itself.
+pub fn within<T>(
+    budget: Budget,
+    stop: &AtomicBool,
+    is_over: &(dyn Fn() -> bool + Sync),
+    run: impl FnOnce() -> T,
+) -> (T, Option<Cut>) {
+    let mut watchdog = Watchdog::new(budget);
+    let account = watchdog.account.clone();
+    std::thread::scope(|scope| {
+        let (running, ended) = mpsc::channel::<()>();
+        let watching = scope.spawn(move || {
+            while ended.recv_timeout(LOOK) == Err(RecvTimeoutError::Timeout) {
+                watchdog.look(stop, is_over());
+            }
+            watchdog.cut()
+        });
+        let result = account.charge(run);
+        drop(running);
+        (result, watching.join().ok().flatten())
+    })
 }
 
 /// Calls `run`, and sets `stop` once the process has grown by most of the memory that the machine had to spare. Returns by how many
 /// bytes, if it did.
 pub fn within_memory<T>(stop: &AtomicBool, run: impl FnOnce() -> T) -> (T, Option<u64>) {
-    let (before, most) = (resident_bytes(), available_bytes() / 4 * 3);
-    let (running, ended) = mpsc::channel::<()>();
-    std::thread::scope(|scope| {
-        let watchdog = scope.spawn(move || {
-            while ended.recv_timeout(LOOK) == Err(RecvTimeoutError::Timeout) {
-                if resident_bytes().saturating_sub(before) > most {
-                    stop.store(true, Ordering::Relaxed);
-                    return Some(most);
-                }
-            }
-            None
-        });
-        let result = run();
-        drop(running);
-        (result, watchdog.join().ok().flatten())
-    })
+    let budget = Budget::of_host();
+    let (result, cut) = within(budget, stop, &|| false, run);
+    (result, cut.map(|_| budget.memory_bytes))
 }
 
 /// The memory that the machine and the process's container have to spare; all if the system doesn't report it.
@@ -211,6 +264,8 @@ fn ending(report: RunReport, cut: Option<Cut>) -> Ending {
     match (report.cut_off, cut) {
         (Some(CutOff::Polls), _) => Ending::CutOff(Cut::Polls),
         (Some(CutOff::Stopped), Some(cut)) => Ending::CutOff(cut),
+        // A program was cut off in the run's last step.
+        (None, Some(cut)) if report.is_error => Ending::CutOff(cut),
         _ => Ending::Ended(Box::new(report)),
     }
 }
@@ -218,12 +273,4 @@ fn ending(report: RunReport, cut: Option<Cut>) -> Ending {
 fn panic_text(payload: &(dyn std::any::Any + Send)) -> String {
     let owned = payload.downcast_ref::<String>().cloned();
     owned.or_else(|| payload.downcast_ref::<&str>().map(ToString::to_string)).unwrap_or_default()
-}
-
-/// The process's resident memory; 0 if the system doesn't report it.
-fn resident_bytes() -> u64 {
-    const PAGE_BYTES: u64 = 4096;
-    let statistics = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages = statistics.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok());
-    pages.unwrap_or(0) * PAGE_BYTES
 }

@@ -24,7 +24,7 @@ use crate::error::ScenarioError;
 use crate::expectation::{Expectation, Judgement};
 use crate::requests::Failed;
 use crate::runner::{self, Options, RunReport};
-use crate::sandbox::{Budget, Ending};
+use crate::sandbox::{Budget, Cut, Ending};
 use crate::store::{Broken, Store, plain, write_file};
 use crate::{aims, describe, plan_file};
 use invariants::Verdict;
@@ -34,8 +34,8 @@ use sim::plan::Plan;
 use sim::stack::Stack;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use thiserror::Error;
 
@@ -145,8 +145,10 @@ pub struct Shrunk {
     pub after: Size,
     /// Number of runs.
     pub runs: u32,
-    /// Whether nothing could be made smaller. Otherwise runs or time ran out.
+    /// Whether nothing could be made smaller. Otherwise runs or time ran out, or a run reached a limit.
     pub complete: bool,
+    /// The first limit that a run reached. Such a run says nothing.
+    pub limit: Option<Cut>,
     /// Whether the law holds without the plan's variant, if that was tried.
     pub holds_without_variant: Option<bool>,
     pub(crate) answers: Answers,
@@ -189,7 +191,8 @@ pub fn shrink(
     events: &dyn Fn(&Event<'_>),
     stop: &AtomicBool,
 ) -> Result<Shrunk, ShrinkError> {
-    let pace = Pace::new(options.budget, options.time_limit, stop);
+    let reached = OnceLock::new();
+    let pace = Pace::new(options.budget, options.time_limit, stop).noting(&reached);
     let (mut failed, tried) = (Failed::default(), aims::Tried::default());
     let observers = vec![Box::new(failed.clone()) as _, Box::new(tried.clone()) as _];
     let (broken, verdict, first) = first_failure(plan, stack, options, pace, observers)?;
@@ -221,7 +224,8 @@ pub fn shrink(
         }
         smallest = round;
     }
-    let (complete, runs) = (!tester.is_spent(), tester.runs());
+    let (limit, runs) = (reached.get().copied(), tester.runs());
+    let complete = !tester.is_spent() && limit.is_none();
     let answers = tester.into_answers();
     let report = if smallest == *plan {
         first
@@ -246,6 +250,7 @@ pub fn shrink(
         after,
         runs,
         complete,
+        limit,
         holds_without_variant,
         answers,
         failed,

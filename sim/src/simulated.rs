@@ -1,6 +1,7 @@
 //! The simulated world: a kernel, an event queue and an executor per thread.
 
-pub(crate) mod activity;
+pub(crate) mod account;
+mod activity;
 mod block_on;
 mod clock;
 pub mod cpu;

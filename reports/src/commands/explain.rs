@@ -20,7 +20,11 @@ pub(crate) fn explain(program: &Program, arguments: &ExplainArgs) -> Result<Exit
     let store = program.store().optional();
     let path = arguments.run.to_str().context("the path is not UTF-8")?;
     let recorded = replay::find(path, &store, program.stack.as_ref())?;
-    let asked = ShrinkOptions { fingerprint: arguments.fingerprint.clone(), ..ShrinkOptions::default() };
+    let asked = ShrinkOptions {
+        fingerprint: arguments.fingerprint.clone(),
+        budget: program.budget(),
+        ..ShrinkOptions::default()
+    };
     let (broken, verdict) = shrink::failure(&recorded.plan, &program.stack, &asked)?;
     if recorded.plan.workload.only.is_none() && !program.common.quiet {
         eprintln!("`{} shrink {path}` is faster, and explains the result", program.call());
@@ -60,7 +64,12 @@ pub(crate) fn options(
     runs: Option<u64>,
     time_limit: Option<Duration>,
 ) -> ExplainOptions {
-    let options = ExplainOptions { jobs: program.jobs(jobs), time_limit, ..ExplainOptions::default() };
+    let options = ExplainOptions {
+        jobs: program.jobs(jobs),
+        time_limit,
+        budget: program.budget(),
+        ..ExplainOptions::default()
+    };
     runs.map_or(options, |runs| within(runs, options))
 }
 

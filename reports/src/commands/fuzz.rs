@@ -21,7 +21,6 @@ use anyhow::Result;
 use scenarios::expectation::Judgement;
 use scenarios::fuzz::sweep::{self, Find, Swept};
 use scenarios::fuzz::{self, Batch, Distinct, Event, Events, Results, Run, RunResult, Summary, Target};
-use scenarios::sandbox::Budget;
 use scenarios::store::{Broken, Store};
 use scenarios::{describe, planner, replay, usual};
 use serde_json::{Value, json};
@@ -142,7 +141,7 @@ fn batch(
         overrides: crate::cli::runs::overrides(&arguments.set, arguments.errors_for),
         jobs: program.jobs(arguments.jobs),
         time_limit: arguments.time_limit.map(Duration::from_nanos),
-        budget: Budget::default(),
+        budget: program.budget(),
         twice: arguments.check_determinism,
         store: Some(program.store()),
     })
@@ -354,6 +353,7 @@ fn failure(program: &Program, one: &fuzz::Failure, started: &Started, with_page:
             Some(strike) => strike.faults.clone(),
             None => run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),
         },
+        is_error: one.is_error,
         first: one.first.clone(),
         runs: one.runs,
         outage: None,
@@ -413,7 +413,7 @@ fn finished(
     });
     let failures: Vec<Value> = failures.collect();
     json!({"v": 1, "type": "fuzz-finished", "runs": summary.runs, "held": summary.held,
-        "violated": summary.violated, "expected": summary.expected, "cut-off": summary.cut_off,
+        "violated": summary.violated, "expected": summary.expected, "cut-off": summary.cut_off, "errors": summary.errors,
         "bugs": summary.bugs, "not-deterministic": summary.not_deterministic, "distinct": distinct,
         "failures": failures, "unreadable": how.started.unreadable, "missing": summary.missing, "marks": summary.marks,
         "never-reached": never_reached(program, summary), "faults": exercised::hits(summary),
@@ -537,7 +537,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
     } else if summary.bugs > 0 {
         Exit::Bug
     } else if summary.violated > 0
-        || summary.cut_off > 0
+        || summary.cut_off > summary.errors
         || !summary.missing.is_empty()
         || blind
         || unreadable
@@ -545,7 +545,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         Exit::Violation
     } else if summary.lost > 0 || finished.unwritten {
         Exit::Usage
-    } else if summary.runs == 0 || struck_nothing || summary.nothing_served > 0 {
+    } else if summary.runs == 0 || struck_nothing || summary.nothing_served > 0 || summary.errors > 0 {
         Exit::NothingRan
     } else {
         Exit::Success

@@ -10,14 +10,13 @@ use anyhow::{Context as _, Result, ensure};
 use scenarios::fuzz::merge as shards;
 use scenarios::store::Store;
 use sim::text::counted;
-use survive::shards::Part;
+use survive::shards::Found;
 
 pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
     let stores = (1..).zip(&arguments.stores).map(|(number, store)| at_hand(program, number, store));
     let stores = stores.collect::<Result<Vec<Store>>>()?;
-    let parts = if arguments.batch.is_some() { Vec::new() } else { Part::find(&stores)? };
-    if !parts.is_empty() {
-        return super::survive::shards::merge(program, arguments, parts);
+    if let Some(found) = Found::in_stores(&stores).filter(|_| arguments.batch.is_none()) {
+        return super::survive::shards::merge(program, arguments, found);
     }
     ensure!(
         [&arguments.json, &arguments.markdown, &arguments.html].iter().all(|path| path.is_none()),

@@ -1,6 +1,6 @@
 //! `hogwash replay`: repeats a stored run and compares.
 
-use super::run::within_memory;
+use super::run::within_limits;
 use super::show::{self, Shown};
 use crate::cli::ReplayArgs;
 use crate::exit::Exit;
@@ -56,7 +56,7 @@ pub(crate) fn replay(program: &Program, arguments: &ReplayArgs) -> Result<Exit> 
         let options = Options { store: Some(&store), observers, limits, ..Options::default() };
         replay::replay_with(&recorded, &program.stack, options)
     };
-    let replayed = within_memory(run, |replayed| &replayed.report)?;
+    let replayed = within_limits(program, run, |replayed| &replayed.report)?;
     let report = &replayed.report;
     let happened = happened.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let before = recorded.run.as_ref().map(|(run, _)| run);

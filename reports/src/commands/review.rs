@@ -16,7 +16,6 @@ use review::file::Review;
 use review::study::Study;
 use review::{library, page, stalls, words};
 use scenarios::plan_file;
-use scenarios::sandbox::Budget;
 use serde_json::json;
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -45,7 +44,7 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     let batch = Batch {
         stack: &program.stack,
         run: &review.run,
-        budget: Budget::default(),
+        budget: program.budget(),
         jobs,
         ledger: Some(&ledger),
         stop: &stop,

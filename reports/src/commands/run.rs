@@ -19,7 +19,8 @@ use anyhow::{Result, bail};
 use invariants::{Verdict, recovers};
 use programs::costs::Meter;
 use scenarios::runner::{LawReport, Options, RunReport, Until};
-use scenarios::{ScenarioError, library, planner, runner, sandbox};
+use scenarios::sandbox::{self, Budget, Cut};
+use scenarios::{ScenarioError, library, planner, runner};
 use serde_json::json;
 use sim::duration_text::readable;
 use sim::history::Observer;
@@ -139,7 +140,7 @@ impl Watched {
             busy = pace.finish();
             report
         };
-        let report = within_memory(run, |report| report);
+        let report = within_limits(program, run, |report| report);
         let report = report?;
         let sharing = measured.lock().expect("no observer panics").clone();
         let figures = seen.lock().expect("no observer panics").figures(plan, &report.busy_ns);
@@ -223,20 +224,24 @@ impl Watched {
     }
 }
 
-/// Calls `run` with limits that end it before the machine is out of memory. `report` finds the run in its result.
-pub(super) fn within_memory<T>(
+/// Calls `run` with limits that end it before the machine is out of memory, and at `--cpu-limit`. `report` finds the run in its result.
+pub(super) fn within_limits<T>(
+    program: &Program,
     run: impl FnOnce(Limits) -> Result<T, ScenarioError>,
     report: impl Fn(&T) -> &RunReport,
 ) -> Result<T> {
     let stop = Arc::new(AtomicBool::new(false));
     let limits = Limits { stop: Some(stop.clone()), ..Limits::default() };
-    let (result, exceeded) = sandbox::within_memory(&stop, || run(limits));
+    let budget = program.limited(Budget::of_host());
+    let (result, cut) = sandbox::within(budget, &stop, &|| false, || run(limits));
     let result = result?;
-    if let Some(bytes) = exceeded {
-        let (at, megabytes) = (readable(report(&result).simulated_ns), bytes / 1_000_000);
-        bail!(
-            "after {at}, the run needs more than {megabytes} MB, most of this machine's free memory: lower its rate, clients or nodes"
-        );
+    let at = readable(report(&result).simulated_ns);
+    match cut {
+        None => Ok(result),
+        Some(Cut::Memory) => bail!(
+            "after {at}, the run needs more than {} MB, most of this machine's free memory: lower its rate, clients or nodes",
+            budget.memory_bytes / 1_000_000
+        ),
+        Some(cut) => Err(anyhow::Error::new(cut).context(format!("no verdict after {at} of simulated time"))),
     }
-    Ok(result)
 }

@@ -34,6 +34,7 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
         jobs: program.jobs(arguments.jobs),
         time_limit: Some(limit * 3 / 4),
         store: Some(program.store().optional()),
+        budget: program.budget(),
         ..ShrinkOptions::default()
     };
     let stop = interrupt::flag("the smallest plan so far is kept")?;
@@ -142,13 +143,15 @@ fn end(
         let plan = stored.map(|kept| kept.plan_path().display().to_string());
         println!(
             "{}",
-            json!({"v": 1, "type": "shrink-finished", "runs": shrunk.runs, "complete": shrunk.complete,
+            json!({"v": 1, "type": "shrink-finished", "runs": shrunk.runs, "complete": shrunk.complete, "limit": shrunk.limit,
                 "before": shrunk.before, "after": shrunk.after, "invariant": shrunk.broken.invariant,
                 "fingerprint": shrunk.broken.fingerprint, "plan": plan, "saved": saved, "interrupted": interrupted})
         );
         return;
     }
-    if !shrunk.complete {
+    if let Some(limit) = shrunk.limit {
+        println!("  more might go, since a smaller plan has no verdict: {limit}");
+    } else if !shrunk.complete {
         println!("  more might go: shrink it again with a longer --time-limit");
     }
     if let Some(saved) = saved {

@@ -5,7 +5,9 @@
     reason = "people wait in real time, and get files"
 )]
 
+mod answers;
 mod costs;
+mod progress;
 pub(super) mod shards;
 
 use crate::cli::ComposeArgs;
@@ -14,17 +16,19 @@ use crate::interrupt;
 use crate::program::Program;
 use crate::survive::{Survey, builds, forms, markdown, origins, page, text};
 use crate::terminal::coloured;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::Args;
 use render::terminal::Paint;
 use scenarios::fuzz::Shard;
+use scenarios::sandbox::Cut;
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
 use sim::text::{counted, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::OnceLock;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use survive::answer::{Answer, Outcome};
 use survive::baseline;
@@ -51,6 +55,9 @@ pub struct SurviveArgs {
     /// Begin no further question after this time; the likeliest come first, and the same command continues
     #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
     pub time_limit: Option<u64>,
+    /// Fail if a question has no answer, or is undecided
+    #[arg(long)]
+    pub strict: bool,
     /// List the questions, and ask none; with `-v`, also their IDs
     #[arg(long)]
     pub list: bool,
@@ -162,13 +169,15 @@ pub(super) fn started<'a>(
     arguments: &SurviveArgs,
 ) -> Result<Result<Started<'a>, Exit>> {
     let described = described(program, arguments)?;
-    Ok(start(program, arguments, described)?.inspect(|(.., notes)| say_notes(program, notes)))
+    let journal = answers::journal(program, arguments, &described.plan);
+    Ok(start(program, arguments, described, &journal)?.inspect(|(.., notes)| say_notes(program, notes)))
 }
 
 fn start<'a>(
     program: &'a Program,
     arguments: &SurviveArgs,
     described: Described,
+    journal: &Journal,
 ) -> Result<Result<Started<'a>, Exit>> {
     let Described {
         plan,
@@ -192,13 +201,15 @@ fn start<'a>(
     let mut system = System {
         stack: &program.stack,
         plan,
-        store: program.store(),
+        store: program.store().optional(),
         jobs: program.jobs(arguments.jobs),
         idle: BTreeSet::new(),
         stop: interrupt::flag("the answers so far follow")?,
         deadline: arguments
             .time_limit
             .and_then(|limit_ns| Instant::now().checked_add(Duration::from_nanos(limit_ns))),
+        budget: program.budget(),
+        unstored: OnceLock::new(),
     };
     say(program, "starting the system without faults …");
     let tell = |phase| match phase {
@@ -207,7 +218,7 @@ fn start<'a>(
         }
         survive::start::Phase::Serves => say(program, "it serves; measuring what its requests depend on …"),
     };
-    let mut start = match system.start(&tell).inspect_err(|_| say_notes(program, &notes))? {
+    let mut start = match system.start(&tell).map_err(of_start).inspect_err(|_| say_notes(program, &notes))? {
         _ if system.stop.load(Ordering::Relaxed) => return Ok(Err(Exit::Interrupted)),
         Ok(start) => start,
         Err(failure) => {
@@ -217,9 +228,18 @@ fn start<'a>(
     };
     start.warnings.extend(builds::warnings(&unbuilt, &skipped));
     write_rules(arguments, &start)?;
-    system.charge(&mut start, costs, is_guessed)?;
+    system.charge(&mut start, costs, is_guessed, journal).map_err(of_start)?;
     let notes = notes_of(&system.plan);
     Ok(Ok((system, start, notes)))
+}
+
+/// Says which run has reached a limit.
+fn of_start(error: anyhow::Error) -> anyhow::Error {
+    if error.is::<Cut>() {
+        error.context("no question was asked, since a run without faults didn't end")
+    } else {
+        error
+    }
 }
 
 fn run(
@@ -229,7 +249,8 @@ fn run(
     before: Option<&[Answer]>,
 ) -> Result<Exit> {
     let begun = Instant::now();
-    let (system, start, notes) = match start(program, arguments, described)? {
+    let journal = answers::journal(program, arguments, &described.plan);
+    let (system, start, notes) = match start(program, arguments, described, &journal)? {
         Ok(started) => started,
         Err(exit) => return Ok(exit),
     };
@@ -243,11 +264,10 @@ fn run(
     let asked = share(&all, arguments.shard.unwrap_or_default());
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
-    let journal = Journal::of(&program.common.store, &system.plan, &asked);
-    let journal = resumed(program, arguments, &system.plan, journal);
-    let mut answers = Vec::from_iter(start.answer());
-    let questions = answers.len() + asked.len();
-    answers.extend(ask(program, &system, &asked, &start, &journal)?);
+    let journal = answers::resumed(program, arguments, &start, journal);
+    let got = answers::ask(program, &system, &asked, &start, &journal);
+    let answers = Vec::from_iter(start.answer().into_iter().chain(got.answers.clone()));
+    let questions = usize::from(start.answer().is_some()) + asked.len();
     let about = About {
         before: before.map(<[Answer]>::to_vec),
         notes,
@@ -255,22 +275,35 @@ fn run(
         seconds: begun.elapsed().as_secs(),
         again: again(program, "survive", arguments),
     };
-    if let Some(shard) = arguments.shard {
-        Part::new(shard, &all, system.plan.clone(), start.clone(), answers.clone(), about.clone())
-            .keep(&system.store)?;
-    }
     let survey = Survey::of(&system.plan, &start, &answers, questions, &about, call(program));
-    show(program, &files_of(arguments), &survey)?;
-    if answers.len() == questions {
-        journal.close();
-    } else if system.stop.load(Ordering::Relaxed) {
-        say(program, "interrupted: the same command continues");
+    // A full disk takes nothing from what is printed.
+    let mut unwritten = show(program, &files_of(arguments), &survey);
+    if let Some(shard) = arguments.shard {
+        let part = Part::new(shard, &all, system.plan.clone(), start.clone(), answers.clone(), about.clone());
+        unwritten.extend(part.keep(&system.store).err());
+    }
+    if let Some(why) = system.unstored.get().or(got.unkept.as_ref()) {
+        unwritten.push(anyhow!("not all runs and answers are stored: {why}"));
+    }
+    match got.left(&system, arguments, &asked) {
+        None => journal.close(),
+        Some(left) => say(program, &left),
+    }
+    if answers.len() < questions && system.stop.load(Ordering::Relaxed) {
         return Ok(Exit::Interrupted);
-    } else {
-        say(program, "the time limit is reached: the same command continues");
     }
     // Other shards may have tested something.
-    Ok(judge(&survey, arguments.shard.is_none()))
+    let exit = judge(&survey, arguments.shard.is_none(), arguments.strict);
+    Ok(despite(exit, got.error.into_iter().chain(unwritten)))
+}
+
+/// Prints `errors`, and returns the exit code of a survey that would otherwise have `exit`. A finding counts more.
+fn despite(mut exit: Exit, errors: impl IntoIterator<Item = anyhow::Error>) -> Exit {
+    for error in errors {
+        eprintln!("{}", crate::program::render(&error, false));
+        exit = if exit == Exit::Violation { exit } else { Exit::Usage };
+    }
+    exit
 }
 
 fn write_rules(arguments: &SurviveArgs, start: &Start) -> Result<()> {
@@ -282,20 +315,6 @@ fn write_rules(arguments: &SurviveArgs, start: &Start) -> Result<()> {
     std::fs::write(path, rules).with_context(|| format!("`{}` can't be written", path.display()))
 }
 
-/// `journal` without the answers that no longer count.
-fn resumed(program: &Program, arguments: &SurviveArgs, plan: &Plan, journal: Journal) -> Journal {
-    let outputs = [&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html];
-    let written = outputs.into_iter().flatten().chain([&program.common.store]).map(PathBuf::as_path);
-    let (journal, has_changed) = journal.for_files(plan, &Vec::from_iter(written));
-    if arguments.fresh {
-        journal.close();
-    } else if has_changed {
-        say(program, "files have changed since the interrupted survey, so all is asked again");
-    }
-    program.store().sweep();
-    journal
-}
-
 fn list(program: &Program, questions: Vec<Question>) {
     say(program, "note: links are guessed from settings here; a survey asks about those that carry traffic");
     for Question { id, name, .. } in questions {
@@ -303,7 +322,8 @@ fn list(program: &Program, questions: Vec<Question>) {
     }
 }
 
-fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Result<()> {
+/// Prints a survey, and returns the errors of its files.
+fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow::Error> {
     if program.json() {
         forms::findings(survey).into_iter().chain([forms::end(survey)]).for_each(|line| println!("{line}"));
     } else {
@@ -317,39 +337,6 @@ fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Result<()>
         );
     }
     write_files(files, survey)
-}
-
-/// Asks what the journal doesn't have yet, and shows each answer when it comes.
-fn ask(
-    program: &Program,
-    system: &System<'_>,
-    asked: &[Question],
-    start: &Start,
-    journal: &Journal,
-) -> Result<Vec<Answer>> {
-    let known = journal.answers();
-    if !known.is_empty() {
-        say(
-            program,
-            &format!("continuing after {}; `--fresh` asks all again", counted(known.len(), "answer")),
-        );
-    }
-    if program.json() {
-        start.answer().iter().chain(&known).for_each(|answer| println!("{}", forms::line(answer)));
-    }
-    let done = AtomicUsize::new(known.len());
-    let on = |answer: &Answer| {
-        if let Err(error) = journal.add(answer) {
-            eprintln!("the answer can't be kept for later: {error}");
-        }
-        let done = done.fetch_add(1, Ordering::Relaxed) + 1;
-        if program.json() {
-            println!("{}", forms::line(answer));
-        } else if answer.outcome != Outcome::NotTested || answer.has_stand_ins {
-            say(program, &format!("{done:4}/{} {}: {}", asked.len(), answer.question, answer.brief()));
-        }
-    };
-    system.ask(asked, known, start, &on)
 }
 
 fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
@@ -435,6 +422,8 @@ pub(super) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -
     flags.extend(arguments.errors_for.map(|most_ns| ("--errors-for", sim::duration_text::format(most_ns))));
     flags.extend(arguments.rules.iter().map(|path| ("--rules", path.display().to_string())));
     flags.extend(arguments.costs.iter().map(|path| ("--costs", path.clone())));
+    let cpu_ns = program.common.cpu_limit.and_then(|limit| u64::try_from(limit.as_nanos()).ok());
+    flags.extend(cpu_ns.map(|limit_ns| ("--cpu-limit", sim::duration_text::format(limit_ns))));
     flags.extend((arguments.seed != 0).then(|| ("--seed", arguments.seed.to_string())));
     let flags: String = flags.iter().map(|(flag, value)| format!(" {flag} {}", quoted(value))).collect();
     format!("{} {command} {}{flags}", call(program), quoted(&arguments.system))
@@ -548,16 +537,23 @@ fn make_folders(files: &Files<'_>) -> Result<()> {
     })
 }
 
-fn write_files(files: &Files<'_>, survey: &Survey<'_>) -> Result<()> {
-    files.iter().try_for_each(|(path, form)| {
-        std::fs::write(path, form(survey)).with_context(|| format!("`{}` can't be written", path.display()))
-    })
+/// Writes those that can be written, and returns the errors of the others.
+fn write_files(files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow::Error> {
+    let write = |(path, form): &(&Path, Form)| {
+        std::fs::write(path, form(survey))
+            .with_context(|| format!("`{}` can't be written", path.display()))
+            .err()
+    };
+    files.iter().filter_map(write).collect()
 }
 
-fn judge(survey: &Survey<'_>, is_whole: bool) -> Exit {
+fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
     survey.changes().iter().for_each(|line| eprintln!("{line}"));
     if survey.answers.iter().any(|answer| survey.fails(answer)) {
         Exit::Violation
+    } else if let Some(limit) = survey.answers.iter().find_map(|answer| answer.limit) {
+        eprintln!("error: not all questions have an answer: {limit}");
+        Exit::NothingRan
     } else if is_whole && survey.lacks_application() {
         eprintln!("error: the application wasn't tested: that takes its images");
         Exit::NothingRan
@@ -569,6 +565,8 @@ fn judge(survey: &Survey<'_>, is_whole: bool) -> Exit {
     {
         eprintln!("error: no question was tested");
         Exit::NothingRan
+    } else if is_strict && survey.is_weak() {
+        Exit::Undecided
     } else {
         Exit::Success
     }

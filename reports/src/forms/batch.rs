@@ -36,6 +36,8 @@ pub(crate) struct Failure {
     pub(crate) laws: Vec<String>,
     /// The root's violation, or why the runs didn't end normally.
     pub(crate) message: String,
+    /// Whether they reached a limit, and so have no verdict.
+    pub(crate) is_error: bool,
     /// Faults and changed settings of the first run, if its plan is at hand.
     pub(crate) cause: Vec<String>,
     /// Number of runs.
@@ -263,7 +265,8 @@ impl<'a> Batch<'a> {
     pub(crate) fn lines(&self) -> Vec<String> {
         let mut lines = Vec::from_iter(self.longest_outage());
         for one in &self.failures {
-            lines.push(format!("FAIL {}: {}", one.target, one.headline(&self.seeds(one))));
+            let word = if one.is_error { "ERROR" } else { "FAIL" };
+            lines.push(format!("{word} {}: {}", one.target, one.headline(&self.seeds(one))));
             let message = one.message.lines().skip(usize::from(one.laws.is_empty()));
             lines.extend(message.map(|line| format!("     {}", brief(line))));
             lines.extend(one.cause.iter().map(|cause| format!("     {cause}")));
@@ -389,6 +392,7 @@ fn outcome(summary: &Summary) -> String {
         violated,
         expected,
         cut_off,
+        errors,
         bugs,
         not_deterministic,
         nothing_served,
@@ -396,8 +400,9 @@ fn outcome(summary: &Summary) -> String {
         without_fault,
         ..
     } = summary;
-    let failed = violated + cut_off + bugs + not_deterministic + nothing_served;
-    let passed = runs.saturating_sub(failed + undecided + without_fault);
+    let spinning = &cut_off.saturating_sub(*errors);
+    let failed = violated + spinning + bugs + not_deterministic + nothing_served;
+    let passed = runs.saturating_sub(failed + errors + undecided + without_fault);
     let mut text = format!("{}: {failed} failed, {passed} passed", counted(*runs, "run"));
     if *expected > 0 {
         let _ = write!(text, " ({expected} broken as expected)");
@@ -410,7 +415,8 @@ fn outcome(summary: &Summary) -> String {
         (undecided, "undecided"),
         (without_fault, "without their fault"),
         (nothing_served, "served nobody"),
-        (cut_off, "stopped early"),
+        (spinning, "stopped early"),
+        (errors, "reached a limit"),
         (bugs, "hit a bug in hogwash"),
     ] {
         if *count > 0 {

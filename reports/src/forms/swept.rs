@@ -12,6 +12,7 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
     let what = match swept.state {
         State::NotCounted => "stopped before its calls were counted, so nothing was struck".to_owned(),
         State::FailsAlone => "it fails without any strike, so nothing was struck".to_owned(),
+        State::Error => "a run without any strike reached a limit, so nothing was struck".to_owned(),
         _ if swept.roles.is_empty() => "it has only clients, so nothing was struck".to_owned(),
         _ => {
             let since = match swept.warm_ns {
@@ -43,8 +44,9 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
 }
 
 fn numbers(count: &Count) -> String {
-    let others =
-        [(count.failed, "failed"), (count.missed, "missed")].into_iter().filter(|(number, _)| *number > 0);
+    let others = [(count.failed, "failed"), (count.missed, "missed"), (count.errors, "reached a limit")]
+        .into_iter()
+        .filter(|(number, _)| *number > 0);
     let others: String = others.map(|(number, what)| format!(", {number} {what}")).collect();
     format!("{} of {} struck{others}", count.struck, count.planned)
 }

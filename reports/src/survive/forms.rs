@@ -60,6 +60,9 @@ pub(crate) fn junit(survey: &Survey<'_>) -> String {
 }
 
 fn outcome(survey: &Survey<'_>, answer: &Answer) -> junit::Outcome {
+    if let Some(limit) = answer.limit {
+        return junit::Outcome::Error(Problem::new("limit", limit.to_string()));
+    }
     match answer.outcome {
         Outcome::Survived => junit::Outcome::Passed,
         Outcome::NoEffect | Outcome::NotTested | Outcome::Undecided => {

@@ -30,6 +30,8 @@ mod inspect;
 mod kept;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod kubernetes;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod limits;
 mod manual;
 mod object_store;
 mod oracles;

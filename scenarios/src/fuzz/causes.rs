@@ -33,6 +33,8 @@ pub struct Failure {
     pub broken: Vec<(Broken, u64)>,
     /// Why the runs didn't end normally, or served nobody.
     pub trouble: Option<String>,
+    /// Whether that is a limit of the run, and no failure of the system.
+    pub is_error: bool,
     /// A run that shows the root: the first in the batch, preferably one that is stored.
     pub first: Run,
     /// Number of runs.
@@ -72,6 +74,7 @@ enum Signature {
 /// The runs with a signature.
 struct Seen {
     runs: u64,
+    is_error: bool,
     seeds: BTreeSet<u64>,
     /// The smallest set of faults that led to it: kinds with the roles that they hit.
     faults: BTreeSet<String>,
@@ -108,6 +111,7 @@ impl Causes {
         let target = (run.scenario.clone(), run.variant.clone());
         let seen = Seen {
             runs: 1,
+            is_error: result.is_error(),
             seeds: [run.seed].into(),
             faults,
             priority: (stored.is_none(), batch_index),
@@ -240,6 +244,7 @@ impl Group {
         let first = first.expect("the root is of one of its runs");
         Failure {
             trouble: self.trouble,
+            is_error: first.is_error,
             first: first.run.clone(),
             runs: self.seen.iter().map(|seen| seen.runs).sum(),
             seeds: smallest(self.seen.iter().flat_map(|seen| &seen.seeds)),

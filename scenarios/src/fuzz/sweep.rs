@@ -23,7 +23,7 @@ use super::done::Done;
 use super::journal::{Entry, Journal};
 use super::tally::Tally;
 use super::work::{Made, Work, lock};
-use super::{Batch, Events, Run, Struck, Summary, Target};
+use super::{Batch, Events, Run, RunResult, Struck, Summary, Target};
 use crate::error::ScenarioError;
 use crate::{describe, plan_file, planner, store};
 use census::{Census, Counter, Until};
@@ -91,7 +91,7 @@ pub struct Find {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum State {
-    /// It was stopped before the calls were counted, or counting exceeded the budget of a run.
+    /// It was stopped before the calls were counted.
     NotCounted,
     /// The scenario fails without a strike, so none was tried.
     FailsAlone,
@@ -99,6 +99,8 @@ pub enum State {
     Stopped,
     /// It tried all strikes at the moments that it had counted.
     Complete,
+    /// A run without a strike reached a limit, so none was tried.
+    Error,
 }
 
 /// Numbers of strikes.
@@ -113,12 +115,19 @@ pub struct Count {
     pub failed: u64,
     /// Those whose run never came to their moment, or had nothing to hit.
     pub missed: u64,
+    /// Those whose run reached a limit.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub errors: u64,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl Swept {
     /// Number of known strikes without a run.
     pub fn untried(&self) -> u64 {
-        self.strikes.values().map(|count| count.planned - count.struck - count.missed).sum()
+        self.strikes.values().map(|count| count.planned - count.struck - count.missed - count.errors).sum()
     }
 }
 
@@ -190,12 +199,18 @@ impl Sweep<'_> {
         };
         let counter = self.counter();
         let Some(start) = counter.first_start(&self.plan)? else { return Ok(swept) };
+        if self.has_error(&start, runs) {
+            return Ok(Swept { state: State::Error, ..swept });
+        }
         let mut warm = self.plan.clone();
         if warm.disk.warm_ns == 0 {
             warm.disk.warm_ns = start.served_ns.unwrap_or(0);
         }
         let listening = census::listening(&warm, warm.disk.warm_ns);
         let Some(census) = counter.count(&listening, Until::Ended)? else { return Ok(swept) };
+        if self.has_error(&census, runs) {
+            return Ok(Swept { state: State::Error, ..swept });
+        }
         // Counting changes the order of threads, so either run may be the only one that fails.
         if census.has_failed && (self.fails(&self.plan, runs)? || self.fails(&listening, runs)?) {
             return Ok(Swept { state: State::FailsAlone, ..swept });
@@ -222,6 +237,16 @@ impl Sweep<'_> {
 
     fn counter(&self) -> Counter<'_> {
         Counter { stack: self.work.stack, budget: self.work.batch.budget, is_over: self.is_over }
+    }
+
+    /// Whether the run of `census` reached a limit. Only then it is a run of the batch.
+    fn has_error(&self, census: &Census, runs: &mut u64) -> bool {
+        let Some(cut) = census.error else { return false };
+        let (Made { result, faults }, run) =
+            (RunResult::CutOff(cut).into(), Run::of(&self.plan.scenario, &self.plan));
+        self.report(&self.plan, Entry { batch_index: *runs, run, result, stored: None, faults });
+        *runs += 1;
+        true
     }
 
     /// Whether `plan`, which has no strike, fails. Only then it is a run of the batch.
@@ -321,7 +346,9 @@ impl Sweep<'_> {
         run.strike = Some(Struck {
             faults: shown.map(|fault| describe::fault_in(&plan, fault)).collect(),
             missed,
-            plan: (result.has_failed() || strike.hangs(&result)).then(|| self.write(&plan, &run)).flatten(),
+            plan: (result.has_failed() || result.is_error() || strike.hangs(&result))
+                .then(|| self.write(&plan, &run))
+                .flatten(),
         });
         let entry = Entry { batch_index, run, result, stored: None, faults };
         Ok(Outcome::Struck(Box::new(self.report(&plan, entry))))

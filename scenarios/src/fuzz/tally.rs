@@ -56,6 +56,8 @@ pub struct Summary {
     pub untested: Vec<(String, String)>,
     /// Runs that exceeded their budget.
     pub cut_off: u64,
+    /// Those of `cut_off` that are errors of the run, and no failures of the system.
+    pub errors: u64,
     /// Runs that failed because of a bug in hogwash.
     pub bugs: u64,
     /// Runs that differed when repeated.
@@ -177,6 +179,7 @@ impl Tally {
             }
             RunResult::CutOff(cut) => {
                 summary.cut_off += 1;
+                summary.errors += u64::from(cut.is_error());
                 Some(cut.to_string())
             }
             RunResult::Bug(message) => {

@@ -61,13 +61,26 @@ struct Passed {
     lost: u64,
 }
 
+/// How a control run ends.
+#[derive(Clone, Copy)]
+enum Ending {
+    Kept(Passed),
+    Broken,
+}
+
+impl Ending {
+    fn passed(self) -> Option<Passed> {
+        if let Self::Kept(passed) = self { Some(passed) } else { None }
+    }
+}
+
 /// The control runs so far, and what they must keep.
 pub(super) struct Control {
     law: String,
     /// The controls in which the first plan keeps the law.
     kept: Vec<(Without, Passed)>,
-    /// By the plan's digest; `None` if the law is broken.
-    made: Mutex<BTreeMap<String, Option<Passed>>>,
+    /// By the plan's digest; `None` if the run says nothing.
+    made: Mutex<BTreeMap<String, Option<Ending>>>,
 }
 
 impl Control {
@@ -151,27 +164,35 @@ impl Control {
     }
 
     fn run(&self, plan: &Plan, stack: &Arc<dyn Stack>, pace: Pace<'_>) -> Option<Passed> {
+        self.ending(plan, stack, pace)?.passed()
+    }
+
+    /// `None` if the run says nothing.
+    fn ending(&self, plan: &Plan, stack: &Arc<dyn Stack>, pace: Pace<'_>) -> Option<Ending> {
         let question = question(plan);
         let known = self.made().get(&question).copied();
         known.unwrap_or_else(|| {
-            let passed = passed(plan, &self.law, stack, pace);
-            // A run that was cut off says nothing.
+            let ending = ending(plan, &self.law, stack, pace);
+            // With more time, it would have ended.
             if !pace.is_over() {
-                self.made().insert(question, passed);
+                self.made().insert(question, ending);
             }
-            passed
+            ending
         })
     }
 
-    /// Whether `plan` keeps the law; `None` if time is up.
+    /// Whether `plan` keeps the law; `None` if time is up, or its run has an error.
     pub(super) fn holds(&self, plan: &Plan, stack: &Arc<dyn Stack>, pace: Pace<'_>) -> Option<bool> {
-        let passed = self.run(plan, stack, pace);
-        (passed.is_some() || !pace.is_over()).then_some(passed.is_some())
+        Some(self.ending(plan, stack, pace)?.passed().is_some())
     }
 
     pub(super) fn into_answers(self) -> Answers {
         let made = self.made.into_inner().unwrap_or_else(PoisonError::into_inner);
-        Answers(made.into_iter().map(|(question, passed)| (question, passed.is_some())).collect())
+        Answers(
+            made.into_iter()
+                .filter_map(|(question, ending)| Some((question, ending?.passed().is_some())))
+                .collect(),
+        )
     }
 
     /// Number of control runs.
@@ -179,7 +200,7 @@ impl Control {
         u32::try_from(self.made().len()).unwrap_or(u32::MAX)
     }
 
-    fn made(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, Option<Passed>>> {
+    fn made(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, Option<Ending>>> {
         self.made.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -199,14 +220,17 @@ fn question(plan: &Plan) -> String {
     plan_digest(&Plan { expect: BTreeMap::new(), variant: None, usual: BTreeMap::new(), ..plan.clone() })
 }
 
-/// The outcome of `plan`; `None` if it breaks `law` or doesn't end.
-fn passed(plan: &Plan, law: &str, stack: &Arc<dyn Stack>, pace: Pace<'_>) -> Option<Passed> {
+/// Whether `plan` keeps `law`; `None` if its run has an error or doesn't end.
+fn ending(plan: &Plan, law: &str, stack: &Arc<dyn Stack>, pace: Pace<'_>) -> Option<Ending> {
     let lost = Lost::default();
     let how = Sandbox { until_broken: Some(law.to_owned()), ..Sandbox::default() };
     let report = pace.run(plan, stack, how, vec![Box::new(lost.clone())])?;
     let breaks = |law: &str| report.broken().iter().any(|broken| broken.invariant == law);
     let drained = !breaks(invariants::recovers::LAW.name);
-    (!breaks(law)).then(|| Passed { drained, lost: lost.0.load(Ordering::Relaxed) })
+    if breaks(law) {
+        return Some(Ending::Broken);
+    }
+    (!report.is_error).then(|| Ending::Kept(Passed { drained, lost: lost.0.load(Ordering::Relaxed) }))
 }
 
 /// Counts the requests that a client gave up, or was refused for no fault of its own.

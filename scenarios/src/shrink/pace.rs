@@ -2,12 +2,12 @@
 #![expect(clippy::disallowed_types, reason = "shrinking and explaining have time limits")]
 
 use crate::runner::RunReport;
-use crate::sandbox::{self, Budget, Ending, Sandbox};
+use crate::sandbox::{self, Budget, Cut, Ending, Sandbox};
 use sim::history::Observer;
 use sim::plan::Plan;
 use sim::stack::Stack;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 #[derive(Clone, Copy)]
@@ -15,11 +15,18 @@ pub(crate) struct Pace<'a> {
     budget: Budget,
     until: Option<Instant>,
     stop: &'a AtomicBool,
+    /// Gets the first limit that a run reaches.
+    reached: Option<&'a OnceLock<Cut>>,
 }
 
 impl<'a> Pace<'a> {
     pub(crate) fn new(budget: Budget, limit: Option<Duration>, stop: &'a AtomicBool) -> Self {
-        Self { budget, until: limit.map(|limit| Instant::now() + limit), stop }
+        Self { budget, until: limit.map(|limit| Instant::now() + limit), stop, reached: None }
+    }
+
+    /// Notes the first limit that a run reaches in `reached`.
+    pub(super) fn noting(self, reached: &'a OnceLock<Cut>) -> Self {
+        Self { reached: Some(reached), ..self }
     }
 
     /// Ends `earlier` than this one.
@@ -44,6 +51,10 @@ impl<'a> Pace<'a> {
         let how = Sandbox { budget: self.budget, ..how };
         match sandbox::run_until(plan, stack, &how, observers, &|| self.is_over()) {
             Ok(Ending::Ended(report)) => Some(report),
+            Ok(Ending::CutOff(cut)) if cut.is_error() && !self.is_over() => {
+                self.reached.inspect(|reached| _ = reached.set(cut));
+                None
+            }
             _ => None,
         }
     }

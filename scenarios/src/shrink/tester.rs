@@ -44,7 +44,7 @@ impl Answer {
         verdict == Some(self.verdict) && report.broken().iter().any(is_same)
     }
 
-    /// How `plan` ends; `None` if it can't be run or exceeds its budget.
+    /// How `plan` ends; `None` if it can't be run, has an error or exceeds its budget.
     pub(crate) fn outcome(&self, plan: &Plan, stack: &Arc<dyn Stack>, pace: Pace<'_>) -> Option<Outcome> {
         // Most violations are certain long before the run ends, but another one may come first.
         let early = Sandbox { until_broken: Some(self.law.clone()), ..Sandbox::default() };
@@ -53,6 +53,7 @@ impl Answer {
             report = pace.run(plan, stack, Sandbox::default(), Vec::new())?;
         }
         Some(match report.broken().iter().any(|broken| broken.invariant == self.law) {
+            false if report.is_error => return None,
             false => Outcome::Holds,
             true if self.is_in(&report) => Outcome::Same,
             true => Outcome::Otherwise,
@@ -60,18 +61,20 @@ impl Answer {
     }
 
     /// Whether the law holds in `plan` with other random draws from a moment on. Any violation counts as
-    /// broken; a run that exceeds its budget shows nothing.
+    /// broken; `None` if the run shows nothing.
     pub(crate) fn passes(
         &self,
         plan: &Plan,
         stack: &Arc<dyn Stack>,
         pace: Pace<'_>,
         fresh_chance: FreshChance,
-    ) -> bool {
+    ) -> Option<bool> {
         let fresh_chance = Some(fresh_chance);
         let how = Sandbox { until_broken: Some(self.law.clone()), fresh_chance, ..Sandbox::default() };
-        let Some(report) = pace.run(plan, stack, how, Vec::new()) else { return false };
-        report.cut_off.is_none() && report.broken().iter().all(|broken| broken.invariant != self.law)
+        let report = pace.run(plan, stack, how, Vec::new())?;
+        let holds =
+            report.cut_off.is_none() && report.broken().iter().all(|broken| broken.invariant != self.law);
+        (!holds || !report.is_error).then_some(holds)
     }
 }
 

@@ -142,6 +142,9 @@ pub struct Answer {
     pub causes: Vec<String>,
     /// Safeguards that were tried with the same seed.
     pub safeguards: Vec<Tried>,
+    /// The limit that its run reached, if that is why it is undecided.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<scenarios::sandbox::Cut>,
     /// The stored run that shows it, if it fails.
     pub run: Option<String>,
 }

@@ -3,6 +3,7 @@
 mod aimed;
 mod alone;
 mod leaks;
+mod limits;
 mod operated;
 mod order;
 
@@ -21,6 +22,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 /// A run to make.
+#[derive(Clone)]
 enum Job {
     Shared(Vec<usize>),
     Aimed(Vec<usize>),
@@ -56,14 +58,14 @@ struct Work<'a> {
 
 impl System<'_> {
     /// Asks all `questions` but those in `known`, and calls `on` with each answer. Returns all answers in the order of questions,
-    /// fewer if it was stopped or its time ran out.
+    /// fewer if it was stopped or its time ran out, or with the error that ended it.
     pub fn ask(
         &self,
         questions: &[Question],
         known: Vec<Answer>,
         start: &Start,
         on: &(dyn Fn(&Answer) + Sync),
-    ) -> Result<Vec<Answer>> {
+    ) -> (Vec<Answer>, Option<anyhow::Error>) {
         let is_open = |index: &usize| !known.iter().any(|answer| answer.id == questions[*index].id);
         let (skipped, open): (Vec<usize>, Vec<usize>) =
             (0..questions.len()).filter(is_open).partition(|index| questions[*index].is_skipped);
@@ -91,15 +93,12 @@ impl System<'_> {
             }
         });
         let state = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
-        if let Some(error) = state.error {
-            return Err(error);
-        }
         let mut answers = state.answers;
         let index = |answer: &Answer| questions.iter().position(|question| question.id == answer.id);
         answers.retain(|answer| index(answer).is_some());
         answers.sort_by_key(index);
         together(questions, &mut answers);
-        Ok(answers)
+        (answers, state.error)
     }
 }
 
@@ -130,13 +129,14 @@ pub(crate) fn together(questions: &[Question], answers: &mut [Answer]) {
 impl Work<'_> {
     fn take_jobs(&self) {
         while let Some(job) = self.take() {
-            let result = match job {
+            let result = match job.clone() {
                 Job::Shared(indexes) => self.shared(&indexes),
                 Job::Aimed(indexes) => self.aimed(&indexes),
                 Job::Alone(index, before) => self.alone(index, before.as_deref()),
                 Job::Silent(index, answer) => self.silent(index, *answer),
                 Job::Leaks(index, answer) => self.leaks(index, *answer),
             };
+            let result = result.or_else(|error| error.downcast().map(|cut| self.reached(job, cut)));
             let mut state = self.lock();
             state.open -= 1;
             if let Err(error) = result {
@@ -181,12 +181,14 @@ impl Work<'_> {
     fn shared(&self, indexes: &[usize]) -> Result<()> {
         let questions: Vec<&Question> = indexes.iter().map(|index| &self.questions[*index]).collect();
         let (plan, slots) = timetable::plan(&self.system.plan, &questions, self.start.ready_ns, 0);
-        let (seen, _) = self.system.seen(&plan, &slots, false)?;
+        let (seen, cut) = self.system.seen_so_far(&plan, &slots)?;
         let (mut rest, mut alone, mut is_broken) = (Vec::new(), Vec::new(), false);
         for (position, (index, seen)) in indexes.iter().zip(seen).enumerate() {
             let answer = Answer::new(&self.targets, &self.questions[*index], &seen);
             if is_broken || (!seen.is_over && position > 0) {
                 rest.push(*index);
+            } else if let Some(cut) = cut.filter(|_| !seen.is_over) {
+                self.cut_off(*index, cut, None);
             } else if matches!(answer.outcome, Outcome::Failed | Outcome::Undecided) || seen.has_unchecked() {
                 // A round that isn't right goes on through the later questions.
                 is_broken = answer.back_ns.is_none()

@@ -12,7 +12,6 @@ use programs::costs::{self, Enough, Measurement, Meter};
 use scenarios::costs::Profile;
 use scenarios::runner::{self, Options};
 use serde::{Deserialize, Serialize};
-use sim::history::Digest;
 use sim::plan::Plan;
 use sim::text::length;
 use std::collections::BTreeMap;
@@ -100,7 +99,13 @@ pub(crate) fn without(plan: &Plan) -> Plan {
 
 impl System<'_> {
     /// Makes a profile part of the plan. A load that `is_guessed` is lowered if the system couldn't bear it.
-    pub fn charge(&mut self, start: &mut Start, source: Source, is_guessed: bool) -> Result<()> {
+    pub fn charge(
+        &mut self,
+        start: &mut Start,
+        source: Source,
+        is_guessed: bool,
+        journal: &Journal,
+    ) -> Result<()> {
         if source != Source::None {
             self.warm_up(&mut start.costs.measured)?;
         }
@@ -114,13 +119,12 @@ impl System<'_> {
             }
             Source::File(path) if path.exists() => (Profile::read(&path)?, path),
             Source::File(path) => (fresh.keep(&path)?, path),
-            Source::Baseline(profile) => self.remember(profile)?,
+            Source::Baseline(profile) => remember(profile, journal.profile_path())?,
             Source::Store => {
-                let known = Profile::read(&self.profile_path()).ok().filter(|known| {
-                    self.changes(known, &fresh, start).is_empty()
-                        || Journal::is_open(self.store.folder(), &with(known, start).0)
-                });
-                self.remember(known.unwrap_or_else(|| fresh.clone()))?
+                let known = Profile::read(&journal.profile_path())
+                    .ok()
+                    .filter(|known| journal.is_open() || self.changes(known, &fresh, start).is_empty());
+                remember(known.unwrap_or_else(|| fresh.clone()), journal.profile_path())?
             }
         };
         let changes = self.changes(&profile, &fresh, start);
@@ -216,21 +220,14 @@ impl System<'_> {
         }
         changes
     }
+}
 
-    /// Keeps `profile` in the store, so that the same question gets the same answer again.
-    fn remember(&self, profile: Profile) -> Result<(Profile, PathBuf)> {
-        let path = self.profile_path();
-        if Profile::read(&path).is_ok_and(|known| known == profile) {
-            return Ok((profile, path));
-        }
-        let _ = std::fs::remove_file(&path);
-        profile.keep(&path)?;
-        Ok((profile, path))
+/// Keeps `profile` in the store, so that the same question gets the same answer again.
+fn remember(profile: Profile, path: PathBuf) -> Result<(Profile, PathBuf)> {
+    if Profile::read(&path).is_ok_and(|known| known == profile) {
+        return Ok((profile, path));
     }
-
-    fn profile_path(&self) -> PathBuf {
-        let system =
-            Digest::of(format!("{}{:?}", self.plan.scenario, self.plan.settings).as_bytes()).to_string();
-        self.store.folder().join("survive").join(format!("costs-{}.toml", &system[..8]))
-    }
+    let _ = std::fs::remove_file(&path);
+    profile.keep(&path)?;
+    Ok((profile, path))
 }

@@ -82,7 +82,7 @@ mod tests {
             "nodes.db = {{ run = 'true', volumes = '{}:/app' }}",
             folder.path().display()
         ));
-        let open = || Journal::of(&store, &plan, &[]).for_files(&plan, &[&store, &output]);
+        let open = || Journal::of(&store, plan.clone(), "").for_files(None, &[&store, &output]);
         write(&configuration, "appendonly yes").unwrap();
         open().0.add(&Default::default()).unwrap();
         write(&output, "the answers so far").unwrap();

@@ -186,7 +186,7 @@ pub struct Question {
     /// Why it can't count as survived: no request of users depends on what it hits.
     pub untested: Option<String>,
     /// Whether it can't fail either, so that it needs no run.
-    pub(crate) is_skipped: bool,
+    pub is_skipped: bool,
     /// Set if it takes away only what users should be served without.
     pub(crate) spare: Option<Spare>,
     pub(crate) harms: Vec<Harm>,

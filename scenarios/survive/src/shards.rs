@@ -9,7 +9,7 @@ use scenarios::store::{Store, plan_digest};
 use serde::{Deserialize, Serialize};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The version of a shard's file.
 const VERSION: u32 = 1;
@@ -76,7 +76,11 @@ impl Part {
     pub fn keep(&self, store: &Store) -> Result<()> {
         let ((part, of), folder) = (self.shard.numbers(), store.folder().join("survive"));
         let (path, text) = (folder.join(format!("shard-{part}-of-{of}.json")), serde_json::to_string(self)?);
-        let written = std::fs::create_dir_all(folder).and_then(|()| std::fs::write(&path, text));
+        // A full disk leaves what an earlier call has written.
+        let draft = folder.join(format!(".shard-{part}-of-{of}"));
+        let written = std::fs::create_dir_all(folder)
+            .and_then(|()| std::fs::write(&draft, text))
+            .and_then(|()| std::fs::rename(&draft, &path));
         written.with_context(|| format!("`{}` can't be written", path.display()))
     }
 
@@ -85,9 +89,25 @@ impl Part {
         self.questions.len() + usize::from(self.start.answer().is_some())
     }
 
-    /// The shards in `stores`. The runs of their answers are paths, since each has a store of its own.
+    /// Reads a file of `store`. The runs of its answers become paths, since each shard has a store of its own.
     #[expect(clippy::disallowed_methods, reason = "stores are on the host")]
-    pub fn find(stores: &[Store]) -> Result<Vec<Self>> {
+    fn read(store: &Store, path: &Path) -> Result<Self> {
+        let read = || Ok::<Self, anyhow::Error>(serde_json::from_slice(&std::fs::read(path)?)?);
+        let mut part = read().with_context(|| format!("`{}` isn't a shard of a survey", path.display()))?;
+        ensure!(part.v == VERSION, "`{}` was written by another version of hogwash", path.display());
+        for run in part.answers.iter_mut().filter_map(|answer| answer.run.as_mut()) {
+            *run = store.folder().join(&*run).display().to_string();
+        }
+        Ok(part)
+    }
+}
+
+/// The shards in some stores, or why they can't be read.
+pub struct Found(Vec<Result<Part>>);
+
+impl Found {
+    /// `None` if they have none.
+    pub fn in_stores(stores: &[Store]) -> Option<Self> {
         let mut parts = Vec::new();
         for store in stores {
             let files = store.folder().join("survive").read_dir().into_iter().flatten().flatten();
@@ -95,23 +115,22 @@ impl Part {
                 .filter(|file| file.file_name().to_string_lossy().starts_with("shard-"))
                 .map(|file| file.path())
                 .collect();
-            for path in paths {
-                let read = || Ok::<Self, anyhow::Error>(serde_json::from_slice(&std::fs::read(&path)?)?);
-                let mut part =
-                    read().with_context(|| format!("`{}` isn't a shard of a survey", path.display()))?;
-                ensure!(part.v == VERSION, "`{}` was written by another version of hogwash", path.display());
-                for run in part.answers.iter_mut().filter_map(|answer| answer.run.as_mut()) {
-                    *run = store.folder().join(&*run).display().to_string();
-                }
-                parts.push(part);
-            }
+            parts.extend(paths.iter().map(|path| Part::read(store, path)));
         }
-        Ok(parts)
+        (!parts.is_empty()).then_some(Self(parts))
     }
 
-    /// Joins the shards of one survey. Unless it `may_lack` some, all answers must be there.
-    pub fn join(parts: Vec<Self>, may_lack: bool) -> Result<Self> {
-        let mut whole = parts.first().cloned().context("there is no shard of a survey")?;
+    /// Joins those that can be read, which must be of one survey. Also says why answers are missing, if some are.
+    pub fn join(self) -> Result<(Part, Option<String>)> {
+        let (mut parts, mut unread) = (Vec::new(), Vec::new());
+        for part in self.0 {
+            match part {
+                Ok(part) => parts.push(part),
+                Err(error) => unread.push(format!("{error:#}")),
+            }
+        }
+        let mut whole = parts.first().cloned().with_context(|| unread.join("; "))?;
+        whole.start.warnings.extend(unread);
         let (mut answers, mut there) = (BTreeMap::new(), BTreeSet::new());
         let (first, of) = (whole.shard, whole.shard.numbers().1);
         for part in parts {
@@ -142,19 +161,18 @@ impl Part {
         }
         let ids = [Start::ID].into_iter().chain(whole.questions.iter().map(|(id, _)| id.as_str()));
         whole.answers = ids.filter_map(|id| answers.remove(id)).collect();
-        if !may_lack && whole.answers.len() < whole.questions() {
-            let why = match (1..=of).find(|part| !there.contains(part)) {
+        let lack = (whole.answers.len() < whole.questions()).then(|| {
+            match (1..=of).find(|part| !there.contains(part)) {
                 Some(part) => format!("shard {part}/{of} is missing"),
                 None => "a shard was stopped early, and the same command continues it".to_owned(),
-            };
-            bail!("{why}; `--partial` merges the answers that are there");
-        }
+            }
+        });
         let question = |(id, parts): &(String, Vec<String>)| Question {
             id: id.clone(),
             ..Question::new(Kind::AllCrash, &[], String::new()).combining(parts.clone())
         };
         crate::ask::together(&whole.questions.iter().map(question).collect::<Vec<_>>(), &mut whole.answers);
         whole.answers.iter_mut().for_each(|answer| answer.causes.dedup());
-        Ok(whole)
+        Ok((whole, lack))
     }
 }

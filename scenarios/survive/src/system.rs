@@ -1,5 +1,5 @@
 //! The system that is asked, and its runs.
-#![expect(clippy::disallowed_types, reason = "runs are limited in real time")]
+#![expect(clippy::disallowed_types, reason = "a survey has a time limit")]
 
 use super::answer::Broken;
 use super::caches::Keys;
@@ -11,6 +11,7 @@ use super::usage::Traffic;
 use super::{certificates, roles, setting, stores};
 use anyhow::{Result, anyhow};
 use scenarios::runner::{self, LawReport, Options, RunReport, Until};
+use scenarios::sandbox::{self, Budget, Cut};
 use scenarios::store::Store;
 use sim::net::tap::{Reader, Written};
 use sim::plan::Plan;
@@ -19,12 +20,9 @@ use sim::world::{self, Limits, PowerLoss};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Instant;
 
-/// Limits of one run.
-pub(crate) const WALL: Duration = Duration::from_secs(600);
-const POLLS: u64 = 2_000_000_000;
 /// The setting with the time for which users wait for an answer, and its value unless the scenario has one.
 pub(crate) const TIMEOUT: (&str, &str) = ("workload.timeout", "2s");
 /// What built-in clients do unless the scenario says otherwise: users see each error, no loss stays unseen, and requests that
@@ -70,6 +68,10 @@ pub struct System<'a> {
     pub stop: Arc<AtomicBool>,
     /// When to begin no further question.
     pub deadline: Option<Instant>,
+    /// The limits of one run. Memory isn't among them, since runs share it.
+    pub budget: Budget,
+    /// Why a run couldn't be stored, such as a full disk.
+    pub unstored: OnceLock<String>,
 }
 
 /// `plan` without its faults, and with clients that can answer questions.
@@ -117,6 +119,14 @@ impl System<'_> {
         self.seen_by(0, plan, slots, is_stored)
     }
 
+    /// What is seen in each slot of a run, as far as it gets, and the limit that it reaches.
+    pub(crate) fn seen_so_far(&self, plan: &Plan, slots: &[Slot]) -> Result<(Vec<Seen>, Option<Cut>)> {
+        let stop = Arc::new(AtomicBool::new(false));
+        let watching = Watching::new(plan, slots.to_vec(), &self.idle, stop.clone());
+        let (watching, report, cut) = self.run_so_far(plan, watching, &stop, false)?;
+        Ok((by_slot(plan, slots, watching, &report), cut))
+    }
+
     /// The same, where the clients of the store with the index `witness` count as users.
     pub(crate) fn seen_by(
         &self,
@@ -131,23 +141,10 @@ impl System<'_> {
         let mut watching = Watching::new(plan, slots.to_vec(), &self.idle, ends);
         watching.witness = witness;
         let (watching, report) = self.run(plan, watching, &stop, is_stored)?;
-        let mut all = watching.finish();
-        let laws =
-            report.laws.iter().filter(|law| !SHOWN.contains(&law.law.name) && report.cut_off.is_none());
-        for (seen, slot) in all.iter_mut().zip(slots) {
-            seen.broken = laws.clone().flat_map(|law| broken(law, slot.window.from_ns)).collect();
-            let is_within =
-                |loss: &&PowerLoss| (slot.window.from_ns..slot.window.to_ns).contains(&loss.at_ns);
-            let named =
-                |loss: &PowerLoss| (plan.nodes[loss.node.0 as usize].name.clone(), loss.files.clone());
-            seen.lost_files = report.power_losses.iter().filter(is_within).map(named).collect();
-            // Such as a program that ends for want of a call that isn't modelled.
-            seen.error =
-                seen.error.take().or_else(|| report.nothing_served.clone().filter(|_| report.is_error));
-        }
-        Ok((all, report.stored.map(|stored| stored.name())))
+        Ok((by_slot(plan, slots, watching, &report), report.stored.map(|stored| stored.name())))
     }
 
+    /// The error is a [`Cut`] if the run reaches a limit.
     pub(crate) fn run(
         &self,
         plan: &Plan,
@@ -155,8 +152,20 @@ impl System<'_> {
         stop: &Arc<AtomicBool>,
         is_stored: bool,
     ) -> Result<(Watching, RunReport)> {
+        let (watching, report, cut) = self.run_so_far(plan, watching, stop, is_stored)?;
+        cut.map_or(Ok((watching, report)), |cut| Err(cut.into()))
+    }
+
+    /// Like [`Self::run`], but a run that reaches a limit keeps what it has shown until then.
+    pub(crate) fn run_so_far(
+        &self,
+        plan: &Plan,
+        watching: Watching,
+        stop: &Arc<AtomicBool>,
+        is_stored: bool,
+    ) -> Result<(Watching, RunReport, Option<Cut>)> {
         let watching = Arc::new(Mutex::new(watching));
-        let report = self.limited(stop, |limits| {
+        let (report, cut) = self.watched(stop, |limits| {
             let store = is_stored.then_some(&self.store);
             let options = Options {
                 store,
@@ -165,8 +174,14 @@ impl System<'_> {
                 until: Until::Ended,
             };
             runner::run(plan, self.stack, options)
-        })??;
-        Ok((unshared(watching), report))
+        })?;
+        let mut report = report?;
+        if let Some(why) = &report.unstored {
+            self.unstored.get_or_init(|| why.clone());
+        }
+        // A program that is cut off ends with an error, which the questions before it don't have.
+        report.is_error &= cut.is_none();
+        Ok((unshared(watching), report, cut))
     }
 
     /// Runs `plan` to its end, counts its traffic, and reads what the application asks of its stores, and where proxies send requests.
@@ -199,30 +214,35 @@ impl System<'_> {
         Ok((unshared(watching), unshared(traffic), unshared(readers)))
     }
 
-    /// Calls `run` with the limits of a run, which also ends when `stop` is set.
+    /// Calls `run` with the limits of a run, which also ends when `stop` is set. The error is a [`Cut`] if it reaches one.
     pub(crate) fn limited<T>(&self, stop: &Arc<AtomicBool>, run: impl FnOnce(Limits) -> T) -> Result<T> {
-        let limits = Limits { stop: Some(stop.clone()), polls: Some(POLLS), ..Limits::default() };
-        let over = AtomicBool::new(false);
-        let result = std::thread::scope(|scope| {
-            let watch = scope.spawn(|| self.watch(stop, &over));
-            let result = catch_unwind(AssertUnwindSafe(|| run(limits)));
-            over.store(true, Ordering::Relaxed);
-            watch.thread().unpark();
-            result
-        });
-        result.map_err(|_| anyhow!("a bug in hogwash ended a run: see the message above"))
+        let (result, cut) = self.watched(stop, run)?;
+        cut.map_or(Ok(result), |cut| Err(cut.into()))
     }
 
-    /// Stops a run that takes too long, or when the user asks for it.
-    fn watch(&self, stop: &AtomicBool, over: &AtomicBool) {
-        let begun = Instant::now();
-        while !over.load(Ordering::Relaxed) {
-            if self.stop.load(Ordering::Relaxed) || begun.elapsed() > WALL {
-                stop.store(true, Ordering::Relaxed);
-            }
-            std::thread::park_timeout(Duration::from_millis(50));
-        }
+    fn watched<T>(&self, stop: &Arc<AtomicBool>, run: impl FnOnce(Limits) -> T) -> Result<(T, Option<Cut>)> {
+        let limits = Limits { stop: Some(stop.clone()), polls: Some(self.budget.polls), ..Limits::default() };
+        let (budget, interrupt) = (Budget { memory_bytes: u64::MAX, ..self.budget }, &self.stop);
+        let run = || catch_unwind(AssertUnwindSafe(|| run(limits)));
+        let (result, cut) = sandbox::within(budget, stop, &|| interrupt.load(Ordering::Relaxed), run);
+        let result = result.map_err(|_| anyhow!("a bug in hogwash ended a run: see the message above"))?;
+        Ok((result, cut.filter(|_| !self.is_stopped())))
     }
+}
+
+/// What a run shows in each of its slots.
+fn by_slot(plan: &Plan, slots: &[Slot], watching: Watching, report: &RunReport) -> Vec<Seen> {
+    let mut all = watching.finish();
+    let laws = report.laws.iter().filter(|law| !SHOWN.contains(&law.law.name) && report.cut_off.is_none());
+    for (seen, slot) in all.iter_mut().zip(slots) {
+        seen.broken = laws.clone().flat_map(|law| broken(law, slot.window.from_ns)).collect();
+        let is_within = |loss: &&PowerLoss| (slot.window.from_ns..slot.window.to_ns).contains(&loss.at_ns);
+        let named = |loss: &PowerLoss| (plan.nodes[loss.node.0 as usize].name.clone(), loss.files.clone());
+        seen.lost_files = report.power_losses.iter().filter(is_within).map(named).collect();
+        // Such as a program that ends for want of a call that isn't modelled.
+        seen.error = seen.error.take().or_else(|| report.nothing_served.clone().filter(|_| report.is_error));
+    }
+    all
 }
 
 /// The value that a run has filled.

@@ -1,5 +1,6 @@
 //! Runs a plan in a new world on a new thread.
 
+pub use super::account::CpuAccount;
 pub use super::activity::{Activity, Listener};
 pub use super::block_on::block_on;
 pub use super::disk::{LostFile, PowerLoss};
@@ -155,6 +156,7 @@ fn run_on_thread(
     let prepared = stack.prepare(&plan, &deployment, limits.stop.as_ref());
     deployment.prepared = prepared.map(|prepared| Arc::new(std::panic::AssertUnwindSafe(prepared)));
     let (pulse, watch) = watch::new(&plan, limits.progress.clone().unwrap_or_default());
+    let account = CpuAccount::current();
     let thread = std::thread::Builder::new()
         .name(format!("world-{}", plan.seed))
         .stack_size(8 << 20)
@@ -163,7 +165,12 @@ fn run_on_thread(
                 trace::begin();
             }
             prepare();
-            run_here(&plan, &stack, Arc::new(deployment), Recorder::new(sink, observers), &limits, &pulse)
+            let recorder = Recorder::new(sink, observers);
+            let run = || run_here(&plan, &stack, Arc::new(deployment), recorder, &limits, &pulse);
+            match account {
+                Some(account) => account.charge_thread(true, run),
+                None => run(),
+            }
         })
         .expect("the machine has a thread to spare");
     watch.until_it_ends();

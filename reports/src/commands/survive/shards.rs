@@ -1,17 +1,16 @@
 //! Shows the shards of a survey as one.
 
-use super::{files, judge, make_folders, show};
+use super::{despite, files, judge, make_folders, show};
 use crate::cli::MergeArgs;
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::survive::Survey;
-use anyhow::Result;
-use survive::answer::Outcome;
-use survive::shards::Part;
+use anyhow::{Result, anyhow};
+use survive::shards::Found;
 
-/// `hogwash merge`, for the shards of a survey.
-pub(crate) fn merge(program: &Program, arguments: &MergeArgs, parts: Vec<Part>) -> Result<Exit> {
-    let whole = Part::join(parts, arguments.partial)?;
+/// `hogwash merge`, for the shards of a survey. One that is lost takes nothing from the others.
+pub(crate) fn merge(program: &Program, arguments: &MergeArgs, found: Found) -> Result<Exit> {
+    let (whole, lack) = found.join()?;
     let files = files([&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html]);
     make_folders(&files)?;
     let survey = Survey::of(
@@ -22,9 +21,7 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs, parts: Vec<Part>) 
         &whole.about,
         program.call(),
     );
-    show(program, &files, &survey)?;
-    let exit = judge(&survey, true);
-    let is_weak = whole.answers.len() < whole.questions()
-        || whole.answers.iter().any(|answer| answer.outcome == Outcome::Undecided);
-    Ok(if exit == Exit::Success && arguments.strict && is_weak { Exit::Undecided } else { exit })
+    let unwritten = show(program, &files, &survey);
+    let lack = lack.filter(|_| !arguments.partial).map(|why| anyhow!("{why}; `--partial` accepts that"));
+    Ok(despite(judge(&survey, true, arguments.strict), unwritten.into_iter().chain(lack)))
 }

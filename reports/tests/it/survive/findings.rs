@@ -297,5 +297,18 @@ fn an_application_that_is_left_out_is_no_table() {
 fn a_time_limit_leaves_questions_for_the_same_command() {
     let survey = ask("", "", &[], &["--time-limit", "0s"]);
     assert!(survey.answers.is_empty() && survey.end["questions"].as_u64() > Some(5), "{}", survey.text);
-    survey.says("the time limit is reached");
+    survey.says("no finding in 0 of ");
+    survey.says(
+        "the time limit is reached before the first question: the same command continues with a longer",
+    );
+}
+
+#[test]
+fn a_store_that_cannot_be_written_loses_no_finding() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("full"), "").unwrap();
+    let arguments = ["--only", "unreachable:web:cache", "--store", "full/store"];
+    let survey = ask_in(folder.path(), &[("BUG", "no-timeout"), ("USES", "cache")], &["cache"], &arguments);
+    survey.has(1, &["outage:cache"]);
+    survey.says("not all runs and answers are stored");
 }

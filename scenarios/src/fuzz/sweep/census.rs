@@ -5,7 +5,7 @@
 use crate::error::ScenarioError;
 use crate::expectation::Judgement;
 use crate::fuzz::work::lock;
-use crate::sandbox::{self, Budget, Ending, Sandbox};
+use crate::sandbox::{self, Budget, Cut, Ending, Sandbox};
 use crate::store::RunSummary;
 use invariants::Verdict;
 use sim::coverage::{MOMENTS_MAX, Moment};
@@ -33,6 +33,8 @@ pub(super) struct Census {
     pub(super) is_undecided: bool,
     /// Whether the run exceeded its budget or hit a bug, and so has counted nothing.
     pub(super) is_cut_off: bool,
+    /// The limit that it reached, if that is an error of the run.
+    pub(super) error: Option<Cut>,
 }
 
 impl Census {
@@ -114,9 +116,11 @@ impl Counter<'_> {
             &stop,
         )?;
         let Ending::Ended(report) = ending else {
+            let error = if let Ending::CutOff(cut) = ending { cut.is_error().then_some(cut) } else { None };
             return Ok((!(self.is_over)()).then(|| Census {
                 has_failed: true,
                 is_cut_off: true,
+                error,
                 ..Census::default()
             }));
         };
@@ -131,6 +135,7 @@ impl Counter<'_> {
             moments: report.coverage.moments,
             askers,
             is_cut_off: false,
+            error: None,
             served_ns: times_ns.find(|at_ns| *at_ns < plan.duration_ns),
         }))
     }

@@ -111,6 +111,10 @@ impl Queue {
         let Some(struck) = &entry.run.strike else { return };
         // The first run of a prolonged strike is counted already.
         let new = u64::from(!strike.is_prolonged());
+        if entry.result.is_error() {
+            count.errors += new;
+            return;
+        }
         if struck.missed && !has_failed {
             count.missed += new;
             return;

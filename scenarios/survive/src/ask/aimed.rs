@@ -9,18 +9,20 @@ use crate::seen::Watching;
 use anyhow::Result;
 use invariants::effects::Damage;
 use programs::effects;
+use scenarios::sandbox::Cut;
 use std::sync::Arc;
 
 impl Work<'_> {
     /// Asks several in one run. A failure with a cause that is new is asked again alone, which rules out that an earlier one is to blame.
     pub(super) fn aimed(&self, indexes: &[usize]) -> Result<()> {
-        let (watching, _) = self.try_aims(indexes, false)?;
+        let (watching, _, cut) = self.try_aims(indexes, false)?;
         let mut rest = Vec::new();
         for (position, index) in indexes.iter().copied().enumerate() {
             let answer = answer(&self.questions[index], &watching);
-            match answer.outcome {
-                Outcome::Undecided if position > 0 => rest.push(index),
-                Outcome::Failed if !self.is_known(index, &answer) => self.confirm(index, &answer)?,
+            match (answer.outcome, cut) {
+                (Outcome::Undecided, _) if position > 0 => rest.push(index),
+                (Outcome::Undecided, Some(cut)) => self.cut_off(index, cut, None),
+                (Outcome::Failed, _) if !self.is_known(index, &answer) => self.confirm(index, &answer)?,
                 _ => self.answered(answer),
             }
         }
@@ -48,7 +50,11 @@ impl Work<'_> {
     }
 
     fn confirm(&self, index: usize, before: &Answer) -> Result<()> {
-        let (watching, run) = self.try_aims(&[index], true)?;
+        let (watching, run, cut) = self.try_aims(&[index], true)?;
+        if let Some(cut) = cut {
+            self.cut_off(index, cut, Some(before));
+            return Ok(());
+        }
         let mut answer = Answer { run, ..answer(&self.questions[index], &watching) };
         if !answer.has_failed() {
             answer.outcome = Outcome::Undecided;
@@ -59,19 +65,23 @@ impl Work<'_> {
         Ok(())
     }
 
-    fn try_aims(&self, indexes: &[usize], is_stored: bool) -> Result<(Watching, Option<String>)> {
+    fn try_aims(
+        &self,
+        indexes: &[usize],
+        is_stored: bool,
+    ) -> Result<(Watching, Option<String>, Option<Cut>)> {
         let mut plan = crate::costs::without(&self.system.plan);
         let ids: Vec<&str> = indexes.iter().map(|index| self.questions[*index].id.as_str()).collect();
         plan.settings.insert(effects::AIMS.to_owned(), ids.join("\n"));
         (plan.duration_ns, plan.workload.rate_per_s) = (effects::SCRIPT_NS, 0.0);
         plan.variant = is_stored.then(|| self.questions[indexes[0]].name.clone());
-        let (watching, report) = self.system.run(
+        let (watching, report, cut) = self.system.run_so_far(
             &plan,
             Watching::for_script(&plan, &self.system.idle),
             &Arc::default(),
             is_stored,
         )?;
-        Ok((watching, report.stored.map(|stored| stored.name())))
+        Ok((watching, report.stored.map(|stored| stored.name()), cut))
     }
 }
 

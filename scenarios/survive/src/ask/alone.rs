@@ -1,11 +1,12 @@
 //! Asks one question in a run of its own, explains a failure, and tries safeguards.
 
 use super::Work;
+use super::limits::unless_cut;
 use crate::answer::{Answer, Outcome, Tried};
 use crate::question::Question;
 use crate::safeguards::{self, Safeguard};
 use crate::seen::Seen;
-use crate::system::{TIMEOUT, WALL};
+use crate::system::TIMEOUT;
 use crate::{setting, timetable};
 use anyhow::Result;
 use invariants::tolerances::{CALM_NS, UNANSWERED_NS};
@@ -35,7 +36,7 @@ impl Work<'_> {
                 match (&seen.error, seen.round.as_ref().and_then(|round| round.obstacle.as_ref())) {
                     (Some(error), _) => format!("its run had an error: {error}"),
                     (None, Some(obstacle)) => format!("its effects can't be judged: {obstacle}"),
-                    (None, None) => format!("its run wasn't over after {} minutes", WALL.as_secs() / 60),
+                    (None, None) => "its run ended before the question was over".to_owned(),
                 },
             ),
             (_, Some(before)) => {
@@ -66,7 +67,9 @@ impl Work<'_> {
             if self.system.is_late() || tried.last().is_some_and(|last: &Tried| last.survived) {
                 break;
             }
-            let (.., then) = self.until_sure(question, Some(&safeguard), manner)?;
+            let Some((.., then)) = unless_cut(self.until_sure(question, Some(&safeguard), manner))? else {
+                continue;
+            };
             let survived = !matches!(then.outcome, Outcome::Failed | Outcome::Undecided);
             // It was asked about the failure, whether or not users depend on the role.
             let then = if survived { Answer { outcome: Outcome::Survived, ..then } } else { then };

@@ -135,7 +135,8 @@ impl Work<'_> {
             if is_done || tried.iter().any(|(one, _)| one.with == with) {
                 continue;
             }
-            let then = self.until_known(&plan, (question, concern), false)?.answer;
+            let then = super::limits::unless_cut(self.until_known(&plan, (question, concern), false))?;
+            let Some(then) = then.map(|then| then.answer) else { continue };
             let survived = !matches!(then.outcome, Outcome::Failed | Outcome::Undecided);
             let one = Tried {
                 with,

@@ -32,6 +32,7 @@ use super::io::descriptors::Descriptor;
 use super::ipc::segments::Attached;
 use crate::End;
 use signals::{Dispositions, Pending};
+use sim::world::CpuAccount;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -206,6 +207,12 @@ impl Process {
         self.threads.borrow().values().for_each(|thread| thread.abandon_mutexes());
     }
 
+    /// It has been started on the machine, with this id.
+    pub(crate) fn begin(&self, pid: i32) {
+        self.pid.set(pid);
+        CpuAccount::current().inspect(|account| account.add_process(pid));
+    }
+
     /// Ends it on the machine.
     pub(crate) fn kill(&self) {
         if self.pid.get() > 0 {
@@ -220,6 +227,7 @@ impl Process {
             self.last_name.replace(self.name(None));
         }
         let pid = self.pid.replace(0);
+        CpuAccount::current().inspect(|account| account.end_process(pid, turn::computed(pid)));
         let mut status = 0;
         // SAFETY: as in `kill`.
         if pid <= 0 || unsafe { libc::waitpid(pid, &raw mut status, 0) } != pid {

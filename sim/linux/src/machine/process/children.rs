@@ -184,7 +184,7 @@ impl Thread {
             return Err(Errno(-machines as i32));
         }
         if is_process {
-            thread.process.pid.set(machines as i32);
+            thread.process.begin(machines as i32);
         }
         let (number, child) = (thread.number, thread.process.clone());
         if thread.await_turn() {

@@ -170,7 +170,7 @@ pub(crate) fn launch(
         error.kind() == io::ErrorKind::ExecutableFileBusy && !host.is_writing(&executable.real)
     };
     let child = outwait(|| command.spawn(), |child| child.as_ref().is_err_and(is_busy));
-    process.pid.set(child.map_err(failed)?.id() as i32);
+    process.begin(child.map_err(failed)?.id() as i32);
     if is_bare {
         bare::begin(process.pid.get(), BARE_FD).map_err(failed)?;
     }

@@ -6,6 +6,8 @@ use super::thread::{Call, Reply, Thread};
 use crate::Refusal;
 use crate::machine::page::{notice, order};
 use crate::machine::time::now;
+use sim::duration_text::readable;
+use sim::world::CpuAccount;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::{Acquire, Release};
 use std::time::Duration;
@@ -13,10 +15,10 @@ use std::time::Duration;
 /// Interval of the check whether the process still exists.
 const SHORT: Duration = Duration::from_micros(100);
 const LOOK: Duration = Duration::from_millis(20);
-/// Limit of CPU time between two system calls, which normally take microseconds.
+/// Limit of CPU time between two system calls, which normally take microseconds. A tenth of the run's limit, if that is more.
 const COMPUTES: Duration = Duration::from_secs(60);
-/// Limit of real time, unless other load keeps the process from running: results don't depend on that.
-const LASTS: Duration = Duration::from_secs(9);
+/// Limit of the time in one turn for which the host's kernel blocks a process. Waiting for a core or a disk doesn't count.
+const BLOCKS: Duration = Duration::from_secs(9);
 
 impl Thread {
     /// Passes the thread the answer to its last call, runs it, and returns its next call; `None` if its
@@ -136,7 +138,7 @@ impl Thread {
         let host = &self.process.host;
         let turn = host.shared.turn(self.slot);
         let pid = self.process.pid.get();
-        let (mut begun, mut interval, mut stops) = (None, first, false);
+        let (mut begun, mut interval, mut stops, mut blocked) = (None, first, false, Duration::ZERO);
         loop {
             if turn.load(Acquire) != 0 {
                 wait_at(turn, 1, interval);
@@ -157,17 +159,19 @@ impl Thread {
                 }
                 return false;
             }
-            let now = (real_time(libc::CLOCK_MONOTONIC), computed(pid));
-            let (since, had) = *begun.get_or_insert(now);
-            let used = first + now.1.saturating_sub(had);
+            let now = computed(pid);
+            let used = first + now.saturating_sub(*begun.get_or_insert(now));
             stops = stops || check(used);
-            let is_stuck = used > COMPUTES || now.0 - since > LASTS && !can_run(pid);
+            // Looks are counted, since the clock goes on while hogwash is suspended.
+            if interval == LOOK && !CpuAccount::can_run(pid) {
+                blocked += LOOK;
+            }
             // It may have handed over meanwhile, and sleep for that reason.
-            if is_stuck && turn.load(Acquire) != 0 {
+            if let Some(why) = given_up(used, blocked).filter(|_| turn.load(Acquire) != 0) {
                 host.finish(Err(Refusal::new(format!(
-                    "process {} of {} computes for too long without calling its machine, so its world stands still",
+                    "process {} of {} {why}",
                     self.process.number,
-                    host.name(),
+                    host.name()
                 ))));
                 return false;
             }
@@ -189,6 +193,28 @@ impl Thread {
     }
 }
 
+/// Why a turn that has `used` so much CPU time, and was `blocked` for so long, isn't waited for any longer.
+fn given_up(used: Duration, blocked: Duration) -> Option<String> {
+    let account = CpuAccount::current();
+    let limit = account.as_ref().map(CpuAccount::limit).filter(|limit| *limit < Duration::MAX);
+    let most = COMPUTES.max(limit.unwrap_or_default() / 10);
+    let length = |time: Duration| readable(time.as_nanos() as u64);
+    match () {
+        () if account.is_some_and(|account| account.is_closed()) => {
+            Some("is cut off with its run".to_owned())
+        }
+        () if used > most => Some(format!(
+            "has used {} of CPU time without a system call, which is the limit: a tenth of `--cpu-limit`, and a minute at least",
+            length(most)
+        )),
+        () if blocked > BLOCKS => Some(format!(
+            "hangs: the host has blocked it for {} outside the simulation, which is the limit",
+            length(BLOCKS)
+        )),
+        () => None,
+    }
+}
+
 fn give(turn: &AtomicU32) {
     turn.store(1, Release);
     // SAFETY: wakes the thread that waits for the word.
@@ -202,48 +228,12 @@ fn wait_at(word: &AtomicU32, value: u32, limit: Duration) {
     unsafe { libc::syscall(libc::SYS_futex, word.as_ptr(), libc::FUTEX_WAIT, value, &raw const limit, 0, 0) };
 }
 
-/// The machine's clock, since libc's is simulated here.
-pub(crate) fn real_time(clock: i32) -> Duration {
+/// A process's CPU time. It asks the kernel, since libc's clocks are simulated here.
+pub(crate) fn computed(pid: i32) -> Duration {
+    // The kernel's id of another process's CPU clock.
+    let clock = !pid << 3 | 2;
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: writes the time.
     unsafe { libc::syscall(libc::SYS_clock_gettime, clock, &raw mut time) };
     Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or(0))
-}
-
-/// Whether any thread of a process runs, or would on a machine without other load.
-fn can_run(pid: i32) -> bool {
-    let mut threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-    threads.any(|thread| {
-        let status = crate::machine::disk::read(&thread.path().join("stat")).unwrap_or_default();
-        // The state follows the name, which may contain anything. `D` waits for the machine's disk.
-        let state = status.rsplit(|byte| *byte == b')').next().and_then(|rest| rest.get(1));
-        matches!(state, Some(b'R' | b'D'))
-    })
-}
-
-/// A process's CPU time.
-pub(crate) fn computed(pid: i32) -> Duration {
-    // The kernel's id of another process's CPU clock.
-    real_time(!pid << 3 | 2)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::process::{Command, id};
-
-    #[test]
-    #[expect(clippy::disallowed_methods, reason = "it looks at the test's own process")]
-    fn who_sleeps_needs_no_core() {
-        assert!(can_run(id() as i32), "this thread runs");
-        let mut sleeper = Command::new("sleep").arg("1000").spawn().expect("a program of every Linux");
-        // It has to be loaded first.
-        let sleeps = (0..10_000).any(|_| {
-            wait_at(&AtomicU32::new(0), 0, Duration::from_millis(1));
-            !can_run(sleeper.id() as i32)
-        });
-        sleeper.kill().expect("it sleeps");
-        sleeper.wait().expect("it was killed");
-        assert!(sleeps);
-    }
 }

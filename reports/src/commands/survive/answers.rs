@@ -1,0 +1,130 @@
+//! Asks the questions of a survey, keeps each answer, and says how to get those that are missing.
+
+use super::progress::Progress;
+use super::{SurviveArgs, say};
+use crate::program::Program;
+use crate::survive::forms;
+use sim::plan::Plan;
+use sim::text::counted;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::sync::{Mutex, OnceLock, PoisonError};
+use survive::answer::{Answer, Outcome};
+use survive::journal::Journal;
+use survive::question::Question;
+use survive::start::Start;
+use survive::system::System;
+
+/// What one call has got.
+pub(super) struct Asked {
+    /// Also those of earlier calls.
+    pub(super) answers: Vec<Answer>,
+    /// The number of those.
+    known: usize,
+    /// What ended the call early.
+    pub(super) error: Option<anyhow::Error>,
+    /// Why an answer isn't in the journal.
+    pub(super) unkept: Option<String>,
+}
+
+/// The journal of this command. It depends on nothing that a start finds out or writes, since the next start may differ.
+pub(super) fn journal(program: &Program, arguments: &SurviveArgs, plan: &Plan) -> Journal {
+    let mut plan = plan.clone();
+    let rules = arguments.rules.iter().map(|path| path.display().to_string());
+    plan.settings.extend(rules.map(|path| (programs::effects::RULES.to_owned(), path)));
+    let SurviveArgs { only, all, shard, costs, .. } = arguments;
+    Journal::of(&program.common.store, plan, &format!("{only:?} {all} {shard:?} {costs:?}"))
+}
+
+/// `journal` without the answers that no longer count.
+pub(super) fn resumed(
+    program: &Program,
+    arguments: &SurviveArgs,
+    start: &Start,
+    journal: Journal,
+) -> Journal {
+    let outputs = [&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html];
+    let written = outputs.into_iter().flatten().chain([&program.common.store]).map(PathBuf::as_path);
+    let profile = start.costs.profile.as_ref().map(|(profile, _)| profile);
+    let (journal, has_changed) = journal.for_files(profile, &Vec::from_iter(written));
+    if arguments.fresh {
+        journal.close();
+    } else if has_changed {
+        say(program, "files have changed since the interrupted survey, so all is asked again");
+    }
+    program.store().sweep();
+    journal
+}
+
+/// Asks what the journal doesn't have yet, and shows each answer when it comes.
+pub(super) fn ask(
+    program: &Program,
+    system: &System<'_>,
+    questions: &[Question],
+    start: &Start,
+    journal: &Journal,
+) -> Asked {
+    let question = |answer: &Answer| questions.iter().find(|question| question.id == answer.id);
+    let mut known = journal.answers();
+    known.retain(|answer| question(answer).is_some());
+    let count = known.len();
+    if count > 0 {
+        say(program, &format!("continuing after {}; `--fresh` asks all again", counted(count, "answer")));
+    }
+    if program.json() {
+        start.answer().iter().chain(&known).for_each(|answer| println!("{}", forms::line(answer)));
+    }
+    let progress = Mutex::new(Progress::new(questions.len(), count, program.common.quiet));
+    let unkept = OnceLock::new();
+    let on = |answer: &Answer| {
+        let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+        // A call with a higher limit asks it again.
+        if answer.limit.is_none()
+            && let Err(error) = journal.add(answer)
+        {
+            unkept.get_or_init(|| error.to_string());
+        }
+        progress.answered(question(answer).is_some_and(|question| !question.is_skipped), |done| {
+            if program.json() {
+                println!("{}", forms::line(answer));
+            } else if answer.outcome != Outcome::NotTested || answer.has_stand_ins {
+                say(
+                    program,
+                    &format!("{done:4}/{} {}: {}", questions.len(), answer.question, answer.brief()),
+                );
+            }
+        });
+    };
+    let (answers, error) = system.ask(questions, known, start, &on);
+    Asked { answers, known: count, error, unkept: unkept.into_inner() }
+}
+
+impl Asked {
+    /// Why some of `questions` are left, and what gets their answers; `None` if none is left.
+    pub(super) fn left(
+        &self,
+        system: &System<'_>,
+        arguments: &SurviveArgs,
+        questions: &[Question],
+    ) -> Option<String> {
+        let is_whole = self.answers.len() == questions.len();
+        if is_whole && self.answers.iter().all(|answer| answer.limit.is_none()) {
+            return None;
+        }
+        let skipped = questions.iter().filter(|question| question.is_skipped).count();
+        let (why, needs) = match () {
+            () if system.stop.load(Ordering::Relaxed) => ("interrupted", ""),
+            () if self.error.is_some() => ("an error ended the survey", ""),
+            () if is_whole => ("a run reached its limit", " with a higher `--cpu-limit`"),
+            () if self.answers.len() <= self.known.max(skipped) => {
+                ("the time limit is reached before the first question", " with a longer `--time-limit`")
+            }
+            () => ("the time limit is reached", ""),
+        };
+        let without = if arguments.fresh { " without `--fresh`" } else { "" };
+        Some(match self.unkept {
+            Some(_) => format!("{why}: the answers that aren't stored will be asked again"),
+            None => format!("{why}: the same command continues{needs}{without}"),
+        })
+    }
+}

@@ -1,0 +1,42 @@
+//! What becomes of the questions of a run that reaches a limit.
+
+use super::{Job, Work};
+use crate::answer::{Answer, Outcome};
+use scenarios::sandbox::Cut;
+
+impl Work<'_> {
+    /// A run of `job` has reached a limit. Several questions are asked again in two runs.
+    pub(super) fn reached(&self, job: Job, cut: Cut) {
+        let (mut open, sort): (_, fn(Vec<usize>) -> Job) = match job {
+            Job::Shared(indexes) => (indexes, Job::Shared),
+            Job::Aimed(indexes) => (indexes, Job::Aimed),
+            Job::Alone(index, before) => return self.cut_off(index, cut, before.as_deref()),
+            Job::Silent(index, _) | Job::Leaks(index, _) => return self.cut_off(index, cut, None),
+        };
+        let mut state = self.lock();
+        open.retain(|index| state.answers.iter().all(|answer| answer.id != self.questions[*index].id));
+        if open.len() > 1 {
+            state.jobs.push_front(sort(open.split_off(open.len() / 2)));
+            return state.jobs.push_front(sort(open));
+        }
+        drop(state);
+        open.into_iter().for_each(|index| self.cut_off(index, cut, None));
+    }
+
+    /// Leaves a question undecided. `before` is its answer in a shared run.
+    pub(super) fn cut_off(&self, index: usize, cut: Cut, before: Option<&Answer>) {
+        let seen = before.filter(|before| before.has_failed());
+        let seen = seen.map(|before| format!("it failed in a run with other faults: {}", before.brief()));
+        self.answered(Answer {
+            outcome: Outcome::Undecided,
+            limit: Some(cut),
+            causes: [cut.to_string()].into_iter().chain(seen).collect(),
+            ..Answer::untested(&self.questions[index])
+        });
+    }
+}
+
+/// `None` if the run reached a limit, for runs that an answer can do without.
+pub(super) fn unless_cut<T>(result: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+    result.map(Some).or_else(|error| error.downcast::<Cut>().map(|_| None))
+}
