@@ -2,6 +2,7 @@
 //!
 //! Users record the [rules](sim::history::Fact::Rule) that a run without faults has taught, and then rounds: requests, and what has
 //! changed once the system is quiet. A [`Judge`] compares the two. The users ask it too, to know whether they must wait longer.
+//! An experiment with recorded requests records its outcome and references instead, for the [oracle](crate::outcomes).
 
 mod breach;
 mod judge;
@@ -10,6 +11,7 @@ mod orders;
 pub use breach::{Breach, Damage, signed};
 pub use judge::Judge;
 
+use crate::outcomes::{Class, Comparison};
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use sim::history::{Event, Fact};
@@ -43,6 +45,28 @@ struct Effects {
     obstacle: Option<String>,
 }
 
+impl Effects {
+    fn compare(&mut self, at_ns: u64, json: &str) {
+        let Ok(comparison) = serde_json::from_str::<Comparison>(json) else {
+            self.obstacle = Some("the result of an experiment can't be read".to_owned());
+            return;
+        };
+        self.judged += 1;
+        if let Some(verdict) = comparison.verdict().filter(|verdict| verdict.class < Class::Decision) {
+            let (damage, operation) = (verdict.damage, comparison.operation);
+            let breach = Breach { damage, operation, id: None, strike: None, evidence: verdict.evidence };
+            let (shape, message) = (breach.shape(), breach.message());
+            self.violations.add_all(
+                at_ns,
+                &shape,
+                None,
+                message,
+                [comparison.story, breach.evidence].concat(),
+            );
+        }
+    }
+}
+
 impl Invariant for Effects {
     fn observe(&mut self, event: &Event) {
         self.judge.hear(&event.fact);
@@ -55,6 +79,8 @@ impl Invariant for Effects {
                     self.violations.add_all(event.at_ns, &shape, breach.id, message, breach.evidence);
                 }
             }
+            Fact::Compare { json, .. } => self.compare(event.at_ns, json),
+            Fact::Untested { reason, is_void: false, .. } => self.obstacle = Some(reason.clone()),
             _ => {}
         }
     }

@@ -69,6 +69,7 @@ mod names;
 mod on_request;
 mod opt_in;
 pub mod outage;
+pub mod outcomes;
 mod own;
 mod reason;
 mod run_error;

@@ -85,7 +85,9 @@ fn hosting(
     common: options::Common,
 ) -> program::Program {
     let images = Arc::new(pull::sources(&common));
-    let stack = Arc::new(programs::Hosting::new(stack, Vec::new()).with_images(images.clone()));
+    let stack = Arc::new(
+        programs::Hosting::new(stack, Vec::new()).with_images(images.clone()).with_judge(judge::client),
+    );
     program::Program { stack, served, common, images }
 }
 

@@ -93,7 +93,8 @@ impl<'a> Survey<'a> {
 
     /// What would test the questions of `group`.
     fn advice(&self, group: &Group<'_>) -> Option<&'static str> {
-        let has_unused = group.answers.iter().any(|answer| answer.outcome == Outcome::NotTested);
+        let has_unused =
+            group.answers.iter().any(|answer| answer.outcome == Outcome::NotTested && !answer.is_void);
         (has_unused && group.is_without_figures() && !self.lacks_application()).then_some(words::TO_TEST)
     }
 
@@ -104,7 +105,8 @@ impl<'a> Survey<'a> {
 
     /// Whether `answer` fails the survey: it isn't survived, and worse than in the baseline if there is one.
     pub(crate) fn fails(&self, answer: &Answer) -> bool {
-        self.before.map_or(answer.has_failed(), |before| baseline::is_worse(before, answer))
+        !answer.is_tolerated()
+            && self.before.map_or(answer.has_failed(), |before| baseline::is_worse(before, answer))
     }
 
     /// What has changed since the baseline.
@@ -163,13 +165,13 @@ impl<'a> Survey<'a> {
 
     /// The heading of the findings.
     fn verdict(&self) -> String {
-        let count = |is: fn(Outcome) -> bool| self.answers.iter().filter(|answer| is(answer.outcome)).count();
+        let untested = self.answers.iter().filter(|answer| answer.outcome.is_untested() && !answer.is_void);
         let answered = self.answers.iter().filter(|answer| answer.limit.is_none()).count();
         let so_far = match answered < self.questions {
             true => format!(" in {answered} of {}", counted(self.questions, "question")),
             false => String::new(),
         };
-        match (self.findings().len(), count(Outcome::is_untested)) {
+        match (self.findings().len(), untested.count()) {
             (0, _) if self.lacks_application() => {
                 format!("no finding{so_far}, but the application wasn't tested")
             }

@@ -224,7 +224,9 @@ impl Mask {
     pub fn conceal_fact(&self, fact: &mut Fact) {
         match fact {
             _ if self.needles.is_empty() => {}
-            Fact::Lesson { json } | Fact::Discover { settings: json } => *json = self.conceal_json(json),
+            Fact::Lesson { json } | Fact::Compare { json, .. } | Fact::Discover { settings: json } => {
+                *json = self.conceal_json(json);
+            }
             _ => fact.change_texts(&mut |text| {
                 if let Cow::Owned(concealed) = self.conceal(text) {
                     *text = concealed;

@@ -28,6 +28,10 @@ pub enum Damage {
     RetryStorm,
     /// A valid request fails although nothing is down.
     Fails,
+    /// A request has had its effects, but with other values than without the fault.
+    OtherValues,
+    /// The application has stored that it gave a request up.
+    GivenUp,
 }
 
 impl Damage {
@@ -44,6 +48,8 @@ impl Damage {
             Self::StartedTwice => "started-twice",
             Self::RetryStorm => "retry-storm",
             Self::Fails => "fails",
+            Self::OtherValues => "other-values",
+            Self::GivenUp => "given-up",
         }
     }
 
@@ -60,6 +66,8 @@ impl Damage {
             Self::StartedTwice => "replicas that start together each write the initial data".to_owned(),
             Self::RetryStorm => format!("{operation} retries without backoff (retry storm)"),
             Self::Fails => format!("{operation} fails"),
+            Self::OtherValues => format!("{operation} is done with other values"),
+            Self::GivenUp => format!("{operation} is given up, and leaves a record of that"),
         }
     }
 }

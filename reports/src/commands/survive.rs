@@ -7,6 +7,7 @@
 
 mod answers;
 mod costs;
+mod experiments;
 mod progress;
 pub(super) mod shards;
 
@@ -170,37 +171,32 @@ pub(super) fn started<'a>(
 ) -> Result<Result<Started<'a>, Exit>> {
     let described = described(program, arguments)?;
     let journal = answers::journal(program, arguments, &described.plan);
-    Ok(start(program, arguments, described, &journal)?.inspect(|(.., notes)| say_notes(program, notes)))
+    let Some(mut opened) = open(program, arguments, described)? else { return Ok(Err(Exit::NothingRan)) };
+    Ok(match opened.start(program, &journal)? {
+        Ok(start) => {
+            let notes = opened.notes();
+            say_notes(program, &notes);
+            Ok((opened.system, start, notes))
+        }
+        Err(failure) => Err(opened.not_served(program, &failure)),
+    })
 }
 
-fn start<'a>(
+/// A system that can run.
+struct Opened<'a> {
+    system: System<'a>,
+    described: Described,
+}
+
+/// `None` if its application can't run.
+fn open<'a>(
     program: &'a Program,
     arguments: &SurviveArgs,
     described: Described,
-    journal: &Journal,
-) -> Result<Result<Started<'a>, Exit>> {
-    let Described {
-        plan,
-        notes,
-        is_imported,
-        unbuilt,
-        skipped,
-        missing_application,
-        costs: (costs, is_guessed),
-    } = described;
-    // A start may replace programs by stand-ins.
-    let notes_of = |plan: &Plan| [notes.clone(), origins::notes(plan, is_imported)].concat();
-    let notes = notes_of(&plan);
-    if let Some(why) = missing_application {
-        say_notes(program, &notes);
-        eprintln!(
-            "error: the application can't run: {why}\nto ask only the rest, leave it out with `--without`"
-        );
-        return Ok(Err(Exit::NothingRan));
-    }
-    let mut system = System {
+) -> Result<Option<Opened<'a>>> {
+    let system = System {
         stack: &program.stack,
-        plan,
+        plan: described.plan.clone(),
         store: program.store().optional(),
         jobs: program.jobs(arguments.jobs),
         idle: BTreeSet::new(),
@@ -211,26 +207,62 @@ fn start<'a>(
         budget: program.budget(),
         unstored: OnceLock::new(),
     };
-    say(program, "starting the system without faults …");
-    let tell = |phase| match phase {
-        survive::start::Phase::Learned => {
-            say(program, "users have learned the application; trying it under load …")
+    let opened = Opened { system, described };
+    if let Some(why) = &opened.described.missing_application {
+        say_notes(program, &opened.notes());
+        eprintln!(
+            "error: the application can't run: {why}\nto ask only the rest, leave it out with `--without`"
+        );
+        return Ok(None);
+    }
+    Ok(Some(opened))
+}
+
+impl Opened<'_> {
+    /// What differs from the system as it is deployed. A start may replace programs by stand-ins.
+    fn notes(&self) -> Vec<String> {
+        [self.described.notes.clone(), origins::notes(&self.system.plan, self.described.is_imported)].concat()
+    }
+
+    /// Runs it without faults, and measures its costs.
+    fn start(&mut self, program: &Program, journal: &Journal) -> Result<Result<Start, Failure>> {
+        say(program, "starting the system without faults …");
+        let tell = |phase| match phase {
+            survive::start::Phase::Learned => {
+                say(program, "users have learned the application; trying it under load …")
+            }
+            survive::start::Phase::Serves => {
+                say(program, "it serves; measuring what its requests depend on …")
+            }
+        };
+        let notes = self.notes();
+        let mut start =
+            match self.system.start(&tell).map_err(of_start).inspect_err(|_| say_notes(program, &notes))? {
+                Ok(start) if !self.is_stopped() => start,
+                other => return Ok(other),
+            };
+        let Described { unbuilt, skipped, costs: (costs, is_guessed), .. } = &self.described;
+        start.warnings.extend(builds::warnings(unbuilt, skipped));
+        self.system.charge(&mut start, costs.clone(), *is_guessed, journal).map_err(of_start)?;
+        Ok(Ok(start))
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.system.stop.load(Ordering::Relaxed)
+    }
+
+    /// Says why it can't be asked.
+    fn not_served(&self, program: &Program, failure: &Failure) -> Exit {
+        if self.is_stopped() {
+            return Exit::Interrupted;
         }
-        survive::start::Phase::Serves => say(program, "it serves; measuring what its requests depend on …"),
-    };
-    let mut start = match system.start(&tell).map_err(of_start).inspect_err(|_| say_notes(program, &notes))? {
-        _ if system.stop.load(Ordering::Relaxed) => return Ok(Err(Exit::Interrupted)),
-        Ok(start) => start,
-        Err(failure) => {
-            say_notes(program, &notes);
-            return Ok(Err(not_served(program, &failure, &unbuilt, &skipped)));
-        }
-    };
-    start.warnings.extend(builds::warnings(&unbuilt, &skipped));
-    write_rules(arguments, &start)?;
-    system.charge(&mut start, costs, is_guessed, journal).map_err(of_start)?;
-    let notes = notes_of(&system.plan);
-    Ok(Ok((system, start, notes)))
+        say_notes(
+            program,
+            &[self.described.notes.clone(), origins::notes(&self.described.plan, self.described.is_imported)]
+                .concat(),
+        );
+        not_served(program, failure, &self.described.unbuilt, &self.described.skipped)
+    }
 }
 
 /// Says which run has reached a limit.
@@ -242,18 +274,64 @@ fn of_start(error: anyhow::Error) -> anyhow::Error {
     }
 }
 
-fn run(
+/// The questions of a call, and what it has got.
+struct Whole {
+    start: Start,
+    /// Those of all shards, and of this one.
+    all: Vec<Question>,
+    asked: Vec<Question>,
+    /// The number of further ones that `--all` asks.
+    rare: usize,
+    got: answers::Asked,
+    journals: Vec<Journal>,
+}
+
+/// Makes the experiments with recorded requests, if there are any, and then asks the other questions.
+fn ask_all(
     program: &Program,
     arguments: &SurviveArgs,
-    described: Described,
+    opened: &mut Opened<'_>,
+    journal: Journal,
     before: Option<&[Answer]>,
-) -> Result<Exit> {
-    let begun = Instant::now();
-    let journal = answers::journal(program, arguments, &described.plan);
-    let (system, start, notes) = match start(program, arguments, described, &journal)? {
-        Ok(started) => started,
-        Err(exit) => return Ok(exit),
+) -> Result<Result<Whole, Exit>> {
+    if opened.system.has_recording() {
+        say(program, "recording the requests without faults …");
+    }
+    let mut study =
+        opened.system.study().map_err(of_start).inspect_err(|_| say_notes(program, &opened.notes()))?;
+    let first = study.as_ref().and_then(|study| experiments::ask(program, arguments, opened, study, before));
+    let is_over =
+        opened.is_stopped() || opened.system.deadline.is_some_and(|deadline| deadline <= Instant::now());
+    let (start, first) = match first {
+        Some(first) if first.is_all => return first.alone(arguments, Vec::new(), None).map(Ok),
+        Some(first) if is_over || first.got.error.is_some() => {
+            let others = chosen(questions::guessed(&opened.system.plan), Vec::new(), arguments, before);
+            return first.alone(arguments, others, None).map(Ok);
+        }
+        Some(first) => match opened.start(program, &journal) {
+            Ok(Ok(start)) => (start, Some(first)),
+            Ok(Err(failure)) => {
+                return first.alone(arguments, Vec::new(), failure.reasons.first().cloned()).map(Ok);
+            }
+            Err(error) => {
+                return first.alone(arguments, Vec::new(), Some(error.root_cause().to_string())).map(Ok);
+            }
+        },
+        None if opened.is_stopped() => return Ok(Err(Exit::Interrupted)),
+        None => match opened.start(program, &journal)? {
+            Ok(_) if opened.is_stopped() => return Ok(Err(Exit::Interrupted)),
+            Ok(start) => (start, None),
+            Err(failure) => return Ok(Err(opened.not_served(program, &failure))),
+        },
     };
+    let system = &opened.system;
+    if study.is_none() {
+        // The start may have found the port, or an order in which programs must start.
+        study = system.study()?;
+    }
+    let shown = study.iter().filter(|_| first.is_some()).map(|study| study.notes.len()).sum();
+    let start = study.iter().fold(start, Start::with);
+    write_rules(arguments, &start)?;
     let all = questions::questions(&system.plan, &system.idle, &start);
     let known = all.len();
     let all = chosen(all, questions::possible(&system.plan, Some(&start)), arguments, before);
@@ -262,16 +340,36 @@ fn run(
         "no question has these words; `--list --all` shows those that need no run"
     );
     let asked = share(&all, arguments.shard.unwrap_or_default());
-    start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
+    start.warnings.iter().skip(shown).for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
     let journal = answers::resumed(program, arguments, &start, journal);
-    let got = answers::ask(program, &system, &asked, &start, &journal);
+    let (earlier, first) = first.map(|first| (first.got.answers, first.journal)).unzip();
+    let got = answers::ask(program, system, &asked, &start, &journal, &earlier.unwrap_or_default());
+    let journals = first.into_iter().chain([journal]).collect();
+    Ok(Ok(Whole { rare: known.saturating_sub(all.len()), start, all, asked, got, journals }))
+}
+
+fn run(
+    program: &Program,
+    arguments: &SurviveArgs,
+    described: Described,
+    before: Option<&[Answer]>,
+) -> Result<Exit> {
+    let begun = Instant::now();
+    let journal = answers::journal(program, arguments, &described.plan);
+    let Some(mut opened) = open(program, arguments, described)? else { return Ok(Exit::NothingRan) };
+    let Whole { start, all, asked, rare, got, journals } =
+        match ask_all(program, arguments, &mut opened, journal, before)? {
+            Ok(whole) => whole,
+            Err(exit) => return Ok(exit),
+        };
+    let (notes, system) = (opened.notes(), opened.system);
     let answers = Vec::from_iter(start.answer().into_iter().chain(got.answers.clone()));
     let questions = usize::from(start.answer().is_some()) + asked.len();
     let about = About {
         before: before.map(<[Answer]>::to_vec),
         notes,
-        rare: if arguments.only.is_empty() { known - all.len() } else { 0 },
+        rare: if arguments.only.is_empty() { rare } else { 0 },
         seconds: begun.elapsed().as_secs(),
         again: again(program, "survive", arguments),
     };
@@ -286,7 +384,7 @@ fn run(
         unwritten.push(anyhow!("not all runs and answers are stored: {why}"));
     }
     match got.left(&system, arguments, &asked) {
-        None => journal.close(),
+        None => journals.iter().for_each(Journal::close),
         Some(left) => say(program, &left),
     }
     if answers.len() < questions && system.stop.load(Ordering::Relaxed) {
@@ -432,6 +530,8 @@ pub(super) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -
 /// The questions that `words` name. An ID or a whole sentence means itself, not longer ones with the same words.
 fn named<'a>(questions: &'a [Question], words: &str) -> Vec<&'a Question> {
     let exact = questions.iter().find(|question| question.id == words || question.name == words);
+    let exact = exact
+        .or_else(|| questions.iter().find(|question| question.aliases.iter().any(|alias| alias == words)));
     exact.map_or_else(
         || questions.iter().filter(|question| question.name.contains(words)).collect(),
         |one| vec![one],

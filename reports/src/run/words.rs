@@ -190,6 +190,10 @@ fn of_effects(fact: &Fact) -> String {
         }
         Fact::Quiet { obstacle } if obstacle.is_empty() => "ends the round".to_owned(),
         Fact::Quiet { obstacle } => format!("can't judge the round: {obstacle}"),
+        Fact::Compare { experiment, .. } => format!("has the outcome of the experiment {experiment}"),
+        Fact::Untested { experiment, reason, .. } => {
+            format!("can't make the experiment {experiment}: {reason}")
+        }
         Fact::Lesson { .. } => "has learned what the application's requests lead to".to_owned(),
         other => other.message().map_or_else(|| with_fields(other), String::from),
     }

@@ -68,6 +68,9 @@ fn outcome(survey: &Survey<'_>, answer: &Answer) -> junit::Outcome {
         Outcome::NoEffect | Outcome::NotTested | Outcome::Undecided => {
             junit::Outcome::Skipped(format!("{}: {}", answer.brief(), survey.remarks(answer).join("; ")))
         }
+        Outcome::Failed if answer.is_tolerated() => {
+            junit::Outcome::Skipped(format!("for you to decide: {}", answer.causes.join("; ")))
+        }
         Outcome::Failed if !survey.fails(answer) => {
             junit::Outcome::Skipped(format!("as in the baseline: {}", answer.brief()))
         }

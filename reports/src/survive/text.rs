@@ -23,15 +23,19 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
         lines(&mut text, "      ", details.chain(patch).chain([survey.command(finding.answers[0])]));
     }
     let is_counted = |answer: &Answer| {
-        !is_verbose && answer.is_aimed && matches!(answer.outcome, Outcome::Survived | Outcome::Failed)
+        !is_verbose
+            && answer.is_aimed
+            && (answer.is_void || matches!(answer.outcome, Outcome::Survived | Outcome::Failed))
     };
     let counted: Vec<&Answer> = survey.answers.iter().filter(|answer| is_counted(answer)).collect();
     if !counted.is_empty() {
         let failed = counted.iter().filter(|answer| answer.has_failed()).count();
-        let survived = counted.len() - failed;
+        let void = counted.iter().filter(|answer| answer.is_void).count();
+        let survived = counted.len() - failed - void;
+        let void = if void > 0 { format!(", {void} had nothing to test") } else { String::new() };
         let _ = write!(
             text,
-            "\naimed at single requests: {survived} survived, {failed} failed; `-v` lists them\n"
+            "\naimed at single requests: {survived} survived, {failed} failed{void}; `-v` lists them\n"
         );
     }
     for mut group in survey.groups() {

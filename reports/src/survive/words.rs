@@ -34,6 +34,7 @@ pub(super) fn class(class: Class) -> &'static str {
         Class::Outage => "outage",
         Class::Transient => "transient",
         Class::Configuration => "configuration",
+        Class::Decision => "for you to decide",
     }
 }
 

@@ -49,6 +49,15 @@ pub struct Broken {
     /// The kind of damage and the operation that has it, for the law `effects`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damage: Option<(Damage, String)>,
+    /// The operation and step at which an experiment held or hit it. One damage at one step is one finding.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub step: String,
+    /// Whether only the team can say if it matters.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_decision: bool,
+    /// Whether it doesn't fail the survey meanwhile.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_tolerated: bool,
     /// Whether requests only fail, and nothing that was accepted is wrong.
     pub is_outage: bool,
     /// Whether these are only single requests, after which all is well.
@@ -100,6 +109,9 @@ pub struct Answer {
     pub broken: Vec<Broken>,
     /// Whether its fault is aimed at one request, so that there is no outage to measure.
     pub is_aimed: bool,
+    /// Whether it had nothing to test, as for two requests that never work in the same state.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_void: bool,
     /// Whether stand-ins got its requests. It then tests only the manifests, and isn't survived.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_stand_ins: bool,
@@ -261,6 +273,11 @@ impl Answer {
     /// Whether the system doesn't survive the question.
     pub fn has_failed(&self) -> bool {
         self.outcome == Outcome::Failed
+    }
+
+    /// Whether all that it shows is for the team to decide, and fails no survey.
+    pub fn is_tolerated(&self) -> bool {
+        !self.broken.is_empty() && self.broken.iter().all(|broken| broken.is_tolerated)
     }
 
     /// What happened to data. Probe keys are named as such.

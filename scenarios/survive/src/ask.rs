@@ -2,6 +2,7 @@
 
 mod aimed;
 mod alone;
+mod experiments;
 mod leaks;
 mod limits;
 mod operated;

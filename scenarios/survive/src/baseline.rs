@@ -31,6 +31,7 @@ pub fn is_worse(before: &[Answer], answer: &Answer) -> bool {
     answer.has_failed()
         && earlier(before, answer).is_none_or(|earlier| {
             !earlier.has_failed()
+                || earlier.is_tolerated() && !answer.is_tolerated()
                 || answer.broken.iter().any(|broken| is_new(earlier, broken))
                 || (answer.is_out_too_long && !earlier.is_out_too_long && earlier.is_back_in_time)
                 || answer.lost.keys().any(|store| !earlier.lost.contains_key(store))

@@ -24,6 +24,8 @@ pub enum Class {
     Transient,
     /// Anyone can read it from the compose file.
     Configuration,
+    /// Only the team can say whether it matters, as for a doubled call.
+    Decision,
 }
 
 /// One cause of failure.
@@ -61,7 +63,8 @@ impl<'a> Sign<'a> {
     fn harm(&self) -> Option<(Damage, &'a str)> {
         let ((damage, operation), Answer { question, is_aimed, roles, .. }) = (self.damage()?, self.answer);
         let fault = question.strip_prefix(operation.as_str()).unwrap_or(question);
-        (!is_aimed || !roles.is_empty()).then_some((*damage, fault))
+        let step = self.broken.map(|broken| broken.step.as_str()).filter(|step| !step.is_empty());
+        (!is_aimed || !roles.is_empty()).then_some(fault).or(step).map(|cause| (*damage, cause))
     }
 }
 
@@ -86,7 +89,9 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
         }
     }
     let mut findings: Vec<Finding<'_>> = causes.into_iter().map(finding).collect();
-    findings.sort_by_key(|finding| (finding.class, !matches!(finding.cause, Cause::Law { .. })));
+    findings.sort_by_key(|finding| {
+        (finding.class, finding.answers[0].is_tolerated(), !matches!(finding.cause, Cause::Law { .. }))
+    });
     findings
 }
 
@@ -105,8 +110,13 @@ fn signs(answer: &Answer) -> impl Iterator<Item = Sign<'_>> {
 
 fn finding(mut signs: Vec<Sign<'_>>) -> Finding<'_> {
     // The best example has this cause alone, and a safeguard that helps.
-    signs.sort_by_key(|Sign { answer, .. }| {
-        (answer.broken.len() + answer.symptoms.len(), !answer.safeguards.iter().any(|tried| tried.survived))
+    signs.sort_by_key(|Sign { answer, broken, .. }| {
+        let is_mild = broken.map_or((false, false), |broken| (broken.needs_decision, broken.is_tolerated));
+        (
+            is_mild,
+            answer.broken.len() + answer.symptoms.len(),
+            !answer.safeguards.iter().any(|tried| tried.survived),
+        )
     });
     let mut answers: Vec<&Answer> = signs.iter().map(|sign| sign.answer).collect();
     answers.dedup_by_key(|answer| &answer.question);
@@ -148,6 +158,7 @@ fn describe(sign: &Sign<'_>, roles: &str) -> (Class, String) {
         Cause::Law { .. } => {
             let broken = sign.broken.cloned().unwrap_or_default();
             let class = match () {
+                () if broken.needs_decision => Class::Decision,
                 () if broken.is_transient => Class::Transient,
                 () if broken.is_outage => Class::Outage,
                 () if broken.law == invariants::leaks::LEAKS.name => Class::NoRecovery,

@@ -37,6 +37,8 @@ macro_rules! kinds {
 }
 
 kinds! {
+    /// Recorded requests overlap, are repeated, or meet a fault at one step. Its ID is that of its experiment.
+    Experiment "experiment" Other,
     /// Unusual requests, or a fault at one step of one request. Its ID is that of its aim.
     Aimed "aimed" Other,
     /// A host of a cluster is without power.
@@ -171,6 +173,8 @@ pub enum Spare {
 pub struct Question {
     /// Its stable name, such as `power-loss:db`.
     pub id: String,
+    /// The IDs of released questions that it has replaced.
+    pub aliases: Vec<String>,
     /// The question as a sentence, such as `db loses power`.
     pub name: String,
     /// Its kind.
@@ -230,6 +234,7 @@ impl Question {
     pub(crate) fn new(kind: Kind, subjects: &[&str], name: String) -> Self {
         Self {
             id: kind.id(subjects),
+            aliases: Vec::new(),
             name,
             kind,
             roles: Vec::new(),
@@ -250,17 +255,26 @@ impl Question {
     }
 
     pub(crate) fn aimed(aim: &Aim) -> Self {
-        let (roles, link) = match &aim.roles[..] {
+        Self { aim: Some(aim.clone()), ..Self::of_request(Kind::Aimed, &aim.id, &aim.question, &aim.roles) }
+    }
+
+    pub(crate) fn of_experiment(
+        judge::Experiment { id, aliases, question, roles, is_rare }: &judge::Experiment,
+    ) -> Self {
+        Self {
+            aliases: aliases.clone(),
+            is_rare: *is_rare,
+            ..Self::of_request(Kind::Experiment, id, question, roles)
+        }
+    }
+
+    /// `roles` are the one that its fault hits, and the one that this calls then.
+    fn of_request(kind: Kind, id: &str, name: &str, roles: &[String]) -> Self {
+        let (roles, link) = match roles {
             [from, to] => (vec![from.clone()], Some(Link::new(from, to))),
             roles => (roles.to_vec(), None),
         };
-        Self {
-            id: aim.id.clone(),
-            roles,
-            link,
-            aim: Some(aim.clone()),
-            ..Self::new(Kind::Aimed, &[], aim.question.clone())
-        }
+        Self { id: id.to_owned(), roles, link, ..Self::new(kind, &[], name.to_owned()) }
     }
 
     pub(crate) fn of_role(kind: Kind, role: &Role, name: String) -> Self {

@@ -74,7 +74,12 @@ pub fn questions(plan: &Plan, idle: &BTreeSet<String>, start: &Start) -> Vec<Que
     }
     .questions();
     all.iter_mut().for_each(|question| mark_untested(plan, start, question));
-    start.aims.iter().map(Question::aimed).chain(all).collect()
+    experiments(start).into_iter().chain(start.aims.iter().map(Question::aimed)).chain(all).collect()
+}
+
+/// Those of them that are experiments with recorded requests.
+pub fn experiments(start: &Start) -> Vec<Question> {
+    start.experiments.iter().map(Question::of_experiment).collect()
 }
 
 /// Whether the system may have aimed questions, which only its run without faults tells.

@@ -182,6 +182,8 @@ impl Watching {
             | Fact::Uses { .. }
             | Fact::Discover { .. }
             | Fact::Lesson { .. }
+            | Fact::Compare { .. }
+            | Fact::Untested { .. }
             | Fact::LoggedOut { .. }
             | Fact::Unanswered { .. }
             | Fact::RunError { .. } => self.events.push(event.clone()),

@@ -5,6 +5,7 @@ mod health;
 mod learn;
 mod pages;
 mod ports;
+mod study;
 
 use super::answer::{Answer, Broken, Outcome};
 use super::logs::{Lack, short};
@@ -46,6 +47,9 @@ pub struct Start {
     /// What users can try with single requests.
     #[serde(skip)]
     pub(crate) aims: Vec<Aim>,
+    /// What can be tried with recorded requests.
+    #[serde(skip)]
+    pub(crate) experiments: Vec<judge::Experiment>,
     /// What doesn't work without faults.
     pub warnings: Vec<String>,
     /// What is so broken without faults that it is a finding.

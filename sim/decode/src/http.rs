@@ -220,6 +220,11 @@ fn framing(headers: &Headers) -> Step<Option<Part>> {
     length.map(|length| length.trim().parse().map(Part::Sized).map_err(|_| MALFORMED)).transpose()
 }
 
+/// Whether a header with this lower-case name lets a receiver recognise a retry.
+pub fn is_idempotency_key(name: &str) -> bool {
+    name.ends_with("idempotency-key") || KEYS.contains(&name)
+}
+
 fn call(request: HttpRequest) -> Call {
     let is_read = matches!(request.method.as_str(), "GET" | "HEAD" | "OPTIONS");
     let verb = if is_read { Verb::Read } else { Verb::Write };
@@ -231,8 +236,8 @@ fn call(request: HttpRequest) -> Call {
     if !request.body.is_empty() {
         text = format!("{text} {}", lossy(&request.body));
     }
-    let is_key = |name: &str| name.ends_with("idempotency-key") || KEYS.contains(&name);
-    let key = request.headers.iter().find(|(name, _)| is_key(name)).map(|(_, value)| value.clone());
+    let key =
+        request.headers.iter().find(|(name, _)| is_idempotency_key(name)).map(|(_, value)| value.clone());
     let call = Call::new(Protocol::Http, verb, &request.method, pattern(path), text);
     Call { key, http: Some(request), ..call }
 }

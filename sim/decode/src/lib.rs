@@ -15,6 +15,7 @@ mod smtp;
 mod sql;
 mod text;
 
+pub use http::is_idempotency_key;
 pub use message::{Call, HttpRequest, HttpResponse, Message, Protocol, Reply, Side, Undecodable, Verb};
 pub use text::pattern;
 

@@ -38,6 +38,37 @@ impl Aim {
         }
     }
 
+    /// Whether experiments with recorded requests ask the same.
+    pub fn is_replaced(&self) -> bool {
+        use Strike::{AnswerLost, CrashAfter, CrashBefore, Pause, PowerLoss, Slow, Unavailable, Unreachable};
+        let is_race = matches!(
+            self.trial,
+            Trial::AtOnce(_)
+                | Trial::Large
+                | Trial::Halves
+                | Trial::Crossed(_)
+                | Trial::SameKey
+                | Trial::Rival(_)
+                | Trial::During(..)
+        );
+        let is_fault = matches!(
+            self.trial,
+            Trial::Late(_)
+                | Trial::Strike(
+                    _,
+                    CrashBefore
+                        | CrashAfter
+                        | Unreachable
+                        | AnswerLost
+                        | Slow
+                        | Unavailable
+                        | Pause
+                        | PowerLoss
+                )
+        );
+        is_race || is_fault
+    }
+
     /// Whether it may leave something that fails a later request: connections in pools, or times in the future.
     pub(crate) fn is_last(&self) -> bool {
         matches!(

@@ -47,6 +47,7 @@ mod views;
 pub use aim::Aim;
 pub use clients::query::CLIENT;
 pub use invariants::effects::AIMS;
+pub use invariants::outcomes::EXPERIMENTS;
 pub use learned::Learned;
 pub use load::PAUSE;
 pub use settings::{DESCRIPTION, FOLDER, LEARNED, NOW, RULES, SETTINGS, WITHIN};

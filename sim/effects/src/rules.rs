@@ -2,6 +2,7 @@
 
 use crate::state::{Row, State, amount};
 use invariants::effects::{ONE, signed};
+use invariants::outcomes::ACCEPT;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sim::history::Limit;
@@ -191,9 +192,16 @@ pub(crate) fn read(text: &str) -> Result<BTreeMap<String, Vec<Rule>>, String> {
     let mut all: BTreeMap<String, Vec<Rule>> = BTreeMap::new();
     let mut operation = None;
     for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+        let is_accepting = |line: &str| match Vec::from_iter(line.split_whitespace())[..] {
+            [ACCEPT, _, "in", _, ref rest @ .., _] if rest.contains(&"for") => Ok(true),
+            [ACCEPT, ..] => {
+                Err(format!("line {number}: write it as `{ACCEPT} DAMAGE in PART for OPERATION`"))
+            }
+            _ => Ok(false),
+        };
         if let Some(name) = line.strip_prefix('[').and_then(|line| line.strip_suffix(']')) {
             operation = Some(all.entry(name.trim().to_owned()).or_default());
-        } else if !line.is_empty() && !line.starts_with('#') {
+        } else if !line.is_empty() && !line.starts_with('#') && !is_accepting(line)? {
             let rules = operation.as_mut().ok_or(format!(
                 "line {number}: a rule needs an operation above it, such as `[POST /things]`"
             ))?;

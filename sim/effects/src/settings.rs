@@ -2,6 +2,7 @@
 
 use crate::app::Address;
 use invariants::effects::AIMS;
+use invariants::outcomes::EXPERIMENTS;
 use sim::stack::{Deployment, Setting, SettingKind};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -45,6 +46,10 @@ pub const SETTINGS: &[Setting] = &[
     text(
         AIMS,
         "for `app`: faults to aim at single requests in place of a steady load, one ID a line; `all`: as many as fit, in the seed's order",
+    ),
+    text(
+        EXPERIMENTS,
+        "for `app`: experiments with the requests of `traffic` or a HAR file, in place of a steady load, one ID a line; `all`: as many as fit",
     ),
     text(
         LEARNED,

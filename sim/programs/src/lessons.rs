@@ -22,6 +22,11 @@ pub(crate) fn has_users(deployment: &Deployment) -> bool {
     deployment.setting(clients::PROTOCOL) == effects::CLIENT
 }
 
+/// Whether they make experiments with recorded requests, for which they learn nothing beforehand.
+pub(crate) fn has_experiments(deployment: &Deployment) -> bool {
+    has_users(deployment) && !deployment.setting(effects::EXPERIMENTS).trim().is_empty()
+}
+
 /// What they know; `None` without such users, and in the run in which they learn.
 pub(crate) fn of(
     plan: &Plan,
@@ -30,7 +35,7 @@ pub(crate) fn of(
     stop: Option<&Arc<AtomicBool>>,
 ) -> Option<Lesson> {
     match deployment.setting(effects::LEARNED) {
-        _ if !has_users(deployment) => None,
+        _ if !has_users(deployment) || has_experiments(deployment) => None,
         effects::NOW => None,
         "" => Some(learned(effects::learning(plan), folders, stop)),
         json => Some(Learned::read(json).map_err(Unlearned::Unusable)),

@@ -46,4 +46,4 @@ pub use linux::{FileSystem, inspect};
 #[cfg(not(live))]
 pub use probe::LIVENESS;
 #[cfg(not(live))]
-pub use stack::{Alone, Hosting};
+pub use stack::{Alone, Hosting, Judge};

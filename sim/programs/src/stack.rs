@@ -53,7 +53,11 @@ pub struct Hosting<S> {
     settings: &'static [Setting],
     folders: Vec<PathBuf>,
     sources: Option<Arc<images::Sources>>,
+    judge: Option<Judge>,
 }
+
+/// A client that makes experiments with an application. It gets the wait for all programs, and a shell on its node.
+pub type Judge = fn(Client, Task, effects::Shell) -> Task;
 
 impl<S: Stack> Hosting<S> {
     /// Adds programs to `own`. They are searched in `folders` before the machine's `PATH`.
@@ -67,13 +71,19 @@ impl<S: Stack> Hosting<S> {
             .copied()
             .collect();
         // Leaked once per stack, and a process has one stack.
-        Self { own, settings: settings.leak(), folders, sources: None }
+        Self { own, settings: settings.leak(), folders, sources: None, judge: None }
     }
 
     /// Lets it get pinned images that aren't in the cache from `sources`.
     #[must_use]
     pub fn with_images(self, sources: Arc<images::Sources>) -> Self {
         Self { sources: Some(sources), ..self }
+    }
+
+    /// Lets it run plans with `workload.experiments`.
+    #[must_use]
+    pub fn with_judge(self, judge: Judge) -> Self {
+        Self { judge: Some(judge), ..self }
     }
 
     fn keys<'a>(&'a self, deployment: &'a Deployment, node: &'a NodePlan) -> Keys<'a> {
@@ -127,6 +137,10 @@ impl<S: Stack> Stack for Hosting<S> {
         kube::setup(deployment)?;
         if lessons::has_users(deployment) {
             effects::check(deployment)?;
+        }
+        if lessons::has_experiments(deployment) && self.judge.is_none() {
+            let reason = format!("`{}` needs a stack that is made `with_judge`", effects::EXPERIMENTS);
+            return Err(CannotRun { program: "the users".to_owned(), reason });
         }
         deployment
             .nodes
@@ -204,12 +218,12 @@ impl<S: Stack> Stack for Hosting<S> {
             let deployment = client.deployment.clone();
             let lesson = deployment.prepared::<Preparation>().and_then(|prepared| prepared.lesson.clone());
             let shell = lessons::shell(deployment.clone());
-            return effects::client(
-                client,
-                lesson,
-                Box::pin(async move { life::all_ready(&deployment).await }),
-                shell,
-            );
+            let judge = self.judge.filter(|_| lessons::has_experiments(&deployment));
+            let ready: Task = Box::pin(async move { life::all_ready(&deployment).await });
+            return match judge {
+                Some(judge) => judge(client, ready, shell),
+                None => effects::client(client, lesson, ready, shell),
+            };
         }
         Box::pin(async move {
             life::all_ready(&client.deployment).await;

@@ -718,6 +718,22 @@ facts! {
         /// The value for the setting `workload.learned`, or why nothing was learned, as JSON.
         json: String
     }
+    /// An experiment with recorded requests has its result.
+    Compare = 180 "compare" {
+        /// The experiment's ID.
+        experiment: String,
+        /// What was observed, and the references, as JSON.
+        json: String
+    }
+    /// An experiment with recorded requests has tested nothing.
+    Untested = 181 "untested" {
+        /// The experiment's ID.
+        experiment: String,
+        /// Why.
+        reason: String,
+        /// Whether there is nothing to test, as for two requests that never work in the same state.
+        is_void: bool
+    }
 
     /// Something failed that a retry or another node makes up for, so that users may never notice.
     Setback = 110 "setback" {

@@ -16,48 +16,54 @@ impl Api {
     /// # Errors
     /// If the text isn't a HAR file, is too large, or has no successful write.
     pub fn from_har(text: &str) -> Result<Self, Error> {
-        if text.len() > MAX_BYTES {
-            return Err(Error(format!(
-                "the HAR file is larger than {} MB: record a shorter visit",
-                MAX_BYTES >> 20
-            )));
-        }
-        let document: Value =
-            serde_json::from_str(text).map_err(|error| Error(format!("the HAR file isn't JSON: {error}")))?;
-        let Some(entries) = document["log"]["entries"].as_array() else {
-            return Err(Error("this isn't a HAR file: it has no list `log.entries`".into()));
-        };
-        // Analytics services get many writes too, but few different ones.
-        let mut hosts: BTreeMap<&str, std::collections::BTreeSet<(bool, &str)>> = BTreeMap::new();
-        for request in entries.iter().map(|entry| &entry["request"]) {
-            let is_write = !matches!(string(&request["method"]), "GET" | "HEAD" | "OPTIONS");
-            hosts
-                .entry(host(request))
-                .or_default()
-                .insert((is_write, crate::http::path_of(string(&request["url"]))));
-        }
-        let first = entries.first().map(|entry| host(&entry["request"]));
-        let ranked = hosts
-            .iter()
-            .map(|(host, paths)| (paths.iter().filter(|path| path.0).count(), Some(*host) == first, *host));
-        let chosen = ranked.max().map(|(.., host)| host);
-        let own = entries.iter().filter(|entry| Some(host(&entry["request"])) == chosen);
-        let contents = || own.clone().map(|entry| &entry["response"]["content"]);
-        if contents().any(|content| content["size"].as_i64() > Some(0))
-            && contents().all(|content| content["text"].is_null())
-        {
-            return Err(Error(
-                "the HAR file lacks the answers, which have the IDs: save it with content".into(),
-            ));
-        }
-        // Some tools list requests in the order in which they ended.
-        let mut own: Vec<&Value> = own.collect();
-        if own.iter().all(|entry| entry["startedDateTime"].is_string()) {
-            own.sort_by_key(|entry| string(&entry["startedDateTime"]).parse::<jiff::Timestamp>().ok());
-        }
-        let exchange = |entry: &Value| (request(&entry["request"]), response(&entry["response"]));
-        Self::from_exchanges(&own.into_iter().map(exchange).collect::<Vec<_>>())
+        Self::from_exchanges(&exchanges(text)?)
     }
+}
+
+/// The requests of a HAR file with their answers, in order. Only the host that got most writes counts.
+///
+/// # Errors
+/// If the text isn't a HAR file, or is too large.
+pub fn exchanges(text: &str) -> Result<Vec<(Request, Response)>, Error> {
+    if text.len() > MAX_BYTES {
+        return Err(Error(format!(
+            "the HAR file is larger than {} MB: record a shorter visit",
+            MAX_BYTES >> 20
+        )));
+    }
+    let document: Value =
+        serde_json::from_str(text).map_err(|error| Error(format!("the HAR file isn't JSON: {error}")))?;
+    let Some(entries) = document["log"]["entries"].as_array() else {
+        return Err(Error("this isn't a HAR file: it has no list `log.entries`".into()));
+    };
+    // Analytics services get many writes too, but few different ones.
+    let mut hosts: BTreeMap<&str, std::collections::BTreeSet<(bool, &str)>> = BTreeMap::new();
+    for request in entries.iter().map(|entry| &entry["request"]) {
+        let is_write = !matches!(string(&request["method"]), "GET" | "HEAD" | "OPTIONS");
+        hosts
+            .entry(host(request))
+            .or_default()
+            .insert((is_write, crate::http::path_of(string(&request["url"]))));
+    }
+    let first = entries.first().map(|entry| host(&entry["request"]));
+    let ranked = hosts
+        .iter()
+        .map(|(host, paths)| (paths.iter().filter(|path| path.0).count(), Some(*host) == first, *host));
+    let chosen = ranked.max().map(|(.., host)| host);
+    let own = entries.iter().filter(|entry| Some(host(&entry["request"])) == chosen);
+    let contents = || own.clone().map(|entry| &entry["response"]["content"]);
+    if contents().any(|content| content["size"].as_i64() > Some(0))
+        && contents().all(|content| content["text"].is_null())
+    {
+        return Err(Error("the HAR file lacks the answers, which have the IDs: save it with content".into()));
+    }
+    // Some tools list requests in the order in which they ended.
+    let mut own: Vec<&Value> = own.collect();
+    if own.iter().all(|entry| entry["startedDateTime"].is_string()) {
+        own.sort_by_key(|entry| string(&entry["startedDateTime"]).parse::<jiff::Timestamp>().ok());
+    }
+    let exchange = |entry: &Value| (request(&entry["request"]), response(&entry["response"]));
+    Ok(own.into_iter().map(exchange).collect())
 }
 
 fn string(value: &Value) -> &str {

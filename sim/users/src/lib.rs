@@ -10,7 +10,7 @@ mod discover;
 mod enter;
 mod explore;
 mod explorer;
-mod har;
+pub mod har;
 mod http;
 mod ids;
 mod link;

@@ -56,13 +56,14 @@ pub(super) fn resumed(
     journal
 }
 
-/// Asks what the journal doesn't have yet, and shows each answer when it comes.
+/// Asks what neither the journal nor the `earlier` part of this call has, and shows each answer when it comes.
 pub(super) fn ask(
     program: &Program,
     system: &System<'_>,
     questions: &[Question],
     start: &Start,
     journal: &Journal,
+    earlier: &[Answer],
 ) -> Asked {
     let question = |answer: &Answer| questions.iter().find(|question| question.id == answer.id);
     let mut known = journal.answers();
@@ -74,7 +75,8 @@ pub(super) fn ask(
     if program.json() {
         start.answer().iter().chain(&known).for_each(|answer| println!("{}", forms::line(answer)));
     }
-    let progress = Mutex::new(Progress::new(questions.len(), count, program.common.quiet));
+    known.extend(earlier.iter().filter(|answer| question(answer).is_some()).cloned());
+    let progress = Mutex::new(Progress::new(questions.len(), known.len(), program.common.quiet));
     let unkept = OnceLock::new();
     let on = |answer: &Answer| {
         let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);

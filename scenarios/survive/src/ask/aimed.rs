@@ -3,7 +3,7 @@
 use super::{Job, Work};
 use crate::answer::{Answer, Broken, Outcome};
 use crate::logs::short;
-use crate::question::Question;
+use crate::question::{Kind, Question};
 use crate::rounds;
 use crate::seen::Watching;
 use anyhow::Result;
@@ -22,7 +22,9 @@ impl Work<'_> {
             match (answer.outcome, cut) {
                 (Outcome::Undecided, _) if position > 0 => rest.push(index),
                 (Outcome::Undecided, Some(cut)) => self.cut_off(index, cut, None),
-                (Outcome::Failed, _) if !self.is_known(index, &answer) => self.confirm(index, &answer)?,
+                (Outcome::Failed, _) if !answer.is_tolerated() && !self.is_known(index, &answer) => {
+                    self.confirm(index, &answer)?;
+                }
                 _ => self.answered(answer),
             }
         }
@@ -45,7 +47,12 @@ impl Work<'_> {
                 .filter(is_earlier)
         };
         answer.broken.iter().all(|broken| {
-            confirmed().flat_map(|other| &other.broken).any(|other| other.cause == broken.cause)
+            confirmed().flat_map(|other| &other.broken).any(|other| {
+                let is_same_step = !other.step.is_empty() && other.step == broken.step;
+                let kind = |broken: &Broken| broken.damage.as_ref().map(|(damage, _)| *damage);
+                (other.cause == broken.cause || is_same_step && kind(other) == kind(broken))
+                    && other.needs_decision <= broken.needs_decision
+            })
         })
     }
 
@@ -72,8 +79,12 @@ impl Work<'_> {
     ) -> Result<(Watching, Option<String>, Option<Cut>)> {
         let mut plan = crate::costs::without(&self.system.plan);
         let ids: Vec<&str> = indexes.iter().map(|index| self.questions[*index].id.as_str()).collect();
-        plan.settings.insert(effects::AIMS.to_owned(), ids.join("\n"));
-        (plan.duration_ns, plan.workload.rate_per_s) = (effects::SCRIPT_NS, 0.0);
+        if self.questions[indexes[0]].kind == Kind::Experiment {
+            plan = judge::plan(&plan, &ids);
+        } else {
+            plan.settings.insert(effects::AIMS.to_owned(), ids.join("\n"));
+            (plan.duration_ns, plan.workload.rate_per_s) = (effects::SCRIPT_NS, 0.0);
+        }
         plan.variant = is_stored.then(|| self.questions[indexes[0]].name.clone());
         let (watching, report, cut) = self.system.run_so_far(
             &plan,
@@ -87,6 +98,9 @@ impl Work<'_> {
 
 /// What the last round of `question` in a run shows.
 fn answer(question: &Question, watching: &Watching) -> Answer {
+    if question.kind == Kind::Experiment {
+        return super::experiments::answer(question, watching);
+    }
     let unasked = Answer { outcome: Outcome::Undecided, is_aimed: true, ..Answer::untested(question) };
     let round = watching.rounds.all.iter().rfind(|round| round.aim == question.id && round.to_ns.is_some());
     // What goes wrong after an error of hogwash says nothing about the system.

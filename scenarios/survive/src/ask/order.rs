@@ -1,13 +1,14 @@
 //! Divides questions into runs, and orders these.
 
 use super::Job;
-use crate::question::Question;
+use crate::question::{Kind, Question};
 use programs::effects::Aim;
 use std::collections::VecDeque;
 
 /// Number of questions in the first run and in the last ones. It doubles: short runs answer soon, and long ones save starts.
 const SHARED: (usize, usize) = (4, 8);
 const AIMED: (usize, usize) = (12, 32);
+const EXPERIMENTS: (usize, usize) = (16, 48);
 /// The place of the last run.
 const END: usize = 1 << 16;
 
@@ -15,8 +16,10 @@ const END: usize = 1 << 16;
 /// together. So a time limit leaves none out, and no long run of a single question keeps one core busy at the end.
 pub(super) fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
     let (mut struck, mut unusual, mut shared, mut alone) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let mut recorded = Vec::new();
     for index in open {
         match &questions[index] {
+            Question { kind: Kind::Experiment, .. } => recorded.push(index),
             Question { aim: Some(aim), .. } if aim.has_fault => struck.push(index),
             Question { aim: Some(_), .. } => unusual.push(index),
             Question { is_last: true, .. } => alone.push(Job::Alone(index, None)),
@@ -35,7 +38,7 @@ pub(super) fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
         placed.extend((first..).zip(sort).map(|(place, job)| (place * END / places, job)));
     }
     placed.sort_by_key(|(place, _)| *place);
-    placed.into_iter().map(|(_, job)| job).collect()
+    growing(&recorded, EXPERIMENTS).map(Job::Aimed).chain(placed.into_iter().map(|(_, job)| job)).collect()
 }
 
 /// The questions of each run, by their indexes: those that may harm later ones have the highest.
@@ -51,7 +54,6 @@ fn growing(mut rest: &[usize], (first, most): (usize, usize)) -> impl Iterator<I
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::question::Kind;
 
     #[test]
     fn runs_grow_and_keep_the_order() {

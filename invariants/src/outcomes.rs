@@ -1,0 +1,177 @@
+//! The oracle for applications: an outcome is right if the same requests have it without faults, in some serial order.
+//!
+//! [`Comparison::verdict`] is a pure function of what was observed. It reads no name of a table, column, state or route.
+
+mod difference;
+mod grade;
+mod mask;
+mod oracle;
+#[cfg(test)]
+mod tests;
+
+use crate::effects::Damage;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The setting with the IDs of the experiments to make with recorded requests, one a line.
+pub const EXPERIMENTS: &str = "workload.experiments";
+/// The first word of a line of the rules file that accepts a difference.
+pub const ACCEPT: &str = "accept";
+
+/// Values by column or JSON path, sorted. Paths have no list indexes, so lists compare as multisets. `None` is null.
+pub type Fields = Vec<(String, Option<String>)>;
+
+/// Where an effect shows.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Part {
+    /// A table, or the keys of one pattern, such as `db.orders`.
+    Table(String),
+    /// The calls or mails of one kind, such as `POST /charges to payments`.
+    Call(String),
+    /// A later read, such as `GET /orders`.
+    Read(String),
+}
+
+impl Part {
+    /// Its name in findings and rules.
+    pub fn name(&self) -> &str {
+        let (Self::Table(name) | Self::Call(name) | Self::Read(name)) = self;
+        name
+    }
+}
+
+/// What happened to a row. Calls and reads count as added.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Change {
+    /// It is new.
+    Added,
+    /// The row with this key has other values.
+    Updated(String),
+    /// The row with this key is gone.
+    Removed(String),
+}
+
+/// One changed row, call or read.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Entry {
+    /// Where it is.
+    pub part: Part,
+    /// What happened to it.
+    pub change: Change,
+    /// All values of what is new, and the changed ones of an update.
+    pub fields: Fields,
+    /// The earlier values of an update's columns.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub before: Fields,
+}
+
+/// What the sender of a request was told.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Answer {
+    /// `None` without an answer.
+    pub status: Option<u16>,
+    /// The top fields of its body, and where it redirects to. An error in an answer with status 200 has another shape.
+    pub shape: BTreeSet<String>,
+}
+
+/// All that some requests led to.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outcome {
+    /// One for each request; `None` for one that a reference leaves out.
+    pub answers: Vec<Option<Answer>>,
+    /// The changes in all stores, the outgoing calls, and the later reads.
+    pub entries: Vec<Entry>,
+}
+
+/// The outcome of one serial order without faults.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reference {
+    /// The order in words, such as `A, then B`.
+    pub order: String,
+    /// Its runs; never empty. What differs between them is volatile.
+    pub repeats: Vec<Outcome>,
+}
+
+/// An outcome, and those that it may equal.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trial {
+    /// What happened.
+    pub observed: Outcome,
+    /// From the same state; never empty.
+    pub references: Vec<Reference>,
+}
+
+/// What was done to the requests.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Disturbance {
+    /// They overlapped.
+    Race,
+    /// A fault hit one.
+    Fault {
+        /// What had changed when it hit. Later values that no reference has are the application's reaction.
+        earlier: Vec<Entry>,
+        /// If the request had no success: all changes after the user's retry too, beside those of sending it once and twice.
+        retry: Option<Trial>,
+    },
+    /// One was sent twice, and must act once.
+    Repeat {
+        /// Whether it has an idempotency key, which makes that a promise.
+        has_key: bool,
+    },
+}
+
+/// All that the oracle needs to judge one experiment.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Comparison {
+    /// The operation, or both of a race.
+    pub operation: String,
+    /// The operation and step that was held or hit. Findings at one step have one cause.
+    pub step: String,
+    /// What happened in which order, for people.
+    pub story: Vec<String>,
+    /// What was done.
+    pub disturbance: Disturbance,
+    /// What came of it.
+    pub trial: Trial,
+    /// The tables that writing requests and workers read.
+    pub inputs: BTreeSet<String>,
+    /// The tables that workers poll.
+    pub queues: BTreeSet<String>,
+    /// The team's lines that accept differences.
+    pub accepted: BTreeSet<String>,
+}
+
+/// How much a difference weighs, the worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Class {
+    /// State that later work builds on is as no order of the requests leaves it.
+    WrongResult,
+    /// An outgoing call is doubled, lost or changed. A second charge looks like a second webhook, so it fails until the team accepts it.
+    Call,
+    /// Only the team can say whether it matters.
+    Decision,
+    /// Nothing reads it.
+    Note,
+}
+
+/// How an outcome differs from its nearest reference.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Verdict {
+    /// That of its worst difference.
+    pub class: Class,
+    /// Its kind.
+    pub damage: Damage,
+    /// The differences in words, the worst first.
+    pub evidence: Vec<String>,
+    /// The lines of the rules file that accept it.
+    pub accepting: Vec<String>,
+}
+
+/// The line of the rules file that accepts `damage` in `part` for `operation`. The word `any` may stand for the first and the last.
+pub fn accepting(damage: &str, part: &str, operation: &str) -> String {
+    format!("{ACCEPT} {damage} in {part} for {operation}")
+}

@@ -1,0 +1,158 @@
+//! How much each difference from one reference weighs.
+
+use super::difference::{self, Difference, Value, number};
+use super::mask::{Parts, VOLATILE};
+use super::{Change, Class, Comparison, Disturbance, Entry, Part};
+use std::collections::BTreeSet;
+
+/// A trial after masking.
+pub(super) struct Masked<'a> {
+    pub(super) comparison: &'a Comparison,
+    pub(super) observed: Parts,
+    /// The repeats of each reference, and whether its answers fit the observed ones.
+    pub(super) references: Vec<(Vec<Parts>, bool)>,
+    /// What had changed when the fault hit.
+    pub(super) earlier: Parts,
+    pub(super) has_failure: bool,
+}
+
+fn of<'a>(parts: &'a Parts, part: &Part) -> &'a [Entry] {
+    parts.get(part).map_or(&[], Vec::as_slice)
+}
+
+fn values_at<'a>(parts: &'a Parts, part: &Part, path: &'a str) -> impl Iterator<Item = &'a str> {
+    let fields = of(parts, part).iter().flat_map(|entry| &entry.fields);
+    fields.filter(move |(other, _)| other == path).filter_map(|(_, value)| value.as_deref())
+}
+
+impl Masked<'_> {
+    fn all_repeats(&self) -> impl Iterator<Item = &Parts> {
+        self.references.iter().flat_map(|(repeats, _)| repeats)
+    }
+
+    /// The differences from the reference with these `repeats`, each with its class.
+    pub(super) fn graded(&self, repeats: &[Parts]) -> Vec<(Class, Difference)> {
+        let parts: BTreeSet<&Part> = self.observed.keys().chain(repeats[0].keys()).collect();
+        let mut graded = Vec::new();
+        for part in parts {
+            let found = of(&self.observed, part);
+            let is_unread = matches!(part, Part::Read(_)) && found.is_empty();
+            if is_unread || repeats.iter().any(|repeat| of(repeat, part) == found) {
+                continue;
+            }
+            let is_steady = repeats.iter().all(|repeat| of(repeat, part) == of(&repeats[0], part));
+            let all = difference::between(found, of(&repeats[0], part));
+            let class = |one: &Difference| match &self.comparison.disturbance {
+                _ if !is_steady => Class::Note,
+                Disturbance::Race => self.in_race(one),
+                Disturbance::Fault { .. } => self.after_fault(one, &all),
+                Disturbance::Repeat { has_key } => self.after_repeat(one, *has_key),
+            };
+            graded.extend(all.iter().map(|one| (class(one), one.clone())));
+        }
+        graded
+    }
+
+    fn is_input(&self, part: &Part) -> bool {
+        self.comparison.inputs.contains(part.name())
+    }
+
+    fn in_race(&self, difference: &Difference) -> Class {
+        let part = &difference.entry().part;
+        let mut fitting = self.references.iter().filter(|(_, fits)| *fits).flat_map(|(repeats, _)| repeats);
+        match (part, difference) {
+            (Part::Read(_), _) | (Part::Call(_), Difference::Changed(..)) => Class::Decision,
+            (Part::Call(_), _) if self.is_known(part) => Class::Call,
+            (Part::Call(_), _) => Class::Note,
+            // A request that fails may have noted when it came, or why it failed.
+            _ if self.has_failure && (is_touch(difference) || !self.is_known(part)) => Class::Note,
+            _ if self.is_input(part) => Class::WrongResult,
+            // This part is as after one order, and the rest as after another.
+            _ if fitting.any(|repeat| of(repeat, part) == of(&self.observed, part)) => Class::WrongResult,
+            _ => Class::Note,
+        }
+    }
+
+    fn after_repeat(&self, difference: &Difference, has_key: bool) -> Class {
+        let class = match &difference.entry().part {
+            Part::Call(_) => Class::Call,
+            part @ Part::Table(_) if self.is_input(part) && !is_touch(difference) => Class::WrongResult,
+            Part::Table(_) if has_key && matches!(difference, Difference::Doubled(_)) => Class::WrongResult,
+            Part::Table(_) | Part::Read(_) => Class::Note,
+        };
+        if has_key { class } else { class.max(Class::Decision) }
+    }
+
+    /// `all` are the differences of its part.
+    fn after_fault(&self, difference: &Difference, all: &[Difference]) -> Class {
+        let entry @ Entry { part, .. } = difference.entry();
+        let is_log = |one: &Difference| matches!(one, Difference::Extra(row) if row.change == Change::Added && !self.is_leftover(row));
+        match (part, difference) {
+            (Part::Read(_), _) => Class::Decision,
+            // An alarm, or a call that takes another back.
+            (Part::Call(_), _) if !self.is_known(part) => Class::Note,
+            (Part::Call(_), _) => Class::Call,
+            _ if is_log(difference) => Class::Note,
+            // A table of attempts has a row for each, and numbers them.
+            (_, Difference::Changed(..)) if entry.change == Change::Added && all.iter().any(is_log) => {
+                Class::Note
+            }
+            (_, Difference::Changed(_, values)) if !values.iter().any(|value| self.is_harm(entry, value)) => {
+                Class::Note
+            }
+            _ => Class::WrongResult,
+        }
+    }
+
+    /// Whether some reference has entries in `part`.
+    fn is_known(&self, part: &Part) -> bool {
+        self.all_repeats().any(|repeat| repeat.contains_key(part))
+    }
+
+    /// Whether a row of interrupted work stays where later work reads it.
+    fn is_leftover(&self, row: &Entry) -> bool {
+        self.is_input(&row.part) && of(&self.earlier, &row.part).contains(row)
+    }
+
+    fn is_harm(&self, Entry { part, change, .. }: &Entry, value: &Value) -> bool {
+        let was_there =
+            |found: &str| values_at(&self.earlier, part, &value.path).any(|earlier| earlier == found);
+        let is_stuck = value.found == value.before || value.found.as_deref().is_none_or(was_there);
+        let is_job = *change == Change::Added && self.comparison.queues.contains(part.name());
+        match () {
+            // Workers count their attempts.
+            () if is_job && value.is_number() => is_stuck,
+            // They also keep the last error and the time of the next attempt.
+            () if value.expected.is_none() && !is_stuck => false,
+            () => is_stuck || value.is_number() || self.is_input(part),
+        }
+    }
+
+    /// Whether the application has met the fault by storing another end than it ever reaches without one, such as `failed` for `paid`.
+    pub(super) fn has_given_up(&self) -> bool {
+        let is_word = |value: &&str| *value != VOLATILE && number(Some(value)).is_none();
+        let rows = self.observed.values().flatten().filter(|entry| matches!(entry.part, Part::Table(_)));
+        rows.flat_map(|row| row.fields.iter().map(move |field| (&row.part, field))).any(
+            |(part, (path, value))| {
+                let usual: BTreeSet<&str> =
+                    self.all_repeats().flat_map(|repeat| values_at(repeat, part, path)).collect();
+                value.as_deref().filter(is_word).is_some_and(|value| {
+                    usual.iter().any(is_word)
+                        && !values_at(&self.observed, part, path).any(|found| usual.contains(found))
+                        && !values_at(&self.earlier, part, path).any(|earlier| earlier == value)
+                })
+            },
+        )
+    }
+
+    /// Whether a usual call was made, and no other that could take it back.
+    pub(super) fn keeps_call(&self) -> bool {
+        let calls = || self.observed.keys().filter(|part| matches!(part, Part::Call(_)));
+        calls().next().is_some() && calls().all(|part| self.is_known(part))
+    }
+}
+
+/// Whether only times or IDs of an old row differ.
+pub(super) fn is_touch(difference: &Difference) -> bool {
+    matches!(difference, Difference::Changed(row, values) if row.change != Change::Added && values.iter().all(Value::is_volatile))
+}

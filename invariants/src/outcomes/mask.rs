@@ -1,0 +1,73 @@
+//! Hides the values that differ between repeats of one reference, such as times and generated IDs.
+
+use super::{Entry, Outcome, Part, Reference};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Stands for a volatile value.
+pub(super) const VOLATILE: &str = "…";
+
+/// A part, and a column or JSON path.
+type Place<'a> = (&'a Part, &'a str);
+
+/// Masked entries, sorted, by their part.
+pub(super) type Parts = BTreeMap<Part, Vec<Entry>>;
+
+pub(super) struct Mask<'a> {
+    /// For each volatile place, the values on which all repeats of some reference agree. One column may hold both kinds.
+    stable: BTreeMap<Place<'a>, BTreeSet<&'a str>>,
+}
+
+impl<'a> Mask<'a> {
+    pub(super) fn of(references: impl Iterator<Item = &'a Reference>) -> Self {
+        let repeated = references.filter(|reference| reference.repeats.len() > 1);
+        let groups: Vec<Vec<_>> =
+            repeated.map(|reference| reference.repeats.iter().map(values).collect()).collect();
+        let (mut stable, mut volatile) = (BTreeMap::<Place<'_>, BTreeSet<&str>>::new(), BTreeSet::new());
+        for group in &groups {
+            for (place, value) in group.iter().flatten() {
+                if group.iter().all(|repeat| repeat.contains(&(*place, *value))) {
+                    stable.entry(*place).or_default().insert(value);
+                } else {
+                    volatile.insert(*place);
+                }
+            }
+        }
+        // What one reference repeats and another doesn't was chance, as for a choice of few colours.
+        for group in &groups {
+            for (place, value) in group.iter().flatten() {
+                if !group.iter().all(|repeat| repeat.contains(&(*place, *value))) {
+                    stable.entry(*place).or_default().remove(value);
+                }
+            }
+        }
+        stable.retain(|place, _| volatile.contains(place));
+        Self { stable }
+    }
+
+    pub(super) fn apply(&self, entries: &[Entry]) -> Parts {
+        let mut parts = Parts::new();
+        for entry in entries {
+            let mut masked = entry.clone();
+            for (path, value) in &mut masked.fields {
+                let stable = self.stable.get(&(&entry.part, path.as_str()));
+                if let Some((value, stable)) = value.as_mut().zip(stable)
+                    && !stable.contains(value.as_str())
+                {
+                    VOLATILE.clone_into(value);
+                }
+            }
+            masked.fields.sort();
+            parts.entry(entry.part.clone()).or_default().push(masked);
+        }
+        parts.values_mut().for_each(|entries| entries.sort());
+        parts
+    }
+}
+
+fn values(outcome: &Outcome) -> BTreeSet<(Place<'_>, &str)> {
+    let fields =
+        outcome.entries.iter().flat_map(|entry| entry.fields.iter().map(move |field| (entry, field)));
+    fields
+        .filter_map(|(entry, (path, value))| Some(((&entry.part, path.as_str()), value.as_deref()?)))
+        .collect()
+}

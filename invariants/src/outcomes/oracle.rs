@@ -1,0 +1,263 @@
+//! Finds the reference that an outcome is nearest to, and says what is left.
+
+use super::difference::{Difference, Value};
+use super::grade::Masked;
+use super::mask::{Mask, VOLATILE};
+use super::{
+    Answer, Change, Class, Comparison, Disturbance, Entry, Outcome, Part, Trial, Verdict, accepting,
+};
+use crate::effects::Damage;
+
+/// The part that stands for the answers in a line of the rules file.
+const ANSWERS: &str = "answers";
+/// The most differences that a verdict shows.
+const SHOWN: usize = 4;
+/// Statuses below 500 that leave open whether a request was done: a timeout, a conflict with an earlier attempt, a failed
+/// dependency, a limit, and a connection that a proxy closed.
+const OPEN_STATUSES: [u16; 5] = [408, 409, 424, 429, 499];
+
+impl Answer {
+    /// Whether it leaves open if the request was done.
+    pub fn is_open(&self) -> bool {
+        self.status.is_none_or(|status| status >= 500 || OPEN_STATUSES.contains(&status))
+    }
+
+    /// Such as `status 200`.
+    pub fn words(&self) -> String {
+        self.status.map_or_else(|| "no answer".to_owned(), |status| format!("status {status}"))
+    }
+}
+
+impl Trial {
+    fn usual_answers(&self, request: usize) -> impl Iterator<Item = &Answer> {
+        let repeats = self.references.iter().flat_map(|reference| &reference.repeats);
+        repeats.filter_map(move |repeat| repeat.answers.get(request)?.as_ref())
+    }
+
+    /// Whether the request with this index was acknowledged: by an answer below 400 that it also gets without faults.
+    pub fn is_success(&self, request: usize) -> bool {
+        let Some(Some(answer)) = self.observed.answers.get(request) else { return false };
+        let is_usual = |field| self.usual_answers(request).any(|usual| usual.shape.contains(field));
+        answer.status.is_some_and(|status| status < 400)
+            && self.usual_answers(request).any(|usual| usual.status == answer.status)
+            && answer.shape.iter().all(is_usual)
+    }
+
+    /// Whether the observed answers allow that the requests were done as in `reference`.
+    fn fits(&self, reference: &Outcome) -> bool {
+        self.observed.answers.iter().zip(&reference.answers).enumerate().all(|(request, answers)| {
+            match answers {
+                (Some(found), Some(usual)) if self.is_success(request) => found.status == usual.status,
+                (Some(found), Some(usual)) => {
+                    found.is_open() || found.status < Some(400) || usual.status >= Some(400)
+                }
+                _ => !self.is_success(request),
+            }
+        })
+    }
+
+    /// The observed answers that say that the server has failed, though it doesn't without faults.
+    fn errors(&self) -> impl Iterator<Item = &Answer> {
+        let answers = self
+            .observed
+            .answers
+            .iter()
+            .enumerate()
+            .filter_map(|(index, answer)| Some((index, answer.as_ref()?)));
+        let is_error = |(request, answer): &(usize, &Answer)| {
+            answer.status.is_none_or(|status| status >= 500)
+                && self.usual_answers(*request).all(|usual| usual.status != answer.status)
+        };
+        answers.filter(is_error).map(|(_, answer)| answer)
+    }
+}
+
+impl Comparison {
+    /// How the outcome differs from all references; `None` if it equals one.
+    pub fn verdict(&self) -> Option<Verdict> {
+        let (earlier, retry) = match &self.disturbance {
+            Disturbance::Fault { earlier, retry } => (&earlier[..], retry.as_ref()),
+            _ => (&[][..], None),
+        };
+        let mask =
+            Mask::of(self.trial.references.iter().chain(retry.iter().flat_map(|retry| &retry.references)));
+        let masked = self.masked(&self.trial, &mask, earlier);
+        let first = self.nearest(&self.trial, &masked, true);
+        let Some(retry) = retry.filter(|_| !masked.has_given_up()) else { return first };
+        let later = self.nearest(retry, &self.masked(retry, &mask, earlier), false);
+        let answer = retry.observed.answers.first().cloned().flatten().unwrap_or_default();
+        let Some(mut verdict) = first.filter(|verdict| verdict.class < Class::Note) else {
+            let fails = answer.is_open() && retry.usual_answers(0).all(|usual| usual.status != answer.status);
+            let evidence = format!("long after the fault, a retry still gets {}", answer.words());
+            return fails
+                .then(|| self.of_answers(Class::WrongResult, Damage::Fails, evidence))
+                .flatten()
+                .or(later);
+        };
+        match later.filter(|later| later.class < Class::Note) {
+            Some(later) => {
+                verdict.class = verdict.class.max(later.class);
+                verdict.evidence.push(format!(
+                    "a retry gets {}, and leaves this: {}",
+                    answer.words(),
+                    later.evidence[0]
+                ));
+            }
+            None => {
+                let class = if masked.observed.values().flatten().any(alters_old_row) {
+                    Class::Decision
+                } else {
+                    Class::Note
+                };
+                verdict.class = verdict.class.max(class);
+                verdict.evidence.push("that lasts until the user sends the request again".to_owned());
+            }
+        }
+        Some(verdict)
+    }
+
+    fn masked<'a>(&'a self, trial: &Trial, mask: &Mask<'_>, earlier: &[Entry]) -> Masked<'a> {
+        let references = trial.references.iter().map(|reference| {
+            let repeats = reference.repeats.iter();
+            (
+                repeats.clone().map(|repeat| mask.apply(&repeat.entries)).collect(),
+                repeats.into_iter().any(|repeat| trial.fits(repeat)),
+            )
+        });
+        Masked {
+            comparison: self,
+            observed: mask.apply(&trial.observed.entries),
+            references: references.collect(),
+            earlier: mask.apply(earlier),
+            has_failure: (0..trial.observed.answers.len()).any(|request| !trial.is_success(request)),
+        }
+    }
+
+    /// The mildest of the verdicts by each reference. If it `heeds_answers`, those that fit them come first.
+    fn nearest(&self, trial: &Trial, masked: &Masked<'_>, heeds_answers: bool) -> Option<Verdict> {
+        let heeds_answers = heeds_answers && !matches!(self.disturbance, Disturbance::Repeat { .. });
+        let by = |only_fitting: bool| {
+            let all = trial
+                .references
+                .iter()
+                .zip(&masked.references)
+                .filter(move |(_, (_, fits))| *fits || !only_fitting);
+            let verdicts = all.map(|(reference, (repeats, _))| {
+                self.by_reference(trial, masked, masked.graded(repeats), &reference.order)
+            });
+            verdicts.min_by_key(|found| {
+                found.as_ref().map(|(verdict, count)| (std::cmp::Reverse(verdict.class), *count))
+            })
+        };
+        let fitting = by(heeds_answers).map(|found| found.map(|(verdict, _)| verdict));
+        let is_minor =
+            |verdict: &Option<Verdict>| verdict.as_ref().is_none_or(|verdict| verdict.class == Class::Note);
+        let answers =
+            || Vec::from_iter(trial.observed.answers.iter().flatten().map(Answer::words)).join(" and ");
+        let any = || by(false).flatten().map(|(verdict, _)| verdict);
+        match (fitting, &self.disturbance) {
+            (Some(verdict), Disturbance::Race) if is_minor(&verdict) && trial.errors().next().is_some() => {
+                let evidence = format!("the stores are right, but the requests get {}", answers());
+                self.of_answers(Class::Decision, Damage::Fails, evidence).or(verdict)
+            }
+            (Some(verdict), Disturbance::Fault { .. })
+                if !is_minor(&verdict) && masked.has_failure && is_minor(&any()) =>
+            {
+                let evidence = format!("the request gets {}, and has all its effects", answers());
+                self.of_answers(Class::Decision, Damage::RefusedButDone, evidence)
+            }
+            (Some(verdict), _) => verdict,
+            (None, _) => {
+                let (verdict, evidence) = (any(), format!("the requests get {}, as in no order", answers()));
+                match verdict {
+                    Some(mut verdict) if verdict.class < Class::Note => {
+                        verdict.evidence.insert(0, evidence);
+                        Some(verdict)
+                    }
+                    minor => self.of_answers(Class::Decision, Damage::Race, evidence).or(minor),
+                }
+            }
+        }
+    }
+
+    /// The verdict by one reference, and the number of differences that count.
+    fn by_reference(
+        &self,
+        trial: &Trial,
+        masked: &Masked<'_>,
+        mut graded: Vec<(Class, Difference)>,
+        order: &str,
+    ) -> Option<(Verdict, usize)> {
+        graded.sort_by_key(|(class, _)| *class);
+        let has_given_up = matches!(self.disturbance, Disturbance::Fault { .. }) && masked.has_given_up();
+        let damage = if has_given_up { Damage::GivenUp } else { self.damage(trial, masked, &graded) };
+        if has_given_up {
+            let class = if masked.keeps_call() { Class::Call } else { Class::Decision };
+            graded.iter_mut().for_each(|(own, _)| *own = class);
+        }
+        graded.retain(|(_, difference)| !self.is_accepted(damage, difference.entry().part.name()));
+        let class = graded.first()?.0;
+        graded.retain(|(own, _)| *own < Class::Note || class == Class::Note);
+        let mut evidence = Vec::from_iter(graded.iter().map(|(_, difference)| difference.sentence()));
+        evidence.dedup();
+        evidence.truncate(SHOWN);
+        evidence.push(format!("that is compared with {order}"));
+        let line = |(_, one): &(Class, Difference)| {
+            accepting(damage.word(), one.entry().part.name(), &self.operation)
+        };
+        let mut accepting = Vec::from_iter(graded.iter().map(line));
+        accepting.sort();
+        accepting.dedup();
+        Some((Verdict { class, damage, evidence, accepting }, graded.len()))
+    }
+
+    /// `graded` begins with the worst.
+    fn damage(&self, trial: &Trial, masked: &Masked<'_>, graded: &[(Class, Difference)]) -> Damage {
+        let weighty =
+            || graded.iter().filter(|(class, _)| *class < Class::Note).map(|(_, difference)| difference);
+        let is_read = |part: &Part| matches!(part, Part::Read(_));
+        let is_doubled = |one: &Difference| {
+            matches!(one, Difference::Doubled(_)) || one.values().iter().any(Value::is_doubled)
+        };
+        let is_changed_call =
+            |one: &Difference| matches!(one, Difference::Changed(Entry { part: Part::Call(_), .. }, _));
+        match self.disturbance {
+            Disturbance::Repeat { .. } => Damage::DoneTwice,
+            _ if weighty().all(|one| is_read(&one.entry().part)) && weighty().next().is_some() => {
+                Damage::Stale
+            }
+            Disturbance::Race => Damage::Race,
+            _ if trial.is_success(0) && masked.observed.keys().all(is_read) => Damage::Lost,
+            _ if weighty().any(is_doubled) => Damage::DoneTwice,
+            _ if weighty().next().is_some_and(is_changed_call) => Damage::OtherValues,
+            _ => Damage::HalfDone,
+        }
+    }
+
+    fn of_answers(&self, class: Class, damage: Damage, evidence: String) -> Option<Verdict> {
+        let accepting = vec![accepting(damage.word(), ANSWERS, &self.operation)];
+        (!self.is_accepted(damage, ANSWERS)).then_some(Verdict {
+            class,
+            damage,
+            evidence: vec![evidence],
+            accepting,
+        })
+    }
+
+    fn is_accepted(&self, damage: Damage, part: &str) -> bool {
+        [damage.word(), "any"].iter().any(|damage| {
+            [&self.operation, "any"]
+                .iter()
+                .any(|operation| self.accepted.contains(&accepting(damage, part, operation)))
+        })
+    }
+}
+
+/// Whether a masked entry removes a row, or changes more in it than its times.
+fn alters_old_row(entry: &Entry) -> bool {
+    match entry.change {
+        Change::Added => false,
+        Change::Updated(_) => entry.fields.iter().any(|(_, value)| value.as_deref() != Some(VOLATILE)),
+        Change::Removed(_) => true,
+    }
+}

@@ -1,0 +1,189 @@
+use super::*;
+use proptest::prelude::*;
+
+fn fields(text: &str) -> Fields {
+    let field =
+        |pair: &str| pair.split_once('=').map(|(path, value)| (path.to_owned(), Some(value.to_owned())));
+    text.split_whitespace().filter_map(field).collect()
+}
+
+fn added(table: &str, values: &str) -> Entry {
+    Entry {
+        part: Part::Table(table.to_owned()),
+        change: Change::Added,
+        fields: fields(values),
+        before: Vec::new(),
+    }
+}
+
+fn updated(table: &str, before: &str, values: &str) -> Entry {
+    Entry { change: Change::Updated("7".to_owned()), before: fields(before), ..added(table, values) }
+}
+
+fn call(values: &str) -> Entry {
+    Entry { part: Part::Call("POST /charges to bank".to_owned()), ..added("", values) }
+}
+
+/// Status 0 is no answer, and 1 a request that is left out.
+fn outcome(statuses: &[u16], entries: &[Entry]) -> Outcome {
+    let answer = |status: &u16| {
+        (*status != 1)
+            .then(|| Answer { status: Some(*status).filter(|status| *status > 0), ..Answer::default() })
+    };
+    Outcome { answers: statuses.iter().map(answer).collect(), entries: entries.to_vec() }
+}
+
+/// A reference of two runs, in which each `#` becomes the number of the run.
+fn reference(statuses: &[u16], entries: &[Entry]) -> Reference {
+    let repeat = |number: &str| {
+        let mut outcome = outcome(statuses, entries);
+        let values = outcome
+            .entries
+            .iter_mut()
+            .flat_map(|entry| &mut entry.fields)
+            .filter_map(|(_, value)| value.as_mut());
+        values.for_each(|value| *value = value.replace('#', number));
+        outcome
+    };
+    Reference { order: "one order".to_owned(), repeats: vec![repeat("1"), repeat("2")] }
+}
+
+fn comparison(disturbance: Disturbance, observed: Outcome, references: Vec<Reference>) -> Comparison {
+    Comparison {
+        operation: "POST /orders".to_owned(),
+        step: String::new(),
+        story: Vec::new(),
+        disturbance,
+        trial: Trial { observed, references },
+        inputs: ["wallets", "orders", "jobs"].map(str::to_owned).into(),
+        queues: ["jobs".to_owned()].into(),
+        accepted: BTreeSet::new(),
+    }
+}
+
+fn graded(comparison: &Comparison) -> Option<(Class, Damage)> {
+    comparison.verdict().map(|verdict| (verdict.class, verdict.damage))
+}
+
+fn spending(table: &str, statuses: &[u16], left: &str) -> Comparison {
+    let wallet = |left: &str| [updated(table, "tokens=10 at=0", &format!("tokens={left} at=#"))];
+    let references = vec![reference(&[200, 200], &wallet("4")), reference(&[200, 1], &wallet("7"))];
+    comparison(Disturbance::Race, outcome(statuses, &wallet(left)), references)
+}
+
+#[test]
+fn a_lost_update_is_wrong_if_writers_read_its_table() {
+    assert_eq!(graded(&spending("wallets", &[200, 200], "4")), None);
+    let verdict = spending("wallets", &[200, 200], "7").verdict().unwrap();
+    assert_eq!((verdict.class, verdict.damage), (Class::WrongResult, Damage::Race));
+    assert_eq!(verdict.evidence[0], "wallets, row 7: tokens is 7 instead of 4");
+    assert_eq!(graded(&spending("statistics", &[200, 200], "7")), Some((Class::Note, Damage::Race)));
+}
+
+#[test]
+fn a_request_that_loses_a_race_may_be_refused_and_the_team_decides_about_an_error() {
+    assert_eq!(graded(&spending("wallets", &[200, 409], "7")), None);
+    let mut error = spending("wallets", &[200, 500], "7");
+    assert_eq!(graded(&error), Some((Class::Decision, Damage::Fails)));
+    error.accepted = error.verdict().unwrap().accepting.into_iter().collect();
+    assert_eq!(graded(&error), None);
+}
+
+#[test]
+fn an_error_in_an_answer_with_status_200_is_no_success() {
+    let mut refused = spending("wallets", &[200, 200], "7");
+    refused.trial.observed.answers[1].as_mut().unwrap().shape.insert("problems".to_owned());
+    assert_eq!(graded(&refused), None);
+}
+
+#[test]
+fn one_column_may_have_volatile_and_stable_values() {
+    let rows = |colour: &str| [added("orders", "value=#"), added("orders", &format!("value={colour}"))];
+    let with = |colour| {
+        comparison(Disturbance::Race, outcome(&[200], &rows(colour)), vec![reference(&[200], &rows("red"))])
+    };
+    assert_eq!(graded(&with("red")), None);
+    assert_eq!(graded(&with("blue")), Some((Class::WrongResult, Damage::Race)));
+}
+
+/// An order that is stored, charged and marked, with a fault after it was stored.
+fn order(status: u16, entries: &[Entry], retry: Option<(u16, &[Entry])>) -> Comparison {
+    let whole = [added("orders", "id=# state=paid"), call("order=# cents=500"), added("jobs", "tries=1")];
+    let retry = retry.map(|(status, entries)| Trial {
+        observed: outcome(&[status], entries),
+        references: vec![
+            reference(&[201], &whole),
+            reference(&[201], &[whole.clone(), whole.clone()].concat()),
+        ],
+    });
+    let fault = Disturbance::Fault { earlier: vec![added("orders", "id=9 state=new")], retry };
+    comparison(fault, outcome(&[status], entries), vec![reference(&[201], &whole), reference(&[1], &[])])
+}
+
+fn paid(cents: &str, tries: &str) -> Vec<Entry> {
+    let charge = call(&format!("order=9 cents={cents}"));
+    vec![added("orders", "id=9 state=paid"), charge, added("jobs", &format!("tries={tries}"))]
+}
+
+#[test]
+fn an_acknowledged_request_has_its_effects_once_and_with_their_values() {
+    assert_eq!(graded(&order(201, &paid("500", "1"), None)), None);
+    assert_eq!(graded(&order(201, &paid("500", "2"), None)), Some((Class::Note, Damage::HalfDone)));
+    assert_eq!(graded(&order(201, &[], None)), Some((Class::WrongResult, Damage::Lost)));
+    assert_eq!(graded(&order(201, &paid("50000", "1"), None)), Some((Class::Call, Damage::OtherValues)));
+    let twice = [paid("500", "1"), vec![call("order=9 cents=500")]].concat();
+    assert_eq!(graded(&order(201, &twice, None)), Some((Class::Call, Damage::DoneTwice)));
+    assert_eq!(graded(&order(400, &paid("500", "1"), None)), Some((Class::Decision, Damage::RefusedButDone)));
+}
+
+#[test]
+fn a_stored_failure_is_told_from_stuck_work_by_when_it_was_written() {
+    let ends = |state: &str| vec![added("orders", &format!("id=9 state={state}"))];
+    assert_eq!(graded(&order(201, &ends("new"), None)), Some((Class::WrongResult, Damage::HalfDone)));
+    for state in ["failed", "unpaid", "zorp"] {
+        assert_eq!(graded(&order(502, &ends(state), None)), Some((Class::Decision, Damage::GivenUp)));
+    }
+    let charged = [ends("failed"), vec![call("order=9 cents=500")]].concat();
+    assert_eq!(graded(&order(502, &charged, None)), Some((Class::Call, Damage::GivenUp)));
+}
+
+#[test]
+fn half_done_work_is_harmless_if_a_retry_completes_it() {
+    let half = [added("orders", "id=9 state=new")];
+    assert_eq!(
+        graded(&order(0, &half, Some((201, &paid("500", "1"))))),
+        Some((Class::Note, Damage::HalfDone))
+    );
+    assert_eq!(graded(&order(0, &half, Some((400, &half)))), Some((Class::WrongResult, Damage::HalfDone)));
+    let beside = [&half[..], &paid("500", "1")].concat();
+    assert_eq!(graded(&order(0, &half, Some((201, &beside)))), Some((Class::WrongResult, Damage::HalfDone)));
+    assert_eq!(graded(&order(0, &[], Some((409, &[])))), Some((Class::WrongResult, Damage::Fails)));
+}
+
+fn entries() -> impl Strategy<Value = Vec<Entry>> {
+    let entry = (0..3_usize, 0..3_usize, 0..3_usize).prop_map(|(kind, table, value)| {
+        let values = format!("state={}", ["paid", "5", "#"][value]);
+        let table = ["orders", "jobs", "audit"][table];
+        [added(table, &values), updated(table, "state=new", &values), call(&values)][kind].clone()
+    });
+    prop::collection::vec(entry, 0..5)
+}
+
+proptest! {
+    #[test]
+    fn an_outcome_that_equals_a_reference_holds(one in entries(), other in entries(), is_race: bool) {
+        let references = vec![reference(&[200], &one), reference(&[200], &other)];
+        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier: Vec::new(), retry: None } };
+        let observed = outcome(&[200], &Vec::from_iter(other.into_iter().rev()));
+        prop_assert_eq!(comparison(disturbance, observed, references).verdict(), None);
+    }
+
+    #[test]
+    fn no_name_decides_a_verdict(found in entries(), usual in entries(), earlier in entries(), is_race: bool) {
+        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier, retry: None } };
+        let original = comparison(disturbance, outcome(&[200], &found), vec![reference(&[200], &usual)]);
+        let names = [("orders", "pilk"), ("jobs", "kweb"), ("audit", "bux"), ("state", "token"), ("paid", "failed")];
+        let json = names.iter().fold(serde_json::to_string(&original).unwrap(), |json, (old, new)| json.replace(old, new));
+        prop_assert_eq!(graded(&serde_json::from_str(&json).unwrap()), graded(&original));
+    }
+}

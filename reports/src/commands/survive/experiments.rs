@@ -1,0 +1,65 @@
+//! The first part of a survey with recorded requests. Its experiments need no other run before them, and find most.
+
+use super::{Opened, SurviveArgs, Whole, answers, chosen, named, say, write_rules};
+use crate::program::Program;
+use anyhow::Result;
+use judge::Study;
+use sim::text::counted;
+use survive::answer::Answer;
+use survive::journal::Journal;
+use survive::question::Question;
+use survive::questions;
+use survive::start::Start;
+
+pub(super) struct First {
+    start: Start,
+    questions: Vec<Question>,
+    /// The number of further ones that `--all` asks.
+    rare: usize,
+    pub(super) got: answers::Asked,
+    pub(super) journal: Journal,
+    /// Whether `--only` names nothing else.
+    pub(super) is_all: bool,
+}
+
+/// Makes the experiments that `arguments` choose, if there are any. A shard takes its share of all questions together instead.
+pub(super) fn ask(
+    program: &Program,
+    arguments: &SurviveArgs,
+    opened: &Opened<'_>,
+    study: &Study,
+    before: Option<&[Answer]>,
+) -> Option<First> {
+    let (system, start) = (&opened.system, Start::default().with(study));
+    let all = questions::experiments(&start);
+    let others = questions::possible(&system.plan, None);
+    let is_own = |words: &String| !named(&all, words).is_empty() && named(&others, words).is_empty();
+    let is_all = !arguments.only.is_empty() && arguments.only.iter().all(is_own);
+    let (known, questions) = (all.len(), chosen(all, Vec::new(), arguments, before));
+    if questions.is_empty() || arguments.shard.is_some() {
+        return None;
+    }
+    start.effects.iter().for_each(|(operation, effects)| say(program, &format!("{operation}: {effects}")));
+    start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
+    say(program, &format!("making {} with these requests …", counted(questions.len(), "experiment")));
+    let journal = answers::journal(program, arguments, &judge::plan(&system.plan, &[]));
+    let journal = answers::resumed(program, arguments, &start, journal);
+    let got = answers::ask(program, system, &questions, &start, &journal, &[]);
+    Some(First { rare: known - questions.len(), start, questions, got, journal, is_all })
+}
+
+impl First {
+    /// A survey that ends with it. The questions in `left` have no answer yet, and an `obstacle` keeps all others from being asked.
+    pub(super) fn alone(
+        self,
+        arguments: &SurviveArgs,
+        left: Vec<Question>,
+        obstacle: Option<String>,
+    ) -> Result<Whole> {
+        let Self { mut start, questions, rare, got, journal, .. } = self;
+        write_rules(arguments, &start)?;
+        start.warnings.extend(obstacle.map(|why| format!("no question is asked under a steady load: {why}")));
+        let all = [questions, left].concat();
+        Ok(Whole { start, asked: all.clone(), all, rare, got, journals: vec![journal] })
+    }
+}

@@ -1,0 +1,300 @@
+//! One fault at one step of a request.
+
+use super::races::aim;
+use super::scene::{Actor, Order, Scene, is_right};
+use super::{Lab, Obstacle};
+use crate::observe::step::{Address, Step};
+use crate::observe::wire::{Held, Moment};
+use crate::observe::{now, persist};
+use crate::requests;
+use futures_util::future::join;
+use invariants::outcomes::{Answer, Comparison, Disturbance, Entry, Outcome};
+use sim::control;
+use sim::history::{Fact, NodeIndex};
+use sim::net::tap;
+use sim::time::sleep;
+use std::time::Duration;
+
+/// How long a crashed process is away.
+const AWAY: Duration = Duration::from_secs(2);
+/// How long a callee fails: longer than the retries of drivers.
+const OUTAGE: Duration = Duration::from_secs(6);
+/// How late a late answer is: beyond the usual timeouts of 30 s.
+const LATE: Duration = Duration::from_secs(35);
+/// The longest lease that a pause outlasts, and that a job is awaited for after a fault.
+const LEASE: Duration = Duration::from_secs(70);
+/// How long an answer takes at most, and less than a store waits until it writes in the background.
+const ARRIVAL: Duration = Duration::from_millis(3);
+const POLL: Duration = Duration::from_millis(500);
+const UNAVAILABLE: &[u8] =
+    b"HTTP/1.1 503 Service Unavailable\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    CrashBefore,
+    CrashAfter,
+    Unreachable,
+    AnswerLost,
+    Slow,
+    Unavailable,
+    /// The caller is paused until another node has taken over its job.
+    Pause,
+    /// The callee loses power just after its answer.
+    PowerLoss,
+}
+
+impl Fault {
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Self::CrashBefore => "crash-before",
+            Self::CrashAfter => "crash-after",
+            Self::Unreachable => "unreachable",
+            Self::AnswerLost => "answer-lost",
+            Self::Slow => "slow",
+            Self::Unavailable => "unavailable",
+            Self::Pause => "pause",
+            Self::PowerLoss => "power-loss",
+        }
+    }
+
+    pub(super) fn describe(self, Step { from, to, words, .. }: &Step) -> String {
+        match self {
+            Self::CrashBefore => format!("{from} crashes before its {words} to {to}"),
+            Self::CrashAfter => format!("{from} crashes after its {words} to {to}"),
+            Self::Unreachable => format!("{from} can't reach {to} for its {words}"),
+            Self::AnswerLost => format!("the answer of {to} to {words} of {from} is lost"),
+            Self::Slow => format!("{to} answers {words} of {from} late"),
+            Self::Unavailable => format!("{to} answers {words} of {from} with 503"),
+            Self::Pause => format!("{from} is paused beyond its lease after its {words} to {to}"),
+            Self::PowerLoss => format!("{to} loses power just after {words} of {from}"),
+        }
+    }
+
+    fn moment(self) -> Moment {
+        match self {
+            Self::CrashBefore | Self::Unreachable | Self::Unavailable => Moment::Call,
+            Self::CrashAfter | Self::AnswerLost | Self::Slow | Self::Pause | Self::PowerLoss => {
+                Moment::Answer
+            }
+        }
+    }
+}
+
+impl Lab {
+    pub(super) async fn with_fault(
+        &self,
+        exchange: usize,
+        at: usize,
+        fault: Fault,
+    ) -> Result<Comparison, Obstacle> {
+        let recorded = &self.operations.exchanges[exchange];
+        let (path, application) = (&recorded.path, &self.application);
+        let mut scene = Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]);
+        for order in [&[0][..], &[], &[0]] {
+            scene.refer(&Order::of(order), None).await?;
+        }
+        scene.begin().await?;
+        if fault == Fault::PowerLoss {
+            // The loss of the restored rows would be taken for that of the request's.
+            sleep(AWAY).await;
+        }
+        let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
+        aim(self, Address::of(path, at), fault.moment(), false);
+        application.park(Default::default());
+        let sending = async {
+            let response = scene.send(0).await;
+            application.unpark();
+            requests::answer(response.as_ref())
+        };
+        let striking = async {
+            let reach = Duration::from_nanos(path[at].at_ns - path[0].at_ns) + scene.quiet() + AWAY;
+            let held = application.held(reach).await;
+            application.open_trap();
+            let (held, earlier) = (held?, scene.changes().await);
+            sim::node::record(Fact::Strike { what: fault.describe(&path[at]) });
+            self.strike(path, at, fault, held).await;
+            Some(earlier)
+        };
+        let (answer, earlier) = join(sending, striking).await;
+        // A program that ends at a broken connection, and that nothing restarts, is started by hand.
+        running.into_iter().for_each(control::start);
+        scene.settle().await;
+        let earlier =
+            earlier.ok_or_else(|| Obstacle::Void("the request doesn't come to that step".to_owned()))??;
+        let story = vec![format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words())];
+        let step = format!("{}: {}", self.operations.names[exchange], path[at].words);
+        self.judge_alone(scene, vec![answer], earlier, story, step).await
+    }
+
+    /// Waits for the effects of the one request of `scene`, and sends it again if it had no success. `earlier` is what had changed
+    /// at the fault.
+    pub(super) async fn judge_alone(
+        &self,
+        mut scene: Scene<'_>,
+        answers: Vec<Answer>,
+        earlier: Vec<Entry>,
+        story: Vec<String>,
+        step: String,
+    ) -> Result<Comparison, Obstacle> {
+        let compared = |scene: &Scene<'_>, first: &Outcome, retried: Option<&Outcome>| {
+            let retry = retried.map(|retried| scene.trial(retried, |requests| requests > 0));
+            scene.comparison(
+                Disturbance::Fault { earlier: earlier.clone(), retry },
+                scene.trial(first, |requests| requests < 2),
+            )
+        };
+        let (answers, begun, steps) =
+            (Vec::from_iter(answers.into_iter().map(Some)), now(), self.application.logged());
+        let is_success =
+            scene.trial(&Outcome { answers: answers.clone(), entries: Vec::new() }, |_| true).is_success(0);
+        let first = scene
+            .outcome(answers, self.within, is_success, |first| is_right(&compared(&scene, first, None)))
+            .await?;
+        // What happens every few minutes happens in a reference too, if that takes as long.
+        let took = if self.application.logged() > steps { now() - begun } else { Duration::ZERO };
+        let mut retried = None;
+        if !is_success {
+            let retry = async || {
+                Some(requests::answer(scene.send(0).await.as_ref()))
+                    .filter(|answer| !answer.is_open())
+                    .ok_or(())
+            };
+            let is_done = first
+                .entries
+                .iter()
+                .any(|entry| scene.recorded(0).entries.iter().any(|usual| usual.part == entry.part));
+            // A conflict with what is done lasts. One with a lock or a key that is left behind must end.
+            let answer = match persist(if is_done { OUTAGE * 3 } else { self.within * 8 / 3 }, retry).await {
+                Ok(answer) => answer,
+                Err(()) => requests::answer(scene.send(0).await.as_ref()),
+            };
+            scene.settle().await;
+            let patience = if scene.has_jobs() { LEASE / 4 } else { Duration::ZERO };
+            let is_over = |retried: &Outcome| is_done || is_right(&compared(&scene, &first, Some(retried)));
+            if is_done && scene.has_jobs() {
+                sleep(patience).await;
+            }
+            retried = Some(scene.outcome(vec![Some(answer)], patience * 4, false, is_over).await?);
+        }
+        let recovers = async || {
+            let outcome = scene.serial(&Order::of(&[0])).await.map_err(drop)?;
+            is_right(&compared(&scene, &outcome, None)).then_some(()).ok_or(())
+        };
+        let has_recovered = persist(self.within, recovers).await.is_ok();
+        self.is_harmed.set(!has_recovered);
+        if !is_right(&compared(&scene, &first, retried.as_ref())) {
+            if has_recovered && retried.is_some() {
+                scene.refer(&Order::of(&[0, 0]), None).await?;
+            }
+            match (has_recovered, is_right(&compared(&scene, &first, retried.as_ref()))) {
+                (true, false) => scene.complete(&[], took).await?,
+                // Without the reference of two requests, only the retry's answer can be judged.
+                (false, _) => {
+                    retried = retried.filter(|retried| {
+                        retried
+                            .answers
+                            .iter()
+                            .flatten()
+                            .any(|answer| answer.status.is_none_or(|status| status >= 500))
+                    })
+                }
+                (true, true) => {}
+            }
+        }
+        Ok(Comparison { story, step, ..compared(&scene, &first, retried.as_ref()) })
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = NodeIndex> {
+        (0..)
+            .zip(self.application.deployment.nodes.iter())
+            .filter(|(_, node)| !node.is_client())
+            .map(|(index, _)| NodeIndex(index))
+    }
+
+    /// Calls `treat` with all that is held in the time of an outage.
+    async fn during_outage(&self, mut treat: impl FnMut(Held)) {
+        let end = now() + OUTAGE;
+        while let Some(held) = self.application.held(end.saturating_sub(now())).await {
+            treat(held);
+        }
+        self.application.open_trap().into_iter().for_each(treat);
+    }
+
+    /// Ends when the fault is over, and a job that it hit has had its time to be done again.
+    async fn strike(
+        &self,
+        path: &[Step],
+        at: usize,
+        fault: Fault,
+        held @ Held { stream, caller, callee }: Held,
+    ) {
+        let (step, wire, logged) = (&path[at], &self.application.wire, self.application.logged());
+        let key = step.key.clone();
+        let trap_all = || {
+            wire.borrow_mut().trap =
+                Some(Box::new(move |step, moment| step.key == key && moment == fault.moment()))
+        };
+        let last = path.iter().rfind(|step| step.is_lasting).filter(|_| step.is_background);
+        let finished = async || {
+            let is_over = || {
+                last.is_none_or(|last| wire.borrow().steps[logged..].iter().any(|step| step.key == last.key))
+            };
+            let end = now() + LEASE;
+            while now() < end && !is_over() {
+                sleep(POLL).await;
+            }
+        };
+        match fault {
+            Fault::CrashBefore | Fault::CrashAfter => {
+                control::crash(caller);
+                tap::reset(stream);
+                sleep(AWAY).await;
+                control::bring_up(caller);
+            }
+            Fault::Unreachable => {
+                tap::reset(stream);
+                match step.is_http() {
+                    true => trap_all(),
+                    false => wire.borrow_mut().cut = Some((step.from.clone(), step.to.clone())),
+                }
+                self.during_outage(|held| tap::reset(held.stream)).await;
+            }
+            Fault::AnswerLost => tap::reset(stream),
+            Fault::Slow => {
+                let mut late = vec![stream];
+                trap_all();
+                self.during_outage(|held| late.push(held.stream)).await;
+                sleep(LATE - OUTAGE).await;
+                late.into_iter().for_each(tap::release);
+            }
+            Fault::Unavailable => {
+                refuse(held);
+                trap_all();
+                self.during_outage(refuse).await;
+            }
+            Fault::Pause => {
+                control::pause(caller);
+                tap::release(stream);
+                finished().await;
+                self.application.until_quiet(POLL).await;
+                control::resume(caller);
+            }
+            Fault::PowerLoss => {
+                tap::release(stream);
+                sleep(ARRIVAL).await;
+                control::crash(callee);
+                control::lose_unsynced(callee);
+                sleep(AWAY).await;
+                control::bring_up(callee);
+            }
+        }
+        // All effects may be there while the job is still due to be done again.
+        finished().await;
+    }
+}
+
+/// Answers in the name of the callee, which never gets the call.
+fn refuse(Held { stream, .. }: Held) {
+    tap::answer(stream, UNAVAILABLE.into());
+    control::after(POLL, move || tap::reset(stream));
+}

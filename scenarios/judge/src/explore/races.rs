@@ -1,0 +1,377 @@
+//! The scheduler: holds one actor at a step that conflicts with another, runs that one until it ends or blocks, and releases the first.
+
+use super::scene::{Actor, Order, Scene, delayed, is_right, letter};
+use super::{Lab, Obstacle};
+use crate::observe::now;
+use crate::observe::operations::Access;
+use crate::observe::step::{Address, Kind, Step};
+use crate::observe::wire::Moment;
+use crate::requests;
+use futures_util::future::{Either, join, select};
+use invariants::effects::Damage;
+use invariants::outcomes::{Answer, Class, Comparison, Disturbance};
+use sim::net::tap;
+use sim::time::{sleep, timeout};
+use std::cell::Cell;
+use std::pin::pin;
+use std::time::Duration;
+
+/// The most steps at which one actor is held.
+const HOLDS_MAX: usize = 6;
+/// The time in which the parallel calls of a held actor arrive, and that of one turn.
+const TURN: Duration = Duration::from_millis(10);
+/// An actor without a step for the first time, or without an answer for the second, waits for the held one.
+const BLOCKED: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(900)];
+/// How long a sweeper gets to repair what a race has left.
+const REPAIR: Duration = Duration::from_secs(30);
+
+#[derive(Clone)]
+enum Schedule {
+    /// This actor waits before the step with this index of its path.
+    Hold(usize, Vec<Step>, usize),
+    /// The actors take their steps in turns. That also reaches those that share a connection, or that deadlock.
+    Turns,
+}
+
+/// The worst comparison so far.
+#[derive(Default)]
+pub(super) struct Worst {
+    found: Option<(Class, Comparison)>,
+    /// The number of scenes whose actors work.
+    pub(super) scenes: usize,
+    void: Option<Obstacle>,
+}
+
+impl Worst {
+    /// Whether no further schedule could change the answer.
+    pub(super) fn is_final(&self) -> bool {
+        self.found.as_ref().is_some_and(|(class, _)| *class == Class::WrongResult)
+    }
+
+    fn is_worse(&self, comparison: &Comparison) -> Option<Class> {
+        let class = comparison.verdict().map_or(Class::Note, |verdict| verdict.class);
+        self.found.as_ref().is_none_or(|(known, _)| class < *known).then_some(class)
+    }
+
+    pub(super) fn finish(self) -> Result<Comparison, Obstacle> {
+        let none = || Obstacle::Void("no step of one request conflicts with the other".to_owned());
+        self.found
+            .map(|(_, comparison)| comparison)
+            .ok_or_else(|| self.void.filter(|_| self.scenes == 0).unwrap_or_else(none))
+    }
+
+    /// Tries all schedules of two actors, if both work in the state of `scene`. The first is the one that may not.
+    pub(super) async fn race(&mut self, mut scene: Scene<'_>) -> Result<(), Obstacle> {
+        if self.is_final() {
+            return Ok(());
+        }
+        let sides: &[[usize; 2]] = if scene.are_equal() { &[[0, 1]] } else { &[[0, 1], [1, 0]] };
+        for order in sides.iter().chain(&sides[..1]) {
+            match scene.refer(&Order::of(order), None).await {
+                Err(void @ Obstacle::Void(_)) => {
+                    self.void = Some(void);
+                    return Ok(());
+                }
+                other => other?,
+            }
+        }
+        self.scenes += 1;
+        let access = |actor: usize| {
+            let actor = actor % sides.len();
+            scene.lab.operations.access(&scene.paths[actor], &scene.recorded(actor).entries)
+        };
+        let mut schedules = Vec::new();
+        for [held, other] in sides.iter().copied() {
+            let points = hold_points(scene.lab, &scene.paths[held], &access(other), false);
+            schedules.extend(
+                points
+                    .into_iter()
+                    .enumerate()
+                    .map(|(rank, at)| (rank, Schedule::Hold(held, scene.paths[held].clone(), at))),
+            );
+        }
+        schedules.sort_by_key(|(rank, _)| *rank);
+        let mut further =
+            Vec::from_iter(sides.iter().map(|order| Order::of(&order[..1])).chain([Order::of(&[])]));
+        further.extend(sides.iter().filter(|_| scene.has_jobs()).map(|order| Order::deferring(order)));
+        let schedules = schedules.into_iter().map(|(_, schedule)| schedule).chain([Schedule::Turns]);
+        self.try_all(&mut scene, schedules, &further).await
+    }
+
+    /// Holds the job of the first actor of `scene` while the second runs, which may name what the first has made.
+    pub(super) async fn race_with_job(&mut self, mut scene: Scene<'_>) -> Result<(), Obstacle> {
+        let orders = [Order::of(&[0, 1]), Order::deferring(&[0, 1])];
+        for order in orders.iter().chain(&orders[..1]) {
+            scene.refer(order, None).await?;
+        }
+        let usual = scene.recorded(1);
+        if orders.iter().all(|order| scene.status(order, 1) != Some(usual.response.status)) {
+            self.void =
+                Some(Obstacle::Void("the second request doesn't work just after the first".to_owned()));
+            return Ok(());
+        }
+        self.scenes += 1;
+        let points = hold_points(
+            scene.lab,
+            &scene.paths[0],
+            &scene.lab.operations.access(&usual.path, &usual.entries),
+            true,
+        );
+        let schedules =
+            Vec::from_iter(points.into_iter().map(|at| Schedule::Hold(0, scene.paths[0].clone(), at)));
+        self.try_all(&mut scene, schedules, &[Order::of(&[0])]).await
+    }
+
+    /// The references of the `further` orders are made only once an outcome differs.
+    async fn try_all(
+        &mut self,
+        scene: &mut Scene<'_>,
+        schedules: impl IntoIterator<Item = Schedule>,
+        further: &[Order],
+    ) -> Result<(), Obstacle> {
+        for schedule in schedules {
+            let Some(mut comparison) = observe(scene, &schedule, Duration::ZERO).await? else { continue };
+            if !is_right(&comparison) && self.is_worse(&comparison).is_some() {
+                scene.complete(further, Duration::ZERO).await?;
+                comparison.trial = scene.trial(&comparison.trial.observed, |_| true);
+                let has_sweeper = !scene.lab.operations.queues.is_empty();
+                let patience = comparison.verdict().and_then(|verdict| match verdict.damage {
+                    Damage::Stale => Some(scene.lab.within),
+                    _ => (has_sweeper && verdict.class < Class::Decision)
+                        .then_some(REPAIR.min(scene.lab.within)),
+                });
+                if let Some(patience) = patience {
+                    // Only an outcome that has become right replaces it: other things happen in that time too.
+                    comparison =
+                        observe(scene, &schedule, patience).await?.filter(is_right).unwrap_or(comparison);
+                }
+            }
+            if let Some(class) = self.is_worse(&comparison) {
+                self.found = Some((class, comparison));
+            }
+            if self.is_final() {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The indexes of the steps of `path` before which an actor with the access `rival` may do harm, the likeliest first.
+pub(super) fn hold_points(
+    Lab { operations, .. }: &Lab,
+    path: &[Step],
+    rival: &Access,
+    of_job: bool,
+) -> Vec<usize> {
+    let conflicts = |step: &Step| {
+        let writes_input = step.is_write && !step.targets(&operations.catalogue).is_disjoint(&rival.reads);
+        writes_input || !step.tables(&operations.catalogue).is_disjoint(&rival.writes)
+    };
+    let (mut writes, mut reads) = (Vec::new(), Vec::new());
+    // Whether a step has conflicted at all, and since the last point; and whether one has had a lasting effect.
+    let (mut has_begun, mut is_due, mut has_committed) = (false, false, false);
+    for (at, step) in path.iter().enumerate().filter(|(_, step)| !operations.is_routine(step)) {
+        let is_conflict = conflicts(step);
+        if has_begun
+            && step.is_background == of_job
+            && step.kind != Kind::Take
+            && Address::of(path, at).earlier < 2
+        {
+            if step.is_write && (is_conflict || is_due) {
+                writes.push(at);
+                is_due = false;
+            } else if is_conflict && has_committed {
+                reads.push(at);
+            }
+        }
+        (has_begun, is_due, has_committed) =
+            (has_begun || is_conflict, is_due || is_conflict, has_committed || step.is_lasting);
+    }
+    writes.into_iter().chain(reads).take(HOLDS_MAX).collect()
+}
+
+/// Sets the trap for the step at `address`.
+pub(super) fn aim(lab: &Lab, Address { key, mut earlier }: Address, wanted: Moment, holds_rest: bool) {
+    let mut is_sprung = false;
+    lab.application.wire.borrow_mut().trap = Some(Box::new(move |step, moment| {
+        if is_sprung || moment != wanted || step.key != key {
+            return is_sprung && holds_rest && moment == Moment::Call && !step.is_background;
+        }
+        is_sprung = earlier == 0;
+        earlier = earlier.saturating_sub(1);
+        is_sprung
+    }));
+}
+
+/// `None` if the held actor doesn't come to its step.
+async fn observe(
+    scene: &Scene<'_>,
+    schedule: &Schedule,
+    patience: Duration,
+) -> Result<Option<Comparison>, Obstacle> {
+    scene.begin().await?;
+    let (answers, step, mut story) = match schedule {
+        Schedule::Hold(held, path, at) => {
+            let Some((answers, is_blocked)) = hold(scene, *held, path, *at).await else { return Ok(None) };
+            let step = format!("{}: {}", scene.name(*held), path[*at].words);
+            (answers, step, vec![story(*held, path, *at, is_blocked)])
+        }
+        Schedule::Turns => {
+            scene.lab.application.park(Default::default());
+            let to_next_turn =
+                |now: Duration| TURN - Duration::from_nanos((now.as_nanos() % TURN.as_nanos()) as u64);
+            let (one, other) = delayed(scene.lab, to_next_turn, join(scene.send(0), scene.send(1))).await;
+            let answers = [one, other].map(|response| requests::answer(response.as_ref()));
+            (answers.into(), String::new(), vec!["A and B take their steps in turns".to_owned()])
+        }
+    };
+    scene.settle().await;
+    let told = answers.iter().enumerate().map(|(actor, answer)| {
+        format!("{} is {}, and gets {}", letter(actor), scene.name(actor), answer.words())
+    });
+    story.insert(0, Vec::from_iter(told).join("; "));
+    let compared = |outcome: &_| scene.comparison(Disturbance::Race, scene.trial(outcome, |_| true));
+    let answers = answers.into_iter().map(Some).collect();
+    let outcome = scene
+        .outcome(answers, patience, true, |outcome| patience.is_zero() || is_right(&compared(outcome)))
+        .await?;
+    Ok(Some(Comparison { step, story, ..compared(&outcome) }))
+}
+
+/// The answers, and whether the other actor had to wait for the held one.
+async fn hold(scene: &Scene<'_>, held: usize, path: &[Step], at: usize) -> Option<(Vec<Answer>, bool)> {
+    let (application, is_job, is_answered) =
+        (&scene.lab.application, path[at].is_background, Cell::new(false));
+    let is_alone = scene.actors.len() == 1;
+    aim(scene.lab, Address::of(path, at), Moment::Call, !is_alone && !is_job);
+    if !is_alone {
+        application.park(Default::default());
+    }
+    let first = async {
+        let response = scene.send(held).await;
+        is_answered.set(true);
+        if is_job {
+            application.unpark();
+        }
+        response
+    };
+    let second = async {
+        let reach = Duration::from_nanos(path[at].at_ns - path[0].at_ns) + scene.quiet() + BLOCKED[1];
+        let Some(caught) = application.held(reach).await else {
+            application.open_trap();
+            return None;
+        };
+        sleep(TURN).await;
+        let end = now() + BLOCKED[1];
+        while is_job && !is_answered.get() && now() < end {
+            sleep(TURN).await;
+        }
+        let waiting = Vec::from_iter([caught].into_iter().chain(application.open_trap()));
+        let release = || waiting.iter().for_each(|held| tap::release(held.stream));
+        if is_alone {
+            application.until_quiet(application.poll + BLOCKED[0]).await;
+            release();
+            return Some((None, false));
+        }
+        let blocked = pin!(timeout(BLOCKED[1], application.until_quiet(BLOCKED[0])));
+        Some(match select(pin!(scene.send(1 - held)), blocked).await {
+            Either::Left((response, _)) => {
+                if is_job && scene.recorded(1).has_job() {
+                    application.until_quiet(application.poll + BLOCKED[0]).await;
+                }
+                release();
+                (Some(response), false)
+            }
+            Either::Right((_, sending)) => {
+                release();
+                (Some(sending.await), true)
+            }
+        })
+    };
+    let (own, rest) = join(first, second).await;
+    let Some((other, is_blocked)) = rest else {
+        scene.settle().await;
+        return None;
+    };
+    let mut answers =
+        Vec::from_iter([own].into_iter().chain(other).map(|response| requests::answer(response.as_ref())));
+    answers.rotate_left(held);
+    Some((answers, is_blocked))
+}
+
+fn story(held: usize, path: &[Step], at: usize, is_blocked: bool) -> String {
+    let step = &path[at];
+    let actor = if step.is_background { "the job of A" } else { letter(held) };
+    let same =
+        path[..at].iter().rfind(|earlier| earlier.objects.iter().any(|object| step.objects.contains(object)));
+    let after = same.or(path[..at].last()).map(|earlier| format!("between its {} and its", earlier.words));
+    let meanwhile = if is_blocked { "runs until it must wait" } else { "runs to its end" };
+    format!(
+        "{actor} waits {} {}, while {} {meanwhile}",
+        after.unwrap_or("before its".to_owned()),
+        step.words,
+        letter(1 - held)
+    )
+}
+
+impl Lab {
+    /// Holds a request before a step, while the job that it has queued already runs.
+    pub(super) async fn late(&self, exchange: usize, at: &Address) -> Result<Comparison, Obstacle> {
+        let mut scene = Scene::new(
+            self,
+            self.operations.exchanges[exchange].before.clone(),
+            vec![Actor::recorded(self, exchange)],
+        );
+        scene.refer(&Order::of(&[0]), None).await?;
+        let path = scene.paths[0].clone();
+        // Its reference must not have that race itself.
+        let mut scene = Scene::new(self, scene.state.clone(), scene.actors);
+        for _ in 0..2 {
+            scene.refer(&Order::deferring(&[0]), None).await?;
+        }
+        let unreached = || Obstacle::Void("the request doesn't come to that step".to_owned());
+        let at = (0..path.len()).find(|index| Address::of(&path, *index) == *at).ok_or_else(unreached)?;
+        scene.begin().await?;
+        let (answers, _) = hold(&scene, 0, &path, at).await.ok_or_else(unreached)?;
+        let story = vec![format!(
+            "its job runs before its {} reaches {}, and it gets {}",
+            path[at].words,
+            path[at].to,
+            answers[0].words()
+        )];
+        self.judge_alone(
+            scene,
+            answers,
+            Vec::new(),
+            story,
+            format!("{}: {}", self.operations.names[exchange], path[at].words),
+        )
+        .await
+    }
+
+    /// Sends a request again that must act only once.
+    pub(super) async fn twice(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+        let mut scene = Scene::new(
+            self,
+            self.operations.exchanges[exchange].before.clone(),
+            vec![Actor::recorded(self, exchange)],
+        )
+        .without_reads();
+        for _ in 0..2 {
+            scene.refer(&Order::of(&[0]), None).await?;
+        }
+        let observed = scene.serial(&Order::of(&[0, 0])).await?;
+        let has_key = requests::key_header(&scene.actors[0].request).is_some();
+        let compared = |scene: &Scene<'_>| {
+            scene.comparison(Disturbance::Repeat { has_key }, scene.trial(&observed, |_| true))
+        };
+        if !is_right(&compared(&scene)) {
+            scene.complete(&[], Duration::ZERO).await?;
+        }
+        let told = observed.answers[0]
+            .as_ref()
+            .map(|answer| format!("the same request is sent again, and gets {}", answer.words()));
+        Ok(Comparison { story: Vec::from_iter(told), ..compared(&scene) })
+    }
+}

@@ -1,0 +1,338 @@
+//! Chooses the scenes of a race: which requests meet, with which values, and in which state.
+
+use super::races::Worst;
+use super::scene::{Actor, Order, Scene};
+use super::{Lab, Obstacle};
+use crate::observe::operations::Operation;
+use crate::observe::recording::Exchange;
+use crate::requests::Trace;
+use crate::requests::vary::{self, Place};
+use crate::stores::Snapshot;
+use decode::HttpRequest;
+use invariants::outcomes::{Change, Comparison};
+use std::rc::Rc;
+
+/// The most recorded requests of one operation that are raced, scenes of a pair, and places of a request that are varied.
+const INSTANCES_MAX: usize = 3;
+const SCENES_MAX: usize = 3;
+const PLACES_MAX: usize = 6;
+/// How often a request is repeated, or an amount doubled, in search of a limit.
+const TRIES_MAX: u8 = 12;
+/// From this length on, a value that is the key of a row names that row. A shorter one does if the request changes the row.
+const DISTINCT: usize = 8;
+
+/// A row that a request names.
+pub(super) struct Subject<'a> {
+    pub(super) table: &'a str,
+    pub(super) key: String,
+    place: Place,
+}
+
+pub(super) fn subjects(exchange: &Exchange) -> Vec<Subject<'_>> {
+    let mut all = Vec::new();
+    for (place, key) in vary::values(&exchange.request) {
+        let is_changed = |table: &str| {
+            let changes =
+                exchange.entries.iter().filter(|entry| entry.part.name() == table).map(|entry| &entry.change);
+            changes
+                .into_iter()
+                .any(|change| matches!(change, Change::Updated(own) | Change::Removed(own) if *own == key))
+        };
+        let tables = exchange.before.iter().filter(|(name, table)| {
+            table.rows.contains_key(&key) && (key.len() >= DISTINCT || is_changed(name))
+        });
+        all.extend(tables.map(|(table, _)| Subject { table, key: key.clone(), place: place.clone() }));
+    }
+    all
+}
+
+/// The request of `exchange` for the rows that `other` names in the same tables; `None` if it has them already.
+fn aimed_at(exchange: &Exchange, other: &Exchange) -> Option<HttpRequest> {
+    let (wanted, mut request) = (subjects(other), exchange.request.clone());
+    for Subject { table, key, place } in subjects(exchange) {
+        let same_table = || wanted.iter().filter(|subject| subject.table == table);
+        if let Some(subject) = same_table().next().filter(|_| same_table().all(|subject| subject.key != key))
+        {
+            request = vary::with(&request, &place, &subject.key);
+        }
+    }
+    (request != exchange.request).then_some(request)
+}
+
+/// Its request with two rows of one table swapped, as a transfer in the other direction.
+fn swapped(exchange: &Exchange) -> Option<HttpRequest> {
+    let all = subjects(exchange);
+    let mut pairs = all.iter().flat_map(|one| all.iter().map(move |other| (one, other)));
+    let (one, other) = pairs.find(|(one, other)| one.table == other.table && one.key != other.key)?;
+    Some(vary::with(&vary::with(&exchange.request, &one.place, &other.key), &other.place, &one.key))
+}
+
+/// The rows that an exchange names, changes or removes.
+pub(super) fn rows(exchange: &Exchange) -> Vec<(&str, String)> {
+    let changed = exchange.entries.iter().filter_map(|entry| match &entry.change {
+        Change::Updated(key) | Change::Removed(key) => Some((entry.part.name(), key.clone())),
+        Change::Added => None,
+    });
+    changed.chain(subjects(exchange).into_iter().map(|subject| (subject.table, subject.key))).collect()
+}
+
+impl Lab {
+    fn exchange(&self, index: usize) -> &Exchange {
+        &self.operations.exchanges[index]
+    }
+
+    fn scene(&self, state: &Rc<Snapshot>, actors: [(usize, HttpRequest); 2]) -> Scene<'_> {
+        Scene::new(self, state.clone(), actors.map(|(exchange, request)| Actor { exchange, request }).into())
+    }
+
+    /// The latest requests of `operation` come first, since their rows have most content.
+    fn instances<'a>(&self, operation: &'a Operation) -> impl Iterator<Item = usize> + 'a {
+        let mut latest = Vec::from_iter(operation.exchanges.iter().copied().rev().take(INSTANCES_MAX));
+        latest.last_mut().into_iter().for_each(|last| *last = operation.exchanges[0]);
+        latest.into_iter()
+    }
+
+    /// The state after `request`, a variant of `exchange`, if it works in `state`.
+    async fn after(
+        &self,
+        state: &Rc<Snapshot>,
+        exchange: usize,
+        request: HttpRequest,
+    ) -> Result<Option<Rc<Snapshot>>, Obstacle> {
+        match Scene::new(self, state.clone(), vec![Actor { exchange, request }])
+            .without_reads()
+            .serial(&Order::of(&[0]))
+            .await
+        {
+            Ok(_) => Ok(Some(self.application.snapshot(false).await.map_err(Obstacle::Spent)?.into())),
+            Err(Obstacle::Void(_)) => Ok(None),
+            Err(other) => Err(other),
+        }
+    }
+
+    /// The scene of two recorded requests, if the `first` had waited until the `second` has what it names. `None` if it has that anyway.
+    async fn postponed(&self, first: usize, second: usize) -> Result<Option<Scene<'_>>, Obstacle> {
+        let mut needed = vec![second];
+        for between in (first + 1..second).rev() {
+            let made = self.exchange(between);
+            let is_new = |key: &String| {
+                made.after.iter().any(|(name, table)| {
+                    table.rows.contains_key(key)
+                        && made.before.get(name).is_none_or(|old| !old.rows.contains_key(key))
+                })
+            };
+            let is_given = |value: &String| {
+                value.len() >= DISTINCT
+                    && String::from_utf8_lossy(&made.response.body).contains(value.as_str())
+            };
+            let named = needed
+                .iter()
+                .flat_map(|index| vary::values(&self.exchange(*index).request))
+                .map(|(_, value)| value);
+            if !made.entries.is_empty() && named.into_iter().any(|value| is_new(&value) || is_given(&value)) {
+                needed.push(between);
+            }
+        }
+        if needed.len() == 1 {
+            return Ok(None);
+        }
+        let (mut state, mut trace) = (self.exchange(first).before.clone(), Trace::default());
+        for index in needed[1..].iter().rev().copied() {
+            let Exchange { request, response, .. } = self.exchange(index);
+            let scene =
+                Scene::new(self, state, vec![Actor { exchange: index, request: trace.apply(request) }])
+                    .without_reads();
+            scene.begin().await?;
+            let Some(live) = scene.send(0).await.filter(|live| live.status == response.status) else {
+                return Ok(None);
+            };
+            trace.learn(request, response, &live);
+            scene.settle().await;
+            state = self.application.snapshot(false).await.map_err(Obstacle::Spent)?.into();
+        }
+        Ok(Some(self.scene(
+            &state,
+            [
+                (second, trace.apply(&self.exchange(second).request)),
+                (first, self.exchange(first).request.clone()),
+            ],
+        )))
+    }
+
+    /// The places of the body at which the application accepts another value.
+    async fn free_places(&self, index: usize) -> Result<Vec<Place>, Obstacle> {
+        if let Some(known) = self.free_places.borrow().get(&index) {
+            return Ok(known.clone());
+        }
+        let (exchange, mut free) = (self.exchange(index), Vec::new());
+        let named = subjects(exchange);
+        let is_open = |(place, value): &(Place, String)| {
+            matches!(place, Place::Body(_))
+                && vary::other(value, 1) != *value
+                && named.iter().all(|subject| subject.place != *place)
+        };
+        for (place, _) in vary::values(&exchange.request).into_iter().filter(is_open).take(2 * PLACES_MAX) {
+            let request = vary::varied(&exchange.request, std::slice::from_ref(&place), 1);
+            if free.len() < PLACES_MAX && self.after(&exchange.before, index, request).await?.is_some() {
+                free.push(place);
+            }
+        }
+        self.free_places.borrow_mut().insert(index, free.clone());
+        Ok(free)
+    }
+
+    /// Its request with another value at all free places, and at each alone.
+    async fn variants(&self, index: usize) -> Result<Vec<HttpRequest>, Obstacle> {
+        let (free, request) = (self.free_places(index).await?, &self.exchange(index).request);
+        let single = free.chunks(1).filter(|_| free.len() > 1);
+        Ok([&free[..]]
+            .into_iter()
+            .filter(|all| !all.is_empty())
+            .chain(single)
+            .map(|places| vary::varied(request, places, 1))
+            .collect())
+    }
+
+    /// Races each recorded request with itself, and with its copy that has another idempotency key.
+    pub(super) async fn at_once(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
+        let mut worst = Worst::default();
+        for index in self.instances(operation) {
+            let Exchange { request, before, .. } = self.exchange(index);
+            let mut rivals = vec![request.clone(), vary::varied(request, &[], 1)];
+            rivals.dedup();
+            for rival in rivals {
+                worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
+            }
+        }
+        worst.finish()
+    }
+
+    /// Races a request with other recorded ones of its operation, and with its variants.
+    pub(super) async fn with_other_values(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
+        let (mut worst, all) = (Worst::default(), Vec::from_iter(self.instances(operation)));
+        for pair in all.windows(2) {
+            let actors = [pair[0], pair[1]].map(|index| (index, self.exchange(index).request.clone()));
+            worst.race(self.scene(&self.exchange(pair[1]).before, actors)).await?;
+            if let Some(scene) = self.postponed(pair[1], pair[0]).await? {
+                worst.race(scene).await?;
+            }
+        }
+        let (index, exchange @ Exchange { request, before, .. }) = (all[0], self.exchange(all[0]));
+        let is_update = exchange.entries.iter().any(|entry| matches!(entry.change, Change::Updated(_)));
+        if let Some(halves) = vary::halves(request).filter(|_| is_update) {
+            worst.race(self.scene(before, halves.map(|half| (index, half)))).await?;
+        }
+        for rival in swapped(exchange).into_iter().chain(self.variants(index).await?) {
+            worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
+        }
+        worst.finish()
+    }
+
+    /// Races equal requests after an earlier one has made what they share, such as their owner.
+    pub(super) async fn at_once_later(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
+        let (mut worst, index) = (Worst::default(), operation.exchanges[operation.exchanges.len() - 1]);
+        let Exchange { request, after, .. } = self.exchange(index);
+        for request in [request.clone()].into_iter().chain(self.variants(index).await?) {
+            worst.race(self.scene(after, [(index, request.clone()), (index, request)])).await?;
+        }
+        worst.finish()
+    }
+
+    /// Races where there is enough for only one: after many repeats, and with large amounts.
+    pub(super) async fn at_the_limit(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
+        let (mut worst, index) = (Worst::default(), operation.exchanges[operation.exchanges.len() - 1]);
+        let (Exchange { request, before, after, .. }, free) =
+            (self.exchange(index), self.free_places(index).await?);
+        let amounts = vary::values(request).into_iter().filter(|(place, _)| free.contains(place));
+        let (amounts, texts): (Vec<_>, Vec<_>) =
+            amounts.partition(|(_, value)| value.parse::<f64>().is_ok_and(|amount| amount > 0.0));
+        let texts = Vec::from_iter(texts.into_iter().map(|(place, _)| place));
+        let nth = |turn| vary::varied(request, &texts, turn);
+        let mut states = [before.clone(), after.clone()];
+        for turn in 1..=TRIES_MAX {
+            let Some(state) = self.after(&states[1], index, nth(turn)).await? else {
+                if turn > 1 {
+                    worst.race(self.scene(&states[0], [(index, nth(turn)), (index, nth(turn - 1))])).await?;
+                }
+                break;
+            };
+            states = [states[1].clone(), state];
+        }
+        for (place, value) in amounts.into_iter().take(2) {
+            let amount =
+                |turn: u8| (value.parse::<f64>().unwrap_or(1.0) * 2_f64.powi(turn.into())).to_string();
+            let large = |turn: u8, number| vary::with(&nth(number), &place, &amount(turn));
+            for turn in 1..=TRIES_MAX {
+                if self.after(before, index, large(turn, 0)).await?.is_none() {
+                    worst
+                        .race(self.scene(before, [1, 0].map(|number| (index, large(turn - 1, number)))))
+                        .await?;
+                    break;
+                }
+            }
+        }
+        worst.finish().map_err(|_| Obstacle::Void("it is never refused for a limit".to_owned()))
+    }
+
+    /// Races two operations in the state of either, also with one aimed at the rows of the other.
+    pub(super) async fn with(&self, one: &Operation, other: &Operation) -> Result<Comparison, Obstacle> {
+        let mut pairs = Vec::from_iter(self.instances(one).flat_map(|first| {
+            self.instances(other).map(move |second| [first.min(second), first.max(second)])
+        }));
+        let shared = |[first, second]: [usize; 2]| {
+            rows(self.exchange(first)).iter().filter(|row| rows(self.exchange(second)).contains(row)).count()
+        };
+        pairs.sort_by_key(|pair| (std::cmp::Reverse(shared(*pair)), pair[1] - pair[0]));
+        let mut worst = Worst::default();
+        for [first, second] in pairs.into_iter().take(INSTANCES_MAX) {
+            for (host, guest) in [(first, second), (second, first)] {
+                let (own, visiting) = (self.exchange(host), self.exchange(guest));
+                let mut requests =
+                    Vec::from_iter(aimed_at(visiting, own).into_iter().chain([visiting.request.clone()]));
+                if guest < host && worst.scenes < SCENES_MAX && !worst.is_final() {
+                    // It has been done in that state, so as it was, it may be refused or change nothing.
+                    requests.extend(self.variants(guest).await?.into_iter().take(1));
+                }
+                for request in requests {
+                    if worst.scenes < SCENES_MAX {
+                        worst
+                            .race(self.scene(&own.before, [(guest, request), (host, own.request.clone())]))
+                            .await?;
+                    }
+                }
+            }
+            if worst.scenes <= SCENES_MAX
+                && !worst.is_final()
+                && let Some(scene) = self.postponed(first, second).await?
+            {
+                worst.race(scene).await?;
+            }
+        }
+        worst.finish()
+    }
+
+    /// Races the job of `one` with a later request of `other`, or with its own variant.
+    pub(super) async fn during(&self, one: &Operation, other: &Operation) -> Result<Comparison, Obstacle> {
+        let mut worst = Worst::default();
+        for first in self.instances(one).filter(|first| self.exchange(*first).has_job()) {
+            let own = self.exchange(first);
+            let later = other.exchanges.iter().copied().filter(|second| *second > first).take(2);
+            let mut rivals =
+                Vec::from_iter(later.map(|second| (second, self.exchange(second).request.clone())));
+            if one.name == other.name {
+                rivals
+                    .extend(self.variants(first).await?.into_iter().take(1).map(|variant| (first, variant)));
+            }
+            for rival in rivals {
+                if worst.scenes < SCENES_MAX && !worst.is_final() {
+                    worst
+                        .race_with_job(
+                            self.scene(&own.before, [(first, own.request.clone()), rival]).traced(),
+                        )
+                        .await?;
+                }
+            }
+        }
+        worst.finish()
+    }
+}

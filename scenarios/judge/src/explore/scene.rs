@@ -1,0 +1,421 @@
+//! A scene: some requests, the state in which they are sent, and what each serial order makes of them.
+
+use super::{Lab, Obstacle, PAUSES};
+use crate::fields;
+use crate::observe::recording::Exchange;
+use crate::observe::step::Step;
+use crate::observe::wire::Moment;
+use crate::observe::{now, persist};
+use crate::requests::{self, Trace};
+use crate::stores::Snapshot;
+use decode::{HttpRequest, HttpResponse};
+use futures_util::future::{Either, select};
+use invariants::outcomes::{
+    Answer, Change, Class, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial,
+};
+use sim::net::tap;
+use sim::time::sleep;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// The least time between two repeats of a reference, so that times in whole seconds differ.
+const APART: Duration = Duration::from_millis(1100);
+/// How long each call waits in a slow repeat, so that measured durations differ.
+const SLOW: Duration = Duration::from_millis(30);
+/// How long no step must happen until the work of a request is over: without a job, and beyond the longest pause of one.
+const QUIET: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(300)];
+/// The most later reads of a scene.
+const READS_MAX: usize = 2;
+
+/// A request of a scene.
+#[derive(Clone)]
+pub(super) struct Actor {
+    /// The one of the recording that it is, or is a variant of.
+    pub(super) exchange: usize,
+    pub(super) request: HttpRequest,
+}
+
+impl Actor {
+    pub(super) fn recorded(lab: &Lab, exchange: usize) -> Self {
+        Self { exchange, request: lab.operations.exchanges[exchange].request.clone() }
+    }
+}
+
+/// Some of the actors, one after the other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Order {
+    actors: Vec<usize>,
+    /// Whether their jobs wait until the last has its answer.
+    pub(super) defers_jobs: bool,
+}
+
+impl Order {
+    pub(super) fn of(actors: &[usize]) -> Self {
+        Self { actors: actors.to_vec(), defers_jobs: false }
+    }
+
+    pub(super) fn deferring(actors: &[usize]) -> Self {
+        Self { defers_jobs: true, ..Self::of(actors) }
+    }
+
+    fn words(&self, count: usize) -> String {
+        let letters = Vec::from_iter(self.actors.iter().map(|actor| letter(*actor))).join(", then ");
+        match (count, self.actors.len()) {
+            (_, 0) => "no request".to_owned(),
+            (1, 1) => "the request alone, without faults".to_owned(),
+            (1, _) => "the request sent twice".to_owned(),
+            (_, 1) => format!("{letters} alone"),
+            _ if self.defers_jobs => format!("{letters}, then their jobs"),
+            _ => letters,
+        }
+    }
+}
+
+pub(super) fn letter(actor: usize) -> &'static str {
+    ["A", "B"][actor]
+}
+
+/// Why a request that behaves like this can't be repeated.
+pub(super) fn elsewhere(behaviour: &str) -> String {
+    format!(
+        "after the stores are restored, {behaviour}, so it depends on time, or on state in memory or in files"
+    )
+}
+
+/// Whether nothing is wrong that a person should look at.
+pub(super) fn is_right(comparison: &Comparison) -> bool {
+    comparison.verdict().is_none_or(|verdict| verdict.class == Class::Note)
+}
+
+pub(super) struct Scene<'a> {
+    pub(super) lab: &'a Lab,
+    pub(super) state: Rc<Snapshot>,
+    pub(super) actors: Vec<Actor>,
+    /// The reads of the recording that may show what the actors change.
+    reads: Vec<usize>,
+    /// Set if the second actor names what the first one makes.
+    trace: Option<RefCell<Trace>>,
+    /// Each with the time of its last repeat.
+    references: Vec<(Order, Reference, Duration)>,
+    /// The steps of each actor when it comes first.
+    pub(super) paths: Vec<Vec<Step>>,
+    is_limited: Cell<bool>,
+}
+
+impl<'a> Scene<'a> {
+    pub(super) fn new(lab: &'a Lab, state: Rc<Snapshot>, actors: Vec<Actor>) -> Self {
+        let (reads, paths) = (reads(lab, &actors), vec![Vec::new(); actors.len()]);
+        Self {
+            lab,
+            state,
+            actors,
+            reads,
+            trace: None,
+            references: Vec::new(),
+            paths,
+            is_limited: Cell::new(false),
+        }
+    }
+
+    pub(super) fn without_reads(self) -> Self {
+        Self { reads: Vec::new(), ..self }
+    }
+
+    pub(super) fn traced(self) -> Self {
+        Self { trace: Some(RefCell::default()), ..self }
+    }
+
+    pub(super) fn recorded(&self, actor: usize) -> &'a Exchange {
+        &self.lab.operations.exchanges[self.actors[actor].exchange]
+    }
+
+    pub(super) fn name(&self, actor: usize) -> &'a str {
+        &self.lab.operations.names[self.actors[actor].exchange]
+    }
+
+    pub(super) fn has_jobs(&self) -> bool {
+        (0..self.actors.len()).any(|actor| self.recorded(actor).has_job())
+    }
+
+    /// Puts its state back, and fills the caches that its actors must invalidate.
+    pub(super) async fn begin(&self) -> Result<(), Obstacle> {
+        let Lab { application, operations, pause, .. } = self.lab;
+        sleep(PAUSES[pause.get()]).await;
+        application.restore(&self.state).await.map_err(Obstacle::Spent)?;
+        let fills = |read: &&usize| {
+            let is_fill = |step: &Step| step.is_write && !step.is_sql;
+            operations.exchanges[**read].path.iter().any(is_fill)
+                && self
+                    .actors
+                    .iter()
+                    .all(|actor| operations.names[actor.exchange] != operations.names[**read])
+        };
+        for read in self.reads.iter().filter(fills) {
+            drop(application.send(&operations.exchanges[*read].request).await);
+        }
+        application.wire.borrow_mut().clear();
+        self.trace.iter().for_each(|trace| drop(trace.take()));
+        Ok(())
+    }
+
+    pub(super) async fn send(&self, actor: usize) -> Option<HttpResponse> {
+        let (Actor { request, .. }, recorded) = (&self.actors[actor], self.recorded(actor));
+        let traced = self.trace.as_ref().map(|trace| trace.borrow().apply(request));
+        let response = self.lab.application.send(traced.as_ref().unwrap_or(request)).await.ok()?;
+        self.trace.iter().for_each(|trace| trace.borrow_mut().learn(request, &recorded.response, &response));
+        self.is_limited.set(self.is_limited.get() || response.status == 429);
+        Some(response)
+    }
+
+    /// How long no step must happen until the work of all actors is over.
+    pub(super) fn quiet(&self) -> Duration {
+        let pauses =
+            (0..self.actors.len()).map(|actor| self.recorded(actor)).filter(|recorded| recorded.has_job());
+        pauses
+            .map(|recorded| recorded.longest_pause + self.lab.application.poll + QUIET[1])
+            .max()
+            .unwrap_or(QUIET[0])
+    }
+
+    /// Lets all jobs run, and waits for their end.
+    pub(super) async fn settle(&self) {
+        self.lab.application.unpark();
+        self.lab.application.until_quiet(self.quiet()).await;
+    }
+
+    /// The keys of the steps that only jobs take.
+    pub(super) fn job_keys(&self) -> BTreeSet<String> {
+        let steps = || (0..self.actors.len()).flat_map(|actor| &self.recorded(actor).path);
+        let is_awaited = |key: &String| steps().any(|step| !step.is_background && step.key == *key);
+        steps().map(|step| step.key.clone()).filter(|key| !is_awaited(key)).collect()
+    }
+
+    /// All that has changed since it began.
+    pub(super) async fn changes(&self) -> Result<Vec<Entry>, Obstacle> {
+        let application = &self.lab.application;
+        if self.is_limited.get() {
+            return Err(Obstacle::Limited);
+        }
+        let state = persist(self.lab.within, async || application.snapshot(false).await)
+            .await
+            .map_err(Obstacle::Spent)?;
+        Ok(application.entries(&self.state, &state))
+    }
+
+    /// What its reads show now.
+    pub(super) async fn read(&self) -> Vec<Entry> {
+        let mut entries = Vec::new();
+        for read in &self.reads {
+            let answer = self.lab.application.send(&self.lab.operations.exchanges[*read].request).await.ok();
+            let mut fields =
+                answer.as_ref().map(|response| fields::of_body(&response.body)).unwrap_or_default();
+            fields.push(("(status)".to_owned(), answer.map(|response| response.status.to_string())));
+            let part = Part::Read(self.lab.operations.names[*read].clone());
+            entries.push(Entry { part, change: Change::Added, fields, before: Vec::new() });
+        }
+        entries
+    }
+
+    /// The outcome once it `is_right`, or after `within`. A stale read gets longer, which outlasts the usual TTL of five minutes.
+    pub(super) async fn outcome(
+        &self,
+        answers: Vec<Option<Answer>>,
+        within: Duration,
+        with_reads: bool,
+        is_right: impl Fn(&Outcome) -> bool,
+    ) -> Result<Outcome, Obstacle> {
+        let with = |entries| {
+            let outcome = Outcome { answers: answers.clone(), entries };
+            if is_right(&outcome) { Ok(outcome) } else { Err(Ok(outcome)) }
+        };
+        let stored = persist(within, async || with(self.changes().await.map_err(Err)?)).await;
+        let within = if stored.is_ok() { within * 8 / 3 } else { Duration::ZERO };
+        let stored = stored.or_else(|wrong| wrong)?;
+        if !with_reads || self.reads.is_empty() {
+            return Ok(stored);
+        }
+        persist(within, async || with([stored.entries.clone(), self.read().await].concat()))
+            .await
+            .or_else(|wrong| wrong)
+    }
+
+    /// The outcome of `order` without faults.
+    pub(super) async fn serial(&mut self, order: &Order) -> Result<Outcome, Obstacle> {
+        let answers = self.send_in_order(order).await?;
+        self.outcome(answers, Duration::ZERO, true, |_| true).await
+    }
+
+    async fn send_in_order(&mut self, order: &Order) -> Result<Vec<Option<Answer>>, Obstacle> {
+        self.begin().await?;
+        let (application, mut answers) = (&self.lab.application, vec![None; self.actors.len()]);
+        for (position, actor) in order.actors.iter().copied().enumerate() {
+            application.park(if order.defers_jobs { self.job_keys() } else { BTreeSet::new() });
+            let (sent, response, answered) =
+                (application.logged(), self.send(actor).await, application.logged());
+            if !order.defers_jobs || position + 1 == order.actors.len() {
+                self.settle().await;
+            }
+            if position == 0 && !order.defers_jobs {
+                self.check(actor, response.as_ref())?;
+                self.paths[actor] = application.path(sent, answered);
+            }
+            answers[actor] = Some(requests::answer(response.as_ref()));
+        }
+        Ok(answers)
+    }
+
+    /// Checks that an actor that comes first works in this state.
+    fn check(&self, actor: usize, response: Option<&HttpResponse>) -> Result<(), Obstacle> {
+        let recorded = self.recorded(actor);
+        let (found, usual) = (requests::answer(response), requests::answer(Some(&recorded.response)));
+        let is_at_home =
+            Rc::ptr_eq(&self.state, &recorded.before) && self.actors[actor].request == recorded.request;
+        match found.status {
+            Some(429) => Err(Obstacle::Limited),
+            _ if found.status == usual.status
+                && (found.shape.is_subset(&usual.shape)
+                    || usual.shape.is_subset(&found.shape) && found.shape.len() > 2) =>
+            {
+                Ok(())
+            }
+            // As a PUT that made a row updates it now.
+            Some(200..300)
+                if !is_at_home && matches!(usual.status, Some(200..300)) && found.status != usual.status =>
+            {
+                Ok(())
+            }
+            _ if !is_at_home => Err(Obstacle::Void("the requests never work in the same state".to_owned())),
+            _ => Err(Obstacle::Spent(elsewhere(&format!(
+                "it gets {}",
+                response.map_or("no answer".to_owned(), requests::brief)
+            )))),
+        }
+    }
+
+    /// Adds a repeat to the reference of `order`. One that `lasts` is slow, and is read only after that time.
+    pub(super) async fn refer(&mut self, order: &Order, lasts: Option<Duration>) -> Result<(), Obstacle> {
+        let known = self.references.iter().position(|(other, ..)| other == order);
+        sleep(known.map_or(Duration::ZERO, |at| (self.references[at].2 + APART).saturating_sub(now()))).await;
+        let outcome = match lasts {
+            None => self.serial(order).await?,
+            Some(time) => {
+                let answers = delayed(self.lab, |_| SLOW, self.send_in_order(order)).await?;
+                sleep(time + SLOW).await;
+                self.settle().await;
+                self.outcome(answers, Duration::ZERO, true, |_| true).await?
+            }
+        };
+        let at = known.unwrap_or_else(|| {
+            let reference = Reference { order: order.words(self.actors.len()), repeats: Vec::new() };
+            self.references.push((order.clone(), reference, now()));
+            self.references.len() - 1
+        });
+        self.references[at].1.repeats.push(outcome);
+        self.references[at].2 = now();
+        Ok(())
+    }
+
+    /// Repeats the references after an outcome that differs, and adds those of `orders`. So whatever only time has changed
+    /// differs between them too, also in the time that the outcome `took`.
+    pub(super) async fn complete(&mut self, orders: &[Order], took: Duration) -> Result<(), Obstacle> {
+        let known = Vec::from_iter(self.references.iter().map(|(order, ..)| order.clone()));
+        for order in orders.iter().filter(|order| !known.contains(order)) {
+            self.refer(order, None).await?;
+        }
+        for order in Vec::from_iter(self.references.iter().map(|(order, ..)| order.clone())) {
+            self.refer(&order, Some(took)).await?;
+        }
+        Ok(())
+    }
+
+    /// The status of `actor` in the first repeat of `order`.
+    pub(super) fn status(&self, order: &Order, actor: usize) -> Option<u16> {
+        let (_, reference, _) = self.references.iter().find(|(other, ..)| other == order)?;
+        reference.repeats[0].answers[actor].as_ref()?.status
+    }
+
+    /// `observed` with the references of orders whose number of requests `is_wanted`.
+    pub(super) fn trial(&self, observed: &Outcome, is_wanted: impl Fn(usize) -> bool) -> Trial {
+        let wanted = self.references.iter().filter(|(order, ..)| is_wanted(order.actors.len()));
+        let mut references = Vec::from_iter(wanted.map(|(_, reference, _)| reference.clone()));
+        if self.are_equal() {
+            let mut mirrored = references.clone();
+            mirrored
+                .iter_mut()
+                .flat_map(|reference| &mut reference.repeats)
+                .for_each(|repeat| repeat.answers.reverse());
+            references.iter_mut().chain(&mut mirrored).for_each(|reference| {
+                reference.order = reference
+                    .order
+                    .replace("A, then B", "one after the other")
+                    .replace("A alone", "one alone")
+            });
+            references.append(&mut mirrored);
+        }
+        Trial { observed: observed.clone(), references }
+    }
+
+    /// Whether it has the same request twice, so that one order stands for both.
+    pub(super) fn are_equal(&self) -> bool {
+        self.trace.is_none() && matches!(&self.actors[..], [one, other] if one.request == other.request)
+    }
+
+    pub(super) fn comparison(&self, disturbance: Disturbance, trial: Trial) -> Comparison {
+        let mut actors = Vec::from_iter(0..self.actors.len());
+        actors.sort_by_key(|actor| {
+            self.lab.operations.all.iter().position(|operation| operation.name == self.name(*actor))
+        });
+        let mut names = Vec::from_iter(actors.into_iter().map(|actor| self.name(actor)));
+        names.dedup();
+        Comparison {
+            operation: names.join(" and "),
+            step: String::new(),
+            story: Vec::new(),
+            disturbance,
+            trial,
+            inputs: self.lab.operations.inputs.clone(),
+            queues: self.lab.operations.queues.clone(),
+            accepted: self.lab.accepted.clone(),
+        }
+    }
+}
+
+/// Does `work` while each call waits for as long as `delay` says at that time.
+pub(super) async fn delayed<T>(
+    lab: &Lab,
+    delay: impl Fn(Duration) -> Duration,
+    work: impl Future<Output = T>,
+) -> T {
+    let application = &lab.application;
+    application.wire.borrow_mut().trap =
+        Some(Box::new(|step, moment| moment == Moment::Call && !step.is_background));
+    let releasing = async {
+        loop {
+            if let Some(held) = application.held(lab.within).await {
+                sim::control::after(delay(now()), move || tap::release(held.stream));
+            }
+        }
+    };
+    let (Either::Left((result, _)) | Either::Right((result, _))) = select(pin!(work), pin!(releasing)).await;
+    application.open_trap().into_iter().for_each(|held| tap::release(held.stream));
+    result
+}
+
+/// The reads that come next after the first actor, among those of a table that the actors write, or of a cache.
+fn reads(Lab { operations, .. }: &Lab, actors: &[Actor]) -> Vec<usize> {
+    let written =
+        BTreeSet::from_iter(actors.iter().flat_map(|actor| &operations.accesses[actor.exchange].writes));
+    let is_of = |read: &usize| {
+        let exchange = &operations.exchanges[*read];
+        let has_cache = exchange.path.iter().any(|step| !step.is_sql);
+        exchange.is_read()
+            && (has_cache || operations.accesses[*read].reads.iter().any(|table| written.contains(table)))
+    };
+    let first = actors.iter().map(|actor| actor.exchange).min().unwrap_or(0);
+    let mut names = BTreeSet::new();
+    let next = (first..operations.exchanges.len()).chain((0..first).rev()).filter(is_of);
+    next.filter(|read| names.insert(&operations.names[*read])).take(READS_MAX).collect()
+}

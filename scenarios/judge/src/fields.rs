@@ -1,0 +1,133 @@
+//! Takes rows, bodies and mails apart into values, so that one volatile value doesn't hide the others.
+
+use invariants::outcomes::Fields;
+use serde_json::Value;
+use sim::history::Digest;
+
+/// A longer value is kept as its start and its digest.
+const VALUE_MAX: usize = 200;
+
+/// The values of columns. JSON in a column has a value for each path.
+pub(crate) fn of_columns<'a>(columns: impl Iterator<Item = &'a (String, Option<String>)>) -> Fields {
+    let mut fields = Fields::new();
+    for (column, value) in columns {
+        let path = key(&mut fields, "", column);
+        match value {
+            Some(text) => add_text(&mut fields, &path, text),
+            None => fields.push((path, None)),
+        }
+    }
+    fields.sort();
+    fields
+}
+
+/// The values of a body in JSON, of a form, or of any other text.
+pub(crate) fn of_body(body: &[u8]) -> Fields {
+    let mut fields = Fields::new();
+    match parsed(body) {
+        Some(value) => add(&mut fields, "", &value),
+        None if body.is_empty() => {}
+        None => add_text(&mut fields, "body", &String::from_utf8_lossy(body)),
+    }
+    fields.sort();
+    fields
+}
+
+/// The values of a mail: its first line, its headers, and each other line.
+pub(crate) fn of_mail(text: &str) -> Fields {
+    let field = |line: &str| match line.split_once(": ").filter(|(name, _)| !name.contains(' ')) {
+        Some((name, value)) => (name.to_lowercase(), Some(short(value))),
+        None => ("line".to_owned(), Some(short(line))),
+    };
+    let mut fields = Vec::from_iter(text.lines().filter(|line| !line.is_empty()).map(field));
+    fields.sort();
+    fields
+}
+
+/// A body in JSON, or a form as an object.
+pub(crate) fn parsed(body: &[u8]) -> Option<Value> {
+    let json =
+        serde_json::from_slice(body).ok().filter(|value: &Value| value.is_object() || value.is_array());
+    let is_form =
+        || body.contains(&b'=') && body.iter().all(|byte| byte.is_ascii_graphic() && !b"<{\"".contains(byte));
+    json.or_else(|| is_form().then(|| form_urlencoded::parse(body).into_owned().collect()))
+}
+
+/// The path of a key. A key that is an ID becomes a value, since it may be volatile.
+fn key(fields: &mut Fields, above: &str, name: &str) -> String {
+    let dot = if above.is_empty() { "" } else { "." };
+    if !is_id(name) {
+        return format!("{above}{dot}{name}");
+    }
+    let path = format!("{above}{dot}{}", decode::pattern(name));
+    fields.push((format!("{path} (key)"), Some(short(name))));
+    path
+}
+
+/// Whether `word` looks generated. A short name with a digit, such as `line1`, doesn't.
+pub(crate) fn is_id(word: &str) -> bool {
+    let digits = word.bytes().filter(u8::is_ascii_digit).count();
+    let ends_in_number = word
+        .rsplit(|letter: char| !letter.is_alphanumeric())
+        .next()
+        .is_some_and(|end| end.parse::<u64>().is_ok());
+    decode::pattern(word) != word && (digits > 2 || word.len() >= 16 || ends_in_number || word.contains('@'))
+}
+
+fn add(fields: &mut Fields, path: &str, value: &Value) {
+    match value {
+        Value::Null => fields.push((path.to_owned(), None)),
+        Value::String(text) => add_text(fields, path, text),
+        Value::Array(items) if !items.is_empty() => {
+            items.iter().for_each(|item| add(fields, &format!("{path}[]"), item))
+        }
+        Value::Object(members) if !members.is_empty() => {
+            for (name, member) in members {
+                let path = key(fields, path, name);
+                add(fields, &path, member);
+            }
+        }
+        other => fields.push((path.to_owned(), Some(other.to_string()))),
+    }
+}
+
+fn add_text(fields: &mut Fields, path: &str, text: &str) {
+    match text.starts_with(['{', '[']).then(|| serde_json::from_str::<Value>(text).ok()).flatten() {
+        Some(value) => add(fields, path, &value),
+        None => fields.push((path.to_owned(), Some(short(text)))),
+    }
+}
+
+fn short(text: &str) -> String {
+    match text.char_indices().nth(VALUE_MAX) {
+        Some((end, _)) => format!("{}… {}", &text[..end], &Digest::of(text.as_bytes()).to_string()[..12]),
+        None => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shown(fields: Fields) -> String {
+        Vec::from_iter(
+            fields.iter().map(|(path, value)| format!("{path}={}", value.as_deref().unwrap_or("null"))),
+        )
+        .join(" ")
+    }
+
+    #[test]
+    fn lists_have_no_order_and_ids_are_no_part_of_a_path() {
+        assert_eq!(of_body(br#"{"tags": ["b", "a"]}"#), of_body(br#"{"tags": ["a", "b"]}"#));
+        let nested = br#"{"line1": null, "by": {"17": "{\"n\": 2}"}}"#;
+        assert_eq!(shown(of_body(nested)), "by.* (key)=17 by.*.n=2 line1=null");
+        assert_eq!(shown(of_body(b"amount=5&to=a%40b")), "amount=5 to=a@b");
+        assert_eq!(shown(of_body(b"<p>a=b</p>")), "body=<p>a=b</p>");
+    }
+
+    #[test]
+    fn long_values_differ_by_their_ends() {
+        let long = |end: &str| of_body(format!("{} {end}", "é".repeat(300)).as_bytes());
+        assert_ne!(long("a"), long("b"));
+    }
+}

@@ -1,0 +1,195 @@
+//! The running application: sends it requests, and sees their steps and all that they change.
+
+mod command;
+mod front;
+mod idle;
+pub(crate) mod operations;
+pub(crate) mod recording;
+pub(crate) mod step;
+pub(crate) mod wire;
+
+use crate::fields;
+use crate::stores::{self, Exempt, Snapshot, Stores};
+use decode::{HttpRequest, HttpResponse};
+use front::Front;
+use futures_util::future::{Either, select};
+use invariants::outcomes::{Change, Entry, Part};
+use sim::net::tap;
+use sim::stack::Deployment;
+use sim::time::{sleep, timeout};
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+use step::Step;
+use wire::{Held, Outgoing, Wire};
+
+/// A request that has no answer after this time may be waiting for a parked worker.
+const PARKED_MAX: Duration = Duration::from_millis(500);
+/// The longest wait for a system that never gets quiet.
+const BUSY_MAX: Duration = Duration::from_secs(15);
+
+/// True time, which the tap uses too.
+pub(crate) fn now() -> Duration {
+    sim::control::now()
+}
+
+/// Repeats `attempt` until it succeeds, for `within` at most.
+pub(crate) async fn persist<T, E>(
+    within: Duration,
+    mut attempt: impl AsyncFnMut() -> Result<T, E>,
+) -> Result<T, E> {
+    let (end, mut pause) = (now() + within, Duration::from_millis(500));
+    loop {
+        match attempt().await {
+            Err(_) if now() < end => sleep(pause.min(end - now())).await,
+            result => return result,
+        }
+        pause = (pause * 2).min(Duration::from_secs(16));
+    }
+}
+
+pub(crate) struct Application {
+    pub(crate) deployment: Arc<Deployment>,
+    front: Front,
+    pub(crate) wire: Rc<RefCell<Wire>>,
+    /// Taken out while they are used.
+    stores: Cell<Stores>,
+    pub(crate) store_roles: BTreeSet<String>,
+    pub(crate) exempt: Exempt,
+    /// How long a job may wait for a poll.
+    pub(crate) poll: Duration,
+}
+
+impl Application {
+    /// Starts to watch the network. It must see each connection from its first byte.
+    pub(crate) fn new(deployment: Arc<Deployment>) -> Self {
+        let wire = Rc::new(RefCell::new(Wire::new(&deployment)));
+        let heard = wire.clone();
+        tap::listen(move |written| heard.borrow_mut().hear(written));
+        let (stores, store_roles, exempt, poll) = Default::default();
+        Self { front: Front::new(&deployment), deployment, wire, stores, store_roles, exempt, poll }
+    }
+
+    /// Sends `request` on a connection of its own. The error says why there is no answer.
+    pub(crate) async fn send(&self, request: &HttpRequest) -> Result<HttpResponse, String> {
+        self.exchange(request).await.map(|(response, _)| response)
+    }
+
+    /// The answer, and its bytes.
+    async fn exchange(&self, request: &HttpRequest) -> Result<(HttpResponse, Vec<u8>), String> {
+        match select(pin!(self.front.exchange(request)), pin!(sleep(PARKED_MAX))).await {
+            Either::Left((answer, _)) => answer,
+            Either::Right(((), exchange)) => {
+                self.unpark();
+                exchange.await
+            }
+        }
+    }
+
+    /// Lets workers, and the steps with these `keys`, wait. So no job overtakes its request.
+    pub(crate) fn park(&self, keys: BTreeSet<String>) {
+        self.wire.borrow_mut().parking = Some(keys);
+    }
+
+    pub(crate) fn unpark(&self) {
+        self.wire.borrow_mut().parking = None;
+        let parked = std::mem::take(&mut self.wire.borrow_mut().parked);
+        parked.into_iter().for_each(tap::release);
+    }
+
+    /// The next connection that the trap holds; `None` if there is none `within` that time.
+    pub(crate) async fn held(&self, within: Duration) -> Option<Held> {
+        let next = std::future::poll_fn(|context| {
+            let mut wire = self.wire.borrow_mut();
+            wire.waker = Some(context.waker().clone());
+            wire.held.pop_front().map_or(Poll::Pending, Poll::Ready)
+        });
+        timeout(within, next).await.ok()
+    }
+
+    /// Takes the trap away, and returns what it still holds.
+    pub(crate) fn open_trap(&self) -> Vec<Held> {
+        let mut wire = self.wire.borrow_mut();
+        (wire.trap, wire.cut) = (None, None);
+        wire.held.drain(..).collect()
+    }
+
+    /// Waits until no step has happened for `quiet`, counted from now at the earliest.
+    pub(crate) async fn until_quiet(&self, quiet: Duration) {
+        let begun = now();
+        loop {
+            let last = Duration::from_nanos(self.wire.borrow().last_step_ns).clamp(begun, begun + BUSY_MAX);
+            match (last + quiet).checked_sub(now()).filter(|left| !left.is_zero()) {
+                Some(left) => sleep(left).await,
+                None => return,
+            }
+        }
+    }
+
+    /// The number of steps in the log.
+    pub(crate) fn logged(&self) -> usize {
+        self.wire.borrow().steps.len()
+    }
+
+    /// The path of a request that was sent and answered when the log had so many steps.
+    pub(crate) fn path(&self, sent: usize, answered: usize) -> Vec<Step> {
+        let steps = &self.wire.borrow().steps;
+        let step = |(index, step): (usize, &Step)| Step {
+            is_background: step.is_background || index >= answered,
+            ..step.clone()
+        };
+        steps.iter().enumerate().skip(sent).map(step).collect()
+    }
+
+    /// All stores as they are now. With `is_anew`, it also looks for new tables.
+    pub(crate) async fn snapshot(&self, is_anew: bool) -> Result<Snapshot, String> {
+        let mut stores = self.stores.take();
+        let snapshot = stores.read(is_anew).await;
+        self.stores.set(stores);
+        snapshot
+    }
+
+    pub(crate) async fn restore(&self, wanted: &Snapshot) -> Result<(), String> {
+        let mut stores = self.stores.take();
+        let restored = stores.restore(wanted, &self.exempt).await;
+        self.stores.set(stores);
+        restored
+    }
+
+    /// The changes from `before` to `after`, and the calls in the log.
+    pub(crate) fn entries(&self, before: &Snapshot, after: &Snapshot) -> Vec<Entry> {
+        let mut entries = stores::changes(before, after);
+        entries.retain_mut(|entry| self.exempt.trim(entry));
+        let wire = self.wire.borrow();
+        // What a receiver keeps in a store is judged there.
+        let has_store = |role: &String| {
+            self.store_roles.iter().any(|store| wire.pairs.contains(&(role.clone(), store.clone())))
+        };
+        let mut identities = BTreeSet::new();
+        let calls = wire.outgoing.iter().filter(|outgoing| !has_store(&outgoing.to));
+        entries.extend(
+            calls.filter(|call| identity(call).is_none_or(|identity| identities.insert(identity))).map(entry),
+        );
+        entries
+    }
+}
+
+/// What lets a receiver recognise a repeat: an idempotency key, a `Message-ID`, or a method that HTTP defines as idempotent.
+fn identity(Outgoing { name, call, .. }: &Outgoing) -> Option<(&String, &String)> {
+    let is_idempotent = matches!(call.action.as_str(), "PUT" | "DELETE");
+    Some((name, call.key.as_ref().or(is_idempotent.then_some(&call.text))?))
+}
+
+fn entry(Outgoing { name, call, .. }: &Outgoing) -> Entry {
+    let mut fields = call
+        .http
+        .as_ref()
+        .map_or_else(|| fields::of_mail(&call.text), |request| fields::of_body(&request.body));
+    let target = call.http.iter().map(|request| &request.target).filter(|target| **target != call.object);
+    fields.extend(target.map(|target| ("(target)".to_owned(), Some(target.clone()))));
+    Entry { part: Part::Call(name.clone()), change: Change::Added, fields, before: Vec::new() }
+}

@@ -1,0 +1,101 @@
+//! Watches the system without requests, to tell their work from polls, heartbeats and health checks.
+
+use super::wire::habit;
+use super::{Application, persist};
+use crate::stores::{self, Snapshot, Stores};
+use decode::HttpRequest;
+use invariants::outcomes::{Change, Entry};
+use sim::time::sleep;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// How long a system may take to serve.
+const START: Duration = Duration::from_secs(120);
+/// The time from the first answer until the start is over.
+const WARM_UP: Duration = Duration::from_secs(8);
+/// One of the two watches. What happens in both is a habit.
+const WATCH: Duration = Duration::from_secs(11);
+/// A poll that is rarer than this is a sweep for what faults leave behind, and no request waits for it.
+const POLL_MAX_NS: u64 = 6_000_000_000;
+
+impl Application {
+    /// Waits until it serves, and opens its stores. Returns why some can't be read.
+    pub(super) async fn start(&mut self) -> Result<Vec<String>, String> {
+        let home = HttpRequest { method: "GET".to_owned(), target: "/".to_owned(), ..HttpRequest::default() };
+        let serves = async || match self.send(&home).await {
+            // A proxy says these while nothing is behind it.
+            Ok(response) if (502..=504).contains(&response.status) => {
+                Err(format!("`GET /` gets status {}", response.status))
+            }
+            Ok(_) => Ok(()),
+            Err(why) => Err(format!("`GET /` gets no answer: {why}")),
+        };
+        persist(START, serves).await?;
+        sleep(WARM_UP).await;
+        let (stores, reasons) = Stores::open(&self.deployment).await;
+        self.store_roles = stores.roles();
+        self.stores.set(stores);
+        Ok(reasons)
+    }
+
+    /// Adds what happens now to the habits. The steps in `work` stay work, also if a job of theirs comes late.
+    pub(super) async fn watch_idle(&mut self, work: &BTreeSet<(String, String)>) -> Result<(), String> {
+        let known = BTreeSet::from_iter(self.wire.borrow().idle.noise.keys().cloned());
+        let first = self.snapshot(true).await?;
+        self.wire.borrow_mut().is_learning_idle = true;
+        sleep(WATCH).await;
+        let second = self.snapshot(false).await?;
+        sleep(WATCH).await;
+        let third = self.snapshot(false).await?;
+        let mut wire = self.wire.borrow_mut();
+        wire.end_idle();
+        wire.idle.noise.retain(|habit, _| known.contains(habit) || !work.contains(habit));
+        let times = wire.idle.polls.values().flat_map(|(_, times)| times.values());
+        let pauses = times.flat_map(|times| times.windows(2)).map(|pair| pair[1] - pair[0]);
+        self.poll =
+            Duration::from_nanos(pauses.filter(|pause_ns| *pause_ns <= POLL_MAX_NS).max().unwrap_or(0));
+        drop(wire);
+        self.exempt_habits(&stores::changes(&first, &second), &stores::changes(&second, &third));
+        Ok(())
+    }
+
+    fn exempt_habits(&mut self, earlier: &[Entry], later: &[Entry]) {
+        for Entry { part, change, .. } in later {
+            let name = part.name().to_owned();
+            let mut before = earlier.iter().filter(|entry| entry.part == *part);
+            match change {
+                Change::Updated(key) if before.any(|entry| entry.change == *change) => {
+                    self.exempt.rows.entry(name).or_default().insert(key.clone());
+                }
+                Change::Added if before.any(|entry| entry.change == Change::Added) => {
+                    self.exempt.running.insert(name.clone());
+                    self.exempt.tables.insert(name, "it grows without requests");
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The tables of `catalogue` in which workers look for jobs. Libraries for Redis keep their books beside their lists.
+    pub(super) fn queues(&self, catalogue: &Snapshot) -> BTreeSet<String> {
+        const PLAIN: [&str; 8] = ["GET", "SET", "SETEX", "PSETEX", "HSET", "EXPIRE", "PEXPIRE", "INCR"];
+        let idle = &self.wire.borrow().idle;
+        let polls = idle.polls.values().map(|(step, _)| step);
+        let mut queues = BTreeSet::new();
+        for step in polls.chain(idle.noise.values().filter(|step| !step.is_sql)) {
+            let is_plain = step.words.split(' ').next().is_some_and(|command| PLAIN.contains(&command));
+            let Some(object) = step.objects.first().filter(|object| !object.is_empty() && !is_plain) else {
+                continue;
+            };
+            let prefix = object.rfind(':').filter(|_| {
+                !step.is_sql && idle.polls.contains_key(&habit(step)) || step.is_write && !step.is_sql
+            });
+            let is_queue =
+                |own: &str| own == object || prefix.is_some_and(|end| own.starts_with(&object[..=end]));
+            let tables =
+                catalogue.iter().filter(|(_, table)| table.role == step.to && is_queue(&table.object));
+            queues.extend(tables.map(|(name, _)| name.clone()));
+        }
+        queues
+    }
+}

@@ -1,0 +1,331 @@
+//! What a recording shows: its operations, what each reads and writes, and what is nobody's work.
+
+use super::Application;
+use super::recording::{Exchange, Recording};
+use super::step::{Kind, Step};
+use super::wire::habit;
+use crate::stores::Snapshot;
+use crate::{fields, requests};
+use invariants::outcomes::{Change, Entry, Part};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The number of operations, a read among them, that make a change bookkeeping.
+const BOOKKEEPERS: usize = 3;
+
+/// The requests with one method and path that change the same parts.
+pub(crate) struct Operation {
+    /// Such as `POST /orders/{id}/cancel`. Other actions at that path end in ` (2)` and so on.
+    pub(crate) name: String,
+    /// Indexes into the recording; never empty.
+    pub(crate) exchanges: Vec<usize>,
+    /// Whether it changes anything. Otherwise it only fills a cache or calls a service.
+    pub(crate) is_write: bool,
+}
+
+/// The tables that some steps read and write.
+#[derive(Default)]
+pub(crate) struct Access {
+    pub(crate) reads: BTreeSet<String>,
+    pub(crate) writes: BTreeSet<String>,
+}
+
+pub(crate) struct Operations {
+    pub(crate) exchanges: Vec<Exchange>,
+    /// For each exchange.
+    pub(crate) names: Vec<String>,
+    pub(crate) accesses: Vec<Access>,
+    pub(crate) all: Vec<Operation>,
+    /// Each table that some snapshot has.
+    pub(crate) catalogue: Snapshot,
+    /// The keys of the SQL writes that reads make too, such as that of a token's last use.
+    routine: BTreeSet<String>,
+    /// The tables that writing requests and workers read.
+    pub(crate) inputs: BTreeSet<String>,
+    pub(crate) queues: BTreeSet<String>,
+    pub(crate) notes: Vec<String>,
+}
+
+impl Exchange {
+    pub(crate) fn is_read(&self) -> bool {
+        self.entries.is_empty() && self.request.method == "GET" && self.response.status < 300
+    }
+
+    pub(crate) fn has_job(&self) -> bool {
+        self.path.iter().any(|step| step.is_background)
+    }
+
+    /// Its effects in few words.
+    pub(crate) fn summary(&self) -> String {
+        let mut counts: BTreeMap<(&Part, &str), (usize, BTreeSet<&str>)> = BTreeMap::new();
+        for Entry { part, change, fields, .. } in &self.entries {
+            let sign = match change {
+                Change::Added => "+",
+                Change::Removed(_) => "-",
+                Change::Updated(_) => "",
+            };
+            let (count, columns) = counts.entry((part, sign)).or_default();
+            *count += 1;
+            columns.extend(fields.iter().filter_map(|(path, _)| path.split(['.', '[']).next()));
+        }
+        let words =
+            |((part, sign), (count, columns)): ((&Part, &str), (usize, BTreeSet<&str>))| match (part, sign) {
+                (Part::Table(name), "") => format!("sets {} in {name}", Vec::from_iter(columns).join(", ")),
+                (Part::Table(name), _) => format!("{sign}{} in {name}", sim::text::counted(count, "row")),
+                _ => format!("+{count} {}", part.name()),
+            };
+        let workers = BTreeSet::from_iter(
+            self.path.iter().filter(|step| step.is_background && step.is_write).map(|step| &*step.from),
+        );
+        let later =
+            (!workers.is_empty()).then(|| format!("finished by {}", Vec::from_iter(workers).join(" and ")));
+        Vec::from_iter(counts.into_iter().map(words).chain(later)).join("; ")
+    }
+}
+
+impl Operations {
+    /// Also tells `application` what not to judge.
+    pub(crate) fn new(
+        Recording { mut exchanges, mut notes }: Recording,
+        application: &mut Application,
+    ) -> Self {
+        let snapshots = exchanges.iter().flat_map(|exchange| [&exchange.before, &exchange.after]);
+        let catalogue: Snapshot = snapshots.flat_map(|snapshot| Snapshot::clone(snapshot)).collect();
+        let names = names(&exchanges);
+        let queues = application.queues(&catalogue);
+        exempt(application, &exchanges, &names, &queues);
+        notes.extend(failures(&exchanges, &names));
+        notes.extend(unjudged(application, &exchanges, &catalogue));
+        for exchange in &mut exchanges {
+            exchange.entries.retain_mut(|entry| application.exempt.trim(entry));
+            exchange.path.retain(|step| !application.wire.borrow().idle.noise.contains_key(&habit(step)));
+        }
+        let of_reads =
+            exchanges.iter().filter(|exchange| exchange.is_read()).flat_map(|exchange| &exchange.path);
+        let routine =
+            of_reads.filter(|step| step.is_sql && step.is_write).map(|step| step.key.clone()).collect();
+        let (accesses, all, inputs) = Default::default();
+        let mut operations =
+            Self { exchanges, names, accesses, all, catalogue, routine, inputs, queues, notes };
+        operations.accesses = operations
+            .exchanges
+            .iter()
+            .map(|exchange| operations.access(&exchange.path, &exchange.entries))
+            .collect();
+        operations.group();
+        operations.inputs = operations.inputs();
+        operations
+    }
+
+    pub(crate) fn is_routine(&self, step: &Step) -> bool {
+        self.routine.contains(&step.key)
+    }
+
+    /// `entries` also show what cascades and triggers write.
+    pub(crate) fn access(&self, path: &[Step], entries: &[Entry]) -> Access {
+        let mut access = Access::default();
+        for step in path.iter().filter(|step| !self.is_routine(step)) {
+            access.reads.extend(step.tables(&self.catalogue).into_iter().filter(|_| step.is_reading()));
+            access.writes.extend(step.targets(&self.catalogue).into_iter().filter(|_| step.is_write));
+        }
+        let tables = entries.iter().filter(|entry| matches!(entry.part, Part::Table(_)));
+        access.writes.extend(tables.map(|entry| entry.part.name().to_owned()));
+        access
+    }
+
+    fn group(&mut self) {
+        let mut signatures: Vec<(String, BTreeSet<&Part>)> = Vec::new();
+        for (index, exchange) in
+            self.exchanges.iter().enumerate().filter(|(_, exchange)| exchange.response.status < 400)
+        {
+            let is_active =
+                |step: &Step| step.is_http() || step.is_lasting && !self.routine.contains(&step.key);
+            if exchange.entries.is_empty() && !exchange.path.iter().any(is_active) {
+                continue;
+            }
+            let signature =
+                (self.names[index].clone(), exchange.entries.iter().map(|entry| &entry.part).collect());
+            let at = signatures.iter().position(|known| *known == signature).unwrap_or_else(|| {
+                let name = match signatures.iter().filter(|(name, _)| *name == signature.0).count() {
+                    0 => signature.0.clone(),
+                    earlier => format!("{} ({})", signature.0, earlier + 1),
+                };
+                self.all.push(Operation {
+                    name,
+                    exchanges: Vec::new(),
+                    is_write: !exchange.entries.is_empty(),
+                });
+                signatures.push(signature);
+                signatures.len() - 1
+            });
+            self.all[at].exchanges.push(index);
+            self.names[index].clone_from(&self.all[at].name);
+        }
+    }
+
+    /// A table that a request reads only after it has added to it, as to fetch a new row's defaults, is no input.
+    fn inputs(&self) -> BTreeSet<String> {
+        let mut inputs = self.queues.clone();
+        for exchange in self.exchanges.iter().filter(|exchange| !exchange.entries.is_empty()) {
+            let mut added = BTreeSet::new();
+            for step in &exchange.path {
+                match step.is_reading() {
+                    true => inputs.extend(
+                        step.tables(&self.catalogue)
+                            .into_iter()
+                            .filter(|table| step.is_background || !added.contains(table)),
+                    ),
+                    false => added.extend(step.targets(&self.catalogue)),
+                }
+            }
+        }
+        inputs
+    }
+}
+
+/// The method and path of each request, with `{id}` for what names a row or looks generated.
+fn names(exchanges: &[Exchange]) -> Vec<String> {
+    let name = |exchange: &Exchange| {
+        let is_key = |word: &str| {
+            let is_new = |(name, table): (&String, &std::rc::Rc<crate::stores::Table>)| {
+                table.rows.contains_key(word)
+                    && exchanges[0].before.get(name).is_none_or(|first| !first.rows.contains_key(word))
+            };
+            // The name of a key such as `orders` may well be that of a path too.
+            exchange.before.iter().filter(|(_, table)| table.object != word).any(is_new)
+        };
+        let segment = |segment: &str| {
+            let suffix = segment.rfind('.').filter(|dot| {
+                segment[dot + 1..].bytes().all(|byte| byte.is_ascii_lowercase()) && !segment.contains('@')
+            });
+            let (word, suffix) = segment.split_at(suffix.unwrap_or(segment.len()));
+            if fields::is_id(word) || is_key(word) { format!("{{id}}{suffix}") } else { segment.to_owned() }
+        };
+        let path = requests::path(&exchange.request).split('/').map(segment);
+        format!("{} {}", exchange.request.method, Vec::from_iter(path).join("/"))
+    };
+    exchanges.iter().map(name).collect()
+}
+
+fn exempt(
+    application: &mut Application,
+    exchanges: &[Exchange],
+    names: &[String],
+    queues: &BTreeSet<String>,
+) {
+    let exempt = &mut application.exempt;
+    // By table and column, who changes it, and whether a read does. Added rows have no column.
+    let mut changers: BTreeMap<(&str, Option<&String>), (BTreeSet<&String>, bool)> = BTreeMap::new();
+    for (exchange, name) in exchanges.iter().zip(names) {
+        for Entry { part, change, fields, .. } in
+            exchange.entries.iter().filter(|entry| matches!(entry.part, Part::Table(_)))
+        {
+            let columns = match change {
+                Change::Updated(_) => fields.iter().map(|(path, _)| Some(path)).collect(),
+                _ => vec![None],
+            };
+            for column in columns {
+                let (names, has_read) = changers.entry((part.name(), column)).or_default();
+                names.insert(name);
+                *has_read |= exchange.request.method == "GET" && exchange.response.status < 300;
+            }
+        }
+        for table in counters(exchange) {
+            exempt.running.insert(table.clone());
+            exempt.tables.insert(table, "it gives IDs");
+        }
+    }
+    for ((table, column), _) in
+        changers.into_iter().filter(|(_, (names, has_read))| *has_read && names.len() >= BOOKKEEPERS)
+    {
+        match column {
+            Some(column) => _ = exempt.columns.entry(table.to_owned()).or_default().insert(column.clone()),
+            None => _ = exempt.tables.insert(table.to_owned(), "reads add to it too"),
+        }
+    }
+    let steps = || exchanges.iter().flat_map(|exchange| &exchange.path);
+    let in_sql =
+        |queue: &&String| steps().any(|step| step.is_sql && queue.starts_with(&format!("{}.", step.to)));
+    exempt.tables.extend(
+        queues
+            .iter()
+            .filter(|queue| !in_sql(queue))
+            .map(|queue| (queue.clone(), "it is a queue, and its jobs are judged by their effects")),
+    );
+}
+
+/// The keys of Redis that `exchange` has increased for an ID, which it then names a new key or field by.
+fn counters(exchange: &Exchange) -> Vec<String> {
+    let increased =
+        exchange.path.iter().filter(|step| step.kind == Kind::Message && step.words.starts_with("INCR "));
+    let tables = increased.flat_map(|step| step.targets(&exchange.after));
+    let gives_ids = |table: &String| {
+        let (own, others): (Vec<&Entry>, Vec<&Entry>) =
+            exchange.entries.iter().partition(|entry| entry.part.name() == table);
+        let numbers = own.iter().flat_map(|entry| &entry.fields).filter(|(path, _)| path == "value");
+        let keys =
+            || others.iter().flat_map(|entry| &entry.fields).filter(|(path, _)| path.ends_with("(key)"));
+        let has_word = |key: &Option<String>, word: &str| {
+            key.iter()
+                .flat_map(|key| key.split(|letter: char| !letter.is_alphanumeric()))
+                .any(|own| own == word)
+        };
+        numbers
+            .filter_map(|(_, number)| number.as_deref())
+            .any(|number| keys().any(|(_, key)| has_word(key, number)))
+    };
+    tables.filter(gives_ids).collect()
+}
+
+/// A sentence for each operation that never works.
+fn failures(exchanges: &[Exchange], names: &[String]) -> Vec<String> {
+    let mut settled = BTreeSet::from_iter(
+        exchanges.iter().zip(names).filter(|(one, _)| one.response.status < 400).map(|(_, name)| name),
+    );
+    let failed =
+        exchanges.iter().zip(names).filter(|(one, name)| one.request.method != "GET" && settled.insert(name));
+    let sentence = |(Exchange { response, .. }, name): (&Exchange, &String)| {
+        let advice = match response.status {
+            401 | 403 => "log in first, or send the header that it needs",
+            404 | 405 => "check its path, and make what it names first",
+            500.. => "look at the application's log",
+            _ => "correct its values",
+        };
+        format!("{name} isn't judged, since it gets {}: {advice}", requests::brief(response))
+    };
+    failed.map(sentence).collect()
+}
+
+/// A sentence for each reason why something that requests change isn't judged.
+fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snapshot) -> Vec<String> {
+    let written = exchanges
+        .iter()
+        .flat_map(|exchange| &exchange.path)
+        .filter(|step| step.is_write)
+        .flat_map(|step| step.targets(catalogue));
+    let changed =
+        exchanges.iter().flat_map(|exchange| &exchange.entries).map(|entry| entry.part.name().to_owned());
+    let mut reasons: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for name in BTreeSet::from_iter(written.chain(changed)) {
+        let exempt = &application.exempt;
+        let columns =
+            exempt.columns.get(&name).into_iter().flatten().map(|column| format!("{name}.{column}"));
+        reasons.entry("reads change it too").or_default().extend(columns);
+        reasons.entry("it changes without requests").or_default().extend(
+            exempt.rows.get(&name).map(|rows| format!("{} of {name}", sim::text::counted(rows.len(), "row"))),
+        );
+        if let Some(why) = exempt.tables.get(&name).copied().or_else(|| catalogue.get(&name)?.caveat) {
+            reasons.entry(why).or_default().push(name);
+        }
+    }
+    reasons.retain(|_, names| !names.is_empty());
+    let mut notes = Vec::from_iter(
+        reasons.into_iter().map(|(why, names)| format!("not judged, since {why}: {}", names.join(", "))),
+    );
+    let links = &application.wire.borrow().undecodable;
+    notes.extend(
+        links
+            .iter()
+            .map(|link| format!("the calls of {link} can't be decoded, so they are neither judged nor held")),
+    );
+    notes
+}

@@ -1,0 +1,128 @@
+//! A step: one call of a program to a store or a service.
+
+use crate::stores::Snapshot;
+use decode::{Call, Protocol, Verb};
+use sim::history::Digest;
+use std::collections::BTreeSet;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Sql,
+    /// To a key-value store or a broker.
+    Message,
+    /// A poll that finds work. Only its answer tells it from those that don't.
+    Take,
+    HttpRead,
+    HttpWrite,
+    Mail,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Step {
+    /// Equal for the same call with other values, from any replica.
+    pub(crate) key: String,
+    /// The roles of caller and callee.
+    pub(crate) from: String,
+    pub(crate) to: String,
+    /// Such as `INSERT orders`.
+    pub(crate) words: String,
+    pub(crate) kind: Kind,
+    pub(crate) is_sql: bool,
+    pub(crate) is_write: bool,
+    /// Whether its effect outlasts a crash of the caller: a commit, or a write outside a transaction.
+    pub(crate) is_lasting: bool,
+    /// Whether the user doesn't wait for it.
+    pub(crate) is_background: bool,
+    pub(crate) at_ns: u64,
+    /// The tables or patterns of keys that it writes, or else the first that it reads.
+    pub(crate) objects: Vec<String>,
+    /// The call without its values.
+    pub(super) shape: String,
+}
+
+/// Where a step is in a path. It stays the same if unrelated steps come or go.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Address {
+    pub(crate) key: String,
+    /// The number of earlier steps with that key.
+    pub(crate) earlier: usize,
+}
+
+impl Address {
+    pub(crate) fn of(path: &[Step], at: usize) -> Self {
+        let key = path[at].key.clone();
+        Self { earlier: path[..at].iter().filter(|step| step.key == key).count(), key }
+    }
+}
+
+fn key(to: &str, shape: &str) -> String {
+    Digest::of(format!("{to} {shape}").as_bytes()).to_string()[..12].to_owned()
+}
+
+impl Step {
+    pub(crate) fn of(call: &Call, from: &str, to: &str, at_ns: u64) -> Self {
+        let kind = match call.protocol {
+            Protocol::Http if call.verb == Verb::Read => Kind::HttpRead,
+            Protocol::Http => Kind::HttpWrite,
+            Protocol::Smtp => Kind::Mail,
+            Protocol::Postgres | Protocol::Mysql => Kind::Sql,
+            Protocol::Redis | Protocol::Amqp => Kind::Message,
+        };
+        Self {
+            key: key(to, &call.shape),
+            from: from.to_owned(),
+            to: to.to_owned(),
+            words: format!("{} {}", call.action, call.object).trim_end().to_owned(),
+            kind,
+            is_sql: kind == Kind::Sql,
+            is_write: call.verb != Verb::Read,
+            is_lasting: call.verb == Verb::Write && !call.in_transaction,
+            is_background: false,
+            at_ns,
+            objects: vec![call.object.clone()],
+            shape: call.shape.clone(),
+        }
+    }
+
+    /// Makes it the commit of the writes with these words.
+    pub(crate) fn commits(&mut self, writes: impl Iterator<Item = String>) {
+        let mut distinct: Vec<String> = Vec::new();
+        writes.for_each(|words| distinct.extend((!distinct.contains(&words)).then_some(words)));
+        self.objects =
+            distinct.iter().filter_map(|words| Some(words.rsplit_once(' ')?.1.to_owned())).collect();
+        self.words = format!("{} of {}", self.words, distinct.join(", "));
+        (self.key, self.shape, self.is_lasting) = (key(&self.to, &self.words), String::new(), true);
+    }
+
+    pub(crate) fn is_http(&self) -> bool {
+        matches!(self.kind, Kind::HttpRead | Kind::HttpWrite)
+    }
+
+    /// The tables of `catalogue` that it writes, or that it reads first. A view or a function may stand for any.
+    pub(crate) fn targets(&self, catalogue: &Snapshot) -> BTreeSet<String> {
+        let own = || catalogue.iter().filter(|(_, table)| table.role == self.to);
+        let named = own().filter(|(_, table)| {
+            self.objects.iter().any(|object| object.eq_ignore_ascii_case(&table.object))
+        });
+        let named: BTreeSet<String> = named.map(|(name, _)| name.clone()).collect();
+        if named.is_empty() && self.is_sql { own().map(|(name, _)| name.clone()).collect() } else { named }
+    }
+
+    /// Those, and all others that its text names.
+    pub(crate) fn tables(&self, catalogue: &Snapshot) -> BTreeSet<String> {
+        let words: BTreeSet<String> =
+            self.shape.split(' ').filter(|_| self.is_sql).map(str::to_lowercase).collect();
+        let named = catalogue
+            .iter()
+            .filter(|(_, table)| table.role == self.to && words.contains(&table.object.to_lowercase()));
+        named.map(|(name, _)| name.clone()).chain(self.targets(catalogue)).collect()
+    }
+
+    /// Whether what it does depends on what is stored. Only a plain insert or a commit doesn't.
+    pub(crate) fn is_reading(&self) -> bool {
+        let is_plain_insert = self.shape.starts_with("insert ")
+            && !self.shape.contains(" on ")
+            && !self.shape.contains(" select ");
+        !self.shape.is_empty() && !is_plain_insert
+    }
+}

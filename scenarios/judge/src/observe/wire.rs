@@ -1,0 +1,287 @@
+//! Turns the calls between services into steps, and holds back those that an experiment asks for.
+
+use super::step::{Kind, Step};
+use decode::{Call, Decoder, Message, Protocol, Reply, Side, Verb};
+use sim::history::NodeIndex;
+use sim::net::tap::{self, Passage, Stream, Written};
+use sim::plan::NodePlan;
+use sim::stack::Deployment;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::task::Waker;
+
+/// The header of a user's request. Proxies pass it on, which tells their calls from the application's own.
+pub(crate) const USER_HEADER: &str = "x-hogwash";
+/// The start of the line with which the stand-in of outside services names the caller of a connection to itself.
+const PROXY: &str = "PROXY ";
+
+/// When a step is held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Moment {
+    /// Before the callee gets it.
+    Call,
+    /// After the callee has done it.
+    Answer,
+}
+
+/// Says which steps to hold.
+pub(crate) type Trap = Box<dyn FnMut(&Step, Moment) -> bool>;
+
+/// A connection that is held.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Held {
+    pub(crate) stream: Stream,
+    pub(crate) caller: NodeIndex,
+    pub(crate) callee: NodeIndex,
+}
+
+/// A call or mail that its receiver has accepted.
+pub(crate) struct Outgoing {
+    /// Such as `POST /charges to payments`.
+    pub(crate) name: String,
+    /// The role that got it.
+    pub(crate) to: String,
+    pub(crate) call: Call,
+}
+
+/// A role, and the key of its step.
+type Habit = (String, String);
+
+/// What programs do without requests.
+#[derive(Default)]
+pub(crate) struct Idle {
+    /// Calls that find nothing, each with the times at which each node made it.
+    pub(crate) polls: BTreeMap<Habit, (Step, BTreeMap<NodeIndex, Vec<u64>>)>,
+    /// Heartbeats and health checks.
+    pub(crate) noise: BTreeMap<Habit, Step>,
+}
+
+struct Link {
+    decoder: Decoder,
+    caller: NodeIndex,
+    /// The callee as the caller knows it.
+    host: String,
+    open: BTreeMap<u64, Open>,
+    /// The words of the writes of its transaction, by their number.
+    written: BTreeMap<u64, String>,
+}
+
+/// A call without an answer yet.
+struct Open {
+    call: Call,
+    step: Step,
+    /// Its place among all steps of the run.
+    logged: Option<usize>,
+    is_held: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Wire {
+    nodes: Vec<NodePlan>,
+    /// The role that stands in for outside services.
+    outside: Option<String>,
+    links: BTreeMap<Stream, Link>,
+    /// The roles that others connect to. All others fetch their work.
+    called: BTreeSet<String>,
+    /// All pairs of roles with a step.
+    pub(crate) pairs: BTreeSet<(String, String)>,
+    /// Links that can't be decoded, and why.
+    pub(crate) undecodable: BTreeSet<String>,
+    pub(crate) idle: Idle,
+    pub(crate) is_learning_idle: bool,
+    /// The steps since the log was last cleared, and how many came before.
+    pub(crate) steps: Vec<Step>,
+    cleared: usize,
+    pub(crate) last_step_ns: u64,
+    pub(crate) outgoing: Vec<Outgoing>,
+    pub(crate) trap: Option<Trap>,
+    /// All that the first role sends to the second is held.
+    pub(crate) cut: Option<(String, String)>,
+    pub(crate) held: VecDeque<Held>,
+    /// The task that waits for what is held.
+    pub(crate) waker: Option<Waker>,
+    /// While it is set, the steps of workers and those with these keys wait.
+    pub(crate) parking: Option<BTreeSet<String>>,
+    pub(crate) parked: Vec<Stream>,
+}
+
+impl Wire {
+    pub(crate) fn new(deployment: &Deployment) -> Self {
+        let mut roles = deployment.nodes.iter().map(|node| node.role.clone());
+        let outside = roles.find(|role| deployment.program(role, "outside") == Some("true"));
+        Self { nodes: deployment.nodes.to_vec(), outside, ..Self::default() }
+    }
+
+    fn role(&self, node: NodeIndex) -> &str {
+        &self.nodes[node.0 as usize].role
+    }
+
+    /// Forgets the steps and calls so far, and the connections that are over.
+    pub(crate) fn clear(&mut self) {
+        self.cleared += std::mem::take(&mut self.steps).len();
+        self.outgoing.clear();
+        self.links.retain(|stream, _| tap::is_open(*stream));
+    }
+
+    /// Ends a watch of the idle system. Calls that still wait are polls that block.
+    pub(crate) fn end_idle(&mut self) {
+        self.clear();
+        self.is_learning_idle = false;
+        for Open { call, step, .. } in self.links.values_mut().flat_map(|link| link.open.values_mut()) {
+            if call.protocol == Protocol::Redis && !self.idle.noise.contains_key(&habit(step)) {
+                step.kind = Kind::Take;
+                self.idle.polls.entry(habit(step)).or_insert_with(|| (step.clone(), BTreeMap::new()));
+            }
+        }
+    }
+
+    pub(crate) fn hear(&mut self, written: Written<'_>) -> Passage {
+        let Some(mut link) = self.links.remove(&written.stream) else {
+            let Some((link, is_used_up)) = self.new_link(&written) else { return Passage::Pass };
+            self.links.insert(written.stream, link);
+            return if is_used_up { Passage::Pass } else { self.hear(written) };
+        };
+        let side = if written.is_callers { Side::Client } else { Side::Server };
+        let messages = match written.bytes {
+            [] => link.decoder.close(side),
+            bytes => link.decoder.feed(side, bytes),
+        };
+        let roles = (self.role(link.caller), self.role(written.callee));
+        let is_cut =
+            written.is_callers && self.cut.as_ref().is_some_and(|(from, to)| (&**from, &**to) == roles);
+        let (mut passage, first) = (if is_cut { Passage::Hold } else { Passage::Pass }, self.steps.len());
+        for message in messages {
+            let wanted = match message {
+                Message::Call(_) if is_cut => Passage::Pass,
+                Message::Call(call) => self.call(&mut link, call, &written),
+                Message::Reply(reply) => self.reply(&mut link, &reply, written.at_ns),
+                Message::Undecodable(why) => {
+                    self.undecodable.insert(format!("{} to {} ({why})", self.role(link.caller), link.host));
+                    Passage::Pass
+                }
+            };
+            passage = if passage == Passage::Hold || wanted == Passage::Pass { passage } else { wanted };
+        }
+        let is_parked = |keys: &BTreeSet<String>| {
+            self.steps[first..].iter().any(|step| step.is_background || keys.contains(&step.key))
+        };
+        if passage == Passage::Hold {
+            self.held.push_back(Held { stream: written.stream, caller: link.caller, callee: written.callee });
+            self.waker.take().into_iter().for_each(Waker::wake);
+        } else if passage == Passage::Pass && self.parking.as_ref().is_some_and(is_parked) {
+            self.parked.push(written.stream);
+            passage = Passage::Hold;
+        }
+        self.links.insert(written.stream, link);
+        passage
+    }
+
+    /// A link for the first bytes of a connection, and whether they only introduce it; `None` if it isn't watched.
+    fn new_link(&mut self, written: &Written<'_>) -> Option<(Link, bool)> {
+        let link = |caller, host: &str| {
+            let (decoder, open, written) = Default::default();
+            Link { decoder, caller, host: host.to_owned(), open, written }
+        };
+        let [caller, callee] = [written.caller, written.callee].map(|node| &self.nodes[node.0 as usize]);
+        let is_outside = self.outside.as_ref() == Some(&callee.role);
+        if written.caller != written.callee {
+            if !self.called.contains(&callee.role) {
+                self.called.insert(callee.role.clone());
+            }
+            let is_watched =
+                !caller.is_client() && !callee.is_client() && !is_outside && !written.bytes.is_empty();
+            return is_watched.then(|| (link(written.caller, &callee.role), false));
+        }
+        let line = std::str::from_utf8(written.bytes).ok().filter(|_| is_outside)?;
+        let (name, host) = line.strip_prefix(PROXY)?.trim_end().split_once(' ')?;
+        let caller = (0..).zip(&self.nodes).find(|(_, node)| node.name == name)?.0;
+        Some((link(NodeIndex(caller), if host == "-" { &callee.role } else { host }), true))
+    }
+
+    fn call(&mut self, link: &mut Link, call: Call, written: &Written<'_>) -> Passage {
+        let is_passed_on = call.http.as_ref().is_some_and(|request| request.header(USER_HEADER).is_some());
+        let mut step = Step::of(&call, self.role(link.caller), self.role(written.callee), written.at_ns);
+        match call.verb {
+            _ if is_passed_on => return Passage::Pass,
+            Verb::Write if call.in_transaction => drop(link.written.insert(call.number, step.words.clone())),
+            Verb::Commit if !link.written.is_empty() => {
+                step.commits(std::mem::take(&mut link.written).into_values())
+            }
+            Verb::Begin | Verb::Rollback | Verb::Commit => {
+                link.written.clear();
+                return Passage::Pass;
+            }
+            Verb::Other => return Passage::Pass,
+            Verb::Write | Verb::Read => {}
+        }
+        if self.idle.polls.contains_key(&habit(&step)) {
+            step.kind = Kind::Take;
+        }
+        step.is_background = step.kind == Kind::Take || !self.called.contains(&step.from);
+        let is_work = step.kind != Kind::Take && !self.idle.noise.contains_key(&habit(&step));
+        let logged = is_work.then(|| self.log(&step));
+        let holds = is_work && self.wants(&step, Moment::Call);
+        let is_held = is_work && !holds && self.wants(&step, Moment::Answer);
+        // Most calls of AMQP get no answer.
+        if call.protocol != Protocol::Amqp || is_held {
+            link.open.insert(call.number, Open { call, step, logged, is_held });
+        }
+        match (holds, is_held) {
+            (true, _) => Passage::Hold,
+            (_, true) => Passage::HoldAnswer,
+            _ => Passage::Pass,
+        }
+    }
+
+    fn reply(&mut self, link: &mut Link, reply: &Reply, at_ns: u64) -> Passage {
+        let Some(Open { call, mut step, logged, mut is_held }) = link.open.remove(&reply.call) else {
+            return Passage::Pass;
+        };
+        if step.kind == Kind::Sql && reply.is_empty || !reply.is_ok {
+            let logged = logged.and_then(|place| self.steps.get_mut(place.checked_sub(self.cleared)?));
+            logged.into_iter().for_each(|step| step.is_lasting = false);
+        }
+        if step.kind == Kind::Take && reply.is_empty {
+            link.written.remove(&reply.call);
+        }
+        if self.is_learning_idle {
+            self.learn(&step, link.caller, reply.is_empty && call.http.is_none(), at_ns);
+        } else if step.kind == Kind::Take && !reply.is_empty {
+            step.at_ns = at_ns;
+            self.log(&step);
+            is_held = self.wants(&step, Moment::Answer);
+        }
+        if reply.is_ok && logged.is_some() && matches!(step.kind, Kind::HttpWrite | Kind::Mail) {
+            // Without TLS, only the request says which outside service it is for.
+            let named = call.http.as_ref().and_then(|request| request.header("host"));
+            let host = named.filter(|_| self.outside.as_ref() == Some(&link.host)).unwrap_or(&link.host);
+            self.outgoing.push(Outgoing { name: format!("{} to {host}", step.words), to: step.to, call });
+        }
+        if is_held { Passage::Hold } else { Passage::Pass }
+    }
+
+    fn learn(&mut self, step: &Step, caller: NodeIndex, finds_nothing: bool, at_ns: u64) {
+        if step.kind == Kind::Take || finds_nothing && !self.idle.noise.contains_key(&habit(step)) {
+            let (_, times) =
+                self.idle.polls.entry(habit(step)).or_insert_with(|| (step.clone(), BTreeMap::new()));
+            times.entry(caller).or_default().push(at_ns);
+        } else {
+            self.idle.noise.insert(habit(step), step.clone());
+        }
+    }
+
+    fn wants(&mut self, step: &Step, moment: Moment) -> bool {
+        self.trap.as_mut().is_some_and(|trap| trap(step, moment))
+    }
+
+    /// Returns its place among all steps of the run.
+    fn log(&mut self, step: &Step) -> usize {
+        self.last_step_ns = step.at_ns;
+        self.pairs.insert((step.from.clone(), step.to.clone()));
+        self.steps.push(step.clone());
+        self.cleared + self.steps.len() - 1
+    }
+}
+
+pub(crate) fn habit(step: &Step) -> Habit {
+    (step.from.clone(), step.key.clone())
+}

@@ -1,0 +1,88 @@
+//! Recorded requests: their words, their secrets, and the few ways in which experiments change them.
+
+mod trace;
+pub(crate) mod vary;
+
+pub(crate) use trace::Trace;
+
+use base64::Engine;
+use decode::{HttpRequest, HttpResponse};
+use invariants::outcomes::Answer;
+use sim::history::Digest;
+use sim::secrets::{is_harmless, password_fields};
+
+/// The most letters of an answer that a message quotes.
+const BRIEF_LETTERS: usize = 120;
+
+pub(crate) fn path(request: &HttpRequest) -> &str {
+    request.target.split('?').next().unwrap_or_default()
+}
+
+/// Its method and path. The query may hold a secret.
+pub(crate) fn name(request: &HttpRequest) -> String {
+    format!("{} {}", request.method, path(request))
+}
+
+/// An answer's status and first words.
+pub(crate) fn brief(response: &HttpResponse) -> String {
+    let text = String::from_utf8_lossy(&response.body);
+    let words = Vec::from_iter(text.split_whitespace().take(BRIEF_LETTERS)).join(" ");
+    format!("{} {}", response.status, String::from_iter(words.chars().take(BRIEF_LETTERS)))
+        .trim_end()
+        .to_owned()
+}
+
+/// What the oracle gets of an answer.
+pub(crate) fn answer(response: Option<&HttpResponse>) -> Answer {
+    let Some(response) = response else { return Answer::default() };
+    let body: serde_json::Map<_, _> = serde_json::from_slice(&response.body).unwrap_or_default();
+    let fields = body
+        .into_iter()
+        .filter(|(name, value)| !value.is_null() && !crate::fields::is_id(name))
+        .map(|(name, _)| name);
+    let location =
+        response.header("location").and_then(|url| url.split('?').next()).filter(|_| response.status >= 300);
+    Answer { status: Some(response.status), shape: fields.chain(location.map(decode::pattern)).collect() }
+}
+
+/// The header with its idempotency key.
+pub(crate) fn key_header(request: &HttpRequest) -> Option<usize> {
+    request.headers.iter().position(|(name, _)| decode::is_idempotency_key(name))
+}
+
+/// Keeps the credentials of `request` out of the history, unless one of the `earlier` answers of this run gave them.
+pub(crate) fn conceal(request: &HttpRequest, earlier: &[&HttpResponse]) {
+    let body = String::from_utf8_lossy(&request.body);
+    let mut secrets = Vec::from_iter(
+        password_fields(&body).chain(password_fields(&request.target)).map(|(_, value)| value.to_owned()),
+    );
+    for (name, value) in request.headers.iter().filter(|(name, _)| !decode::is_idempotency_key(name)) {
+        match (name.as_str(), value.split_once(' ')) {
+            ("authorization", Some((_, token))) => {
+                secrets.extend(basic_password(token).into_iter().chain([token.to_owned()]))
+            }
+            ("cookie", _) => secrets
+                .extend(value.split(';').filter_map(|cookie| Some(cookie.split_once('=')?.1.to_owned()))),
+            _ if name == "authorization" || !is_harmless(name, "0") => secrets.push(value.clone()),
+            _ => {}
+        }
+    }
+    let is_given = |secret: &str| {
+        let gives = |response: &&HttpResponse| {
+            response.headers.iter().any(|(_, value)| value.contains(secret))
+                || std::str::from_utf8(&response.body).is_ok_and(|body| body.contains(secret))
+        };
+        earlier.iter().rev().any(gives)
+    };
+    for secret in secrets.iter().filter(|secret| !is_given(secret)) {
+        let name = format!("recording-{}", &Digest::of(secret.as_bytes()).to_string()[..3]);
+        // Plain words stay, since they may be part of a path too.
+        sim::node::with_mask(|mask| mask.add(&name, secret, false));
+    }
+}
+
+fn basic_password(token: &str) -> Option<String> {
+    let login =
+        String::from_utf8(base64::engine::general_purpose::STANDARD.decode(token.trim()).ok()?).ok()?;
+    Some(login.split_once(':')?.1.to_owned())
+}

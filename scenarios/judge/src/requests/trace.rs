@@ -1,0 +1,189 @@
+//! Follows values from answers into later requests. Where a live answer differs from the recorded one, later requests get the live value.
+
+use super::vary::{self, Place};
+use decode::{HttpRequest, HttpResponse};
+use serde_json::Value;
+
+/// From this length on, a value means the same wherever it stands. A shorter one may be a quantity as well as an ID.
+const DISTINCT: usize = 8;
+
+#[derive(Default)]
+pub(crate) struct Trace {
+    /// The latest last.
+    pairs: Vec<Pair>,
+}
+
+struct Pair {
+    recorded: String,
+    live: String,
+    /// The field that had it, and the path of the request that got it, in lower case.
+    field: String,
+    path: String,
+}
+
+impl Trace {
+    pub(crate) fn learn(&mut self, request: &HttpRequest, recorded: &HttpResponse, live: &HttpResponse) {
+        let mut fresh = values(live);
+        for (place, old) in values(recorded) {
+            let Some(at) = fresh.iter().position(|(other, _)| *other == place) else { continue };
+            let (_, new) = fresh.remove(at);
+            // An ID that is the same again still says which of several kinds a short value is of.
+            if !old.is_empty() && (old != new || old.len() < DISTINCT) {
+                let field = place.rsplit('/').next().unwrap_or_default().to_lowercase();
+                self.pairs.push(Pair {
+                    recorded: old,
+                    live: new,
+                    field,
+                    path: super::path(request).to_lowercase(),
+                });
+            }
+        }
+    }
+
+    pub(crate) fn apply(&self, request: &HttpRequest) -> HttpRequest {
+        let mut request = request.clone();
+        let segments: Vec<String> = super::path(&request).split('/').map(str::to_lowercase).collect();
+        for (place, value) in vary::values(&request) {
+            let (name, needs_field) = match &place {
+                Place::Segment(index) => (segments[index.saturating_sub(1)].clone(), false),
+                Place::Query(name) => (name.to_lowercase(), true),
+                Place::Body(pointer) => (
+                    pointer
+                        .rsplit('/')
+                        .find(|name| name.parse::<usize>().is_err())
+                        .unwrap_or_default()
+                        .to_lowercase(),
+                    true,
+                ),
+            };
+            let is_fitting = |pair: &&Pair| {
+                pair.recorded == value && (!needs_field || name.trim_end_matches('s').ends_with(&pair.field))
+            };
+            // `project_id` and `/projects/7` get the ID that came from `/projects`.
+            let kind = String::from_iter(name.chars().take(4));
+            let pairs = self.pairs.iter().filter(is_fitting).filter(|_| value.len() < DISTINCT);
+            let pair = pairs.max_by_key(|pair| {
+                (
+                    pair.path.rsplit('/').next().is_some_and(|last| last.contains(&kind)),
+                    pair.field.ends_with("id"),
+                )
+            });
+            if let Some(pair) = pair.filter(|pair| pair.live != value) {
+                request = vary::with(&request, &place, &pair.live);
+            }
+        }
+        for Pair { recorded, live, .. } in
+            self.pairs.iter().rev().filter(|pair| pair.recorded.len() >= DISTINCT)
+        {
+            let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+            let replace =
+                |text: &str| text.replace(recorded, live).replace(&encoded(recorded), &encoded(live));
+            request.target = replace(&request.target);
+            request.headers.iter_mut().for_each(|(_, value)| *value = replace(value));
+            if let Ok(body) = std::str::from_utf8(&request.body) {
+                request.body = replace(body).into();
+            }
+        }
+        request
+    }
+}
+
+/// The values of an answer by their place: in cookies, other headers, JSON, and the fields and links of a page.
+fn values(response: &HttpResponse) -> Vec<(String, String)> {
+    let mut all = Vec::new();
+    for (name, value) in &response.headers {
+        match (name.as_str(), value.split(';').next().and_then(|cookie| cookie.split_once('='))) {
+            ("set-cookie", Some((cookie, value))) => {
+                // A script of the page may send it back decoded.
+                let decoded =
+                    form_urlencoded::parse(value.replace('+', "%2B").replace('=', "%3D").as_bytes())
+                        .next()
+                        .map(|(text, _)| text.into_owned());
+                all.extend(
+                    [Some(value.to_owned()), decoded]
+                        .into_iter()
+                        .flatten()
+                        .map(|value| (format!("cookie {cookie}"), value)),
+                );
+            }
+            ("location", _) => add_link(&mut all, value),
+            ("date" | "expires" | "content-length" | "content-type", _) => {}
+            _ => all.push((format!("header {name}"), value.clone())),
+        }
+    }
+    if let Ok(json) = serde_json::from_slice::<Value>(&response.body) {
+        vary::leaves(&json, "", &mut all);
+        return all;
+    }
+    for tag in String::from_utf8_lossy(&response.body).split('<').filter_map(|rest| rest.split('>').next()) {
+        let attribute =
+            |name: &str| tag.split_once(&format!(" {name}=\"")).and_then(|(_, rest)| rest.split('"').next());
+        let value = attribute("value")
+            .or(attribute("content"))
+            .map(|value| value.replace("&#43;", "+").replace("&#x2B;", "+"));
+        all.extend(attribute("name").map(str::to_owned).zip(value));
+        attribute("href").or(attribute("action")).into_iter().for_each(|link| add_link(&mut all, link));
+    }
+    all
+}
+
+/// Each part of a link has the link's pattern as its place.
+fn add_link(all: &mut Vec<(String, String)>, link: &str) {
+    let path = link
+        .split_once("://")
+        .and_then(|(_, rest)| rest.find('/').map(|start| &rest[start..]))
+        .unwrap_or(link);
+    let parts = path.split(['/', '?', '=', '&']).filter(|part| crate::fields::is_id(part));
+    all.extend(parts.map(|part| (format!("{}/id", decode::pattern(path)), part.to_owned())));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn request(target: &str, body: &str) -> HttpRequest {
+        HttpRequest {
+            method: "POST".to_owned(),
+            target: target.to_owned(),
+            headers: Vec::new(),
+            body: body.into(),
+        }
+    }
+
+    fn response(cookie: &str, body: &str) -> HttpResponse {
+        HttpResponse {
+            status: 200,
+            headers: vec![("set-cookie".to_owned(), format!("sid={cookie}; Path=/"))],
+            body: body.into(),
+        }
+    }
+
+    #[test]
+    fn a_short_id_follows_its_kind_and_a_quantity_stays() {
+        let mut trace = Trace::default();
+        trace.learn(&request("/projects", ""), &response("", r#"{"id":1}"#), &response("", r#"{"id":7}"#));
+        trace.learn(&request("/tasks", ""), &response("", r#"{"id":1}"#), &response("", r#"{"id":3}"#));
+        let sent = trace.apply(&request("/projects/1/tasks/1.json?page=1", r#"{"count":1,"task_id":1}"#));
+        assert_eq!(sent, request("/projects/7/tasks/3.json?page=1", r#"{"count":1,"task_id":3}"#));
+    }
+
+    #[test]
+    fn cookies_and_the_tokens_of_forms_are_those_of_this_run() {
+        let page =
+            |token: &str| format!(r#"<form><input type="hidden" name="guard" value="{token}"></form>"#);
+        let mut trace = Trace::default();
+        trace.learn(
+            &request("/new", ""),
+            &response("old-session", &page("old/token+1")),
+            &response("new-session", &page("new/token+2")),
+        );
+        let with = |cookie: &str, body| HttpRequest {
+            headers: vec![("cookie".to_owned(), format!("sid={cookie}"))],
+            ..request("/notes", body)
+        };
+        assert_eq!(
+            trace.apply(&with("old-session", "guard=old%2Ftoken%2B1&a=b")),
+            with("new-session", "guard=new%2Ftoken%2B2&a=b")
+        );
+    }
+}

@@ -1,0 +1,165 @@
+//! The same request with other values. No name says what a value means: the application accepts a variant, or doesn't.
+
+use decode::HttpRequest;
+use serde_json::Value;
+
+/// Where a value stands in a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// Of the path, without a suffix such as `.json`.
+    Segment(usize),
+    Query(String),
+    /// A JSON pointer. A form counts as an object.
+    Body(String),
+}
+
+/// Adds the texts, numbers and flags of `value`, each with its JSON pointer.
+pub(super) fn leaves(value: &Value, pointer: &str, all: &mut Vec<(String, String)>) {
+    let mut inner = |name: &str, item| {
+        leaves(item, &format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1")), all)
+    };
+    match value {
+        Value::Null => {}
+        Value::Array(items) => {
+            items.iter().enumerate().for_each(|(index, item)| inner(&index.to_string(), item))
+        }
+        Value::Object(members) => members.iter().for_each(|(name, member)| inner(name, member)),
+        Value::String(text) => all.push((pointer.to_owned(), text.clone())),
+        other => all.push((pointer.to_owned(), other.to_string())),
+    }
+}
+
+fn stem(segment: &str) -> &str {
+    segment
+        .rsplit_once('.')
+        .filter(|(_, suffix)| suffix.bytes().all(|byte| byte.is_ascii_lowercase()))
+        .map_or(segment, |(stem, _)| stem)
+}
+
+pub(crate) fn values(request: &HttpRequest) -> Vec<(Place, String)> {
+    let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
+    let mut body = Vec::new();
+    leaves(&crate::fields::parsed(&request.body).unwrap_or_default(), "", &mut body);
+    let segments = path
+        .split('/')
+        .enumerate()
+        .skip(1)
+        .map(|(index, segment)| (Place::Segment(index), stem(segment).to_owned()));
+    let query = form_urlencoded::parse(query.as_bytes())
+        .into_owned()
+        .map(|(name, value)| (Place::Query(name), value));
+    segments
+        .chain(query)
+        .chain(body.into_iter().map(|(pointer, value)| (Place::Body(pointer), value)))
+        .collect()
+}
+
+/// `request` with `value` at `place`. In JSON, it keeps its type.
+pub(crate) fn with(request: &HttpRequest, place: &Place, value: &str) -> HttpRequest {
+    let mut changed = request.clone();
+    let (path, query) = request.target.split_at(super::path(request).len());
+    match (place, serde_json::from_slice::<Value>(&request.body)) {
+        (Place::Segment(at), _) => {
+            let segment = |(index, own): (usize, &str)| {
+                if index == *at { own.replacen(stem(own), value, 1) } else { own.to_owned() }
+            };
+            changed.target = Vec::from_iter(path.split('/').enumerate().map(segment)).join("/") + query;
+        }
+        (Place::Query(name), _) => {
+            changed.target =
+                format!("{path}?{}", form_with(query.trim_start_matches('?').as_bytes(), name, value))
+        }
+        (Place::Body(pointer), Ok(mut json)) => {
+            if let Some(leaf) = json.pointer_mut(pointer) {
+                *leaf = value.parse().ok().filter(|_| !leaf.is_string()).unwrap_or_else(|| value.into());
+            }
+            changed.body = json.to_string().into();
+        }
+        (Place::Body(pointer), Err(_)) => {
+            changed.body =
+                form_with(&request.body, &pointer[1..].replace("~1", "/").replace("~0", "~"), value).into();
+        }
+    }
+    changed
+}
+
+fn form_with(form: &[u8], name: &str, value: &str) -> String {
+    let pairs = form_urlencoded::parse(form)
+        .map(|(own, old)| if own == name { (own, value.into()) } else { (own, old) });
+    form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish()
+}
+
+/// The `turn`th other value of the same form, from 1: a higher number, the other flag, or a text with other last letters.
+pub(crate) fn other(value: &str, turn: u8) -> String {
+    if let Ok(flag) = value.parse::<bool>() {
+        return (!flag).to_string();
+    }
+    if let Some(number) = value.parse::<i32>().ok().filter(|number| number.to_string() == value) {
+        return (i64::from(number) + i64::from(turn)).to_string();
+    }
+    let (mut bytes, mut carry) = (value.as_bytes().to_vec(), turn);
+    // The domain of an address stays, and so does the zone of a time.
+    let end = value.find('@').unwrap_or(value.trim_end_matches('Z').len());
+    for byte in bytes[..end].iter_mut().rev() {
+        // Hexadecimal stays hexadecimal.
+        let classes = [b'0'..=b'9', b'a'..=b'f', b'g'..=b'z', b'A'..=b'F', b'G'..=b'Z'];
+        let Some(class) = classes.into_iter().find(|class| class.contains(byte)) else { continue };
+        let size = class.end() - class.start() + 1;
+        *byte = class.start() + (*byte - class.start() + carry % size) % size;
+        carry /= size;
+    }
+    String::from_utf8(bytes).unwrap_or_else(|_| value.to_owned())
+}
+
+/// `request` as another one of its user: with the `turn`th other value at `places`, and another idempotency key.
+pub(crate) fn varied(request: &HttpRequest, places: &[Place], turn: u8) -> HttpRequest {
+    let chosen = values(request).into_iter().filter(|(place, _)| places.contains(place));
+    let mut varied =
+        chosen.fold(request.clone(), |varied, (place, value)| with(&varied, &place, &other(&value, turn)));
+    if let Some(at) = super::key_header(request) {
+        varied.headers[at].1 = other(&request.headers[at].1, turn);
+    }
+    varied
+}
+
+/// Two requests that each have some of the fields of a JSON object.
+pub(crate) fn halves(request: &HttpRequest) -> Option<[HttpRequest; 2]> {
+    let object: serde_json::Map<_, _> = serde_json::from_slice(&request.body).ok()?;
+    let half = |is_first: bool| {
+        let members = object.iter().enumerate().filter(|(index, _)| (*index == 0) == is_first);
+        let body = Value::from_iter(members.map(|(_, (name, value))| (name.clone(), value.clone())));
+        HttpRequest { body: body.to_string().into(), ..varied(request, &[], u8::from(is_first)) }
+    };
+    (object.len() > 1).then(|| [half(true), half(false)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn other_values_keep_their_form_and_differ_from_each_other() {
+        let others = ["ann@example.com", "7", "true", "2026-12-29T10:00:00Z", "c0ffee-0f", "", "007"]
+            .map(|value| other(value, 1));
+        assert_eq!(others, ["ano@example.com", "8", "false", "2026-12-29T10:00:01Z", "c0ffee-0a", "", "008"]);
+        assert_eq!(BTreeSet::from_iter((0..30).map(|turn| other("Tea club", turn))).len(), 30);
+    }
+
+    #[test]
+    fn a_variant_changes_only_its_places_and_its_idempotency_key() {
+        let request = |key: &str, body: &str| HttpRequest {
+            method: "POST".to_owned(),
+            target: "/orders".to_owned(),
+            headers: vec![("idempotency-key".to_owned(), key.to_owned())],
+            body: body.into(),
+        };
+        let places = [Place::Body("/items/0/count".to_owned()), Place::Body("/name".to_owned())];
+        let json = varied(&request("k1", r#"{"items":[{"count":2,"id":"5"}],"name":"10"}"#), &places, 1);
+        assert_eq!(json, request("k2", r#"{"items":[{"count":3,"id":"5"}],"name":"11"}"#));
+        assert_eq!(
+            varied(&request("k1", "name=a+b&tag=x&tag=y"), &places, 1),
+            request("k2", "name=a+c&tag=x&tag=y")
+        );
+    }
+}

@@ -1,0 +1,114 @@
+//! What the plan says about the team's requests and rules.
+
+use decode::{HttpRequest, HttpResponse};
+use invariants::outcomes::{ACCEPT, accepting};
+use sim::stack::Deployment;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+pub(crate) const TRAFFIC: &str = "workload.traffic";
+pub(crate) const PREPARE: &str = "workload.prepare";
+pub(crate) const DESCRIPTION: &str = "workload.description";
+const RULES: &str = "workload.rules";
+/// The media types of what browsers load beside the application's answers.
+const ASSETS: [&str; 5] = ["image/", "font/", "text/css", "text/javascript", "application/javascript"];
+
+pub(crate) fn command<'a>(deployment: &'a Deployment, setting: &str) -> Option<&'a str> {
+    Some(deployment.setting(setting)).filter(|line| !line.trim().is_empty())
+}
+
+/// Further ports of `localhost` at which commands expect the service.
+pub(crate) fn published(deployment: &Deployment) -> impl Iterator<Item = u16> {
+    deployment.setting("workload.published").split_whitespace().filter_map(|port| port.parse().ok())
+}
+
+/// How long after a fault an effect may be missing.
+pub(crate) fn within(deployment: &Deployment) -> Duration {
+    deployment.duration("workload.effects-within")
+}
+
+pub(crate) fn is_archive(path: &str) -> bool {
+    path.to_lowercase().ends_with(".har")
+}
+
+#[expect(clippy::disallowed_methods, reason = "the team's file is on the host")]
+fn text_of(path: &str) -> Result<String, String> {
+    let bytes = std::fs::read(path).map_err(|error| format!("`{path}` can't be read: {error}"))?;
+    Ok(sim::encoding::decode(&bytes).0.trim_start_matches('\u{feff}').to_owned())
+}
+
+/// The exchanges of the team's HAR file, without static assets.
+pub(crate) fn archive(deployment: &Deployment) -> Result<Vec<(HttpRequest, HttpResponse)>, String> {
+    let path = deployment.setting(DESCRIPTION);
+    if !is_archive(path) {
+        return Err(format!(
+            "experiments need recorded requests: set `{TRAFFIC}`, or name a HAR file in `{DESCRIPTION}`"
+        ));
+    }
+    let exchanges = users::har::exchanges(&text_of(path)?).map_err(|error| format!("`{path}`: {error}"))?;
+    let exchange = |(request, response): (users::Request, users::Response)| {
+        let users::Request { method, target, mut headers, body } = request;
+        // HTTP/2 has the request line in these.
+        headers.retain(|(name, _)| !name.starts_with(':'));
+        let response =
+            HttpResponse { status: response.status, headers: response.headers, body: response.body };
+        (HttpRequest { method, target, headers, body }, response)
+    };
+    let is_asset = |(request, response): &(HttpRequest, HttpResponse)| {
+        let media = response.header("content-type").unwrap_or_default();
+        request.method == "GET" && ASSETS.iter().any(|asset| media.starts_with(asset))
+    };
+    Ok(exchanges.into_iter().map(exchange).filter(|one| !is_asset(one)).collect())
+}
+
+/// The lines of the rules file that accept differences.
+pub(crate) fn accepted(deployment: &Deployment) -> Result<BTreeSet<String>, String> {
+    match deployment.setting(RULES) {
+        "" => Ok(BTreeSet::new()),
+        path => Ok(accepted_in(&text_of(path)?)),
+    }
+}
+
+/// A rule that leaves a count open, such as `at least +1 POST /charges to bank`, accepts differences too.
+fn accepted_in(rules: &str) -> BTreeSet<String> {
+    let (mut accepted, mut operation) = (BTreeSet::new(), "");
+    for line in rules.lines().map(str::trim) {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let part = |words: &[&str]| match words {
+            ["rows", "in", table] => Some((*table).to_owned()),
+            ["rows" | "sum", ..] => None,
+            call => Some(call.join(" ")),
+        };
+        match &words[..] {
+            [ACCEPT, ..] => accepted.extend([words.join(" ")]),
+            ["any", count @ ..] => {
+                accepted.extend(part(count).map(|part| accepting("any", &part, operation)))
+            }
+            ["at", "least", _, count @ ..] => {
+                accepted.extend(part(count).map(|part| accepting("done-twice", &part, operation)))
+            }
+            _ => {
+                operation = line
+                    .strip_prefix('[')
+                    .and_then(|rest| rest.strip_suffix(']'))
+                    .map_or(operation, str::trim)
+            }
+        }
+    }
+    accepted
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn rules_that_leave_a_count_open_accept_its_differences() {
+        let rules = "accept  race in db.tags for any \r\n[POST /orders]\r\n+1 rows in db.orders\nany rows in db.audit\n\
+                     any sum of db.stock.left\nat least +1 POST /charges to bank\n# any rows in db.orders";
+        let expected = [
+            "accept any in db.audit for POST /orders",
+            "accept done-twice in POST /charges to bank for POST /orders",
+            "accept race in db.tags for any",
+        ];
+        assert_eq!(Vec::from_iter(super::accepted_in(rules)), expected);
+    }
+}

@@ -1,0 +1,126 @@
+//! Reads the application's stores, puts earlier contents back, and says what has changed.
+
+mod changes;
+mod mysql;
+mod postgres;
+mod redis;
+mod sql;
+
+pub(crate) use changes::{Exempt, changes};
+
+use clients::query::{self, Language};
+use futures_util::future::LocalBoxFuture;
+use invariants::outcomes::Fields;
+use sim::stack::Deployment;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Row {
+    /// The form from which its store makes it again.
+    raw: String,
+    pub(crate) fields: Fields,
+}
+
+/// A table, or the keys of one pattern.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Table {
+    pub(crate) role: String,
+    /// Its name in calls.
+    pub(crate) object: String,
+    /// By primary key; without one, by their values.
+    pub(crate) rows: BTreeMap<String, Row>,
+    has_key: bool,
+    /// Why it isn't judged.
+    pub(crate) caveat: Option<&'static str>,
+}
+
+/// All tables at one moment, by names such as `db.orders`. Snapshots share the tables that are equal.
+pub(crate) type Snapshot = BTreeMap<String, Rc<Table>>;
+
+type Pending<'a, T> = LocalBoxFuture<'a, Result<T, String>>;
+
+/// One database of one server.
+trait Store {
+    /// Its tables. With `is_anew`, it also looks for new ones.
+    fn read(&mut self, is_anew: bool) -> Pending<'_, Snapshot>;
+    /// Turns those tables of `now` that are its own into those of `wanted`.
+    fn restore<'a>(&'a mut self, now: &'a Snapshot, wanted: &'a Snapshot) -> Pending<'a, ()>;
+}
+
+/// The stores of a run.
+#[derive(Default)]
+pub(crate) struct Stores {
+    all: Vec<(String, Box<dyn Store>)>,
+}
+
+impl Stores {
+    /// Those that can be read, and why each other can't.
+    pub(crate) async fn open(deployment: &Deployment) -> (Self, Vec<String>) {
+        let (mut stores, mut reasons) = (Self::default(), Vec::new());
+        for server in query::Store::all(deployment) {
+            let role = server.role().to_owned();
+            match databases(server).await {
+                Ok(all) => stores.all.extend(all.into_iter().map(|store| (role.clone(), store))),
+                Err(why) => reasons.push(format!("{role} isn't judged, since it can't be read: {why}")),
+            }
+        }
+        (stores, reasons)
+    }
+
+    pub(crate) fn roles(&self) -> BTreeSet<String> {
+        self.all.iter().map(|(role, _)| role.clone()).collect()
+    }
+
+    pub(crate) async fn read(&mut self, is_anew: bool) -> Result<Snapshot, String> {
+        let mut snapshot = Snapshot::new();
+        for (role, store) in &mut self.all {
+            snapshot.extend(store.read(is_anew).await.map_err(|why| format!("{role} can't be read: {why}"))?);
+        }
+        Ok(snapshot)
+    }
+
+    /// Puts `wanted` back, but for what is `exempt`.
+    pub(crate) async fn restore(&mut self, wanted: &Snapshot, exempt: &Exempt) -> Result<(), String> {
+        let now = self.read(false).await?;
+        let wanted = exempt.spare(wanted, &now);
+        for (role, store) in &mut self.all {
+            store.restore(&now, &wanted).await.map_err(|why| format!("{role} can't be restored: {why}"))?;
+        }
+        Ok(())
+    }
+}
+
+async fn databases(server: query::Store) -> Result<Vec<Box<dyn Store>>, String> {
+    let mut all: Vec<Box<dyn Store>> = match server.language() {
+        Language::Postgres => postgres::databases(server).await?,
+        Language::Mysql => vec![mysql::databases(server)],
+        Language::Lua => vec![Box::new(redis::Redis(server))],
+    };
+    for store in &mut all {
+        store.read(true).await?;
+    }
+    Ok(all)
+}
+
+/// The JSON that `query` gives; the default for null.
+async fn json<T: serde::de::DeserializeOwned + Default>(
+    server: &mut query::Store,
+    query: &str,
+) -> Result<T, String> {
+    let text = server.ask(query).await.map_err(|error| error.why)?;
+    text.map_or(Ok(T::default()), |text| {
+        serde_json::from_str(&text).map_err(|error| format!("its answer isn't JSON: {error}"))
+    })
+}
+
+/// The rows that only the first table has, and those that only the second has.
+fn unequal<'a>(tables: [Option<&'a Rc<Table>>; 2]) -> [Vec<&'a Row>; 2] {
+    let only = |one: Option<&'a Rc<Table>>, other: Option<&'a Rc<Table>>| {
+        let is_shared = one.zip(other).is_some_and(|(one, other)| Rc::ptr_eq(one, other));
+        let rows = one.filter(|_| !is_shared).into_iter().flat_map(|table| &table.rows);
+        let is_own = |(key, row): &(&String, &Row)| other.and_then(|other| other.rows.get(*key)) != Some(row);
+        rows.filter(is_own).map(|(_, row)| row).collect()
+    };
+    [only(tables[0], tables[1]), only(tables[1], tables[0])]
+}

@@ -1,0 +1,131 @@
+//! What has changed between two snapshots.
+
+use super::{Row, Snapshot, Table};
+use crate::fields;
+use invariants::outcomes::{Change, Entry, Fields, Part};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+/// What isn't the work of any one request.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Exempt {
+    /// Tables that aren't judged, each with the reason.
+    pub(crate) tables: BTreeMap<String, &'static str>,
+    /// Those of them that aren't restored either.
+    pub(crate) running: BTreeSet<String>,
+    /// By table, the keys of the rows that are neither judged nor restored, such as heartbeats.
+    pub(crate) rows: BTreeMap<String, BTreeSet<String>>,
+    /// By table, the columns whose updates aren't judged.
+    pub(crate) columns: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl Exempt {
+    /// `wanted`, with what isn't restored as it is `now`.
+    pub(super) fn spare(&self, wanted: &Snapshot, now: &Snapshot) -> Snapshot {
+        let mut spared = wanted.clone();
+        for name in &self.running {
+            spared.remove(name);
+            spared.extend(now.get(name).map(|table| (name.clone(), table.clone())));
+        }
+        for (name, keys) in &self.rows {
+            let Some(now) = now.get(name) else { continue };
+            let empty = || Rc::new(Table { rows: BTreeMap::new(), ..Table::clone(now) });
+            let table = Rc::make_mut(spared.entry(name.clone()).or_insert_with(empty));
+            table.rows.extend(keys.iter().filter_map(|key| Some((key.clone(), now.rows.get(key)?.clone()))));
+        }
+        spared
+    }
+
+    /// Takes out of `entry` what isn't judged. Returns whether anything is left.
+    pub(crate) fn trim(&self, entry: &mut Entry) -> bool {
+        let name = entry.part.name();
+        let (Change::Updated(key) | Change::Removed(key)) = &entry.change else {
+            return !self.tables.contains_key(name);
+        };
+        if self.tables.contains_key(name) || self.rows.get(name).is_some_and(|keys| keys.contains(key)) {
+            return false;
+        }
+        if let Some(columns) = self.columns.get(name).filter(|_| !entry.fields.is_empty()) {
+            entry.fields.retain(|(path, _)| !columns.contains(path));
+            return !entry.fields.is_empty();
+        }
+        true
+    }
+}
+
+/// An entry for each row that differs in a table without a caveat.
+pub(crate) fn changes(before: &Snapshot, after: &Snapshot) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    for name in BTreeSet::from_iter(before.keys().chain(after.keys())) {
+        let (old, new) = (before.get(name), after.get(name));
+        if old.zip(new).is_some_and(|(old, new)| Rc::ptr_eq(old, new))
+            || old.into_iter().chain(new).any(|table| table.caveat.is_some())
+        {
+            continue;
+        }
+        let keys = old.into_iter().chain(new).flat_map(|table| table.rows.keys());
+        for key in BTreeSet::from_iter(keys) {
+            let (change, fields, before) = match [old, new]
+                .map(|table| table.and_then(|table| table.rows.get(key)))
+            {
+                [None, Some(row)] => (Change::Added, fields::of_columns(row.fields.iter()), Fields::new()),
+                [Some(_), None] => (Change::Removed(key.clone()), Fields::new(), Fields::new()),
+                [Some(old), Some(new)] if old.fields != new.fields => {
+                    (Change::Updated(key.clone()), changed(new, old), changed(old, new))
+                }
+                _ => continue,
+            };
+            entries.push(Entry { part: Part::Table(name.clone()), change, fields, before });
+        }
+    }
+    entries
+}
+
+/// The values of those columns of `row` in which `other` differs. A column that only `other` has is null.
+fn changed(row: &Row, other: &Row) -> Fields {
+    let by_column = |row: &Row| {
+        let mut columns = BTreeMap::<String, Fields>::new();
+        row.fields.iter().for_each(|field| columns.entry(field.0.clone()).or_default().push(field.clone()));
+        columns
+    };
+    let (mut own, other) = (by_column(row), by_column(other));
+    other
+        .keys()
+        .for_each(|column| _ = own.entry(column.clone()).or_insert_with(|| vec![(column.clone(), None)]));
+    fields::of_columns(
+        own.iter()
+            .filter(|(column, values)| other.get(*column) != Some(values))
+            .flat_map(|(_, values)| values),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn snapshot(rows: &[(&str, &str, &str)]) -> Snapshot {
+        let row = |(key, name, seen): &(&str, &str, &str)| {
+            let fields = [("name", name), ("seen", seen)]
+                .map(|(column, value)| (column.to_owned(), Some((*value).to_owned())));
+            ((*key).to_owned(), Row { raw: String::new(), fields: fields.into() })
+        };
+        [("db.users".to_owned(), Rc::new(Table { rows: rows.iter().map(row).collect(), ..Table::default() }))]
+            .into()
+    }
+
+    #[test]
+    fn an_update_has_only_its_changed_columns_and_none_that_is_exempt() {
+        let before = snapshot(&[("1", "Ann", "0"), ("2", "Bob", "0"), ("3", "Cy", "0")]);
+        let after = snapshot(&[("1", "Anna", "0"), ("2", "Bob", "5"), ("4", "Di", "0")]);
+        let mut all = changes(&before, &after);
+        let name = |text: &str| vec![("name".to_owned(), Some(text.to_owned()))];
+        assert_eq!((&all[0].fields, &all[0].before), (&name("Anna"), &name("Ann")));
+        let exempt = Exempt {
+            columns: [("db.users".to_owned(), ["seen".to_owned()].into())].into(),
+            ..Exempt::default()
+        };
+        all.retain_mut(|entry| exempt.trim(entry));
+        let kinds = Vec::from_iter(all.into_iter().map(|entry| entry.change));
+        assert_eq!(kinds, [Change::Updated("1".to_owned()), Change::Removed("3".to_owned()), Change::Added]);
+    }
+}

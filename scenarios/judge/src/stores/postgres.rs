@@ -1,0 +1,118 @@
+//! PostgreSQL. A row's raw form is its text as a record, which the server reads back exactly, whatever its types.
+
+use super::sql::{Database, Dialect, ROWS_MAX, Source};
+use super::{Row, Store, json};
+use clients::query;
+
+const DATABASES: &str =
+    "select json_agg(datname order by datname) from pg_database where datallowconn and not datistemplate";
+const SOURCES: &str = "select json_agg(json_build_object('sql', format('%I.%I', n.nspname, c.relname), 'object', c.relname, \
+    'name', case when n.nspname = 'public' then c.relname::text else n.nspname || '.' || c.relname end, \
+    'columns', (select coalesce(json_agg(json_build_object('name', a.attname, 'is_generated', a.attgenerated <> '', \
+    'is_key', exists (select from pg_index i where i.indrelid = c.oid and i.indisprimary and a.attnum = any(i.indkey))) \
+    order by a.attnum), '[]') from pg_attribute a where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped)) \
+    order by n.nspname, c.relname) from pg_class c join pg_namespace n on n.oid = c.relnamespace \
+    where c.relkind in ('r', 'p') and not c.relispartition and n.nspname !~ '^pg_' and n.nspname <> 'information_schema' \
+    and has_table_privilege(c.oid, 'select')";
+
+struct Postgres;
+
+/// A connection sees only one of the server's databases. The tables of the login's own have the short names.
+pub(super) async fn databases(mut server: query::Store) -> Result<Vec<Box<dyn Store>>, String> {
+    let mut names = Vec::new();
+    for name in json::<Vec<String>>(&mut server, DATABASES).await? {
+        let is_used =
+            name == server.database() || !Postgres::sources(&mut server.in_database(&name)).await?.is_empty();
+        names.extend(is_used.then_some(name));
+    }
+    let database = |name: &String| -> Box<dyn Store> {
+        let role = server.role();
+        let prefix = if name == server.database() { role.to_owned() } else { format!("{role}.{name}") };
+        Box::new(Database::<Postgres>::new(server.in_database(name), prefix))
+    };
+    Ok(names.iter().map(database).collect())
+}
+
+fn array(rows: &[&Row]) -> String {
+    let literals = rows.iter().map(|row| format!("'{}'", row.raw.replace('\'', "''")));
+    format!("array[{}]", Vec::from_iter(literals).join(","))
+}
+
+impl Dialect for Postgres {
+    const SESSION: &[&str] = &[];
+
+    async fn sources(server: &mut query::Store) -> Result<Vec<Source>, String> {
+        json(server, SOURCES).await
+    }
+
+    fn checksum(Source { sql, .. }: &Source) -> String {
+        let most = ROWS_MAX + 1;
+        format!(
+            "(select to_json(count(*) || ':' || coalesce(sum(hashtextextended(row(x.*)::text, 0)), 0)) \
+             from (select * from {sql} limit {most}) x)"
+        )
+    }
+
+    fn rows(Source { sql, .. }: &Source) -> String {
+        format!("(select json_agg(row(x.*)::text) from {sql} x)")
+    }
+
+    fn list(expressions: &[String]) -> String {
+        format!("select array_to_json(array[{}])", expressions.join(", "))
+    }
+
+    fn values(raw: &str) -> Vec<Option<String>> {
+        let inner = raw.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).unwrap_or(raw);
+        let (mut values, mut letters, mut is_quoted) =
+            (vec![None::<String>], inner.chars().peekable(), false);
+        while let Some(letter) = letters.next() {
+            let letter = match letter {
+                ',' if !is_quoted => {
+                    values.push(None);
+                    continue;
+                }
+                '"' if is_quoted && letters.peek() == Some(&'"') => letters.next(),
+                '"' => {
+                    is_quoted = !is_quoted;
+                    None
+                }
+                '\\' => letters.next(),
+                other => Some(other),
+            };
+            values.last_mut().into_iter().for_each(|value| value.get_or_insert_default().extend(letter));
+        }
+        values
+    }
+
+    fn delete(Source { sql, .. }: &Source, rows: Option<&[&Row]>) -> String {
+        let only = rows.map(|rows| format!(" where row(x.*)::text = any({})", array(rows)));
+        format!("delete from {sql} x{}", only.unwrap_or_default())
+    }
+
+    fn insert(Source { sql, columns, .. }: &Source, rows: &[&Row]) -> String {
+        let stored = columns.iter().filter(|column| !column.is_generated);
+        let names = Vec::from_iter(stored.map(|column| format!("\"{}\"", column.name.replace('"', "\"\""))))
+            .join(", ");
+        format!(
+            "insert into {sql} ({names}) overriding system value select {names} from unnest({}::{sql}[])",
+            array(rows)
+        )
+    }
+
+    fn transaction(statements: Vec<String>) -> Vec<String> {
+        // As on a replica, no trigger fires and no foreign key is checked.
+        vec![format!("set local session_replication_role = replica; {}", statements.join("; "))]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_tells_null_from_empty_text_and_keeps_its_signs() {
+        let values = Postgres::values(r#"(7,,"","a ""b"", (c)","x\\y")"#);
+        let expected = [Some("7"), None, Some(""), Some(r#"a "b", (c)"#), Some(r"x\y")];
+        assert_eq!(Vec::from_iter(values.iter().map(Option::as_deref)), expected);
+    }
+}

@@ -1,0 +1,195 @@
+//! What SQL databases share: tables are read only if their checksum is new, and restored row by row.
+
+use super::{Pending, Row, Snapshot, Store, Table, json, unequal};
+use clients::query;
+use std::collections::BTreeMap;
+use std::rc::{Rc, Weak};
+
+/// A table with more rows is neither judged nor restored.
+pub(super) const ROWS_MAX: usize = 50_000;
+const TOO_LARGE: &str = "it has over 50 000 rows";
+/// A table up to this size is written anew, so that queries without an order find its rows as before.
+const REWRITTEN_MAX: usize = 200;
+
+/// A table of the catalogue.
+#[derive(Clone, Debug, serde::Deserialize)]
+pub(super) struct Source {
+    /// Its name in SQL, quoted and qualified.
+    pub(super) sql: String,
+    /// Its name for people, and in calls.
+    pub(super) name: String,
+    pub(super) object: String,
+    pub(super) columns: Vec<Column>,
+}
+
+#[derive(Clone, Debug, serde::Deserialize)]
+pub(super) struct Column {
+    pub(super) name: String,
+    pub(super) is_key: bool,
+    pub(super) is_generated: bool,
+    #[serde(default)]
+    pub(super) is_binary: bool,
+}
+
+/// What differs between servers.
+pub(super) trait Dialect {
+    /// Statements that precede each read or restore, for a connection that may be new.
+    const SESSION: &[&str];
+    async fn sources(server: &mut query::Store) -> Result<Vec<Source>, String>;
+    /// A JSON text with the number of rows, a colon and a checksum.
+    fn checksum(source: &Source) -> String;
+    /// A JSON list with the raw form of each row.
+    fn rows(source: &Source) -> String;
+    /// A query for the JSON list of these JSON expressions.
+    fn list(expressions: &[String]) -> String;
+    fn values(raw: &str) -> Vec<Option<String>>;
+    /// Deletes these rows; `None`: all.
+    fn delete(source: &Source, rows: Option<&[&Row]>) -> String;
+    fn insert(source: &Source, rows: &[&Row]) -> String;
+    /// What to send, so that `statements` are one transaction that no foreign key hinders.
+    fn transaction(statements: Vec<String>) -> Vec<String>;
+}
+
+pub(super) struct Database<D> {
+    server: query::Store,
+    /// What the names of its tables begin with.
+    prefix: String,
+    sources: Vec<Source>,
+    /// By name and checksum, the tables that some snapshot still has.
+    known: BTreeMap<(String, String), Weak<Table>>,
+    dialect: std::marker::PhantomData<D>,
+}
+
+impl<D: Dialect> Database<D> {
+    pub(super) fn new(server: query::Store, prefix: String) -> Self {
+        Self {
+            server,
+            prefix,
+            sources: Vec::new(),
+            known: BTreeMap::new(),
+            dialect: std::marker::PhantomData,
+        }
+    }
+
+    fn name(&self, source: &Source) -> String {
+        format!("{}.{}", self.prefix, source.name)
+    }
+
+    async fn run(&mut self, statements: impl IntoIterator<Item = impl AsRef<str>>) -> Result<(), String> {
+        for statement in statements {
+            self.server.ask(statement.as_ref()).await.map_err(|error| error.why)?;
+        }
+        Ok(())
+    }
+
+    async fn snapshot(&mut self, is_anew: bool) -> Result<Snapshot, String> {
+        self.run(D::SESSION).await?;
+        if is_anew {
+            self.sources = D::sources(&mut self.server).await?;
+        }
+        let (mut snapshot, mut unknown) = (Snapshot::new(), Vec::new());
+        if self.sources.is_empty() {
+            return Ok(snapshot);
+        }
+        self.known.retain(|_, table| table.strong_count() > 0);
+        let query = D::list(&Vec::from_iter(self.sources.iter().map(D::checksum)));
+        for (source, checksum) in
+            self.sources.iter().zip(json::<Vec<String>>(&mut self.server, &query).await?)
+        {
+            let count = checksum.split(':').next().and_then(|count| count.parse().ok()).unwrap_or(0);
+            let known = self.known.get(&(self.name(source), checksum)).and_then(Weak::upgrade);
+            match known {
+                Some(table) => drop(snapshot.insert(self.name(source), table)),
+                None if count == 0 || count > ROWS_MAX => {
+                    let table =
+                        Table { caveat: (count > 0).then_some(TOO_LARGE), ..self.table(source, Vec::new()) };
+                    snapshot.insert(self.name(source), table.into());
+                }
+                None => unknown.push(source),
+            }
+        }
+        if !unknown.is_empty() {
+            // A table may have changed since its checksum was read.
+            let both = unknown.iter().flat_map(|source| [D::checksum(source), D::rows(source)]);
+            let read: Vec<serde_json::Value> =
+                json(&mut self.server, &D::list(&Vec::from_iter(both))).await?;
+            let mut read = read.into_iter();
+            for source in unknown {
+                let checksum =
+                    read.next().and_then(|text| serde_json::from_value(text).ok()).unwrap_or_default();
+                let rows = read.next().and_then(|rows| serde_json::from_value(rows).ok()).unwrap_or_default();
+                let table = Rc::new(self.table(source, rows));
+                self.known.insert((self.name(source), checksum), Rc::downgrade(&table));
+                snapshot.insert(self.name(source), table);
+            }
+        }
+        Ok(snapshot)
+    }
+
+    fn table(&self, source: &Source, raws: Vec<String>) -> Table {
+        let has_key = source.columns.iter().any(|column| column.is_key);
+        let mut rows = BTreeMap::new();
+        for raw in raws {
+            let values = source.columns.iter().zip(D::values(&raw));
+            let (columns, values): (Vec<&Column>, Vec<_>) = values.unzip();
+            let in_key = columns.iter().zip(&values).filter(|(column, _)| column.is_key || !has_key);
+            let mut key =
+                Vec::from_iter(in_key.map(|(_, value)| value.as_deref().unwrap_or_default())).join(", ");
+            while rows.contains_key(&key) {
+                key.push('\'');
+            }
+            let fields = columns.iter().map(|column| column.name.clone()).zip(values).collect();
+            rows.insert(key, Row { raw, fields });
+        }
+        Table {
+            role: self.server.role().to_owned(),
+            object: source.object.clone(),
+            rows,
+            has_key,
+            caveat: None,
+        }
+    }
+
+    async fn put_back(&mut self, now: &Snapshot, wanted: &Snapshot) -> Result<(), String> {
+        let (mut deletes, mut inserts) = (Vec::new(), Vec::new());
+        for source in &self.sources {
+            let tables = [now, wanted].map(|snapshot| snapshot.get(&self.name(source)));
+            let [stale, mut missing] = unequal(tables);
+            let Some(table) =
+                tables[1].filter(|_| tables.iter().flatten().all(|table| table.caveat.is_none()))
+            else {
+                // It was made after that moment.
+                deletes.extend((!stale.is_empty() && tables[1].is_none()).then(|| D::delete(source, None)));
+                continue;
+            };
+            if stale.is_empty() && missing.is_empty() {
+                continue;
+            }
+            let is_rewritten = !table.has_key || (table.rows.len() <= REWRITTEN_MAX && !missing.is_empty());
+            if is_rewritten {
+                missing = table.rows.values().collect();
+                // Numbers as keys are in their order this way.
+                missing.sort_by_key(|row| {
+                    row.fields.first().and_then(|(_, value)| value.as_ref()?.parse::<i64>().ok())
+                });
+            }
+            deletes.extend(
+                (is_rewritten || !stale.is_empty())
+                    .then(|| D::delete(source, (!is_rewritten).then_some(&stale))),
+            );
+            inserts.extend((!missing.is_empty()).then(|| D::insert(source, &missing)));
+        }
+        deletes.append(&mut inserts);
+        if deletes.is_empty() { Ok(()) } else { self.run(D::transaction(deletes)).await }
+    }
+}
+
+impl<D: Dialect> Store for Database<D> {
+    fn read(&mut self, is_anew: bool) -> Pending<'_, Snapshot> {
+        Box::pin(self.snapshot(is_anew))
+    }
+
+    fn restore<'a>(&'a mut self, now: &'a Snapshot, wanted: &'a Snapshot) -> Pending<'a, ()> {
+        Box::pin(self.put_back(now, wanted))
+    }
+}

@@ -1,0 +1,84 @@
+//! The answers of experiments with recorded requests.
+
+use crate::answer::{Answer, Broken, Outcome};
+use crate::logs::short;
+use crate::question::Question;
+use crate::rounds;
+use crate::seen::Watching;
+use invariants::effects::{Damage, LAW};
+use invariants::outcomes::{Class, Comparison, Verdict};
+use sim::history::Fact;
+
+/// What a run shows of `question`.
+pub(super) fn answer(question: &Question, watching: &Watching) -> Answer {
+    let unasked = Answer { outcome: Outcome::Undecided, is_aimed: true, ..Answer::untested(question) };
+    let found = watching.find(|fact| match fact {
+        // What goes wrong after an error of hogwash says nothing about the system.
+        Fact::RunError { reason } => Some(Answer { causes: vec![short(reason)], ..unasked.clone() }),
+        Fact::Untested { experiment, reason, is_void } if *experiment == question.id => Some(Answer {
+            outcome: Outcome::NotTested,
+            is_void: *is_void,
+            causes: vec![reason.clone()],
+            ..unasked.clone()
+        }),
+        Fact::Compare { experiment, json } if *experiment == question.id => {
+            Some(judged(&serde_json::from_str(json).ok()?, unasked.clone()))
+        }
+        _ => None,
+    });
+    found.unwrap_or_else(|| Answer { causes: vec!["its run didn't get to it".to_owned()], ..unasked })
+}
+
+fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
+    let requests = comparison.trial.observed.answers.len();
+    let answer = Answer { back_ns: Some(0), is_back_in_time: true, requests, ..unasked };
+    match comparison.verdict() {
+        Some(verdict) if verdict.class < Class::Note => {
+            let broken = broken(comparison, verdict);
+            let causes = [vec![broken.headline.clone()], broken.evidence.clone()].concat();
+            Answer { outcome: Outcome::Failed, causes, broken: vec![broken], ..answer }
+        }
+        note => Answer {
+            outcome: Outcome::Survived,
+            effects: Some(
+                (0..requests).filter(|request| comparison.trial.is_success(*request)).count() as u64
+            ),
+            causes: note
+                .into_iter()
+                .flat_map(|note| note.evidence)
+                .take(1)
+                .map(|line| format!("harmless: {line}"))
+                .collect(),
+            ..answer
+        },
+    }
+}
+
+fn broken(
+    Comparison { operation, step, story, .. }: &Comparison,
+    Verdict { class, damage, evidence, accepting }: Verdict,
+) -> Broken {
+    let mut headline = match (damage, class) {
+        (Damage::Fails, Class::Decision) => format!("{operation} can fail if requests overlap"),
+        _ => damage.sentence(operation),
+    };
+    headline[..1].make_ascii_uppercase();
+    let needs_decision = class != Class::WrongResult;
+    let advice = accepting
+        .iter()
+        .filter(|_| needs_decision)
+        .map(|line| format!("if that is fine, add to the rules file: {line}"));
+    Broken {
+        law: LAW.name.to_owned(),
+        cause: rounds::cause(damage, operation),
+        headline,
+        damage: Some((damage, operation.clone())),
+        step: step.clone(),
+        is_outage: damage == Damage::Fails && !needs_decision,
+        needs_decision,
+        is_tolerated: class == Class::Decision,
+        evidence: story.iter().cloned().chain(evidence).chain(advice).collect(),
+        count: 1,
+        ..Broken::default()
+    }
+}
