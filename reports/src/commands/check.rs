@@ -3,6 +3,7 @@
 use crate::cli::CheckArgs;
 use crate::exit::Exit;
 use crate::program::Program;
+use crate::pull;
 use crate::terminal::coloured;
 use anyhow::{Result, bail};
 use review::file::Review;
@@ -10,7 +11,15 @@ use scenarios::diagnostics::Diagnostics;
 use scenarios::scenario::Scenario;
 use scenarios::{ScenarioError, idle, library, plan_file, reference};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::path::Path;
+
+/// A valid file.
+struct Valid {
+    what: &'static str,
+    /// With `--pull`: the digests of the images that it doesn't pin, by their names.
+    digests: BTreeMap<String, String>,
+}
 
 pub(crate) fn check(program: &Program, arguments: &CheckArgs) -> Result<Exit> {
     let stack = program.stack.as_ref();
@@ -35,13 +44,19 @@ fn check_all(program: &Program, arguments: &CheckArgs) -> Result<Exit> {
     let mut exit = Exit::Success;
     for path in &arguments.files {
         match read(program, path) {
-            Ok(what) if program.json() => {
-                println!(
-                    "{}",
-                    json!({"v": 1, "type": "checked", "path": path, "what": what, "problems": []})
-                );
+            Ok(Valid { what, digests }) if program.json() => {
+                let mut line = json!({"v": 1, "type": "checked", "path": path, "what": what, "problems": []});
+                if program.common.pull {
+                    line["digests"] = json!(digests);
+                }
+                println!("{line}");
             }
-            Ok(what) => println!("{}: a valid {what}", path.display()),
+            Ok(Valid { what, digests }) => {
+                println!("{}: a valid {what}", path.display());
+                for (image, digest) in digests {
+                    println!("  {image} has `digest = \"{digest}\"`");
+                }
+            }
             Err(error) => {
                 exit = Exit::Usage;
                 report(program, path, &error);
@@ -53,7 +68,7 @@ fn check_all(program: &Program, arguments: &CheckArgs) -> Result<Exit> {
 
 /// Detects the type of file: plans begin with their version, reviews have claims, everything else is a
 /// scenario.
-fn read(program: &Program, path: &Path) -> Result<&'static str, ScenarioError> {
+fn read(program: &Program, path: &Path) -> Result<Valid, ScenarioError> {
     let bytes = library::read_file(path)?;
     let (origin, stack) = (path.display().to_string(), program.stack.as_ref());
     let text = String::from_utf8_lossy(&bytes);
@@ -62,17 +77,30 @@ fn read(program: &Program, path: &Path) -> Result<&'static str, ScenarioError> {
     // A table or a script of a scenario can have this word too.
     let mut first = lines().take_while(|line| !line.starts_with('[') && !line.starts_with("name"));
     if has("[[claim]]") || has("[[initiating-event]]") {
-        Review::parse(&bytes, &origin, stack).map(|_| "review")
+        Review::parse(&bytes, &origin, stack).map(|_| Valid { what: "review", digests: BTreeMap::new() })
     } else if first.any(|line| line.starts_with("version")) {
-        plan_file::read(&bytes, &origin, stack).map(|_| "plan")
+        let plan = plan_file::read(&bytes, &origin, stack)?;
+        Ok(Valid { what: "plan", digests: digests(program, &plan.settings)? })
     } else {
         let scenario = Scenario::parse(&bytes, &origin, stack)?;
+        let mut all = digests(program, &scenario.settings)?;
+        for variant in &scenario.variants {
+            let settings = scenario.settings.clone().into_iter().chain(variant.settings.clone()).collect();
+            all.extend(digests(program, &settings)?);
+        }
         let idle = idle::triggers(&scenario, &program.stack);
         if idle.is_empty() {
-            return Ok("scenario");
+            return Ok(Valid { what: "scenario", digests: all });
         }
         Err(Diagnostics::new(&origin, &*text, idle).into())
     }
+}
+
+fn digests(
+    program: &Program,
+    settings: &BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, ScenarioError> {
+    if program.common.pull { pull::fetch_all(settings, &program.images) } else { Ok(BTreeMap::new()) }
 }
 
 fn report(program: &Program, path: &Path, error: &ScenarioError) {

@@ -264,6 +264,10 @@ mod tests {
         let frame = |part: &[u8]| compress_to_vec(part, CompressionLevel::Uncompressed);
         let skipped = vec![0x50, 0x2a, 0x4d, 0x18, 2, 0, 0, 0, 7, 7];
         let blob = [frame(&plain[..514]), skipped.clone(), frame(&plain[514..]), skipped].concat();
-        add(&Cache(folder.path().to_owned()), &plain, &blob).unwrap();
+        add(&Cache(folder.path().join("between")), &plain, &blob).unwrap();
+        for magic in [0x50, 0x5f] {
+            let blob = [vec![magic, 0x2a, 0x4d, 0x18, 2, 0, 0, 0, 7, 7], frame(&plain)].concat();
+            add(&Cache(folder.path().join(magic.to_string())), &plain, &blob).unwrap();
+        }
     }
 }

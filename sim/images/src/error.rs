@@ -37,6 +37,9 @@ pub enum Error {
     /// This registry refuses the login.
     #[error("{0} refuses the stored login for it: check its name, and run `docker login {0}` again")]
     Denied(String),
+    /// This registry wants a login, and the credential helper or file that keeps logins has this failure.
+    #[error("{0} wants a login for it, and {1}")]
+    LoginStore(String, String),
     /// This registry redirects to that one, which doesn't get its login.
     #[error("{0} redirects to {1}, which wants a login: name that host in the image, and log in there")]
     Moved(String, String),

@@ -78,7 +78,10 @@ fn decompressed<'a>(archive: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
     Ok(match file.fill_buf()? {
         [] => return Err(invalid("it is empty")),
         [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(file)),
-        [0x28, 0xb5, 0x2f, 0xfd, ..] => Box::new(Frames(file, FrameDecoder::new())),
+        // A frame of data, or a skippable one (RFC 8878, 3.1.2).
+        [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
+            Box::new(Frames(file, FrameDecoder::new()))
+        }
         [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', b'1'..=b'9', ..] => {
             return Err(invalid("it is compressed with xz or bzip2, and only gzip and zstd are read"));
         }

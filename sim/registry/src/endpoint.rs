@@ -1,6 +1,6 @@
-//! Where an image is asked for, and with which login: Docker's settings, and hogwash's own mirror.
+//! Where an image is asked for: Docker's settings, and hogwash's own mirror.
 
-use docker_credential::DockerCredential;
+use crate::login::docker_folder;
 use images::{DOCKER_HUB, Error, Name};
 use reqwest::Certificate;
 use serde_json::Value;
@@ -9,8 +9,6 @@ use std::path::{Path, PathBuf};
 
 /// The variable with mirrors that replace their registries: `URL` for Docker Hub, or `REGISTRY=URL`, separated by commas.
 const MIRROR: &str = "HOGWASH_MIRROR";
-/// The user that goes with an identity token in Azure's registry, which gives them out.
-const TOKEN_USER: &str = "00000000-0000-0000-0000-000000000000";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scheme {
@@ -27,11 +25,6 @@ pub(crate) struct Endpoint {
     /// With any port.
     pub(crate) host: String,
     pub(crate) repository: String,
-}
-
-pub(crate) struct Login {
-    pub(crate) user: String,
-    pub(crate) password: String,
 }
 
 pub(crate) struct Settings {
@@ -58,8 +51,7 @@ impl Settings {
 /// The folders of Docker's settings: of Docker Desktop, of rootless Docker, and of the system's.
 fn folders() -> impl Iterator<Item = PathBuf> {
     let home = std::env::home_dir().unwrap_or_else(|| "/".into());
-    let own = std::env::var_os("DOCKER_CONFIG").map_or_else(|| home.join(".docker"), PathBuf::from);
-    [own, home.join(".config/docker"), "/etc/docker".into()].into_iter()
+    [docker_folder(), home.join(".config/docker"), "/etc/docker".into()].into_iter()
 }
 
 /// The places to ask for `name`, in order.
@@ -101,20 +93,6 @@ fn is_loopback(host: &str) -> bool {
 }
 
 impl Endpoint {
-    /// What `docker login` or `podman login` has stored for this host. A mirror never gets the login of its registry.
-    pub(crate) fn login(&self) -> Option<Login> {
-        let key = if self.host == DOCKER_HUB { "https://index.docker.io/v1/" } else { &self.host };
-        match docker_credential::get_credential(key)
-            .or_else(|_| docker_credential::get_podman_credential(&self.host))
-        {
-            Ok(DockerCredential::UsernamePassword(user, password)) => Some(Login { user, password }),
-            Ok(DockerCredential::IdentityToken(password)) => {
-                Some(Login { user: TOKEN_USER.to_owned(), password })
-            }
-            Err(_) => None,
-        }
-    }
-
     /// The authorities that Docker or Podman trusts for this host, beside the system's.
     pub(crate) fn authorities(&self) -> Vec<Certificate> {
         let own =

@@ -11,6 +11,7 @@
 mod blob;
 mod challenge;
 mod endpoint;
+mod login;
 mod manifest;
 mod session;
 

@@ -1,11 +1,12 @@
 //! Requests to one repository: its login, retries, and what its errors mean.
 
 use crate::challenge::{self, Challenge};
-use crate::endpoint::{Endpoint, Login, Scheme};
+use crate::endpoint::{Endpoint, Scheme};
+use crate::login::{Login, Stored};
 use crate::{Progress, Watcher, manifest};
 use images::{DOCKER_HUB, Digest, Error};
 use reqwest::header::{ACCEPT, AUTHORIZATION, LOCATION, RANGE, WWW_AUTHENTICATE};
-use reqwest::{Client, RequestBuilder, Response};
+use reqwest::{Client, RequestBuilder, Response, StatusCode};
 use std::cell::RefCell;
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ enum Proof {
 pub(crate) struct Session<'a> {
     client: Client,
     endpoint: Endpoint,
-    login: Option<Login>,
+    stored: Stored,
     proof: RefCell<Proof>,
     pub(crate) watch: Watcher<'a>,
 }
@@ -35,8 +36,9 @@ pub(crate) struct Session<'a> {
 impl<'a> Session<'a> {
     /// Reaches the registry, and logs in if it asks for that.
     pub(crate) async fn open(endpoint: Endpoint, watch: Watcher<'a>) -> Result<Self, Error> {
-        let (client, login, proof) = (client(&endpoint)?, endpoint.login(), RefCell::new(Proof::None));
-        let mut session = Self { client, endpoint, login, proof, watch };
+        // A mirror never gets the login of its registry.
+        let (client, stored) = (client(&endpoint)?, Stored::of(&endpoint.host));
+        let mut session = Self { client, endpoint, stored, proof: RefCell::new(Proof::None), watch };
         let mut result = session.log_in().await;
         // A server that speaks TLS refuses plain requests, and then its certificate is the cause.
         let lacks_tls =
@@ -59,7 +61,7 @@ impl<'a> Session<'a> {
     }
 
     fn with_password(&self, request: RequestBuilder) -> RequestBuilder {
-        match &self.login {
+        match &self.stored.login {
             Some(Login { user, password }) => request.basic_auth(user, Some(password)),
             None => request,
         }
@@ -78,9 +80,11 @@ impl<'a> Session<'a> {
     /// Asks the registry which proof it wants, and gets a new one.
     async fn log_in(&self) -> Result<(), Error> {
         let answer = self.follow(self.client.get(self.root())).await?;
-        if !answer.headers().contains_key(WWW_AUTHENTICATE) {
-            return Ok(());
-        }
+        if has_challenge(&answer) { self.meet(&answer).await } else { Ok(()) }
+    }
+
+    /// Gets the proof that the challenge in `answer` asks for.
+    async fn meet(&self, answer: &Response) -> Result<(), Error> {
         let offers = answer.headers().get_all(WWW_AUTHENTICATE).iter().flat_map(|value| value.to_str());
         let proof = match Challenge::read(offers, &self.endpoint.repository) {
             Challenge::Basic => Proof::Password,
@@ -108,7 +112,7 @@ impl<'a> Session<'a> {
     pub(crate) async fn manifest(&self, tag: &str, digest: Option<&Digest>) -> Result<Vec<u8>, Error> {
         let path = format!("manifests/{}", digest.map_or(tag, Digest::as_str));
         let fetch = async || {
-            let answer = self.send(self.get(&path).header(ACCEPT, manifest::TYPES.join(", "))).await?;
+            let answer = self.send(|| self.get(&path).header(ACCEPT, manifest::TYPES.join(", "))).await?;
             let stated = answer.headers().get("docker-content-digest");
             let expected = digest.cloned().or_else(|| stated?.to_str().ok()?.parse().ok());
             let text = self.text(answer).await?;
@@ -122,8 +126,10 @@ impl<'a> Session<'a> {
 
     /// The blob `digest` from `offset` on, or all of it if the registry knows no ranges. Other URLs in a manifest are never asked.
     pub(crate) async fn blob(&self, digest: &Digest, offset: u64) -> Result<Response, Error> {
-        let request = self.get(&format!("blobs/{digest}"));
-        let request = if offset > 0 { request.header(RANGE, format!("bytes={offset}-")) } else { request };
+        let request = || {
+            let request = self.get(&format!("blobs/{digest}"));
+            if offset > 0 { request.header(RANGE, format!("bytes={offset}-")) } else { request }
+        };
         self.send(request).await.map_err(|error| match error {
             Error::Unknown(host) => Error::Damaged(format!("{host} lacks its part {}", digest.short())),
             other => other,
@@ -141,7 +147,9 @@ impl<'a> Session<'a> {
         loop {
             match result {
                 // A token lasts for minutes, and a layer may take longer.
-                Err(Error::NoLogin(_) | Error::Denied(_)) if !has_new_token => has_new_token = true,
+                Err(Error::NoLogin(_) | Error::Denied(_) | Error::LoginStore(..)) if !has_new_token => {
+                    has_new_token = true
+                }
                 Err(Error::Unreachable(..)) if reached() > furthest => {
                     (failures, furthest, has_new_token) = (0, reached(), false)
                 }
@@ -170,7 +178,11 @@ impl<'a> Session<'a> {
 
     fn refused(&self) -> Error {
         let host = self.endpoint.host.clone();
-        if self.login.is_some() { Error::Denied(host) } else { Error::NoLogin(host) }
+        match &self.stored {
+            Stored { failure: Some(failure), .. } => Error::LoginStore(host, failure.clone()),
+            Stored { login: Some(_), .. } => Error::Denied(host),
+            Stored { login: None, .. } => Error::NoLogin(host),
+        }
     }
 
     /// The answer after all redirects. `reqwest` would show the proof to another host that redirects to itself.
@@ -192,8 +204,14 @@ impl<'a> Session<'a> {
         Err(self.unreachable("it redirects in a loop"))
     }
 
-    async fn send(&self, request: RequestBuilder) -> Result<Response, Error> {
-        self.check(self.follow(request).await?)
+    /// Any request may be challenged: a partly private registry leaves its root open, and tokens expire.
+    async fn send(&self, request: impl Fn() -> RequestBuilder) -> Result<Response, Error> {
+        let mut answer = self.follow(request()).await?;
+        if answer.status() == StatusCode::UNAUTHORIZED && has_challenge(&answer) {
+            self.meet(&answer).await?;
+            answer = self.follow(request()).await?;
+        }
+        self.check(answer)
     }
 
     /// A successful answer, or what another one means.
@@ -219,6 +237,10 @@ impl<'a> Session<'a> {
         }
         Ok(text)
     }
+}
+
+fn has_challenge(answer: &Response) -> bool {
+    answer.headers().contains_key(WWW_AUTHENTICATE)
 }
 
 fn client(endpoint: &Endpoint) -> Result<Client, Error> {

@@ -13,6 +13,10 @@ const LAYER_BYTES: usize = 10_000;
 #[derive(Default)]
 pub(super) struct State {
     pub(super) needs_login: bool,
+    /// The only paths that are challenged, by a part of them; all if it is empty.
+    pub(super) guarded: &'static str,
+    /// Whether it wants the password in each request, in place of a token.
+    pub(super) is_basic: bool,
     /// Whether the other port says where to log in.
     pub(super) has_moved: bool,
     /// Whether manifests get 400.
@@ -79,6 +83,7 @@ impl State {
             };
         }
         let is_storage = lower.contains(&format!("host: {storage}"));
+        let is_guarded = !is_storage && path.contains(self.guarded);
         if is_storage && lower.contains("authorization") {
             return plain("400 Only one kind of authorization", "");
         } else if self.has_moved && !is_storage {
@@ -88,7 +93,9 @@ impl State {
                 &format!("401 No\r\nWWW-Authenticate: Bearer realm=\"http://{storage}/token\""),
                 "",
             );
-        } else if !is_storage && !head.contains(&format!("Bearer t{}.", self.token)) {
+        } else if is_guarded && self.is_basic && !head.contains(LOGIN) {
+            return plain("401 No\r\nWWW-Authenticate: Basic realm=\"lab\"", "");
+        } else if is_guarded && !self.is_basic && !head.contains(&format!("Bearer t{}.", self.token)) {
             return plain(
                 &format!("401 No\r\nWWW-Authenticate: Bearer realm=\"http://{own}/token\",service=\"lab\""),
                 "",

@@ -1,10 +1,15 @@
 //! `--pull`, against the reference registry on loopback.
 
 use super::front::{Front, LOGIN};
-use super::{BASE, Lab};
+use super::{BASE, Lab, Said};
+use serde_json::json;
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::process::{Child, Stdio};
+
+/// `user:wrong` in Base64.
+const WRONG_LOGIN: &str = "dXNlcjp3cm9uZw==";
 
 /// Pushes `base/` as `library/app`: the tag `1` for two platforms, and `arm` for one. Prints the digest of the first.
 const PUSH: &str = r#"
@@ -141,7 +146,7 @@ fn an_image_that_cannot_be_had_gets_one_sentence_and_leaves_the_cache_whole() {
             &format!(r#"{{"auths": {{"{}": {{"auth": "{login}"}}}}}}"#, front.address),
         );
     };
-    log_in("dXNlcjp3cm9uZw==");
+    log_in(WRONG_LOGIN);
     refused("app:1", "refuses the stored login");
     log_in(LOGIN);
     front.state().has_moved = true;
@@ -150,18 +155,102 @@ fn an_image_that_cannot_be_had_gets_one_sentence_and_leaves_the_cache_whole() {
     front.state().has_moved = false;
     lab.import(&["--pull"]).is(0, &[]);
     lab.output().is(0, &["runs on amd64"]);
+}
 
-    // A registry on loopback needs no TLS, and a helper may have its login.
-    lab.write("home/.docker/config.json", r#"{"credsStore": "lab"}"#);
-    lab.write(
-        "bin/docker-credential-lab",
-        "#!/bin/sh\ncat >/dev/null; echo '{\"Username\": \"user\", \"Secret\": \"secret\"}'",
-    );
-    use_image(&lab, &format!("{}/library/app:1", front.address));
-    lab.shell(&format!(
-        "chmod +x bin/*; PATH=$PWD/bin:$PATH {} import shop --force --pull",
-        env!("CARGO_BIN_EXE_hogwash")
-    ));
+/// Pulls into an empty cache, with `config` as Docker's settings.
+fn pull_with(lab: &Lab, config: &str) -> Said {
+    lab.shell("rm -rf cache");
+    lab.write("home/.docker/config.json", config);
+    lab.import(&["--pull", "--quiet"])
+}
+
+/// The choices are those of Docker's client 28.2, by what it sends to its daemon.
+#[test]
+fn logins_are_chosen_as_by_docker_and_failures_of_helpers_are_shown() {
+    let Some((mut lab, _registry, front, _)) = lab(&[]) else { return };
+    for (helper, script) in [
+        ("good", r#"cat >asked; echo '{"Username": "user", "Secret": "secret"}'"#),
+        ("empty", "echo credentials not found in native keychain; exit 1"),
+        ("expired", "echo the token has expired; echo run: cloud login >&2; exit 1"),
+        ("garbled", "echo secret"),
+    ] {
+        lab.write(&format!("bin/docker-credential-{helper}"), &format!("#!/bin/sh\n{script}"));
+    }
+    lab.shell("chmod +x bin/*");
+    lab.set("PATH", &format!("{}:/usr/bin:/bin", lab.path("bin").display()));
+    // A registry on loopback needs no TLS.
+    let host = front.address.to_string();
+    use_image(&lab, &format!("{host}/library/app:1"));
+    let config = |auth: &str, store: &str, helper: Option<&str>| {
+        let helpers = BTreeMap::from_iter(helper.map(|helper| (&host, helper)));
+        json!({"auths": {&host: {"auth": auth}}, "credsStore": store, "credHelpers": helpers}).to_string()
+    };
+
+    // A public image needs none of them.
+    pull_with(&lab, &config("", "expired", None)).is(0, &[]);
+    pull_with(&lab, "{broken").is(0, &[]);
+
+    front.state().needs_login = true;
+    pull_with(&lab, &config(WRONG_LOGIN, "good", None)).is(0, &[]);
+    assert_eq!(lab.read("asked"), host);
+    pull_with(&lab, &config("", "empty", Some("good"))).is(0, &[]);
+    pull_with(&lab, &config(LOGIN, "empty", Some(""))).is(0, &[]);
+    pull_with(&lab, &config(LOGIN, "expired", None)).is(0, &[]);
+    for (config, words) in [
+        (config(LOGIN, "empty", None), "run `docker login"),
+        (config("", "", None), "run `docker login"),
+        (String::new(), "run `docker login"),
+        (
+            config(WRONG_LOGIN, "good", Some("expired")),
+            "`docker-credential-expired` fails: the token has expired run: cloud login",
+        ),
+        (config("", "absent", None), "`docker-credential-absent` isn't on the PATH"),
+        (config("", "garbled", None), "`docker-credential-garbled` gives a malformed answer"),
+        (config("secret", "", None), "config.json` can't be read: an entry of `auths` is malformed"),
+        ("{broken".to_owned(), "config.json` can't be read: key must be a string at line 1"),
+    ] {
+        let said = pull_with(&lab, &config);
+        assert!(!said.is(2, &[words]).text.contains("secret"), "{}", said.text);
+    }
+    lab.write("home/.config/containers/auth.json", &config(LOGIN, "", None));
+    pull_with(&lab, "{}").is(0, &[]);
+}
+
+#[test]
+fn any_request_may_ask_for_a_login() {
+    let Some((lab, _registry, front, _)) = lab(&[]) else { return };
+    let config = |auth: &str| json!({"auths": {front.address.to_string(): {"auth": auth}}}).to_string();
+    front.state().needs_login = true;
+    for guarded in ["/manifests/", "/blobs/"] {
+        for is_basic in [false, true] {
+            front.state().guarded = guarded;
+            front.state().is_basic = is_basic;
+            pull_with(&lab, &config(LOGIN)).is(0, &[]);
+            pull_with(&lab, &config(WRONG_LOGIN)).is(2, &["refuses the stored login"]);
+            pull_with(&lab, "{}").is(2, &["wants a login"]);
+        }
+    }
+}
+
+#[test]
+fn check_tells_the_digests_of_images_when_it_may_pull() {
+    let Some((lab, _registry, front, digest)) = lab(&[]) else { return };
+    let write =
+        |keys: &str| lab.write("s.toml", &format!("name = 's'\nduration = '1s'\nnodes.box = {{ {keys} }}"));
+    write("image = 'app:1', once = true");
+    lab.hogwash(&["check", "s.toml"]).is(0, &["a valid scenario"]);
+    assert_eq!(count(&front, ""), 0);
+    lab.hogwash(&["check", "s.toml", "--pull"]).is(0, &[&format!("app:1 has `digest = \"{digest}\"`")]);
+    lab.hogwash(&["check", "s.toml", "--pull", "--message-format", "json"])
+        .is(0, &[&format!(r#""digests":{{"app:1":"{digest}"}}"#)]);
+
+    // A pinned image is fetched by its digest, whatever its tag is now.
+    lab.shell("rm -r cache");
+    write(&format!("image = 'app:gone', digest = '{digest}', once = true"));
+    lab.hogwash(&["check", "s.toml", "--pull"]).is(0, &["pulling app"]);
+    // The host's packages could stand in for this one.
+    write("image = 'redis:7'");
+    lab.hogwash(&["check", "s.toml", "--pull"]).is(2, &["redis:7", "doesn't have it"]);
 }
 
 #[test]
