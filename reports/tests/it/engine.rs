@@ -105,12 +105,11 @@ fn restarts_back_off_as_in_docker() {
 fn real_containers_print_the_same() {
     const NAMESPACES: &str = "unshare --net --mount --pid --fork --kill-child --mount-proc";
     let Some(folder) = folder() else { return };
-    if !succeeds(
-        folder.path(),
-        &format!("command -v podman; command -v runc; test -x /usr/bin/docker-compose; {NAMESPACES} true"),
-    ) {
-        crate::skip::skip("it needs root, and the packages of `.ci/programs install`");
-        return;
+    if !succeeds(folder.path(), "command -v podman; command -v runc; test -x /usr/bin/docker-compose") {
+        return crate::skip::skip("it needs the packages of `.ci/programs install`");
+    }
+    if !succeeds(folder.path(), &format!("{NAMESPACES} true")) {
+        return crate::skip::skip("this host allows no namespaces for this user");
     }
     let mut command = Command::new("timeout");
     command.args(["--signal=KILL", "600"]).args(NAMESPACES.split(' ')).args(["bash", "engine.sh"]);
