@@ -1,6 +1,6 @@
 //! API servers: authenticate, admit, enqueue, answer.
 //!
-//! `docs/reference/image-service-api.md` describes the HTTP API. Errors are JSON: `{code, message, retryable,
+//! `system/docs/image-service-api.md` describes the HTTP API. Errors are JSON: `{code, message, retryable,
 //! request_id}`. Every answer has `X-Content-Type-Options: nosniff`, so browsers don't guess its type.
 
 mod about;

@@ -2,7 +2,7 @@
 //! queue, workers, usage, billing, archive, accounts and configuration.
 //!
 //! [`ImageStack`] runs it in a simulated world or for real: all code calls `sim` instead of the machine and
-//! doesn't know which. It records what happens; laws elsewhere judge it. `docs/explanation/image-service.md`
+//! doesn't know which. It records what happens; laws elsewhere judge it. `system/docs/image-service.md`
 //! describes the design.
 
 pub mod api;

@@ -78,11 +78,11 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
-/// The pages in the folders of `docs/`.
+/// The pages in the folders of `docs/`, and those of the image service.
 fn topics() -> Vec<Page> {
     let paths = |folder: PathBuf| std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let files: BTreeSet<_> =
-        paths(root().join("docs")).filter(|path| path.is_dir()).flat_map(paths).collect();
+    let folders = paths(root().join("docs")).filter(|path| path.is_dir()).chain([root().join("system/docs")]);
+    let files: BTreeSet<_> = folders.flat_map(paths).collect();
     let pages = files.iter().filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     pages.map(|path| Page::read(path.strip_prefix(root()).unwrap().to_str().unwrap())).collect()
 }
@@ -126,8 +126,9 @@ fn links_lead_somewhere() {
 #[test]
 fn the_index_links_to_every_page() {
     let index = Page::read("docs/README.md");
-    let linked: BTreeSet<_> = index.links().map(|(file, _)| file).collect();
-    let missing = topics().into_iter().filter(|page| !linked.contains(&root().join(&page.name)));
+    let linked: BTreeSet<_> = index.links().flat_map(|(file, _)| file.canonicalize()).collect();
+    let is_linked = |page: &Page| linked.contains(&root().join(&page.name).canonicalize().unwrap());
+    let missing = topics().into_iter().filter(|page| !is_linked(page));
     assert_none(&missing.map(|page| format!("docs/README.md lacks {}", page.name)).collect::<Vec<_>>());
 }
 
