@@ -115,6 +115,8 @@ pub enum Disturbance {
         earlier: Vec<Entry>,
         /// If the request had no success: all changes after the user's retry too, beside those of sending it once and twice.
         retry: Option<Trial>,
+        /// The parts that the request changes even when it is refused, such as a rate limit. A failed attempt may too.
+        of_refusals: BTreeSet<String>,
     },
     /// One was sent twice, and must act once.
     Repeat {

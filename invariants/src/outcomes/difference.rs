@@ -159,9 +159,13 @@ impl Difference {
 fn listed(values: &[Value]) -> String {
     let mut values = Vec::from_iter(values);
     values.sort_by_key(|value| value.is_volatile());
-    let sentence = |Value { path, found, expected, .. }: &&Value| {
-        format!("{path} is {} instead of {}", quoted(found.as_deref()), quoted(expected.as_deref()))
-    };
+    values.retain(|value| value.found != value.expected);
+    let sentence =
+        |Value { path, found, expected, before }: &&Value| match (found.as_deref(), expected.as_deref()) {
+            (_, Some(VOLATILE)) if found.is_some() && found == before => format!("{path} has its old value"),
+            (Some(VOLATILE), _) if expected.is_some() && expected == before => format!("{path} has changed"),
+            (found, expected) => format!("{path} is {} instead of {}", quoted(found), quoted(expected)),
+        };
     let more = if values.len() > SHOWN_VALUES { "; …" } else { "" };
     format!("{}{more}", Vec::from_iter(values.iter().take(SHOWN_VALUES).map(sentence)).join("; "))
 }
@@ -181,7 +185,7 @@ fn shown(fields: &Fields) -> String {
 fn quoted(value: Option<&str>) -> String {
     match value {
         None => "empty".to_owned(),
-        Some(VOLATILE) => "set anew".to_owned(),
+        Some(VOLATILE) => "a varying value".to_owned(),
         Some(text) if number(value).is_some() => text.to_owned(),
         Some(text) => format!("\"{}\"", cut(text)),
     }

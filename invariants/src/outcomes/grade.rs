@@ -45,6 +45,7 @@ impl Masked<'_> {
             let class = |one: &Difference| match &self.comparison.disturbance {
                 _ if !is_steady => Class::Note,
                 Disturbance::Race => self.in_race(one),
+                Disturbance::Fault { of_refusals, .. } if of_refusals.contains(part.name()) => Class::Note,
                 Disturbance::Fault { .. } => self.after_fault(one, &all),
                 Disturbance::Repeat { has_key } => self.after_repeat(one, *has_key),
             };

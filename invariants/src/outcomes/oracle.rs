@@ -76,7 +76,7 @@ impl Comparison {
     /// How the outcome differs from all references; `None` if it equals one.
     pub fn verdict(&self) -> Option<Verdict> {
         let (earlier, retry) = match &self.disturbance {
-            Disturbance::Fault { earlier, retry } => (&earlier[..], retry.as_ref()),
+            Disturbance::Fault { earlier, retry, .. } => (&earlier[..], retry.as_ref()),
             _ => (&[][..], None),
         };
         let mask =
@@ -152,26 +152,28 @@ impl Comparison {
         let fitting = by(heeds_answers).map(|found| found.map(|(verdict, _)| verdict));
         let is_minor =
             |verdict: &Option<Verdict>| verdict.as_ref().is_none_or(|verdict| verdict.class == Class::Note);
-        let answers =
-            || Vec::from_iter(trial.observed.answers.iter().flatten().map(Answer::words)).join(" and ");
         let any = || by(false).flatten().map(|(verdict, _)| verdict);
         match (fitting, &self.disturbance) {
             (Some(verdict), Disturbance::Race) if is_minor(&verdict) && trial.errors().next().is_some() => {
-                let evidence = format!("the stores are right, but the requests get {}", answers());
+                let evidence =
+                    "the stores are right, but one after the other, neither request fails".to_owned();
                 self.of_answers(Class::Decision, Damage::Fails, evidence).or(verdict)
             }
             (Some(verdict), Disturbance::Fault { .. })
                 if !is_minor(&verdict) && masked.has_failure && is_minor(&any()) =>
             {
-                let evidence = format!("the request gets {}, and has all its effects", answers());
+                let evidence =
+                    "that answer says that nothing was done, but the request has all its effects".to_owned();
                 self.of_answers(Class::Decision, Damage::RefusedButDone, evidence)
             }
             (Some(verdict), _) => verdict,
             (None, _) => {
-                let (verdict, evidence) = (any(), format!("the requests get {}, as in no order", answers()));
-                match verdict {
+                let evidence =
+                    "no order of the requests gives these answers, though the stores are as after one"
+                        .to_owned();
+                match any() {
                     Some(mut verdict) if verdict.class < Class::Note => {
-                        verdict.evidence.insert(0, evidence);
+                        verdict.evidence.insert(0, "no order of the requests gives these answers".to_owned());
                         Some(verdict)
                     }
                     minor => self.of_answers(Class::Decision, Damage::Race, evidence).or(minor),
@@ -198,10 +200,18 @@ impl Comparison {
         graded.retain(|(_, difference)| !self.is_accepted(damage, difference.entry().part.name()));
         let class = graded.first()?.0;
         graded.retain(|(own, _)| *own < Class::Note || class == Class::Note);
-        let mut evidence = Vec::from_iter(graded.iter().map(|(_, difference)| difference.sentence()));
+        let is_read = |(_, one): &&(Class, Difference)| matches!(one.entry().part, Part::Read(_));
+        let (reads, others): (Vec<_>, Vec<_>) = graded.iter().partition(is_read);
+        let mut evidence = Vec::from_iter(
+            if others.is_empty() { &reads } else { &others }.iter().map(|(_, one)| one.sentence()),
+        );
         evidence.dedup();
         evidence.truncate(SHOWN);
-        evidence.push(format!("that is compared with {order}"));
+        let shown = reads
+            .first()
+            .filter(|_| !others.is_empty())
+            .map(|(_, read)| format!("; {} shows it", read.entry().part.name()));
+        evidence.push(format!("that is compared with {order}{}", shown.unwrap_or_default()));
         let line = |(_, one): &(Class, Difference)| {
             accepting(damage.word(), one.entry().part.name(), &self.operation)
         };

@@ -302,33 +302,51 @@ fn ask_all(
     let first = study.as_ref().and_then(|study| experiments::ask(program, arguments, opened, study, before));
     let is_over =
         opened.is_stopped() || opened.system.deadline.is_some_and(|deadline| deadline <= Instant::now());
-    let (start, first) = match first {
-        Some(first) if first.is_all => return first.alone(arguments, Vec::new(), None).map(Ok),
-        Some(first) if is_over || first.got.error.is_some() => {
-            let others = chosen(questions::guessed(&opened.system.plan), Vec::new(), arguments, before);
-            return first.alone(arguments, others, None).map(Ok);
-        }
-        Some(first) => match opened.start(program, &journal) {
-            Ok(Ok(start)) => (start, Some(first)),
-            Ok(Err(failure)) => {
-                return first.alone(arguments, Vec::new(), failure.reasons.first().cloned()).map(Ok);
+    if let Some(first) = first {
+        let is_left = !first.is_all && (is_over || first.got.error.is_some());
+        let started = (!first.is_all && !is_left).then(|| opened.start(program, &journal));
+        let obstacle = match started.filter(|_| !opened.is_stopped()) {
+            Some(Ok(Ok(start))) => {
+                return ask_rest(
+                    program,
+                    arguments,
+                    &opened.system,
+                    (start, study, Some(first)),
+                    journal,
+                    before,
+                )
+                .map(Ok);
             }
-            Err(error) => {
-                return first.alone(arguments, Vec::new(), Some(error.root_cause().to_string())).map(Ok);
-            }
-        },
-        None if opened.is_stopped() => return Ok(Err(Exit::Interrupted)),
-        None => match opened.start(program, &journal)? {
-            Ok(_) if opened.is_stopped() => return Ok(Err(Exit::Interrupted)),
-            Ok(start) => (start, None),
-            Err(failure) => return Ok(Err(opened.not_served(program, &failure))),
-        },
+            Some(Ok(Err(failure))) => failure.reasons.first().cloned(),
+            Some(Err(error)) => Some(error.root_cause().to_string()),
+            None => None,
+        };
+        let left = (!first.is_all && obstacle.is_none()).then(|| questions::guessed(&opened.system.plan));
+        return first
+            .alone(arguments, chosen(left.unwrap_or_default(), Vec::new(), arguments, before), obstacle)
+            .map(Ok);
+    }
+    let start = match (!opened.is_stopped()).then(|| opened.start(program, &journal)).transpose()? {
+        Some(Ok(start)) if !opened.is_stopped() => start,
+        Some(Err(failure)) => return Ok(Err(opened.not_served(program, &failure))),
+        _ => return Ok(Err(Exit::Interrupted)),
     };
-    let system = &opened.system;
     if study.is_none() {
         // The start may have found the port, or an order in which programs must start.
-        study = system.study()?;
+        study = opened.system.study()?;
     }
+    ask_rest(program, arguments, &opened.system, (start, study, None), journal, before).map(Ok)
+}
+
+/// Asks a system that has started all that the `first` part of the survey hasn't.
+fn ask_rest(
+    program: &Program,
+    arguments: &SurviveArgs,
+    system: &System<'_>,
+    (start, study, first): (Start, Option<judge::Study>, Option<experiments::First>),
+    journal: Journal,
+    before: Option<&[Answer]>,
+) -> Result<Whole> {
     let shown = study.iter().filter(|_| first.is_some()).map(|study| study.notes.len()).sum();
     let start = study.iter().fold(start, Start::with);
     write_rules(arguments, &start)?;
@@ -346,7 +364,7 @@ fn ask_all(
     let (earlier, first) = first.map(|first| (first.got.answers, first.journal)).unzip();
     let got = answers::ask(program, system, &asked, &start, &journal, &earlier.unwrap_or_default());
     let journals = first.into_iter().chain([journal]).collect();
-    Ok(Ok(Whole { rare: known.saturating_sub(all.len()), start, all, asked, got, journals }))
+    Ok(Whole { rare: known.saturating_sub(all.len()), start, all, asked, got, journals })
 }
 
 fn run(

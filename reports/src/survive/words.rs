@@ -168,11 +168,12 @@ pub(super) fn caveats(plan: &Plan, start: &Start, answers: &[Answer]) -> Vec<Str
     };
     let (stores, entrances, keys) =
         (stores::stores(plan), stores::entrances(plan), setting(plan, "workload.keys"));
-    let has_keys = !keys.is_empty();
+    let has_load = answers.is_empty() || answers.iter().any(|answer| !answer.is_aimed);
+    let has_keys = !keys.is_empty() && has_load;
     let lines = [
         names(&|role| has_keys && start.workers.contains(&role.name))
             .map(|names| format!("the jobs of {names} aren't checked: only what users read back is")),
-        names(&|role| stores.iter().any(|store| store.is_probe && store.name == role.name))
+        names(&|role| has_load && stores.iter().any(|store| store.is_probe && store.name == role.name))
             .map(|names| format!("hogwash writes probe keys of its own to {names}, and reads them back")),
         names(&|role| role.is_cache).map(|names| format!("taken as a cache, which may lose data and which users should do without: {names}")),
         names(&|role| !role.is_cache && start.expiring.contains(&role.name))

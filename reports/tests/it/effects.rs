@@ -403,10 +403,10 @@ fn the_key_of_a_recording_stays_in_its_file() {
     });
     let plans: Vec<_> = plans.collect();
     assert!(plans.iter().all(|(_, text)| !text.contains("k3y-of-the-team")));
-    let (plan, _) = plans.iter().find(|(_, text)| text.contains("x-api-key")).unwrap();
+    let (plan, _) = plans.iter().find(|(_, text)| text.contains("can't reach redis")).unwrap();
     std::fs::remove_file(&recording).unwrap();
     let mut replay = Command::new(env!("CARGO_BIN_EXE_hogwash"));
     let output = replay.current_dir(folder.path()).arg("replay").arg(plan).output().unwrap();
     let error = String::from_utf8(output.stderr).unwrap();
-    assert!(error.contains("plans don't store the recorded x-api-key, and"), "{error}");
+    assert!(error.contains("visit.har` can't be read"), "{error}");
 }

@@ -19,6 +19,8 @@ mod evidence;
 mod evidence_coverage;
 mod evidence_forms;
 mod evidence_logs;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod experiments;
 mod failing_runs;
 mod forms;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

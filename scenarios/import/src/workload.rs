@@ -60,7 +60,9 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         if given("traffic").or(given("prepare")).is_some() {
             let ports: Vec<String> = front.outer_ports.iter().map(u16::to_string).collect();
             key("folder", quoted("."), "");
-            key("published", quoted(&ports.join(" ")), "");
+            if !ports.is_empty() {
+                key("published", quoted(&ports.join(" ")), "");
+            }
         }
         if let Some(file) = description(project) {
             key("description", quoted(&file), "In `survive`, users send all its operations.");

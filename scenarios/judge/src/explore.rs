@@ -9,7 +9,6 @@ mod scene;
 use crate::observe::Application;
 use crate::observe::operations::Operations;
 use crate::observe::recording::Exchange;
-use crate::requests::vary::Place;
 use crate::{Failure, Shell, Study, settings};
 use invariants::effects::ALL_AIMS;
 use invariants::outcomes::{Comparison, Part};
@@ -47,8 +46,8 @@ pub(crate) struct Lab {
     pause: Cell<usize>,
     /// Whether a fault has left the system so that later experiments would be blamed.
     is_harmed: Cell<bool>,
-    /// By exchange, the places at which the application accepts other values.
-    free_places: RefCell<BTreeMap<usize, Vec<Place>>>,
+    /// By exchange.
+    probed: RefCell<BTreeMap<usize, rivals::Probed>>,
 }
 
 impl Lab {
@@ -63,8 +62,8 @@ impl Lab {
         ready.await;
         let recording = application.record(shell).await?;
         let operations = Operations::new(recording, &mut application);
-        let (pause, is_harmed, free_places) = Default::default();
-        Ok(Self { application, operations, accepted, within, pause, is_harmed, free_places })
+        let (pause, is_harmed, probed) = Default::default();
+        Ok(Self { application, operations, accepted, within, pause, is_harmed, probed })
     }
 
     /// Lists the experiments with those operations that work again once the stores are restored.

@@ -50,21 +50,26 @@ pub(crate) fn key_header(request: &HttpRequest) -> Option<usize> {
     request.headers.iter().position(|(name, _)| decode::is_idempotency_key(name))
 }
 
+/// Whether a header with this name says who sends a request.
+fn is_credential(name: &str) -> bool {
+    ["authorization", "cookie"].contains(&name)
+        || !is_harmless(name, "0") && !decode::is_idempotency_key(name)
+}
+
 /// Keeps the credentials of `request` out of the history, unless one of the `earlier` answers of this run gave them.
 pub(crate) fn conceal(request: &HttpRequest, earlier: &[&HttpResponse]) {
     let body = String::from_utf8_lossy(&request.body);
     let mut secrets = Vec::from_iter(
         password_fields(&body).chain(password_fields(&request.target)).map(|(_, value)| value.to_owned()),
     );
-    for (name, value) in request.headers.iter().filter(|(name, _)| !decode::is_idempotency_key(name)) {
+    for (name, value) in request.headers.iter().filter(|(name, _)| is_credential(name)) {
         match (name.as_str(), value.split_once(' ')) {
             ("authorization", Some((_, token))) => {
                 secrets.extend(basic_password(token).into_iter().chain([token.to_owned()]))
             }
             ("cookie", _) => secrets
                 .extend(value.split(';').filter_map(|cookie| Some(cookie.split_once('=')?.1.to_owned()))),
-            _ if name == "authorization" || !is_harmless(name, "0") => secrets.push(value.clone()),
-            _ => {}
+            _ => secrets.push(value.clone()),
         }
     }
     let is_given = |secret: &str| {

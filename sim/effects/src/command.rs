@@ -58,6 +58,8 @@ impl App {
         let ended =
             timeout(COMMAND_MAX, async { select(shell, pin!(is_enough)).await.factor_first().0 }).await;
         relays.iter().for_each(|relay| relay.abort());
+        // Only then can the next command listen at these ports.
+        drop(futures_util::future::join_all(relays).await);
         let exchanges = exchanges.take();
         let why = ended.unwrap_or_else(|_| Err("it doesn't end within two minutes".to_owned())).err();
         let failure = why.map(|why| match exchanges.iter().rfind(|(_, response)| response.status >= 400) {

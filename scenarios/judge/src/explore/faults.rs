@@ -13,6 +13,7 @@ use sim::control;
 use sim::history::{Fact, NodeIndex};
 use sim::net::tap;
 use sim::time::sleep;
+use std::cell::RefCell;
 use std::time::Duration;
 
 /// How long a crashed process is away.
@@ -121,9 +122,9 @@ impl Lab {
         scene.settle().await;
         let earlier =
             earlier.ok_or_else(|| Obstacle::Void("the request doesn't come to that step".to_owned()))??;
-        let story = vec![format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words())];
+        let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
         let step = format!("{}: {}", self.operations.names[exchange], path[at].words);
-        self.judge_alone(scene, vec![answer], earlier, story, step).await
+        self.judge_alone(scene, answer, earlier, story, step).await
     }
 
     /// Waits for the effects of the one request of `scene`, and sends it again if it had no success. `earlier` is what had changed
@@ -131,20 +132,22 @@ impl Lab {
     pub(super) async fn judge_alone(
         &self,
         mut scene: Scene<'_>,
-        answers: Vec<Answer>,
+        answer: Answer,
         earlier: Vec<Entry>,
-        story: Vec<String>,
+        story: String,
         step: String,
     ) -> Result<Comparison, Obstacle> {
+        let of_refusals = RefCell::default();
         let compared = |scene: &Scene<'_>, first: &Outcome, retried: Option<&Outcome>| {
             let retry = retried.map(|retried| scene.trial(retried, |requests| requests > 0));
-            scene.comparison(
-                Disturbance::Fault { earlier: earlier.clone(), retry },
-                scene.trial(first, |requests| requests < 2),
-            )
+            let fault = Disturbance::Fault {
+                earlier: earlier.clone(),
+                retry,
+                of_refusals: RefCell::clone(&of_refusals).into_inner(),
+            };
+            scene.comparison(fault, scene.trial(first, |requests| requests < 2))
         };
-        let (answers, begun, steps) =
-            (Vec::from_iter(answers.into_iter().map(Some)), now(), self.application.logged());
+        let (answers, begun, steps) = (vec![Some(answer)], now(), self.application.logged());
         let is_success =
             scene.trial(&Outcome { answers: answers.clone(), entries: Vec::new() }, |_| true).is_success(0);
         let first = scene
@@ -154,54 +157,62 @@ impl Lab {
         let took = if self.application.logged() > steps { now() - begun } else { Duration::ZERO };
         let mut retried = None;
         if !is_success {
-            let retry = async || {
-                Some(requests::answer(scene.send(0).await.as_ref()))
-                    .filter(|answer| !answer.is_open())
-                    .ok_or(())
-            };
-            let is_done = first
-                .entries
-                .iter()
-                .any(|entry| scene.recorded(0).entries.iter().any(|usual| usual.part == entry.part));
-            // A conflict with what is done lasts. One with a lock or a key that is left behind must end.
-            let answer = match persist(if is_done { OUTAGE * 3 } else { self.within * 8 / 3 }, retry).await {
-                Ok(answer) => answer,
-                Err(()) => requests::answer(scene.send(0).await.as_ref()),
-            };
-            scene.settle().await;
-            let patience = if scene.has_jobs() { LEASE / 4 } else { Duration::ZERO };
-            let is_over = |retried: &Outcome| is_done || is_right(&compared(&scene, &first, Some(retried)));
-            if is_done && scene.has_jobs() {
-                sleep(patience).await;
-            }
-            retried = Some(scene.outcome(vec![Some(answer)], patience * 4, false, is_over).await?);
+            retried = Some(
+                self.retry(&scene, &first, |retried| is_right(&compared(&scene, &first, Some(retried))))
+                    .await?,
+            );
         }
         let recovers = async || {
             let outcome = scene.serial(&Order::of(&[0])).await.map_err(drop)?;
             is_right(&compared(&scene, &outcome, None)).then_some(()).ok_or(())
         };
-        let has_recovered = persist(self.within, recovers).await.is_ok();
-        self.is_harmed.set(!has_recovered);
-        if !is_right(&compared(&scene, &first, retried.as_ref())) {
-            if has_recovered && retried.is_some() {
+        self.is_harmed.set(persist(self.within, recovers).await.is_err());
+        if self.is_harmed.get() {
+            // Without the reference of two requests, only the failure of a retry can be judged.
+            retried.take_if(|retried| {
+                retried
+                    .answers
+                    .iter()
+                    .flatten()
+                    .all(|answer| answer.status.is_some_and(|status| status < 500))
+            });
+        } else if !is_right(&compared(&scene, &first, retried.as_ref())) {
+            if retried.is_some() {
                 scene.refer(&Order::of(&[0, 0]), None).await?;
             }
-            match (has_recovered, is_right(&compared(&scene, &first, retried.as_ref()))) {
-                (true, false) => scene.complete(&[], took).await?,
-                // Without the reference of two requests, only the retry's answer can be judged.
-                (false, _) => {
-                    retried = retried.filter(|retried| {
-                        retried
-                            .answers
-                            .iter()
-                            .flatten()
-                            .any(|answer| answer.status.is_none_or(|status| status >= 500))
-                    })
+            if !is_right(&compared(&scene, &first, retried.as_ref())) {
+                scene.complete(&[], took).await?;
+                if retried.is_some() {
+                    of_refusals.replace(self.probe(scene.actors[0].exchange).await?.of_refusals);
                 }
-                (true, true) => {}
             }
         }
-        Ok(Comparison { story, step, ..compared(&scene, &first, retried.as_ref()) })
+        Ok(Comparison { story: vec![story], step, ..compared(&scene, &first, retried.as_ref()) })
+    }
+
+    /// Sends the request again after its `first` outcome, as its user would, until an answer settles it.
+    async fn retry(
+        &self,
+        scene: &Scene<'_>,
+        first: &Outcome,
+        is_right: impl Fn(&Outcome) -> bool,
+    ) -> Result<Outcome, Obstacle> {
+        let is_begun = first
+            .entries
+            .iter()
+            .any(|entry| scene.recorded(0).entries.iter().any(|usual| usual.part == entry.part));
+        let begun = now();
+        let attempt = async || {
+            let answer = requests::answer(scene.send(0).await.as_ref());
+            // A conflict with what is stored lasts. One with a lock or a key that is left behind must end.
+            let is_lasting = is_begun && matches!(answer.status, Some(..502)) && now() > begun + OUTAGE;
+            if answer.is_open() && !is_lasting { Err(answer) } else { Ok(answer) }
+        };
+        let (Ok(answer) | Err(answer)) = persist(self.within * 8 / 3, attempt).await;
+        scene.settle().await;
+        // A worker may still be starting. What the first attempt has begun may be right beside what this one does.
+        let patience = if scene.has_jobs() { LEASE / if is_begun { 4 } else { 1 } } else { Duration::ZERO };
+        scene.outcome(vec![Some(answer)], patience, false, is_right).await
     }
 
     fn nodes(&self) -> impl Iterator<Item = NodeIndex> {

@@ -187,6 +187,7 @@ impl<'a> Lister<'a> {
     /// `asked` has the steps that got their faults with another operation, each between its neighbours.
     fn of_steps(&mut self, asked: &mut BTreeSet<[Option<&'a String>; 3]>) {
         let (operations, nodes) = (&self.lab.operations, &self.lab.application.deployment.nodes);
+        let exempt = &self.lab.application.exempt;
         let is_hit = |step: &Step| step.is_http() || step.is_lasting && !operations.is_routine(step);
         let count =
             |index: &usize| operations.exchanges[*index].path.iter().filter(|step| is_hit(step)).count();
@@ -203,12 +204,26 @@ impl<'a> Lister<'a> {
                 .count()
             {
                 0 => String::new(),
-                1 => " (2)".to_owned(),
-                _ => continue,
+                _ if Address::of(path, at).earlier > 1 => continue,
+                earlier => format!(" ({})", earlier + 1),
             };
             let key = |position: Option<usize>| Some(&path[*hit.get(position?)?].key);
             let is_shared =
                 !asked.insert([position.checked_sub(1), Some(position), Some(position + 1)].map(key));
+            // A queue library takes many steps in its own keys. The first after other work stands for the rest.
+            let is_of_library = |at: &usize| {
+                let (step, targets) = (&path[*at], path[*at].targets(&operations.catalogue));
+                let is_judged = |name: &String| {
+                    operations.catalogue[name].caveat.is_none() && !exempt.tables.contains_key(name)
+                };
+                step.is_background
+                    && matches!(step.kind, StepKind::Message | StepKind::Take)
+                    && !targets.iter().any(is_judged)
+            };
+            let is_shared = is_shared
+                || is_of_library(&at)
+                    && hit[..position].last().is_some_and(is_of_library)
+                    && step.kind != StepKind::Take;
             let is_partial = hit[..position].iter().any(|earlier| path[*earlier].is_lasting);
             let is_last = hit[position + 1..].iter().all(|later| path[*later].from != *from);
             let mut add = |kind: Kind, rank: usize, word: &str, question: String| {

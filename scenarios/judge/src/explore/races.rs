@@ -48,9 +48,14 @@ impl Worst {
         self.found.as_ref().is_some_and(|(class, _)| *class == Class::WrongResult)
     }
 
+    /// Of two equally bad ones, that with a step says better which actor is to blame.
     fn is_worse(&self, comparison: &Comparison) -> Option<Class> {
         let class = comparison.verdict().map_or(Class::Note, |verdict| verdict.class);
-        self.found.as_ref().is_none_or(|(known, _)| class < *known).then_some(class)
+        let rank = |class, comparison: &Comparison| (class, comparison.step.is_empty());
+        self.found
+            .as_ref()
+            .is_none_or(|(known, other)| rank(class, comparison) < rank(*known, other))
+            .then_some(class)
     }
 
     pub(super) fn finish(self) -> Result<Comparison, Obstacle> {
@@ -131,7 +136,7 @@ impl Worst {
     ) -> Result<(), Obstacle> {
         for schedule in schedules {
             let Some(mut comparison) = observe(scene, &schedule, Duration::ZERO).await? else { continue };
-            if !is_right(&comparison) && self.is_worse(&comparison).is_some() {
+            if !is_right(&comparison) && self.is_worse(&comparison).is_some() && !self.is_final() {
                 scene.complete(further, Duration::ZERO).await?;
                 comparison.trial = scene.trial(&comparison.trial.observed, |_| true);
                 let has_sweeper = !scene.lab.operations.queues.is_empty();
@@ -149,7 +154,7 @@ impl Worst {
             if let Some(class) = self.is_worse(&comparison) {
                 self.found = Some((class, comparison));
             }
-            if self.is_final() {
+            if self.is_final() && self.found.iter().all(|(_, comparison)| !comparison.step.is_empty()) {
                 break;
             }
         }
@@ -214,8 +219,9 @@ async fn observe(
     let (answers, step, mut story) = match schedule {
         Schedule::Hold(held, path, at) => {
             let Some((answers, is_blocked)) = hold(scene, *held, path, *at).await else { return Ok(None) };
-            let step = format!("{}: {}", scene.name(*held), path[*at].words);
-            (answers, step, vec![story(*held, path, *at, is_blocked)])
+            // An actor that had to wait may be the one that goes on with what it read before.
+            let step = (!is_blocked).then(|| format!("{}: {}", scene.name(*held), path[*at].words));
+            (answers, step.unwrap_or_default(), vec![story(*held, path, *at, is_blocked)])
         }
         Schedule::Turns => {
             scene.lab.application.park(Default::default());
@@ -227,10 +233,13 @@ async fn observe(
         }
     };
     scene.settle().await;
-    let told = answers.iter().enumerate().map(|(actor, answer)| {
-        format!("{} is {}, and gets {}", letter(actor), scene.name(actor), answer.words())
-    });
-    story.insert(0, Vec::from_iter(told).join("; "));
+    let actors = match (scene.name(0), scene.name(1)) {
+        (one, other) if one != other => format!("A is {one}, and B is {other}"),
+        _ if scene.are_equal() => "A and B are the same request".to_owned(),
+        _ => "A and B differ in their values".to_owned(),
+    };
+    story.insert(0, actors);
+    story.push(format!("A gets {}, and B gets {}", answers[0].words(), answers[1].words()));
     let compared = |outcome: &_| scene.comparison(Disturbance::Race, scene.trial(outcome, |_| true));
     let answers = answers.into_iter().map(Some).collect();
     let outcome = scene
@@ -333,19 +342,16 @@ impl Lab {
         let unreached = || Obstacle::Void("the request doesn't come to that step".to_owned());
         let at = (0..path.len()).find(|index| Address::of(&path, *index) == *at).ok_or_else(unreached)?;
         scene.begin().await?;
-        let (answers, _) = hold(&scene, 0, &path, at).await.ok_or_else(unreached)?;
-        let story = vec![format!(
-            "its job runs before its {} reaches {}, and it gets {}",
-            path[at].words,
-            path[at].to,
-            answers[0].words()
-        )];
+        let answer = hold(&scene, 0, &path, at).await.ok_or_else(unreached)?.0.remove(0);
+        let Step { words, to, .. } = &path[at];
+        let story = format!("its job runs before its {words} reaches {to}, and it gets {}", answer.words());
+        scene.settle().await;
         self.judge_alone(
             scene,
-            answers,
+            answer,
             Vec::new(),
             story,
-            format!("{}: {}", self.operations.names[exchange], path[at].words),
+            format!("{}: {words}", self.operations.names[exchange]),
         )
         .await
     }

@@ -10,6 +10,7 @@ use crate::requests::vary::{self, Place};
 use crate::stores::Snapshot;
 use decode::HttpRequest;
 use invariants::outcomes::{Change, Comparison};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 /// The most recorded requests of one operation that are raced, scenes of a pair, and places of a request that are varied.
@@ -20,6 +21,15 @@ const PLACES_MAX: usize = 6;
 const TRIES_MAX: u8 = 12;
 /// From this length on, a value that is the key of a row names that row. A shorter one does if the request changes the row.
 const DISTINCT: usize = 8;
+
+/// What the variants of a request have shown.
+#[derive(Clone, Default)]
+pub(super) struct Probed {
+    /// The places at which the application accepts another value.
+    free: Vec<Place>,
+    /// The parts that change even if it refuses one.
+    pub(super) of_refusals: BTreeSet<String>,
+}
 
 /// A row that a request names.
 pub(super) struct Subject<'a> {
@@ -46,8 +56,8 @@ pub(super) fn subjects(exchange: &Exchange) -> Vec<Subject<'_>> {
     all
 }
 
-/// The request of `exchange` for the rows that `other` names in the same tables; `None` if it has them already.
-fn aimed_at(exchange: &Exchange, other: &Exchange) -> Option<HttpRequest> {
+/// The request of `exchange` for the rows that `other` names in the same tables: by its own user, and by that of `other`.
+fn aimed_at(exchange: &Exchange, other: &Exchange) -> Vec<HttpRequest> {
     let (wanted, mut request) = (subjects(other), exchange.request.clone());
     for Subject { table, key, place } in subjects(exchange) {
         let same_table = || wanted.iter().filter(|subject| subject.table == table);
@@ -56,7 +66,9 @@ fn aimed_at(exchange: &Exchange, other: &Exchange) -> Option<HttpRequest> {
             request = vary::with(&request, &place, &subject.key);
         }
     }
-    (request != exchange.request).then_some(request)
+    let mut all = vec![vary::by_user_of(&request, &other.request), request];
+    all.dedup();
+    if all.contains(&exchange.request) { Vec::new() } else { all }
 }
 
 /// Its request with two rows of one table swapped, as a transfer in the other direction.
@@ -159,12 +171,12 @@ impl Lab {
         )))
     }
 
-    /// The places of the body at which the application accepts another value.
-    async fn free_places(&self, index: usize) -> Result<Vec<Place>, Obstacle> {
-        if let Some(known) = self.free_places.borrow().get(&index) {
+    /// Sends a request with another value at each place of its body.
+    pub(super) async fn probe(&self, index: usize) -> Result<Probed, Obstacle> {
+        if let Some(known) = self.probed.borrow().get(&index) {
             return Ok(known.clone());
         }
-        let (exchange, mut free) = (self.exchange(index), Vec::new());
+        let (exchange, mut probed) = (self.exchange(index), Probed::default());
         let named = subjects(exchange);
         let is_open = |(place, value): &(Place, String)| {
             matches!(place, Place::Body(_))
@@ -173,17 +185,23 @@ impl Lab {
         };
         for (place, _) in vary::values(&exchange.request).into_iter().filter(is_open).take(2 * PLACES_MAX) {
             let request = vary::varied(&exchange.request, std::slice::from_ref(&place), 1);
-            if free.len() < PLACES_MAX && self.after(&exchange.before, index, request).await?.is_some() {
-                free.push(place);
+            if probed.free.len() == PLACES_MAX {
+                break;
+            } else if self.after(&exchange.before, index, request).await?.is_some() {
+                probed.free.push(place);
+            } else {
+                let now = self.application.snapshot(false).await.map_err(Obstacle::Spent)?;
+                let left = self.application.entries(&exchange.before, &now);
+                probed.of_refusals.extend(left.iter().map(|entry| entry.part.name().to_owned()));
             }
         }
-        self.free_places.borrow_mut().insert(index, free.clone());
-        Ok(free)
+        self.probed.borrow_mut().insert(index, probed.clone());
+        Ok(probed)
     }
 
     /// Its request with another value at all free places, and at each alone.
     async fn variants(&self, index: usize) -> Result<Vec<HttpRequest>, Obstacle> {
-        let (free, request) = (self.free_places(index).await?, &self.exchange(index).request);
+        let (free, request) = (self.probe(index).await?.free, &self.exchange(index).request);
         let single = free.chunks(1).filter(|_| free.len() > 1);
         Ok([&free[..]]
             .into_iter()
@@ -242,7 +260,7 @@ impl Lab {
     pub(super) async fn at_the_limit(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
         let (mut worst, index) = (Worst::default(), operation.exchanges[operation.exchanges.len() - 1]);
         let (Exchange { request, before, after, .. }, free) =
-            (self.exchange(index), self.free_places(index).await?);
+            (self.exchange(index), self.probe(index).await?.free);
         let amounts = vary::values(request).into_iter().filter(|(place, _)| free.contains(place));
         let (amounts, texts): (Vec<_>, Vec<_>) =
             amounts.partition(|(_, value)| value.parse::<f64>().is_ok_and(|amount| amount > 0.0));
@@ -287,8 +305,7 @@ impl Lab {
         for [first, second] in pairs.into_iter().take(INSTANCES_MAX) {
             for (host, guest) in [(first, second), (second, first)] {
                 let (own, visiting) = (self.exchange(host), self.exchange(guest));
-                let mut requests =
-                    Vec::from_iter(aimed_at(visiting, own).into_iter().chain([visiting.request.clone()]));
+                let mut requests = [aimed_at(visiting, own), vec![visiting.request.clone()]].concat();
                 if guest < host && worst.scenes < SCENES_MAX && !worst.is_final() {
                     // It has been done in that state, so as it was, it may be refused or change nothing.
                     requests.extend(self.variants(guest).await?.into_iter().take(1));

@@ -1,6 +1,6 @@
 //! Watches the system without requests, to tell their work from polls, heartbeats and health checks.
 
-use super::wire::habit;
+use super::step::Kind;
 use super::{Application, persist};
 use crate::stores::{self, Snapshot, Stores};
 use decode::HttpRequest;
@@ -76,7 +76,7 @@ impl Application {
         }
     }
 
-    /// The tables of `catalogue` in which workers look for jobs. Libraries for Redis keep their books beside their lists.
+    /// The tables of `catalogue` in which workers look for jobs. A library for Redis keeps its books under the prefix of its lists.
     pub(super) fn queues(&self, catalogue: &Snapshot) -> BTreeSet<String> {
         const PLAIN: [&str; 8] = ["GET", "SET", "SETEX", "PSETEX", "HSET", "EXPIRE", "PEXPIRE", "INCR"];
         let idle = &self.wire.borrow().idle;
@@ -87,9 +87,8 @@ impl Application {
             let Some(object) = step.objects.first().filter(|object| !object.is_empty() && !is_plain) else {
                 continue;
             };
-            let prefix = object.rfind(':').filter(|_| {
-                !step.is_sql && idle.polls.contains_key(&habit(step)) || step.is_write && !step.is_sql
-            });
+            let prefix =
+                object.find(':').filter(|_| !step.is_sql && (step.is_write || step.kind == Kind::Take));
             let is_queue =
                 |own: &str| own == object || prefix.is_some_and(|end| own.starts_with(&object[..=end]));
             let tables =

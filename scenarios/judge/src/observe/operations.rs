@@ -4,6 +4,7 @@ use super::Application;
 use super::recording::{Exchange, Recording};
 use super::step::{Kind, Step};
 use super::wire::habit;
+use crate::requests::vary;
 use crate::stores::Snapshot;
 use crate::{fields, requests};
 use invariants::outcomes::{Change, Entry, Part};
@@ -12,9 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The number of operations, a read among them, that make a change bookkeeping.
 const BOOKKEEPERS: usize = 3;
 
-/// The requests with one method and path that change the same parts.
+/// The requests with one method and path that do the same.
 pub(crate) struct Operation {
-    /// Such as `POST /orders/{id}/cancel`. Other actions at that path end in ` (2)` and so on.
+    /// Such as `POST /orders/{id}/cancel`. Several actions at one path end in what tells them apart, such as `action=move`.
     pub(crate) name: String,
     /// Indexes into the recording; never empty.
     pub(crate) exchanges: Vec<usize>,
@@ -65,7 +66,8 @@ impl Exchange {
             };
             let (count, columns) = counts.entry((part, sign)).or_default();
             *count += 1;
-            columns.extend(fields.iter().filter_map(|(path, _)| path.split(['.', '[']).next()));
+            let named = fields.iter().filter(|(path, _)| !path.ends_with("(key)"));
+            columns.extend(named.filter_map(|(path, _)| path.split(['.', '[']).next()));
         }
         let words =
             |((part, sign), (count, columns)): ((&Part, &str), (usize, BTreeSet<&str>))| match (part, sign) {
@@ -133,33 +135,65 @@ impl Operations {
     }
 
     fn group(&mut self) {
-        let mut signatures: Vec<(String, BTreeSet<&Part>)> = Vec::new();
-        for (index, exchange) in
-            self.exchanges.iter().enumerate().filter(|(_, exchange)| exchange.response.status < 400)
-        {
-            let is_active =
-                |step: &Step| step.is_http() || step.is_lasting && !self.routine.contains(&step.key);
-            if exchange.entries.is_empty() && !exchange.path.iter().any(is_active) {
-                continue;
-            }
-            let signature =
-                (self.names[index].clone(), exchange.entries.iter().map(|entry| &entry.part).collect());
-            let at = signatures.iter().position(|known| *known == signature).unwrap_or_else(|| {
-                let name = match signatures.iter().filter(|(name, _)| *name == signature.0).count() {
-                    0 => signature.0.clone(),
-                    earlier => format!("{} ({})", signature.0, earlier + 1),
-                };
-                self.all.push(Operation {
-                    name,
-                    exchanges: Vec::new(),
+        let is_active = |step: &Step| step.is_http() || step.is_lasting && !self.is_routine(step);
+        let is_used = |exchange: &Exchange| {
+            exchange.response.status < 400
+                && (!exchange.entries.is_empty() || exchange.path.iter().any(is_active))
+        };
+        let mut all: Vec<Operation> = Vec::new();
+        for (index, exchange) in self.exchanges.iter().enumerate().filter(|(_, exchange)| is_used(exchange)) {
+            let is_own = |operation: &&mut Operation| {
+                operation.name == self.names[index]
+                    && self.is_same_action(&self.exchanges[operation.exchanges[0]], exchange)
+            };
+            match all.iter_mut().find(is_own) {
+                Some(operation) => operation.exchanges.push(index),
+                None => all.push(Operation {
+                    name: self.names[index].clone(),
+                    exchanges: vec![index],
                     is_write: !exchange.entries.is_empty(),
-                });
-                signatures.push(signature);
-                signatures.len() - 1
-            });
-            self.all[at].exchanges.push(index);
-            self.names[index].clone_from(&self.all[at].name);
+                }),
+            }
         }
+        let firsts = Vec::from_iter(
+            all.iter()
+                .map(|operation| (operation.name.clone(), &self.exchanges[operation.exchanges[0]].request)),
+        );
+        let is_stored = |word: &str| {
+            let fields =
+                self.exchanges.iter().flat_map(|exchange| &exchange.entries).flat_map(|entry| &entry.fields);
+            fields.into_iter().any(|(_, value)| value.as_deref() == Some(word))
+        };
+        for (at, operation) in all.iter_mut().enumerate() {
+            let siblings = Vec::from_iter(
+                firsts.iter().filter(|(name, _)| *name == operation.name).map(|(_, request)| *request),
+            );
+            let earlier = firsts[..at].iter().filter(|(name, _)| *name == operation.name).count();
+            match vary::telling_apart(&siblings, is_stored).filter(|_| siblings.len() > 1) {
+                Some(words) => operation.name += &format!(" {}", words[earlier]),
+                None => operation.name.extend((earlier > 0).then(|| format!(" ({})", earlier + 1))),
+            }
+            operation.exchanges.iter().for_each(|index| self.names[*index].clone_from(&operation.name));
+        }
+        self.all = all;
+    }
+
+    /// Whether two requests to one path are one action: they write alike, or they have the same fields and one only writes more.
+    fn is_same_action(&self, one: &Exchange, other: &Exchange) -> bool {
+        let writes = |exchange: &Exchange| -> BTreeSet<String> {
+            let steps = exchange
+                .path
+                .iter()
+                .filter(|step| step.is_write && !step.is_background && !self.is_routine(step));
+            steps.filter(|step| !step.is_commit()).map(|step| step.words.clone()).collect()
+        };
+        let places = |exchange: &Exchange| {
+            Vec::from_iter(vary::values(&exchange.request).into_iter().map(|(place, _)| place))
+        };
+        let (mine, theirs) = (writes(one), writes(other));
+        one.entries.is_empty() == other.entries.is_empty()
+            && (mine == theirs
+                || places(one) == places(other) && (mine.is_subset(&theirs) || theirs.is_subset(&mine)))
     }
 
     /// A table that a request reads only after it has added to it, as to fetch a new row's defaults, is no input.
@@ -242,14 +276,18 @@ fn exempt(
             None => _ = exempt.tables.insert(table.to_owned(), "reads add to it too"),
         }
     }
-    let steps = || exchanges.iter().flat_map(|exchange| &exchange.path);
-    let in_sql =
-        |queue: &&String| steps().any(|step| step.is_sql && queue.starts_with(&format!("{}.", step.to)));
+    let steps =
+        || exchanges.iter().flat_map(|exchange| exchange.path.iter().map(move |step| (exchange, step)));
+    // Rows of a polled SQL table are often the application's own, and so is a key that it shows.
+    let is_own = |queue: &&String| {
+        steps().any(|(exchange, step)| {
+            (step.is_sql || exchange.request.method == "GET")
+                && step.targets(&exchange.after).contains(*queue)
+        })
+    };
+    let of_library = queues.iter().filter(|queue| !is_own(queue));
     exempt.tables.extend(
-        queues
-            .iter()
-            .filter(|queue| !in_sql(queue))
-            .map(|queue| (queue.clone(), "it is a queue, and its jobs are judged by their effects")),
+        of_library.map(|queue| (queue.clone(), "it is a queue, whose jobs are judged by their effects")),
     );
 }
 

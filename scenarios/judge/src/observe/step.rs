@@ -94,6 +94,10 @@ impl Step {
         (self.key, self.shape, self.is_lasting) = (key(&self.to, &self.words), String::new(), true);
     }
 
+    pub(crate) fn is_commit(&self) -> bool {
+        self.shape.is_empty()
+    }
+
     pub(crate) fn is_http(&self) -> bool {
         matches!(self.kind, Kind::HttpRead | Kind::HttpWrite)
     }
@@ -123,6 +127,6 @@ impl Step {
         let is_plain_insert = self.shape.starts_with("insert ")
             && !self.shape.contains(" on ")
             && !self.shape.contains(" select ");
-        !self.shape.is_empty() && !is_plain_insert
+        !self.is_commit() && !is_plain_insert
     }
 }

@@ -261,8 +261,8 @@ impl Wire {
 
     fn learn(&mut self, step: &Step, caller: NodeIndex, finds_nothing: bool, at_ns: u64) {
         if step.kind == Kind::Take || finds_nothing && !self.idle.noise.contains_key(&habit(step)) {
-            let (_, times) =
-                self.idle.polls.entry(habit(step)).or_insert_with(|| (step.clone(), BTreeMap::new()));
+            let poll = || (Step { kind: Kind::Take, ..step.clone() }, BTreeMap::new());
+            let (_, times) = self.idle.polls.entry(habit(step)).or_insert_with(poll);
             times.entry(caller).or_default().push(at_ns);
         } else {
             self.idle.noise.insert(habit(step), step.clone());

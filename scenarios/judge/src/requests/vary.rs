@@ -2,6 +2,10 @@
 
 use decode::HttpRequest;
 use serde_json::Value;
+use std::collections::BTreeSet;
+
+/// The most letters of a value that names an action.
+const WORD_MAX: usize = 40;
 
 /// Where a value stands in a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,6 +126,42 @@ pub(crate) fn varied(request: &HttpRequest, places: &[Place], turn: u8) -> HttpR
     varied
 }
 
+/// For each of `requests`, such as `action=move`: the first field that has another plain word in each. What `is_stored` is data.
+pub(crate) fn telling_apart(
+    requests: &[&HttpRequest],
+    is_stored: impl Fn(&str) -> bool,
+) -> Option<Vec<String>> {
+    let all = Vec::from_iter(requests.iter().map(|request| values(request)));
+    all.first()?.iter().find_map(|(place, _)| {
+        let (Place::Query(name) | Place::Body(name)) = place else { return None };
+        let name = name.strip_prefix('/').unwrap_or(name);
+        let is_word = |value: &&String| {
+            (1..=WORD_MAX).contains(&value.len())
+                && !is_stored(value)
+                && value.bytes().all(|byte| byte.is_ascii_alphabetic() || b"_-.".contains(&byte))
+        };
+        let word = |values: &Vec<(Place, String)>| {
+            let value =
+                values.iter().find(|(own, _)| own == place).map(|(_, value)| value).filter(is_word)?;
+            Some(format!("{name}={value}"))
+        };
+        let words: Vec<String> = all.iter().map(word).collect::<Option<_>>()?;
+        (!name.contains('/')
+            && !super::is_credential(name)
+            && BTreeSet::from_iter(&words).len() == words.len())
+        .then_some(words)
+    })
+}
+
+/// `request` with the cookies and credentials of `other`.
+pub(crate) fn by_user_of(request: &HttpRequest, other: &HttpRequest) -> HttpRequest {
+    let mut request = request.clone();
+    for (name, value) in request.headers.iter_mut().filter(|(name, _)| super::is_credential(name)) {
+        other.header(name).into_iter().for_each(|theirs| theirs.clone_into(value));
+    }
+    request
+}
+
 /// Two requests that each have some of the fields of a JSON object.
 pub(crate) fn halves(request: &HttpRequest) -> Option<[HttpRequest; 2]> {
     let object: serde_json::Map<_, _> = serde_json::from_slice(&request.body).ok()?;
@@ -136,7 +176,6 @@ pub(crate) fn halves(request: &HttpRequest) -> Option<[HttpRequest; 2]> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
 
     #[test]
     fn other_values_keep_their_form_and_differ_from_each_other() {

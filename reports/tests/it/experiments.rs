@@ -1,0 +1,196 @@
+//! Experiments with recorded requests, on small systems whose bugs are switched on.
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test may panic, and has files")]
+
+use crate::survive::is_missing;
+use serde_json::{Value, json};
+use std::path::Path;
+use std::process::Command;
+use tempfile::TempDir;
+
+const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files");
+const SPEND: &str = "POST /wallets/{id}.json action=spend";
+
+/// A copy of the wallets, with each first word of `renamed` replaced by the second.
+fn wallets(renamed: &[(&str, &str)]) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["compose.yaml", "api.py", "schema.sql", "smoke.sh"] {
+        let text = std::fs::read_to_string(Path::new(FILES).join("wallets").join(name)).unwrap();
+        std::fs::write(folder.path().join(name), replaced(&text, renamed)).unwrap();
+    }
+    folder
+}
+
+fn replaced(text: &str, renamed: &[(&str, &str)]) -> String {
+    renamed.iter().fold(text.to_owned(), |text, (old, new)| text.replace(old, new))
+}
+
+/// The exit code and all output.
+fn hogwash(folder: &Path, bugs: &str, arguments: &[&str]) -> (i32, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    let output = command.current_dir(folder).env("BUGS", bugs).args(arguments).output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+fn survive(folder: &Path, bugs: &str, only: &[&str], more: &[&str]) -> (i32, String) {
+    let only = only.iter().flat_map(|words| ["--only", words]);
+    hogwash(
+        folder,
+        bugs,
+        &Vec::from_iter(["survive", "--jobs=1"].into_iter().chain(only).chain(more.iter().copied())),
+    )
+}
+
+#[track_caller]
+fn assert_has((status, text): &(i32, String), code: i32, words: &[&str]) {
+    assert_eq!(*status, code, "{text}");
+    words.iter().for_each(|words| assert!(text.contains(words), "no `{words}` in: {text}"));
+}
+
+#[test]
+fn correct_wallets_have_no_finding_and_all_that_is_not_judged_is_named() {
+    if is_missing("postgres") {
+        return;
+    }
+    let words = [
+        "no finding\n",
+        "POST /wallets/{id}.json action=rename  sets title in db.wallets",
+        "+1 POST /charges to bank.example.com",
+        "not judged, since reads change it too: db.sessions.seen",
+        r#"POST /refunds isn't judged, since it gets 404 {"error": "no such route"}: check its path"#,
+    ];
+    assert_has(&survive(wallets(&[]).path(), "none", &["action=spend"], &[]), 0, &words);
+}
+
+#[test]
+fn no_name_of_a_table_column_state_or_route_decides_a_verdict() {
+    if is_missing("postgres") {
+        return;
+    }
+    let renamed = [
+        ("wallets", "zorps"),
+        ("tokens", "lease_attempts"),
+        ("audit", "blim"),
+        ("orders", "locks"),
+        ("unpaid", "quux"),
+        ("paid", "failed"),
+        ("spend", "list"),
+        ("state", "worker"),
+    ];
+    let only = [
+        "spend: equal requests come at once",
+        "spend: api crashes before its COMMIT of INSERT",
+        "for the same thing",
+        "can't reach outside",
+    ];
+    let [plain, odd] = [&[][..], &renamed].map(|renamed| {
+        let (folder, only) = (wallets(renamed), only.map(|words| replaced(words, renamed)));
+        let (status, text) = survive(
+            folder.path(),
+            "lost-update,two-commits,whole-row",
+            &only.each_ref().map(String::as_str),
+            &["--json=out"],
+        );
+        let lines = std::fs::read_to_string(folder.path().join("out")).expect(&text);
+        let lines = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let verdicts = lines.map(|line| json!([line["id"], line["outcome"], line["class"]]).to_string());
+        (Vec::from_iter(verdicts).join("\n"), (status, text))
+    });
+    assert_eq!(replaced(&plain.0, &renamed), odd.0);
+    let findings = [
+        &format!("Concurrent {SPEND} end as no order of them would  [wrong result]"),
+        "A waits between its SELECT wallets and its UPDATE wallets, while B runs to its end",
+        "db.wallets, row 1: tokens is 97 instead of 94",
+        &format!("{SPEND} stays half done  [wrong result]"),
+        &format!("{SPEND} and POST /wallets/{{id}}.json action=rename"),
+        "POST /orders is given up, and leaves a record of that  [for you to decide]",
+    ];
+    assert_has(&plain.1, 1, &findings);
+}
+
+#[test]
+fn requests_race_where_there_is_enough_for_only_one_and_the_run_replays_without_its_password() {
+    if is_missing("postgres") {
+        return;
+    }
+    let folder = wallets(&[]);
+    // A released ID selects the experiment that has replaced it.
+    let survey =
+        survive(folder.path(), "overdraft", &[&format!("{SPEND}:at-once"), &format!("{SPEND}:large")], &[]);
+    assert_has(&survey, 1, &["1 survived, 1 failed", "tokens is -92 instead of 4"]);
+    let run = survey.1.split(" report ").nth(1).unwrap().lines().next().unwrap().trim_matches('\'');
+    assert_has(
+        &hogwash(folder.path(), "overdraft", &["replay", run]),
+        1,
+        &["VIOLATED", "tokens is -92 instead of 4"],
+    );
+    let (_, events) = hogwash(folder.path(), "overdraft", &["events", run, "--format=json"]);
+    assert!(events.contains("db.wallets") && !events.contains("correct-horse"));
+}
+
+#[test]
+fn a_call_with_other_values_fails_until_the_team_accepts_it() {
+    if is_missing("postgres") {
+        return;
+    }
+    let (folder, only) = (wallets(&[]), ["can't reach outside"]);
+    let found = survive(folder.path(), "euros", &only, &[]);
+    assert_has(&found, 1, &["[for you to decide]", "cents is 50000 instead of 500"]);
+    let line = found.1.split("add to the rules file: ").nth(1).unwrap().lines().next().unwrap();
+    std::fs::write(folder.path().join("rules.txt"), format!("\u{feff}{line}\r\n")).unwrap();
+    assert_has(&survive(folder.path(), "euros", &only, &["--rules=rules.txt"]), 0, &["no finding"]);
+    std::fs::write(folder.path().join("rules.txt"), "accept it all").unwrap();
+    assert_has(
+        &survive(folder.path(), "euros", &only, &["--rules=rules.txt"]),
+        2,
+        &["line 1: write it as `accept DAMAGE"],
+    );
+}
+
+#[test]
+fn a_har_file_gets_the_ids_and_cookies_of_this_run() {
+    if is_missing("postgres") {
+        return;
+    }
+    let folder =
+        wallets(&[("traffic: sh smoke.sh", "description: visit.har\n  prepare: curl -s localhost:8000/")]);
+    let cookie = "sid=0123456789abcdef01234567";
+    let entry = |path: &str, body: Value, status: u16, answer: Value| {
+        let headers =
+            json!([{"name": "Origin", "value": "http://localhost"}, {"name": "Cookie", "value": cookie}]);
+        json!({"request": {"method": "POST", "url": format!("http://localhost/{path}"), "headers": headers, "postData": {"text": body.to_string()}},
+            "response": {"status": status, "headers": [{"name": "Set-Cookie", "value": cookie}], "content": {"text": answer.to_string()}}})
+    };
+    let entries = [
+        entry("login", json!({"person": "ann"}), 200, json!({})),
+        entry("wallets", json!({"title": "travel", "tokens": 42}), 201, json!({"id": 42})),
+        entry("wallets/42.json", json!({"action": "spend", "amount": 2}), 200, json!({})),
+    ];
+    std::fs::write(folder.path().join("visit.har"), json!({"log": {"entries": entries}}).to_string())
+        .unwrap();
+    let survey = survive(folder.path(), "lost-update", &["POST /wallets/{id}.json:at-once"], &[]);
+    assert_has(&survey, 1, &["db.wallets, row 1: tokens is 40 instead of 38"]);
+}
+
+#[test]
+fn jobs_in_redis_are_judged_by_their_calls() {
+    if is_missing("redis") {
+        return;
+    }
+    let ask = |bugs: [&str; 2], only: &[&str]| {
+        let traffic = r#"--set=workload.traffic=curl -s localhost:8000/tasks -d '{"title": "buy milk"}'"#;
+        let (scenario, bugs) =
+            (format!("{FILES}/effects/tasks.toml"), bugs.map(|bug| format!("--set={bug}")));
+        survive(tempfile::tempdir().unwrap().path(), "", only, &[&scenario, traffic, &bugs[0], &bugs[1]])
+    };
+    let correct = ask(["api.env=BUG=none", "worker.env=BUG=none"], &["POST /tasks: "]);
+    assert_has(&correct, 0, &["+1 POST /reports to receiver; finished by worker", "no finding\n"]);
+    let broken = ask(
+        ["api.env=BUG=dual-write", "worker.env=BUG=no-key"],
+        &["can't reach redis for its RPUSH", "POST /reports of worker is lost"],
+    );
+    assert_has(
+        &broken,
+        1,
+        &["POST /reports to receiver is missing", "POST /reports to receiver happens twice"],
+    );
+}
