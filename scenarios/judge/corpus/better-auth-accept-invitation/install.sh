@@ -1,0 +1,6 @@
+#!/bin/sh
+# shellcheck source=../shared/install.sh
+. "$(dirname "$0")/../shared/install.sh"
+host better-auth
+node_packages "better-auth@$(version)" pg@8.16.3
+schema "node migrate.js"

@@ -1,0 +1,6 @@
+#!/bin/sh
+# shellcheck source=../shared/install.sh
+. "$(dirname "$0")/../shared/install.sh"
+host c15t
+node_packages "@c15t/backend@$(version)" @hono/node-server@1.19.5 kysely@0.28.8 pg@8.16.3
+schema "node migrate.js"

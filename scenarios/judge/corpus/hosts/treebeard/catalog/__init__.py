@@ -1,0 +1,1 @@
+"""The categories of a shop, as in treebeard's tutorial."""

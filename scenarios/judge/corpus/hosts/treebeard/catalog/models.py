@@ -1,0 +1,7 @@
+# mypy: disable-error-code="import-not-found"
+from django.db import models
+from treebeard.mp_tree import MP_Node
+
+
+class Category(MP_Node):
+    name = models.CharField(max_length=100)
