@@ -24,7 +24,7 @@ host() { cp -R "$corpus/hosts/$1/." "$project/app"; }
 cached() { echo "$cache/$(echo "$day $*" | sha256sum | cut -c1-16)"; }
 link() { cp -alf "$1/." "$2" 2>/dev/null || cp -af "$1/." "$2"; }
 
-# node_packages PACKAGE...: fills app/node_modules.
+# node_packages [OPTION] PACKAGE...: fills app/node_modules.
 node_packages() {
   folder=$(cached npm "$@")
   if [ ! -e "$folder/done" ]; then

@@ -3,9 +3,8 @@ from typing import Any
 from uuid import uuid4
 
 from flask import Flask, abort, request
-from rq import Queue
-
 from reports import build, publish, redis
+from rq import Queue
 
 app = Flask(__name__)
 queue = Queue(connection=redis)
