@@ -110,9 +110,16 @@ impl Masked<'_> {
         self.all_repeats().any(|repeat| repeat.contains_key(part))
     }
 
-    /// Whether a row of interrupted work stays where later work reads it.
-    fn is_leftover(&self, row: &Entry) -> bool {
-        self.is_input(&row.part) && of(&self.earlier, &row.part).contains(row)
+    /// Whether a row of interrupted work stays where later work reads it, with no word that says so.
+    fn is_leftover(&self, Entry { part, fields, .. }: &Entry) -> bool {
+        let is_usual = |(path, value): &(String, Option<String>)| {
+            let mut known =
+                self.all_repeats().chain([&self.earlier]).flat_map(|parts| values_at(parts, part, path));
+            value.as_deref().filter(is_word).is_none_or(|word| known.any(|other| other == word))
+        };
+        self.is_input(part)
+            && of(&self.earlier, part).iter().any(|row| row.change == Change::Added)
+            && fields.iter().all(is_usual)
     }
 
     fn is_harm(&self, Entry { part, change, .. }: &Entry, value: &Value) -> bool {
@@ -131,7 +138,6 @@ impl Masked<'_> {
 
     /// Whether the application has met the fault by storing another end than it ever reaches without one, such as `failed` for `paid`.
     pub(super) fn has_given_up(&self) -> bool {
-        let is_word = |value: &&str| *value != VOLATILE && number(Some(value)).is_none();
         let rows = self.observed.values().flatten().filter(|entry| matches!(entry.part, Part::Table(_)));
         rows.flat_map(|row| row.fields.iter().map(move |field| (&row.part, field))).any(
             |(part, (path, value))| {
@@ -151,6 +157,10 @@ impl Masked<'_> {
         let calls = || self.observed.keys().filter(|part| matches!(part, Part::Call(_)));
         calls().next().is_some() && calls().all(|part| self.is_known(part))
     }
+}
+
+fn is_word(value: &&str) -> bool {
+    *value != VOLATILE && number(Some(value)).is_none()
 }
 
 /// Whether only times or IDs of an old row differ.

@@ -159,6 +159,12 @@ fn half_done_work_is_harmless_if_a_retry_completes_it() {
         Some((Class::Note, Damage::HalfDone))
     );
     assert_eq!(graded(&order(0, &half, Some((400, &half)))), Some((Class::WrongResult, Damage::HalfDone)));
+    let went_on = [added("orders", "id=9 state=new pages=3")];
+    let stays = [&went_on[..], &paid("500", "1")].concat();
+    assert_eq!(
+        graded(&order(0, &went_on, Some((201, &stays)))),
+        Some((Class::WrongResult, Damage::HalfDone))
+    );
     let beside = [&half[..], &paid("500", "1")].concat();
     assert_eq!(graded(&order(0, &half, Some((201, &beside)))), Some((Class::WrongResult, Damage::HalfDone)));
     assert_eq!(graded(&order(0, &[], Some((409, &[])))), Some((Class::WrongResult, Damage::Fails)));

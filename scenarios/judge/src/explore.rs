@@ -3,6 +3,7 @@
 mod faults;
 mod list;
 mod races;
+mod repeats;
 mod rivals;
 mod scene;
 
@@ -171,7 +172,6 @@ impl Lab {
             Kind::Scarce => self.at_the_limit(operation).await,
             Kind::With(other) => self.with(operation, &self.operations.all[*other]).await,
             Kind::During(other) => self.during(operation, &self.operations.all[*other]).await,
-            Kind::Late(exchange, at) => self.late(*exchange, at).await,
             Kind::Twice => self.twice(operation.exchanges[0]).await,
             Kind::Fault(exchange, at, fault) => self.with_fault(*exchange, *at, *fault).await,
         }

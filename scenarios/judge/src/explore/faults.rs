@@ -42,6 +42,8 @@ pub(super) enum Fault {
     Pause,
     /// The callee loses power just after its answer.
     PowerLoss,
+    /// The call waits while the job that its request has queued already runs.
+    Late,
 }
 
 impl Fault {
@@ -55,6 +57,7 @@ impl Fault {
             Self::Unavailable => "unavailable",
             Self::Pause => "pause",
             Self::PowerLoss => "power-loss",
+            Self::Late => "late",
         }
     }
 
@@ -68,12 +71,13 @@ impl Fault {
             Self::Unavailable => format!("{to} answers {words} of {from} with 503"),
             Self::Pause => format!("{from} is paused beyond its lease after its {words} to {to}"),
             Self::PowerLoss => format!("{to} loses power just after {words} of {from}"),
+            Self::Late => format!("{words} of {from} reaches {to} late, while others read and write"),
         }
     }
 
     fn moment(self) -> Moment {
         match self {
-            Self::CrashBefore | Self::Unreachable | Self::Unavailable => Moment::Call,
+            Self::CrashBefore | Self::Unreachable | Self::Unavailable | Self::Late => Moment::Call,
             Self::CrashAfter | Self::AnswerLost | Self::Slow | Self::Pause | Self::PowerLoss => {
                 Moment::Answer
             }
@@ -101,7 +105,7 @@ impl Lab {
         }
         let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
         aim(self, Address::of(path, at), fault.moment(), false);
-        application.park(Default::default());
+        scene.park();
         let sending = async {
             let response = scene.send(0).await;
             application.unpark();
@@ -129,7 +133,7 @@ impl Lab {
 
     /// Waits for the effects of the one request of `scene`, and sends it again if it had no success. `earlier` is what had changed
     /// at the fault.
-    pub(super) async fn judge_alone(
+    async fn judge_alone(
         &self,
         mut scene: Scene<'_>,
         answer: Answer,
@@ -289,6 +293,11 @@ impl Lab {
                 finished().await;
                 self.application.until_quiet(POLL).await;
                 control::resume(caller);
+            }
+            Fault::Late => {
+                self.application.unpark();
+                self.application.until_quiet(self.application.poll + POLL / 2).await;
+                tap::release(stream);
             }
             Fault::PowerLoss => {
                 tap::release(stream);

@@ -25,8 +25,6 @@ pub(super) enum Kind {
     With(usize),
     /// Its job, with the operation of this index.
     During(usize),
-    /// This step of this exchange comes after its job.
-    Late(usize, Address),
     Twice,
     /// At the step with the second index, of the exchange with the first.
     Fault(usize, usize, Fault),
@@ -226,31 +224,24 @@ impl<'a> Lister<'a> {
                     && step.kind != StepKind::Take;
             let is_partial = hit[..position].iter().any(|earlier| path[*earlier].is_lasting);
             let is_last = hit[position + 1..].iter().all(|later| path[*later].from != *from);
-            let mut add = |kind: Kind, rank: usize, word: &str, question: String| {
-                let rank = if is_shared { RARE } else { rank };
-                self.add(
-                    kind,
-                    rank,
-                    &format!("{word}:{from}>{to}:{words}{again}"),
-                    &format!("{question}{again}"),
-                )
-                .roles = vec![from.clone(), to.clone()];
-            };
-            if is_partial
-                && !step.is_background
-                && step.is_lasting
-                && operations.exchanges[exchange].has_job()
-            {
-                add(
-                    Kind::Late(exchange, Address::of(path, at)),
-                    2,
-                    "late",
-                    format!("{words} of {from} reaches {to} late, while others read and write"),
-                );
-            }
             let has_replica = nodes.iter().filter(|node| node.role == *from).count() > 1;
-            for (fault, rank) in faults(step, is_partial, is_last, has_replica) {
-                add(Kind::Fault(exchange, at, fault), rank, fault.word(), fault.describe(step));
+            let is_overtaken = is_partial
+                && step.is_lasting
+                && !step.is_background
+                && operations.exchanges[exchange].has_job();
+            for (fault, rank) in faults(step, is_partial, is_last, has_replica)
+                .into_iter()
+                .chain(is_overtaken.then_some((Fault::Late, 1)))
+            {
+                let (id, question) =
+                    (format!("{}:{from}>{to}:{words}{again}", fault.word()), fault.describe(step) + &again);
+                let added = self.add(
+                    Kind::Fault(exchange, at, fault),
+                    if is_shared { RARE } else { rank },
+                    &id,
+                    &question,
+                );
+                added.roles = vec![from.clone(), to.clone()];
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The scheduler: holds one actor at a step that conflicts with another, runs that one until it ends or blocks, and releases the first.
 
-use super::scene::{Actor, Order, Scene, delayed, is_right, letter};
+use super::scene::{Order, Scene, delayed, is_right, letter};
 use super::{Lab, Obstacle};
 use crate::observe::now;
 use crate::observe::operations::Access;
@@ -224,12 +224,12 @@ async fn observe(
             (answers, step.unwrap_or_default(), vec![story(*held, path, *at, is_blocked)])
         }
         Schedule::Turns => {
-            scene.lab.application.park(Default::default());
+            scene.park();
             let to_next_turn =
                 |now: Duration| TURN - Duration::from_nanos((now.as_nanos() % TURN.as_nanos()) as u64);
             let (one, other) = delayed(scene.lab, to_next_turn, join(scene.send(0), scene.send(1))).await;
             let answers = [one, other].map(|response| requests::answer(response.as_ref()));
-            (answers.into(), String::new(), vec!["A and B take their steps in turns".to_owned()])
+            (answers, String::new(), vec!["A and B take their steps in turns".to_owned()])
         }
     };
     scene.settle().await;
@@ -249,14 +249,11 @@ async fn observe(
 }
 
 /// The answers, and whether the other actor had to wait for the held one.
-async fn hold(scene: &Scene<'_>, held: usize, path: &[Step], at: usize) -> Option<(Vec<Answer>, bool)> {
+async fn hold(scene: &Scene<'_>, held: usize, path: &[Step], at: usize) -> Option<([Answer; 2], bool)> {
     let (application, is_job, is_answered) =
         (&scene.lab.application, path[at].is_background, Cell::new(false));
-    let is_alone = scene.actors.len() == 1;
-    aim(scene.lab, Address::of(path, at), Moment::Call, !is_alone && !is_job);
-    if !is_alone {
-        application.park(Default::default());
-    }
+    aim(scene.lab, Address::of(path, at), Moment::Call, !is_job);
+    scene.park();
     let first = async {
         let response = scene.send(held).await;
         is_answered.set(true);
@@ -278,11 +275,6 @@ async fn hold(scene: &Scene<'_>, held: usize, path: &[Step], at: usize) -> Optio
         }
         let waiting = Vec::from_iter([caught].into_iter().chain(application.open_trap()));
         let release = || waiting.iter().for_each(|held| tap::release(held.stream));
-        if is_alone {
-            application.until_quiet(application.poll + BLOCKED[0]).await;
-            release();
-            return Some((None, false));
-        }
         let blocked = pin!(timeout(BLOCKED[1], application.until_quiet(BLOCKED[0])));
         Some(match select(pin!(scene.send(1 - held)), blocked).await {
             Either::Left((response, _)) => {
@@ -290,11 +282,11 @@ async fn hold(scene: &Scene<'_>, held: usize, path: &[Step], at: usize) -> Optio
                     application.until_quiet(application.poll + BLOCKED[0]).await;
                 }
                 release();
-                (Some(response), false)
+                (response, false)
             }
             Either::Right((_, sending)) => {
                 release();
-                (Some(sending.await), true)
+                (sending.await, true)
             }
         })
     };
@@ -303,8 +295,7 @@ async fn hold(scene: &Scene<'_>, held: usize, path: &[Step], at: usize) -> Optio
         scene.settle().await;
         return None;
     };
-    let mut answers =
-        Vec::from_iter([own].into_iter().chain(other).map(|response| requests::answer(response.as_ref())));
+    let mut answers = [own, other].map(|response| requests::answer(response.as_ref()));
     answers.rotate_left(held);
     Some((answers, is_blocked))
 }
@@ -322,62 +313,4 @@ fn story(held: usize, path: &[Step], at: usize, is_blocked: bool) -> String {
         step.words,
         letter(1 - held)
     )
-}
-
-impl Lab {
-    /// Holds a request before a step, while the job that it has queued already runs.
-    pub(super) async fn late(&self, exchange: usize, at: &Address) -> Result<Comparison, Obstacle> {
-        let mut scene = Scene::new(
-            self,
-            self.operations.exchanges[exchange].before.clone(),
-            vec![Actor::recorded(self, exchange)],
-        );
-        scene.refer(&Order::of(&[0]), None).await?;
-        let path = scene.paths[0].clone();
-        // Its reference must not have that race itself.
-        let mut scene = Scene::new(self, scene.state.clone(), scene.actors);
-        for _ in 0..2 {
-            scene.refer(&Order::deferring(&[0]), None).await?;
-        }
-        let unreached = || Obstacle::Void("the request doesn't come to that step".to_owned());
-        let at = (0..path.len()).find(|index| Address::of(&path, *index) == *at).ok_or_else(unreached)?;
-        scene.begin().await?;
-        let answer = hold(&scene, 0, &path, at).await.ok_or_else(unreached)?.0.remove(0);
-        let Step { words, to, .. } = &path[at];
-        let story = format!("its job runs before its {words} reaches {to}, and it gets {}", answer.words());
-        scene.settle().await;
-        self.judge_alone(
-            scene,
-            answer,
-            Vec::new(),
-            story,
-            format!("{}: {words}", self.operations.names[exchange]),
-        )
-        .await
-    }
-
-    /// Sends a request again that must act only once.
-    pub(super) async fn twice(&self, exchange: usize) -> Result<Comparison, Obstacle> {
-        let mut scene = Scene::new(
-            self,
-            self.operations.exchanges[exchange].before.clone(),
-            vec![Actor::recorded(self, exchange)],
-        )
-        .without_reads();
-        for _ in 0..2 {
-            scene.refer(&Order::of(&[0]), None).await?;
-        }
-        let observed = scene.serial(&Order::of(&[0, 0])).await?;
-        let has_key = requests::key_header(&scene.actors[0].request).is_some();
-        let compared = |scene: &Scene<'_>| {
-            scene.comparison(Disturbance::Repeat { has_key }, scene.trial(&observed, |_| true))
-        };
-        if !is_right(&compared(&scene)) {
-            scene.complete(&[], Duration::ZERO).await?;
-        }
-        let told = observed.answers[0]
-            .as_ref()
-            .map(|answer| format!("the same request is sent again, and gets {}", answer.words()));
-        Ok(Comparison { story: Vec::from_iter(told), ..compared(&scene) })
-    }
 }

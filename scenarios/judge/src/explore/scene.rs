@@ -49,7 +49,7 @@ impl Actor {
 pub(super) struct Order {
     actors: Vec<usize>,
     /// Whether their jobs wait until the last has its answer.
-    pub(super) defers_jobs: bool,
+    defers_jobs: bool,
 }
 
 impl Order {
@@ -186,11 +186,13 @@ impl<'a> Scene<'a> {
         self.lab.application.until_quiet(self.quiet()).await;
     }
 
-    /// The keys of the steps that only jobs take.
-    pub(super) fn job_keys(&self) -> BTreeSet<String> {
+    /// Lets workers wait, and the steps that only jobs take. So no job overtakes its request.
+    pub(super) fn park(&self) {
         let steps = || (0..self.actors.len()).flat_map(|actor| &self.recorded(actor).path);
         let is_awaited = |key: &String| steps().any(|step| !step.is_background && step.key == *key);
-        steps().map(|step| step.key.clone()).filter(|key| !is_awaited(key)).collect()
+        self.lab
+            .application
+            .park(steps().map(|step| step.key.clone()).filter(|key| !is_awaited(key)).collect());
     }
 
     /// All that has changed since it began.
@@ -252,7 +254,7 @@ impl<'a> Scene<'a> {
         self.begin().await?;
         let (application, mut answers) = (&self.lab.application, vec![None; self.actors.len()]);
         for (position, actor) in order.actors.iter().copied().enumerate() {
-            application.park(if order.defers_jobs { self.job_keys() } else { BTreeSet::new() });
+            self.park();
             let (sent, response, answered) =
                 (application.logged(), self.send(actor).await, application.logged());
             if !order.defers_jobs || position + 1 == order.actors.len() {

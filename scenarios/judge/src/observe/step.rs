@@ -5,6 +5,9 @@ use decode::{Call, Protocol, Verb};
 use sim::history::Digest;
 use std::collections::BTreeSet;
 
+/// The most writes that the words of a commit name.
+const NAMED_MAX: usize = 5;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Sql,
@@ -90,8 +93,10 @@ impl Step {
         writes.for_each(|words| distinct.extend((!distinct.contains(&words)).then_some(words)));
         self.objects =
             distinct.iter().filter_map(|words| Some(words.rsplit_once(' ')?.1.to_owned())).collect();
+        (self.key, self.shape, self.is_lasting) = (key(&self.to, &distinct.join(", ")), String::new(), true);
+        let more = distinct.drain(NAMED_MAX.min(distinct.len())..).count();
         self.words = format!("{} of {}", self.words, distinct.join(", "));
-        (self.key, self.shape, self.is_lasting) = (key(&self.to, &self.words), String::new(), true);
+        self.words.extend((more > 0).then(|| format!(" and {more} more")));
     }
 
     pub(crate) fn is_commit(&self) -> bool {
