@@ -55,7 +55,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("invariants", &["sim"]),
     ("scenarios", &["sim", "invariants"]),
     ("scenarios/import", &["sim", "images", "scenarios", "programs"]),
-    ("scenarios/survive", &["sim", "decode", "scenarios", "invariants", "programs"]),
+    ("scenarios/judge", &["sim", "clients", "decode", "users", "invariants"]),
+    ("scenarios/survive", &["sim", "decode", "scenarios", "invariants", "programs", "judge"]),
     ("reports/render", &["sim"]),
     ("reports/review", &["sim", "scenarios", "invariants", "render"]),
     (
@@ -70,6 +71,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "invariants",
             "scenarios",
             "import",
+            "judge",
             "survive",
             "render",
             "review",
