@@ -85,7 +85,10 @@ fn hosting(
     common: options::Common,
 ) -> program::Program {
     let images = Arc::new(pull::sources(&common));
-    let stack = Arc::new(programs::Hosting::new(stack, Vec::new()).with_images(images.clone()));
+    let starts = images::user_cache()
+        .map(|cache| programs::StartCache::new(cache.join("starts"), scenarios::store::program_digest));
+    let stack =
+        Arc::new(programs::Hosting::new(stack, Vec::new()).with_images(images.clone()).with_starts(starts));
     program::Program { stack, served, common, images }
 }
 

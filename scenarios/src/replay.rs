@@ -1,5 +1,9 @@
 //! Replays runs: compares digests, and finds the first different event.
 
+mod host;
+
+pub use host::FILE;
+
 use crate::error::ScenarioError;
 use crate::runner::{self, Options, RunReport};
 use crate::store::{self, RunSummary, Store, StoredRun};
@@ -84,7 +88,7 @@ pub fn find(path: &str, store: &Store, stack: &dyn Stack) -> Result<Recorded, Sc
         }
     };
     let bytes = library::read_file(&file)?;
-    let plan = plan_file::read(&bytes, &file.display().to_string(), stack)?;
+    let plan = host::located(plan_file::read(&bytes, &file.display().to_string(), stack)?);
     let summary = match run.summary() {
         Ok(summary) => summary,
         // Other plans can be in any folder.
@@ -167,7 +171,7 @@ pub fn replay_with(
         return Ok(Replay { report, comparison: Comparison::Nothing, changed, parting: None });
     };
     changed.extend(store::Provenance::here().differences(&summary.provenance));
-    changed.extend(store::changed_programs(&store::digests(&report.coverage.files), &summary.programs));
+    changed.extend(host::changed(&recorded.plan, &store::digests(&report.coverage.files), summary));
     let traces = trace.as_deref().zip(report.trace.as_deref());
     let parting = traces.and_then(|(first, second)| trace::divergence(first, second).ok().flatten());
     if report.digest == summary.digest {

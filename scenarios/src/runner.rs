@@ -132,8 +132,18 @@ impl RunReport {
         self.laws.iter().any(|law| law.judgement == judgement)
     }
 
+    /// The plan with what its programs got of the host, which gives this run on others too.
+    pub fn pinned_plan(&self) -> Plan {
+        sim::host::pin(&self.plan, &self.coverage.files)
+    }
+
     /// The summary that the store keeps.
     pub fn summary(&self) -> RunSummary {
+        RunSummary { programs: store::digests(&self.coverage.files), ..self.results() }
+    }
+
+    /// The summary without the files that it used, which only a replay needs.
+    pub(crate) fn results(&self) -> RunSummary {
         let by_law = || self.laws.iter().map(|law| (law.law.name.to_owned(), law));
         RunSummary {
             v: SUMMARY_VERSION,
@@ -157,7 +167,7 @@ impl RunReport {
             outage: self.outage,
             untested: by_law().filter(|(_, law)| law.is_untested()).map(|(name, _)| name).collect(),
             provenance: Provenance::here(),
-            programs: store::digests(&self.coverage.files),
+            programs: std::collections::BTreeMap::new(),
         }
     }
 
@@ -187,7 +197,7 @@ fn hits(coverage: &Coverage) -> Hits {
 /// If there is a bug in hogwash.
 pub fn run(plan: &Plan, stack: &Arc<dyn Stack>, options: Options<'_>) -> Result<RunReport, ScenarioError> {
     let deployment = Deployment::of_plan(stack.as_ref(), plan)?;
-    stack.check(&deployment).map_err(|CannotRun { program, reason }| {
+    sim::host::of_plan(plan, || stack.check(&deployment)).map_err(|CannotRun { program, reason }| {
         let mask = sim::secrets::Mask::of(&plan.secrets);
         CannotRun { program: mask.conceal(&program).into(), reason: mask.conceal(&reason).into() }
     })?;
@@ -236,7 +246,7 @@ pub fn run(plan: &Plan, stack: &Arc<dyn Stack>, options: Options<'_>) -> Result<
         unstored: None,
         trace: outcome.trace.map(Arc::new),
     };
-    let stored = recording.map(|recording| recording.keep(&report.summary())).transpose();
+    let stored = recording.map(|recording| recording.keep(&report)).transpose();
     report.stored = stored.or_else(|error| without_store(error).map(|()| None))?;
     report.unstored = unstored;
     Ok(report)
@@ -352,11 +362,12 @@ impl Recording {
         })
     }
 
-    fn keep(self, summary: &RunSummary) -> Result<StoredRun, ScenarioError> {
+    fn keep(self, report: &RunReport) -> Result<StoredRun, ScenarioError> {
         let result = std::mem::replace(&mut self.state.lock().expect("writing does not panic").1, Ok(()));
         result.map_err(|error| store::cannot("write", &self.partial.history(), &error))?;
         // Some systems can't rename a folder with an open file.
         drop(self.state);
-        self.partial.keep(summary)
+        let plan = report.pinned_plan();
+        self.partial.keep(&plan, &RunSummary { plan_digest: store::plan_digest(&plan), ..report.summary() })
     }
 }

@@ -136,7 +136,7 @@ pub struct RunSummary {
     pub untested: Vec<String>,
     /// What produced the run.
     pub provenance: Provenance,
-    /// The machine's programs and libraries that it ran, by path, with their digests.
+    /// The machine's programs, libraries and other files that it used, by path, with their digests.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub programs: BTreeMap<String, String>,
 }
@@ -210,31 +210,19 @@ pub fn program_digest() -> String {
     DIGEST.clone()
 }
 
-/// Digests of files, which are only read once.
+/// Digests of files, which are only read once. All but binaries may hold a secret, so theirs are as short as its check.
 pub(crate) fn digests<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> BTreeMap<String, String> {
     static KNOWN: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     let digest = |path: &PathBuf| {
         let digest = known.entry(path.clone()).or_insert_with(|| {
-            std::fs::read(path)
-                .map_or("unreadable".to_owned(), |file| blake3::hash(&file).to_hex()[..16].to_owned())
+            std::fs::read(path).map_or("unreadable".to_owned(), |file| {
+                blake3::hash(&file).to_hex()[..if file.starts_with(b"\x7fELF") { 16 } else { 3 }].to_owned()
+            })
         });
         (path.display().to_string(), digest.clone())
     };
     files.into_iter().map(digest).collect()
-}
-
-/// Programs and libraries of the machine that aren't what they were: name, value now, value then.
-pub(crate) fn changed_programs(
-    now: &BTreeMap<String, String>,
-    then: &BTreeMap<String, String>,
-) -> Vec<(&'static str, String, String)> {
-    let is_old = |(path, digest): &(&String, &String)| now.get(*path) != Some(*digest);
-    let changed = then.iter().filter(is_old).map(|(path, digest)| {
-        let now = now.get(path).map_or("not used".to_owned(), |now| format!("{path} is {now}"));
-        ("program or library", now, format!("{path} was {digest}"))
-    });
-    changed.collect()
 }
 
 /// Digest of a plan's file.
@@ -382,7 +370,8 @@ impl Partial {
     }
 
     /// Finishes it under its final name. An equal run that exists already is kept instead.
-    pub(crate) fn keep(mut self, summary: &RunSummary) -> Result<StoredRun, ScenarioError> {
+    pub(crate) fn keep(mut self, plan: &Plan, summary: &RunSummary) -> Result<StoredRun, ScenarioError> {
+        write_file(&self.folder.join(PLAN), plan_file::write(plan).as_bytes())?;
         let text = serde_json::to_string_pretty(summary).expect("a summary is JSON") + "\n";
         write_file(&self.folder.join(SUMMARY), text.as_bytes())?;
         let scenario = target_in_name(&summary.scenario, summary.variant.as_deref());

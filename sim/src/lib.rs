@@ -35,6 +35,7 @@ pub mod hyper;
 #[doc = include_str!("from_tokio.md")]
 pub mod from_tokio {}
 pub mod history;
+pub mod host;
 mod instant;
 mod interval;
 mod join_set;

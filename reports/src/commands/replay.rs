@@ -20,6 +20,7 @@ use sim::history::Observer;
 use sim::plan::Plan;
 use sim::trace::Divergence;
 use sim::world::Limits;
+use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, PoisonError};
 
@@ -117,7 +118,12 @@ fn words(recorded: &Recorded, replayed: &Replay) -> Vec<String> {
         Comparison::Different { recorded: digest, first } => {
             let now = &replayed.report.digest;
             words.push(format!("DIFFERENT history: recorded digest {digest}, now {now}"));
-            words.push(if replayed.changed.is_empty() {
+            let moved = replayed_elsewhere(&recorded.plan, &replayed.report);
+            words.push(if replayed.changed.iter().any(|(what, ..)| *what == replay::FILE) {
+                "the files named above differ: the same history needs the recorded ones".to_owned()
+            } else if let Some(folder) = moved {
+                format!("the checkout was at `{folder}`, which programs can tell if they use files there by their path: replay it in that place")
+            } else if replayed.changed.is_empty() {
                 "the code has changed, or the run isn't deterministic: `run --check-determinism` finds out"
                     .to_owned()
             } else {
@@ -133,6 +139,13 @@ fn words(recorded: &Recorded, replayed: &Replay) -> Vec<String> {
         }
     }
     words
+}
+
+/// The folder in which `plan` was recorded, if that is another, and the run has used files in this one.
+fn replayed_elsewhere<'a>(plan: &'a Plan, report: &RunReport) -> Option<&'a String> {
+    let (then, here) = (plan.settings.get(sim::host::FOLDER)?, std::env::current_dir().ok()?);
+    (here != Path::new(then) && report.coverage.files.iter().any(|file| file.starts_with(&here)))
+        .then_some(then)
 }
 
 /// Whether the same violations occurred.

@@ -222,6 +222,7 @@ fn committed(plan: &Plan) -> Option<PathBuf> {
 
 /// The portable command for `plan`, if scenario, variant, seed and settings give exactly that plan.
 fn rerun(call: &str, plan: &Plan, origin: Option<&str>, stack: &dyn Stack) -> Option<Rerun> {
+    let plan = &sim::host::unpin(plan);
     let name = origin.unwrap_or(&plan.scenario);
     let scenario = library::find(name, stack).ok()?;
     let variant = plan.variant.as_deref();
@@ -251,12 +252,16 @@ impl VariantOf {
         let scenario = library::find(origin.unwrap_or(&plan.scenario), stack).ok()?;
         let draw =
             |variant, set: &[(String, String)]| planner::plan(&scenario, stack, variant, plan.seed, set).ok();
-        let set = settings_beside(plan, &draw(Some(name), &[])?);
-        if draw(Some(name), &set)? != *plan {
+        let unpinned = sim::host::unpin(plan);
+        let set = settings_beside(&unpinned, &draw(Some(name), &[])?);
+        if draw(Some(name), &set)? != unpinned {
             return None;
         }
         let why = scenario.variant(name)?.why.clone();
-        Some(Self { plan: plan.clone(), why, base: draw(None, &set)? })
+        let mut base = draw(None, &set)?;
+        // On the same host.
+        base.settings.extend(settings_beside(plan, &unpinned));
+        Some(Self { plan: plan.clone(), why, base })
     }
 
     /// What is left of its changes in `shrunk`, and whether the law holds without it.

@@ -2,8 +2,11 @@
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 #![expect(clippy::disallowed_methods, reason = "tests have files and processes of the machine")]
 
+use scenarios::sandbox::{self, Budget, Cut};
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// `serve` stands for a request. `work` computes briefly in a process of its own, and `toil` never ends.
@@ -135,4 +138,18 @@ fn a_program_that_hangs_without_cpu_time_is_ended() {
     let hogwash = folder.start("run x.toml");
     shell(&format!("kill -STOP {}", program_of(&hogwash))).wait().unwrap();
     ends(hogwash, 4, &["hangs: the host has blocked it for 9s"]);
+}
+
+#[test]
+fn a_task_that_blocks_its_thread_is_ended() {
+    let (stop, budget) =
+        (Arc::new(AtomicBool::new(false)), Budget { cpu: Duration::from_secs(1), ..Budget::default() });
+    let stopped = stop.clone();
+    let blocks = async move {
+        while !stopped.load(Ordering::Relaxed) {
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    };
+    let ((), cut) = sandbox::within(budget, &stop, &|| false, || sim::world::block_on(0, blocks));
+    assert_eq!(cut, Some(Cut::Blocked { limit_ns: 1_000_000_000 }));
 }

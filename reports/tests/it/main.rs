@@ -23,6 +23,8 @@ mod failing_runs;
 mod forms;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod gallery;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod hosts;
 mod house;
 mod images;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

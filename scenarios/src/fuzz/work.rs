@@ -140,7 +140,7 @@ impl<'a> Work<'a> {
                 return Ok(RunResult::NotDeterministic { first, second, parting }.into());
             }
         }
-        let mut summary = first.summary();
+        let mut summary = first.results();
         if plan.workload.only.is_some() {
             // A regression has only the requests that its bug needs, which may be none.
             (summary.nothing_served, summary.untested) = (None, Vec::new());

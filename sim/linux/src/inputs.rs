@@ -1,5 +1,6 @@
 //! The machine's files that a rehearsal has looked at, also in vain. Its result holds while none of them changes.
 
+use sim::history::Digest;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::{self, Metadata};
@@ -9,6 +10,9 @@ use std::sync::{Arc, Mutex};
 
 /// Where the loader looks up libraries, before a program's calls are intercepted.
 const LIBRARIES: &str = "/etc/ld.so.cache";
+
+/// Longer files count by their length and date.
+const READ_BYTES_MAX: u64 = 256 << 20;
 
 thread_local! {
     /// The inputs of this thread's world, if that is a rehearsal.
@@ -50,6 +54,26 @@ impl Inputs {
         self.0.entry((path.to_owned(), how)).or_insert_with(|| version(path, how));
     }
 
+    /// Its paths, each with whether it was listed.
+    pub fn paths(&self) -> Vec<(&Path, bool)> {
+        self.0.keys().map(|(path, how)| (path.as_path(), *how == Use::Listing)).collect()
+    }
+
+    /// These [paths](Self::paths) as they are now.
+    pub fn of(paths: Vec<(PathBuf, bool)>) -> Self {
+        let mut inputs = Self::default();
+        paths.iter().for_each(|(path, is_listed)| {
+            inputs.add(path, if *is_listed { Use::Listing } else { Use::Name })
+        });
+        inputs
+    }
+
+    /// A hash of what is at its paths now. Unlike their versions, it is the same in a new checkout.
+    pub fn digest(&self) -> Digest {
+        let lines = self.0.keys().map(|(path, how)| format!("{}\0{}\0", path.display(), content(path, *how)));
+        Digest::of(lines.collect::<String>().as_bytes())
+    }
+
     /// Whether all paths are still as they were.
     pub fn are_unchanged(&self) -> bool {
         self.0.iter().all(|((path, how), before)| version(path, *how) == *before)
@@ -70,6 +94,24 @@ pub(crate) fn note(path: &Path, how: Use) {
             inputs.lock().unwrap_or_else(std::sync::PoisonError::into_inner).add(path, how)
         })
     });
+}
+
+#[expect(clippy::disallowed_methods, reason = "inputs are the machine's")]
+fn content(path: &Path, how: Use) -> String {
+    let Ok(own) = fs::symlink_metadata(path) else { return String::new() };
+    let file = fs::metadata(path).unwrap_or(own);
+    let content = match how {
+        Use::Listing => {
+            let names = path.read_dir().into_iter().flatten().flatten().map(|entry| entry.file_name());
+            format!("{:?}", std::collections::BTreeSet::from_iter(names))
+        }
+        Use::Name if !file.is_file() => String::new(),
+        Use::Name if file.len() > READ_BYTES_MAX => {
+            format!("{} {} {}", file.len(), file.mtime(), file.mtime_nsec())
+        }
+        Use::Name => fs::read(path).map(|bytes| Digest::of(&bytes).to_string()).unwrap_or_default(),
+    };
+    format!("{:o} {} {} {:?} {content}", file.mode(), file.uid(), file.gid(), fs::read_link(path).ok())
 }
 
 fn version(path: &Path, how: Use) -> Version {

@@ -7,7 +7,6 @@ use crate::keys::DIGEST;
 use images::{Digest, Error, Name, Sources};
 use sim::stack::{IMAGE, is_image_path, program_roles};
 use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 
 const USERS: &str = "/etc/passwd";
@@ -66,8 +65,8 @@ pub(crate) fn furnish(program: &mut Program, image: &images::Image, node: &str) 
     program.folders.extend(image.config.volumes.iter().cloned());
     program.environment.entry("HOSTNAME".to_owned()).or_insert_with(|| node.to_owned());
     // The user of hogwash runs it, and programs such as `initdb` want a name for that. Podman adds one, too.
-    let own = std::fs::metadata("/proc/self").ok().filter(|_| !is_root()).map(|own| (own.uid(), own.gid()));
-    if let Some((user, group)) = own.filter(|(user, _)| image.entry(USERS, &user.to_string()).is_none()) {
+    let own = Some(sim::host::user()).filter(|_| !is_root());
+    if let Some([user, group]) = own.filter(|[user, _]| image.entry(USERS, &user.to_string()).is_none()) {
         let known = image.file(USERS).and_then(|file| std::fs::read_to_string(file).ok()).unwrap_or_default();
         let home = program.environment.get("HOME").map_or("/", String::as_str);
         let all = format!("{}\nhogwash:x:{user}:{group}::{home}:/bin/sh\n", known.trim_end());

@@ -308,7 +308,7 @@ impl Product {
 
     /// Whether the host has it.
     pub fn is_installed(&self) -> bool {
-        if std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
+        if std::env::split_paths(&sim::host::path())
             .any(|folder| folder.join(file_name(self.program)).is_file())
         {
             return true;
@@ -327,11 +327,9 @@ pub fn store_programs() -> impl Iterator<Item = &'static str> {
     known.flat_map(|product| product.servers).copied().chain(OTHER_STORES.split_whitespace())
 }
 
-/// Whether hogwash runs as root, who alone can run programs as other users.
+/// Whether the plan's user is root, who alone can run programs as other users.
 pub fn is_root() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let users = status.lines().find_map(|line| line.strip_prefix("Uid:"));
-    users.and_then(|users| users.split_whitespace().nth(1)) == Some("0")
+    sim::host::user()[0] == 0
 }
 
 fn file_name(path: &str) -> &str {

@@ -47,3 +47,5 @@ pub use linux::{FileSystem, inspect};
 pub use probe::LIVENESS;
 #[cfg(not(live))]
 pub use stack::{Alone, Hosting};
+#[cfg(not(live))]
+pub use starts::StartCache;

@@ -1,6 +1,7 @@
 //! Adds unedited programs to any stack: they run on the nodes of the roles that have a command in the scenario.
 
 mod container;
+mod host;
 mod life;
 mod program;
 mod stand_in;
@@ -8,7 +9,7 @@ mod stand_in;
 use crate::command::Target;
 use crate::facts;
 use crate::keys::PROGRAM;
-use crate::starts::{Extent, Preparation, Starts};
+use crate::starts::{Extent, Preparation, StartCache, Starts};
 use crate::{kube, lessons};
 use program::Keys;
 use sim::fs::FileSystem;
@@ -53,6 +54,7 @@ pub struct Hosting<S> {
     settings: &'static [Setting],
     folders: Vec<PathBuf>,
     sources: Option<Arc<images::Sources>>,
+    starts: Option<StartCache>,
 }
 
 impl<S: Stack> Hosting<S> {
@@ -64,16 +66,23 @@ impl<S: Stack> Hosting<S> {
             .chain(clients::SETTINGS)
             .chain(effects::SETTINGS)
             .chain(crate::costs::SETTINGS)
+            .chain(host::SETTINGS)
             .copied()
             .collect();
         // Leaked once per stack, and a process has one stack.
-        Self { own, settings: settings.leak(), folders, sources: None }
+        Self { own, settings: settings.leak(), folders, sources: None, starts: None }
     }
 
     /// Lets it get pinned images that aren't in the cache from `sources`.
     #[must_use]
     pub fn with_images(self, sources: Arc<images::Sources>) -> Self {
         Self { sources: Some(sources), ..self }
+    }
+
+    /// Keeps the disks after setups and migrations in `cache`, for later processes.
+    #[must_use]
+    pub fn with_starts(self, cache: Option<StartCache>) -> Self {
+        Self { starts: cache, ..self }
     }
 
     fn keys<'a>(&'a self, deployment: &'a Deployment, node: &'a NodePlan) -> Keys<'a> {
@@ -119,6 +128,7 @@ impl<S: Stack> Stack for Hosting<S> {
     }
 
     fn check_settings(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
+        host::check(changed)?;
         self.own.check_settings(changed).and_then(|()| clients::check_settings(changed))
     }
 
@@ -145,7 +155,10 @@ impl<S: Stack> Stack for Hosting<S> {
         self.own.prepare(plan, deployment, stop).or_else(|| {
             sim::stack::program_roles(&plan.settings).next()?;
             let lesson = lessons::of(plan, deployment, &self.folders, stop);
-            Some(Arc::new(Preparation { starts: Starts::of(plan, deployment, program, stop), lesson }))
+            Some(Arc::new(Preparation {
+                starts: Starts::of(plan, deployment, program, self.starts.as_ref(), stop),
+                lesson,
+            }))
         })
     }
 

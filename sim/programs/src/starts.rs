@@ -2,9 +2,10 @@
 //!
 //! Before a run, such steps are [rehearsed](rehearsal) in a world of their own, with a fixed seed. The run then waits for as
 //! long as they took, logs their lines and takes their disks. It does so whether the rehearsal has just ended or is
-//! [remembered](memory), so both give one history. If a fault could hit the steps, or their rehearsal fails, the run executes
+//! [remembered](memory), also [from an earlier process](cache), so all give one history. If a fault could hit the steps, or their rehearsal fails, the run executes
 //! them itself.
 
+mod cache;
 mod memory;
 mod rehearsal;
 mod snapshot;
@@ -12,6 +13,8 @@ mod steps;
 #[cfg(test)]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod tests;
+
+pub use cache::StartCache;
 
 use crate::{Program, facts, rollout};
 use rehearsal::{Job, Rehearsal};
@@ -52,7 +55,7 @@ pub(crate) struct Start {
     /// Until all nodes of the rehearsal had ended.
     took: Duration,
     disk: Snapshot,
-    /// The machine's programs and libraries that ran.
+    /// The machine's files that it used.
     ran: Vec<PathBuf>,
     /// Whether the node's program has ended well, and doesn't run again.
     pub(crate) is_finished: bool,
@@ -64,6 +67,7 @@ impl Starts {
         plan: &Plan,
         deployment: &Deployment,
         program: impl Fn(&NodePlan, Extent) -> Option<Program>,
+        cache: Option<&StartCache>,
         stop: Option<&Arc<AtomicBool>>,
     ) -> Self {
         let calm = Duration::from_nanos(
@@ -75,7 +79,7 @@ impl Starts {
         );
         let rehearse = |jobs: BTreeMap<String, Job>| {
             let is_worth_it = !jobs.is_empty() && !calm.is_zero();
-            let starts = is_worth_it.then(|| memory::starts(Rehearsal::new(plan, jobs), stop));
+            let starts = is_worth_it.then(|| memory::starts(Rehearsal::new(plan, jobs), cache, stop));
             starts.into_iter().flatten().filter(|(_, start)| start.took <= calm)
         };
         let mut starts: BTreeMap<_, _> = rehearse(steps::migrations(deployment, &program)).collect();

@@ -64,7 +64,7 @@ pub fn with_mask<T>(use_it: impl FnOnce(&mut crate::secrets::Mask) -> T) -> T {
     kernel::with(|kernel| use_it(&mut kernel.mask))
 }
 
-/// Notes that an unedited program ran a file of the machine, on which the run depends.
+/// Notes that an unedited program ran or read a file of the machine, on which the run depends.
 pub fn runs_file(path: std::path::PathBuf) {
     super::reached::ran_file(path);
 }

@@ -17,6 +17,7 @@ use super::watch::{self, Pulse};
 use super::{activity, executor, faults, libc_calls, limits, panics, reached, task, time, tokio_rng};
 use crate::coverage::Coverage;
 use crate::history::{Fact, NodeIndex, Observer, Recorder, Sink, WORLD};
+use crate::host::Pinned;
 use crate::plan::Plan;
 use crate::rng::Stream;
 use crate::stack::{Client, Deployment, Process, SettingError, Stack};
@@ -153,7 +154,8 @@ fn run_on_thread(
 ) -> Result<Outcome, SettingError> {
     let plan = Arc::new(plan.clone().to_scale());
     let mut deployment = Deployment::of_plan(stack.as_ref(), &plan)?;
-    let prepared = stack.prepare(&plan, &deployment, limits.stop.as_ref());
+    let host = Pinned::of(&plan.settings);
+    let prepared = host.clone().within(|| stack.prepare(&plan, &deployment, limits.stop.as_ref()));
     deployment.prepared = prepared.map(|prepared| Arc::new(std::panic::AssertUnwindSafe(prepared)));
     let (pulse, watch) = watch::new(&plan, limits.progress.clone().unwrap_or_default());
     let account = CpuAccount::current();
@@ -167,10 +169,10 @@ fn run_on_thread(
             prepare();
             let recorder = Recorder::new(sink, observers);
             let run = || run_here(&plan, &stack, Arc::new(deployment), recorder, &limits, &pulse);
-            match account {
+            host.within(|| match account {
                 Some(account) => account.charge_thread(true, run),
                 None => run(),
-            }
+            })
         })
         .expect("the machine has a thread to spare");
     watch.until_it_ends();

@@ -6,7 +6,8 @@ use crate::program::Program;
 use crate::survive::forms;
 use sim::plan::Plan;
 use sim::text::counted;
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use survive::answer::{Answer, Outcome};
@@ -29,11 +30,19 @@ pub(super) struct Asked {
 
 /// The journal of this command. It depends on nothing that a start finds out or writes, since the next start may differ.
 pub(super) fn journal(program: &Program, arguments: &SurviveArgs, plan: &Plan) -> Journal {
-    let mut plan = plan.clone();
-    let rules = arguments.rules.iter().map(|path| path.display().to_string());
-    plan.settings.extend(rules.map(|path| (programs::effects::RULES.to_owned(), path)));
-    let SurviveArgs { only, all, shard, costs, .. } = arguments;
-    Journal::of(&program.common.store, plan, &format!("{only:?} {all} {shard:?} {costs:?}"))
+    let SurviveArgs { only, all, shard, costs, rules, .. } = arguments;
+    Journal::of(
+        &program.common.store,
+        with_rules(plan, rules.as_deref()),
+        &format!("{only:?} {all} {shard:?} {costs:?}"),
+    )
+}
+
+/// `plan` as it is once the file of `--rules` exists, which the first call may write.
+fn with_rules(plan: &Plan, rules: Option<&Path>) -> Plan {
+    let mut plan = Plan { usual: BTreeMap::new(), ..plan.clone() };
+    plan.settings.extend(rules.map(|path| (programs::effects::RULES.to_owned(), path.display().to_string())));
+    plan
 }
 
 /// `journal` without the answers that no longer count.
@@ -126,5 +135,24 @@ impl Asked {
             Some(_) => format!("{why}: the answers that aren't stored will be asked again"),
             None => format!("{why}: the same command continues{needs}{without}"),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use scenarios::planner;
+    use scenarios::scenario::Scenario;
+
+    #[test]
+    fn writing_the_rules_file_changes_no_journal() {
+        let stack = programs::Hosting::new(programs::Alone, Vec::new());
+        let scenario =
+            Scenario::parse(b"name = 'x'\nduration = '1s'\nnodes.api.run = 'true'", "x.toml", &stack)
+                .unwrap();
+        let plan = |set: &[_]| {
+            with_rules(&planner::plan(&scenario, &stack, None, 0, set).unwrap(), Some(Path::new("rules.txt")))
+        };
+        assert_eq!(plan(&[]), plan(&[(programs::effects::RULES.to_owned(), "rules.txt".to_owned())]));
     }
 }

@@ -155,6 +155,9 @@ pub struct Slot {
     pub thread_ns: u64,
     pub process_ns: u64,
     pub reads: Reads,
+    /// Its real and effective user, and the same for its group, if it `has_ids` other than the kernel's.
+    pub ids: [u32; 4],
+    pub has_ids: u64,
     /// The memory of its process.
     pub memory_bytes: u64,
     /// Number of times that it may yield without a hand-over, since no other thread of the node can run.

@@ -135,6 +135,10 @@ unsafe extern "C" fn answer(number: i64, a: *const [u64; 6]) -> isize {
             call::getrusage if a[0] as i32 == time::RUSAGE_THREAD => time::usage(a[1] as *mut _),
             call::getpid => (*turn::slot()).process as isize,
             call::gettid => (*turn::slot()).thread as isize,
+            call::getuid if (*turn::slot()).has_ids != 0 => (*turn::slot()).ids[0] as isize,
+            call::geteuid if (*turn::slot()).has_ids != 0 => (*turn::slot()).ids[1] as isize,
+            call::getgid if (*turn::slot()).has_ids != 0 => (*turn::slot()).ids[2] as isize,
+            call::getegid if (*turn::slot()).has_ids != 0 => (*turn::slot()).ids[3] as isize,
             call::rt_sigaction => signals::action(a),
             call::rt_sigprocmask => signals::mask(a),
             call::rt_sigsuspend | call::ppoll | call::pselect6 | call::epoll_pwait | call::epoll_pwait2 => {

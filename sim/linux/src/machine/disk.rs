@@ -217,6 +217,7 @@ impl Disk {
         let content = if file.is_symlink() {
             fs::read_link(machine)?.as_os_str().as_bytes().to_vec()
         } else if file.is_file() {
+            sim::node::runs_file(machine.to_owned());
             read(machine)?
         } else {
             return Ok(());
@@ -226,8 +227,7 @@ impl Disk {
 
     /// Attributes of a new file, which belongs to the program's user.
     pub(crate) fn attributes(&self, mode: u32) -> Attributes {
-        // SAFETY: a system call on nothing.
-        let own = unsafe { libc::geteuid() };
+        let [own, _] = sim::host::user();
         let now = now(true);
         Attributes {
             mode,
@@ -367,7 +367,7 @@ impl Disk {
                 let machines = fs::metadata(self.lower.followed(&at)).ok().filter(|file| file.is_dir());
                 let mut attributes = self.attributes(libc::S_IFDIR | 0o755);
                 if let Some(file) = machines {
-                    attributes = as_machines(attributes, &file);
+                    attributes = as_machines(attributes, &file, &self.lower);
                 }
                 if self.is_hidden(&at) || at == "/dev" {
                     // It isn't the machine's, whose number may differ after each boot.
@@ -408,7 +408,7 @@ impl Disk {
             // A device, which can't be copied.
             return Err(io::Error::from_raw_os_error(libc::EACCES));
         };
-        let attributes = as_machines(self.attributes(file.mode()), &file);
+        let attributes = as_machines(self.attributes(file.mode()), &file, &self.lower);
         own(&real, attributes.owner)?;
         volume::create(path, attributes, Some(content.into()), true)
     }
@@ -447,12 +447,12 @@ fn is_in_memory(path: &str) -> bool {
 }
 
 /// `attributes` with the owner, date and number of a file of the machine.
-fn as_machines(mut attributes: Attributes, file: &Metadata) -> Attributes {
+fn as_machines(mut attributes: Attributes, file: &Metadata, lower: &Lower) -> Attributes {
     attributes.extended.insert(NUMBER.to_owned(), file.ino().to_le_bytes().into());
     let date = MACHINE_DATE;
     Attributes {
         mode: file.mode(),
-        owner: [file.uid(), file.gid()],
+        owner: lower.owner(file),
         read: date,
         written: date,
         changed: date,

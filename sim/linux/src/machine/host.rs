@@ -68,6 +68,8 @@ pub(crate) struct Host {
     /// How the first process ended, or why the programs can't continue.
     pub(crate) outcome: Cell<Option<Result<End, Refusal>>>,
     pub(crate) ids: Option<[u32; 2]>,
+    /// Whether its users exist only in the simulation, since the plan is another user's.
+    pub(crate) imitates_users: bool,
     pub(crate) processes_max: u32,
     /// Whether modes and a process's ids may not tell what it can open: threads may have ids of their own, or a file that is being
     /// executed may lack the bits for that.
@@ -132,6 +134,7 @@ impl Host {
             open_counts: RefCell::default(),
             outcome: Cell::new(None),
             ids: program.ids(),
+            imitates_users: sim::host::is_other_user(),
             processes_max: program.processes.unwrap_or(crate::PROCESSES),
             figures: super::process::usage::Figures::new(),
             terminals: super::io::terminals::Terminals::default(),

@@ -69,6 +69,5 @@ pub fn enter(image: &Image, user: &str, program: &mut Program) -> Result<(), Ref
 /// Whether the user of hogwash stands in for all users of an image, since only root can become others. Entrypoints that give
 /// their data to a user and then switch to it succeed all the same.
 pub(crate) fn has_one_user() -> bool {
-    // SAFETY: a system call on nothing.
-    unsafe { libc::geteuid() != 0 }
+    sim::host::user()[0] != 0
 }

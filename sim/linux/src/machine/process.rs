@@ -10,6 +10,7 @@ pub(crate) mod exec;
 pub(crate) mod footprint;
 pub(crate) mod futex;
 pub(crate) mod identity;
+mod imitation;
 pub(crate) mod launch;
 pub(crate) mod limits;
 pub(crate) mod mappings;

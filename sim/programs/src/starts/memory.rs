@@ -1,7 +1,7 @@
 //! Remembers rehearsals while hogwash runs, and repeats those whose inputs have changed.
 
-use super::Start;
 use super::rehearsal::{Rehearsal, Rehearsed, lock};
+use super::{Start, StartCache};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -25,14 +25,20 @@ struct Entry {
 /// The starts that `rehearsal` gives, by node; none if it fails or is interrupted.
 pub(super) fn starts(
     rehearsal: Rehearsal,
+    cache: Option<&StartCache>,
     interrupt: Option<&Arc<AtomicBool>>,
 ) -> BTreeMap<String, Arc<Start>> {
-    // Relative paths and commands without a folder depend on these.
-    let surroundings = (std::env::current_dir().ok(), std::env::var_os("PATH"));
+    // Relative paths, commands without a folder and the owners of files depend on these.
+    let surroundings = (std::env::current_dir().ok(), sim::host::path(), sim::host::account());
     let entry = entry(format!("{rehearsal:?} {surroundings:?}"));
     let mut result = lock(&entry.result);
     if !result.as_ref().is_some_and(|known| known.inputs.are_unchanged()) {
-        *result = rehearsal.run(interrupt);
+        let slot = cache.map(|cache| cache.slot(&entry.key, rehearsal.has_secrets()));
+        *result = slot.as_ref().and_then(|slot| slot.read()).or_else(|| {
+            let rehearsed = rehearsal.run(interrupt)?;
+            slot.inspect(|slot| slot.write(&rehearsed));
+            Some(rehearsed)
+        });
     }
     let starts = result.as_ref().map(|result| result.starts.clone()).unwrap_or_default();
     entry.bytes.store(starts.values().map(|start| start.disk.bytes()).sum(), Relaxed);

@@ -103,6 +103,10 @@ impl Rehearsal {
         Self { plan, jobs }
     }
 
+    pub(super) fn has_secrets(&self) -> bool {
+        !self.plan.secrets.is_empty()
+    }
+
     /// Runs it. `None` if `interrupt` was set meanwhile.
     pub(super) fn run(self, interrupt: Option<&Arc<AtomicBool>>) -> Option<Rehearsed> {
         let Self { plan, jobs } = self;

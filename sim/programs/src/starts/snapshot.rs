@@ -9,9 +9,9 @@ use std::io;
 const BYTES_MAX: u64 = 1 << 30;
 
 pub(super) struct Snapshot {
-    root: Attributes,
+    pub(super) root: Attributes,
     /// Directories before what is in them.
-    entries: Vec<(String, Status, Option<Bytes>)>,
+    pub(super) entries: Vec<(String, Status, Option<Bytes>)>,
 }
 
 impl Snapshot {

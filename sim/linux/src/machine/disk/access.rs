@@ -9,12 +9,18 @@ use crate::machine::process::thread::Thread;
 use sim::fs::volume::{self, Status};
 use std::ffi::CString;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 impl Thread {
     /// The user and group whose rights it has on files.
     pub(super) fn ids(&self) -> [u32; 2] {
         self.process.ids.get().map(|ids| ids[3])
+    }
+
+    /// The owner of a `file` that the kernel has just created for it.
+    pub(super) fn owner_of_new(&self, file: &std::fs::Metadata) -> [u32; 2] {
+        if self.process.host.imitates_users { self.ids() } else { [file.uid(), file.gid()] }
     }
 
     /// Whether no permission limits it.
@@ -27,7 +33,7 @@ impl Thread {
     pub(super) fn act(&self, number: i64, paths: &[&Path], args: impl Fn(&[u64]) -> [u64; 6]) -> Answer {
         // SAFETY: system calls on nothing.
         let is_same = self.ids() == unsafe { [libc::geteuid(), libc::getegid()] };
-        if is_same {
+        if is_same || self.process.host.imitates_users {
             let names: Result<Vec<_>, _> =
                 paths.iter().map(|path| CString::new(path.as_os_str().as_bytes())).collect();
             let names = names.map_err(|_| Errno(libc::EINVAL))?;
@@ -50,6 +56,9 @@ impl Thread {
 
     /// Whether the program may use a file in this way.
     pub(crate) fn check_access(&self, real: &Path, mode: i32) -> Answer<()> {
+        if let Some(answer) = self.imitated_access(real, mode) {
+            return answer;
+        }
         self.act(call::faccessat2, &[real], |at| [HERE, at[0], mode as u64, libc::AT_EACCESS as u64, 0, 0])
             .map(drop)
     }
@@ -89,6 +98,9 @@ impl Thread {
             }
             Resolved::Nothing(_) => return Err(Errno(libc::ENOENT)),
         };
+        if let Some(answer) = self.imitated_access(&real, mode as i32) {
+            return answer.map(|()| 0);
+        }
         self.act(call::faccessat2, &[&real], |at| [HERE, at[0], mode, flags as u64, 0, 0])
     }
 }

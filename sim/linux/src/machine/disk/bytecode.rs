@@ -7,6 +7,7 @@ use super::paths::{Resolved, bytes_of};
 use super::{MACHINE_DATE, leftovers, read, write};
 use crate::Program;
 use crate::machine::process::thread::Thread;
+use crate::machine::process::used;
 use bytes::Bytes;
 use sim::fs::volume;
 use std::cell::RefCell;
@@ -93,6 +94,7 @@ impl Thread {
         let (source, date, length) = match self.find(&name.source, true).ok()? {
             Resolved::Machine(real) => {
                 let file = fs::metadata(&real).ok().filter(fs::Metadata::is_file)?;
+                used::note_file(&real, &self.process.host.disk);
                 (Source::Machine(real, [file.ctime(), file.ctime_nsec()]), MACHINE_DATE, file.len())
             }
             Resolved::Disk(source) => {

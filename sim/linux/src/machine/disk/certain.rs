@@ -48,8 +48,8 @@ impl Thread {
             volume::status(path).is_ok_and(|status| test(&status.attributes))
         };
         let is_own = if is_new {
-            // SAFETY: system calls on nothing.
-            let are_real = unsafe { libc::geteuid() == 0 || ids == [libc::geteuid(), libc::getegid()] };
+            let own = sim::host::user();
+            let are_real = own[0] == 0 || ids == own;
             // With its group bit, the directory passes its group on.
             are_real
                 && has(parent(path), &|above| {

@@ -5,6 +5,7 @@ use crate::Program;
 use crate::machine::image::has_one_user;
 use crate::machine::process::namespace::KEPT;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Translates between the paths of programs and those of hogwash, which differ in an image.
@@ -45,6 +46,13 @@ impl Lower {
     /// Whether changes of users and owners succeed without effect: see [`has_one_user`].
     pub(crate) fn ignores_users(&self) -> bool {
         self.image.is_some() && has_one_user()
+    }
+
+    /// The owner of one of its files. What would belong to the user who has recorded the plan, does.
+    pub(crate) fn owner(&self, file: &std::fs::Metadata) -> [u32; 2] {
+        // SAFETY: a system call on nothing.
+        let is_own = || self.ignores_users() || file.uid() != 0 && file.uid() == unsafe { libc::geteuid() };
+        if sim::host::is_other_user() && is_own() { sim::host::user() } else { [file.uid(), file.gid()] }
     }
 
     fn image_at(&self, path: &str) -> Option<&Path> {

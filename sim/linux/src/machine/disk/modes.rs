@@ -50,7 +50,10 @@ impl Thread {
     fn note(&self, inode: u64, file: &Metadata) {
         let now = now(true);
         volume::change(inode, |known| {
-            (known.mode, known.owner, known.changed) = (file.mode(), [file.uid(), file.gid()], now);
+            (known.mode, known.changed) = (file.mode(), now);
+            if !self.process.host.imitates_users {
+                known.owner = [file.uid(), file.gid()];
+            }
         });
     }
 
@@ -78,11 +81,26 @@ impl Thread {
         let follow = if real.starts_with("/proc") { 0 } else { libc::AT_SYMLINK_NOFOLLOW as u64 };
         let [user, group] =
             owner.map(|id| u64::from(if self.lower().ignores_users() { u32::MAX } else { id as u32 }));
-        self.act(call::fchownat, &[&real], |at| [HERE, at[0], user, group, follow, 0])?;
+        if self.process.host.imitates_users {
+            self.imitate_owner(inode, [user as u32, group as u32])?;
+        } else {
+            self.act(call::fchownat, &[&real], |at| [HERE, at[0], user, group, follow, 0])?;
+        }
         let file = if follow == 0 { fs::metadata(real)? } else { fs::symlink_metadata(real)? };
         self.note(inode, &file);
         self.process.host.tell_attributes(inode);
         Ok(0)
+    }
+
+    /// Changes an owner only in the simulation. The highest id leaves one as it is.
+    fn imitate_owner(&self, inode: u64, wanted: [u32; 2]) -> Answer<()> {
+        let before = volume::attributes(inode).map_or(self.ids(), |file| file.owner);
+        let owner = [0, 1].map(|index| if wanted[index] == u32::MAX { before[index] } else { wanted[index] });
+        if !self.is_root() && owner != before && (before[0] != owner[0] || owner != self.ids()) {
+            return Err(Errno(libc::EPERM));
+        }
+        volume::change(inode, |file| file.owner = owner);
+        Ok(())
     }
 
     /// `utimensat` and its older forms.

@@ -189,7 +189,9 @@ impl Disk {
         } else {
             file.is_dir().then(Bytes::new)?
         };
-        Some(Entry { mode: file.mode(), owner: [file.uid(), file.gid()], content })
+        let owner =
+            if sim::host::is_other_user() { self.attributes(0).owner } else { [file.uid(), file.gid()] };
+        Some(Entry { mode: file.mode(), owner, content })
     }
 
     /// Makes `path` what `entry` says. A file keeps its inode, so those who have it open see the change.

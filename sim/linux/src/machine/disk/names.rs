@@ -131,7 +131,7 @@ impl Thread {
     fn attributes_of(&self, real: &Path) -> Answer<Attributes> {
         let file = fs::symlink_metadata(real)?;
         let attributes = self.process.host.disk.attributes(file.mode());
-        Ok(Attributes { owner: [file.uid(), file.gid()], ..attributes })
+        Ok(Attributes { owner: self.owner_of_new(&file), ..attributes })
     }
 
     /// Reports a new name that the kernel has created.

@@ -6,6 +6,7 @@ use crate::machine::errno::{Answer, Errno};
 use crate::machine::io::open::{FileKind, Open};
 use crate::machine::page::call;
 use crate::machine::process::thread::{Reply, Thread};
+use crate::machine::process::used;
 use crate::machine::pseudo::contents::is_device;
 use bytes::Bytes;
 use sim::fs::volume::{self, Attributes};
@@ -63,7 +64,8 @@ impl Thread {
                 if real.is_dir() && flags & libc::O_PATH == 0 {
                     return self.open_folder(self.lower().path(&real), &real, flags);
                 }
-                return self.open_machines(&real, flags);
+                used::note_file(&real, &self.process.host.disk);
+                return self.open_machines(&self.imitated_accounts(&real).unwrap_or(real), flags);
             }
             Resolved::Machine(real) if real.is_dir() => return Err(Errno(libc::EISDIR)),
             Resolved::Machine(real) => {
@@ -141,7 +143,7 @@ impl Thread {
         let is_created = is_new || flags & libc::O_TMPFILE == libc::O_TMPFILE;
         let opened = self.kernels(descriptor).and_then(|kernel| {
             let attributes = |file: fs::Metadata| Attributes {
-                owner: [file.uid(), file.gid()],
+                owner: self.owner_of_new(&file),
                 ..disk.attributes(file.mode())
             };
             let created = is_created.then(|| kernel.metadata().map(attributes)).transpose()?;

@@ -1,6 +1,7 @@
 //! `stat`, `statfs` and similar calls, as the simulated disk has them.
 
 use super::MACHINE_DATE;
+use super::lower::Lower;
 use super::paths::Resolved;
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::io::open::FileKind;
@@ -77,14 +78,14 @@ impl Status {
     }
 
     /// Of a file of the machine, which has one date everywhere.
-    fn machines(file: &Metadata, device: u64) -> Self {
+    fn machines(file: &Metadata, lower: &Lower, device: u64) -> Self {
         let is_device = file.file_type().is_char_device() || file.file_type().is_block_device();
         Self {
             device,
             number: file.ino(),
             links: if file.is_dir() { 1 } else { file.nlink() },
             mode: file.mode(),
-            owner: [file.uid(), file.gid()],
+            owner: lower.owner(file),
             stands_for: if is_device { file.rdev() } else { 0 },
             bytes: if file.is_dir() { 4096 } else { file.len() },
             blocks: if file.is_dir() { 8 } else { file.len().div_ceil(4096) * 8 },
@@ -214,7 +215,7 @@ impl Thread {
             Resolved::Disk(path) => Ok(Some(Status::known(&volume::status(&path)?, mount(&path).0))),
             Resolved::Machine(real) => {
                 let file = fs::symlink_metadata(&real)?;
-                Ok(Some(Status::machines(&file, mount(&self.lower().path(&real)).0)))
+                Ok(Some(Status::machines(&file, self.lower(), mount(&self.lower().path(&real)).0)))
             }
             Resolved::Nothing(path) if self.terminal_device(&path).is_some() => {
                 Ok(Some(self.terminal(&path)))
@@ -242,7 +243,7 @@ impl Thread {
             }
             Resolved::Nothing(path) if MOUNTS.iter().any(|(mount, ..)| *mount == path) => {
                 let file = fs::metadata(self.lower().real(&path))?;
-                Ok(Some(Status { number: 1, ..Status::machines(&file, mount(&path).0) }))
+                Ok(Some(Status { number: 1, ..Status::machines(&file, self.lower(), mount(&path).0) }))
             }
             Resolved::Nothing(_) => Err(Errno(libc::ENOENT)),
         }
@@ -281,7 +282,7 @@ impl Thread {
                     Ok(known) => Ok(Some(Status::known(&known, mount(&path).0))),
                     Err(_) => {
                         let file = fs::metadata(self.real(descriptor))?;
-                        Ok(Some(Status::machines(&file, mount(&path).0)))
+                        Ok(Some(Status::machines(&file, self.lower(), mount(&path).0)))
                     }
                 };
             }

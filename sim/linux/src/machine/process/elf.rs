@@ -84,6 +84,7 @@ pub(crate) fn find(program: &crate::Program, disk: &Disk) -> Result<Executable, 
 pub(crate) fn examine(real: &Path, name: &str, disk: &Disk) -> Result<Executable, Refusal> {
     if disk.path_of(real).is_none() {
         inputs::note(real, Use::Name);
+        super::used::note_file(real, disk);
     }
     look_at(real, name, &|path| locate(path, disk))
 }
@@ -124,10 +125,10 @@ fn name(command: &[String]) -> Result<&str, Refusal> {
 
 pub(crate) fn on_path(name: &str) -> Result<PathBuf, Refusal> {
     if name.contains('/') {
-        return std::path::absolute(name)
+        return std::path::absolute(sim::host::locate(Path::new(name)))
             .map_err(|error| Refusal::new(format!("`{name}` can't be run: {error}")));
     }
-    let folders = std::env::var_os("PATH").unwrap_or_default();
+    let folders = sim::host::path();
     std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| is_program(path)).ok_or_else(
         || {
             Refusal::new(format!(

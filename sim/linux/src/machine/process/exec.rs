@@ -31,7 +31,13 @@ impl Thread {
         };
         let real = match self.find(&path, true)? {
             Resolved::Disk(path) => host.disk.real(&path),
-            Resolved::Machine(real) => real,
+            Resolved::Machine(real) => {
+                // The first says in which folder of the `PATH` it was found.
+                [path.as_ref(), real.as_path()]
+                    .iter()
+                    .for_each(|file| super::used::note_file(file, &host.disk));
+                real
+            }
             // A file in memory, or a removed one.
             Resolved::Nothing(_) => self.real(self.own_descriptor(&path).ok_or(Errno(libc::ENOENT))?),
         };

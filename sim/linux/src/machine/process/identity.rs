@@ -1,16 +1,14 @@
 //! Users, groups and sessions of processes.
 
-use super::Process;
 use super::thread::Thread;
+use super::{Process, imitation};
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::page::call;
 use std::rc::Rc;
 
 /// Users and groups of a node's first process.
 pub(crate) fn first_ids(ids: Option<[u32; 2]>) -> [[u32; 4]; 2] {
-    // SAFETY: system calls on nothing.
-    let own = unsafe { [libc::geteuid(), libc::getegid()] };
-    ids.unwrap_or(own).map(|id| [id; 4])
+    ids.unwrap_or_else(sim::host::user).map(|id| [id; 4])
 }
 
 impl Thread {
@@ -61,6 +59,9 @@ impl Thread {
                 if self.lower().ignores_users() =>
             {
                 Ok(0)
+            }
+            _ if process.host.imitates_users && imitation::CALLS.contains(&number) => {
+                self.imitate(number, args)
             }
             call::getgroups | call::getresuid | call::getresgid | call::setgroups => {
                 Ok(self.perform(number, args))

@@ -135,8 +135,7 @@ pub(crate) fn launch(
     let theirs = program.environment.get("LD_PRELOAD").filter(|theirs| !theirs.is_empty());
     command.env("LD_PRELOAD", theirs.map_or(preload.clone(), |theirs| format!("{preload}:{theirs}")));
     if let Some(user) = program.user {
-        // SAFETY: a system call on nothing.
-        let own = unsafe { libc::geteuid() };
+        let [own, _] = sim::host::user();
         if own != 0 && own != user {
             return Err(Refusal::new(format!(
                 "`{name}` is to run as user {user} on {}, which only root may ask for: run hogwash as root, or without `user`",
@@ -154,7 +153,7 @@ pub(crate) fn launch(
         .map(AsRawFd::as_raw_fd);
     let is_bare = executable.is_bare;
     let (folder, real) = first_folder(host, program).map_err(failed)?;
-    let (namespace, ids) = (host.disk.namespace.clone(), program.ids());
+    let (namespace, ids) = (host.disk.namespace.clone(), program.ids().filter(|_| !host.imitates_users));
     // SAFETY: the closure makes system calls only.
     unsafe {
         command.pre_exec(move || {
@@ -222,28 +221,23 @@ fn enter(folder: &CStr, ids: Option<[u32; 2]>) -> io::Result<()> {
     }
 }
 
-/// The `PATH` of programs: the system's folders, and this machine's additional ones, so programs find each
+/// The `PATH` of programs: the system's folders, and the host's additional ones, so programs find each
 /// other as in a shell.
-#[expect(clippy::disallowed_methods, reason = "what programs there are depends on the machine anyway")]
-fn path() -> &'static str {
-    static PATH: OnceLock<String> = OnceLock::new();
-    PATH.get_or_init(|| {
-        let own = std::env::var("PATH").unwrap_or_default();
-        let (mut before, mut after) = (Vec::new(), Vec::new());
-        let mut is_behind = false;
-        for folder in own.split(':') {
-            if SYSTEM.split(':').any(|system| system == folder) {
-                is_behind = true;
-            } else if Path::new(folder).is_absolute()
-                && Path::new(folder).is_dir()
-                && !before.iter().chain(&after).any(|known| *known == folder)
-            {
-                if is_behind { after.push(folder) } else { before.push(folder) }
-            }
+fn path() -> String {
+    let own = sim::host::path();
+    let (mut before, mut after) = (Vec::new(), Vec::new());
+    let mut is_behind = false;
+    for folder in own.split(':') {
+        if SYSTEM.split(':').any(|system| system == folder) {
+            is_behind = true;
+        } else if Path::new(folder).is_absolute()
+            && !before.iter().chain(&after).any(|known| *known == folder)
+        {
+            if is_behind { after.push(folder) } else { before.push(folder) }
         }
-        before.push(SYSTEM);
-        [before, after].concat().join(":")
-    })
+    }
+    before.push(SYSTEM);
+    [before, after].concat().join(":")
 }
 
 fn standard_descriptors() -> BTreeMap<i32, Descriptor> {

@@ -1,10 +1,10 @@
-//! The machine's programs and libraries that a run uses, and on which its history depends.
+//! The machine's programs, libraries and other files that a run uses, and on which its history depends.
 
 use crate::machine::disk::paths::text_of;
 use crate::machine::disk::{Disk, read};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Number of system calls from which a process is asked for its libraries again.
 const CALLS_LEAST: u64 = 32;
@@ -26,6 +26,13 @@ pub(crate) fn note(pid: i32, disk: &Disk) {
 pub(crate) fn note_libraries(process: &super::Process) {
     if process.calls.get() >= CALLS_LEAST && process.pid.get() > 0 {
         note_maps(process.pid.get(), &process.host.disk);
+    }
+}
+
+/// Notes a file that a program runs or reads. An image is known by its digest.
+pub(crate) fn note_file(real: &Path, disk: &Disk) {
+    if disk.lower.image.is_none() && real.is_file() {
+        sim::node::runs_file(real.to_owned());
     }
 }
 

@@ -1,0 +1,37 @@
+//! The settings in which a stored plan keeps what its programs got of the host.
+
+use sim::host;
+use sim::stack::{Setting, SettingKind};
+use std::collections::BTreeMap;
+
+const fn text(name: &'static str, why: &'static str) -> Setting {
+    Setting { name, why, default: "", kind: SettingKind::Text }
+}
+
+pub(super) const SETTINGS: &[Setting] = &[
+    text(
+        host::PATH,
+        "the `PATH` in which programs are searched, in place of the host's; stored plans have it",
+    ),
+    text(
+        host::PROGRAMS,
+        "the files that a stored run found in `host-path`; a host that lacks one uses its own `PATH`",
+    ),
+    text(
+        host::USER,
+        "the user of programs as a line of `/etc/passwd`, in place of that of hogwash; stored plans have it",
+    ),
+    text(
+        host::FOLDER,
+        "the folder in which a stored run was made, for files that aren't found in the current one",
+    ),
+];
+
+pub(super) fn check(changed: &BTreeMap<String, String>) -> Result<(), String> {
+    match changed.get(host::USER).filter(|line| !line.is_empty() && host::ids_of(line).is_none()) {
+        Some(_) => {
+            Err(format!("`{}` must be a line such as `ann:x:1000:1000::/home/ann:/bin/sh`", host::USER))
+        }
+        None => Ok(()),
+    }
+}
