@@ -2,7 +2,6 @@
 //!
 //! A stored plan [pins](pin) both in its settings, so that it gives the same run on another host. A plan without them takes this
 //! host's. The functions here answer for the plan that the current thread runs.
-#![expect(clippy::disallowed_methods, reason = "this is where the host's environment enters a plan")]
 
 use crate::plan::Plan;
 use std::cell::RefCell;

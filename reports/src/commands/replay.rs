@@ -122,7 +122,7 @@ fn words(recorded: &Recorded, replayed: &Replay) -> Vec<String> {
             words.push(if replayed.changed.iter().any(|(what, ..)| *what == replay::FILE) {
                 "the files named above differ: the same history needs the recorded ones".to_owned()
             } else if let Some(folder) = moved {
-                format!("the checkout was at `{folder}`, which programs can tell if they use files there by their path: replay it in that place")
+                format!("the checkout was at `{folder}`, which programs can tell if a setting or file spells that out: replay it in that place")
             } else if replayed.changed.is_empty() {
                 "the code has changed, or the run isn't deterministic: `run --check-determinism` finds out"
                     .to_owned()

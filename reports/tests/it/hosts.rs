@@ -11,11 +11,14 @@ use std::process::Command;
 const SCRIPT: &str = r#"
 echo "$PATH $HOME $LANG $(pwd) $(nproc) $(id -u) $(id -g) $(id -un) $(umask)"; env
 touch own; mkdir folder; chown "$(id -u)" own; stat -c '%u %g %a' own folder db.sh /data/rows; cat /data/rows
+realpath /app/node_modules/lib; cat /app/node_modules/lib; ls /app/node_modules/
+echo new >/app/node_modules/cache; cat /app/node_modules/cache; (cd /app/node_modules; pwd -P; cat lib)
 test -w /etc/passwd; echo $?; tool
 echo '{"fact": "submit", "id": "1"}'; echo '{"fact": "receive", "id": "1", "output": "ok"}'; exec sleep 99
 "#;
 const SCENARIO: &str = "name = 'x'\nduration = '2s'\ndrain = '1s'\n\
-    [nodes.db]\nrun = 'sh db.sh'\nfiles = 'db.sh'\nvolumes = 'rows:/data/rows'\n";
+    [nodes.job]\nrun = './job.sh'\nonce = true\n\
+    [nodes.db]\nrun = 'sh db.sh'\nfiles = 'db.sh'\nvolumes = 'rows:/data/rows app:/app'\n";
 
 /// A folder that all users may use, with hogwash. Programs see what is beside the current folder.
 struct Place(tempfile::TempDir);
@@ -46,7 +49,13 @@ impl Place {
     fn host(&self, checkout: &str, user: Option<u32>, path: &[&str]) -> Host {
         let (checkout, mut hogwash) =
             (self.0.path().join(checkout), PathBuf::from(env!("CARGO_BIN_EXE_hogwash")));
-        for (name, text) in [("x.toml", SCENARIO), ("db.sh", SCRIPT), ("rows", "one")] {
+        for (name, text) in [
+            ("x.toml", SCENARIO),
+            ("db.sh", SCRIPT),
+            ("rows", "one"),
+            ("app/node_modules/lib", "code"),
+            ("job.sh", "#!/bin/sh\necho $0; cat $(dirname $0)/rows"),
+        ] {
             write(&checkout.join(name), text);
         }
         if user.is_some() {
@@ -93,13 +102,22 @@ fn a_run_replays_in_another_checkout_with_another_path_and_names_a_file_that_dif
     let place = Place::new();
     let (ci, laptop) = (place.host("ci", None, &["cache", "tools"]), place.host("home/ann/src", None, &[]));
     let run = ci.record(ci.checkout.join("x.toml").to_str().unwrap());
-    ["db.sh", "rows"].iter().for_each(|name| std::fs::remove_file(ci.checkout.join(name)).unwrap());
+    let notes = ci.expect(
+        &["events", &run, "--kind", "note"],
+        0,
+        &["/.checkout-1/job.sh", "/.checkout-1/node_modules/lib"],
+    );
+    assert!(!notes.contains("No such file"), "{notes}");
+    ["db.sh", "job.sh", "rows"].iter().for_each(|name| std::fs::remove_file(ci.checkout.join(name)).unwrap());
+    std::fs::remove_dir_all(ci.checkout.join("app")).unwrap();
     std::fs::remove_dir(place.0.path().join("cache")).unwrap();
     let text = laptop.expect(&["replay", &run], 0, &["same history"]);
     assert!(!text.contains("note:"), "{text}");
-    for (file, name) in
-        [(laptop.checkout.join("rows"), "/rows is "), (place.0.path().join("tools/tool"), "/tool is ")]
-    {
+    for (file, name) in [
+        (laptop.checkout.join("app/node_modules/lib"), "/lib is "),
+        (laptop.checkout.join("rows"), "/rows is "),
+        (place.0.path().join("tools/tool"), "/tool is "),
+    ] {
         write(&file, "#!/bin/sh\necho other");
         let text = laptop.expect(&["replay", &run], 3, &[name, "the files named above differ"]);
         assert!(!text.contains("deterministic"), "{text}");

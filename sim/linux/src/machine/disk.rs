@@ -10,6 +10,7 @@ mod beneath;
 mod bytecode;
 pub(crate) mod cache;
 mod certain;
+pub(crate) mod checkout;
 mod data;
 mod direct;
 pub(crate) mod files;

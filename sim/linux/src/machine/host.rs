@@ -150,6 +150,7 @@ impl Host {
         host.shared.with(|page| page.random = sim::node::stream("rdrand").next_u64());
         ANSWERED.into_iter().for_each(|name| host.answer_for(name));
         host.disk.roots().iter().for_each(|name| host.answer_for(name));
+        host.disk.lower.checkouts.names().for_each(|name| host.answer_for(&name));
         if crate::inputs::are_noted() {
             host.answer_for_all();
         }

@@ -1,5 +1,6 @@
 //! The read-only files below a node's disk: the machine's, or those of an image.
 
+use super::checkout::Checkouts;
 use super::paths::{os_path, text_of};
 use crate::Program;
 use crate::machine::image::has_one_user;
@@ -8,28 +9,29 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// Translates between the paths of programs and those of hogwash, which differ in an image.
+/// Translates between the paths of programs and those of hogwash, which differ in an image and in a checkout.
 pub(crate) struct Lower {
     pub(crate) image: Option<PathBuf>,
+    pub(crate) checkouts: Checkouts,
 }
 
 impl Lower {
     pub(crate) fn of(program: &Program) -> Self {
-        Self { image: program.root.clone() }
+        Self { image: program.root.clone(), checkouts: Checkouts::of(program) }
     }
 
     /// Where hogwash finds `path`, which leads through no link.
     pub(crate) fn real(&self, path: &str) -> PathBuf {
         match self.image_at(path) {
             Some(image) => image.join(os_path(path.trim_start_matches('/'))),
-            None => os_path(path),
+            None => self.checkouts.real(path).unwrap_or_else(|| os_path(path)),
         }
     }
 
     /// Where hogwash finds what `path` leads to.
     pub(crate) fn followed(&self, path: &str) -> PathBuf {
         let within = |image| images::resolve(image, &os_path(path)).unwrap_or_default();
-        self.image_at(path).map_or_else(|| os_path(path), within)
+        self.image_at(path).map_or_else(|| self.real(path), within)
     }
 
     /// The path by which the kernel finds hogwash's `real` for a program.
@@ -38,9 +40,9 @@ impl Lower {
         below.map_or_else(|| real.to_owned(), |below| Path::new("/").join(below))
     }
 
-    /// Like [`Self::seen`], as text.
+    /// What programs call hogwash's `real`.
     pub(crate) fn path(&self, real: &Path) -> String {
-        text_of(self.seen(real).as_os_str().as_bytes())
+        self.checkouts.path(real).unwrap_or_else(|| text_of(self.seen(real).as_os_str().as_bytes()))
     }
 
     /// Whether changes of users and owners succeed without effect: see [`has_one_user`].

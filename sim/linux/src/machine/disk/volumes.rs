@@ -1,7 +1,7 @@
 //! Puts the files of a program's volumes on a new disk, where they have always been.
 
 use super::Disk;
-use super::paths::{join, parent, text_of};
+use super::paths::{bytes_of, join, parent, text_of};
 use crate::inputs::{self, Use};
 use crate::{Program, Refusal};
 use sim::fs::volume;
@@ -12,6 +12,11 @@ use std::{fs, io};
 
 /// Folders of dependencies and tools. They have thousands of files that no service changes, so they are linked, not copied.
 const LINKED: [&str; 6] = ["node_modules", ".git", ".venv", "venv", "target", "vendor"];
+
+/// Whether the folder at `target` is one of those.
+pub(super) fn is_linked(target: &str) -> bool {
+    LINKED.contains(&target.rsplit('/').next().unwrap_or_default())
+}
 
 /// The mode of a file among `texts`: scripts can be run.
 fn mode_of(text: &str) -> u32 {
@@ -101,10 +106,9 @@ impl Disk {
         }
         let is_folder = source.symlink_metadata()?.is_dir();
         let known = volume::status(target).ok();
-        let name = target.rsplit('/').next().unwrap_or_default();
         // A link can't leave an image.
-        let is_linked = LINKED.contains(&name) && self.lower.image.is_none();
-        if is_folder && !is_linked {
+        let stays = is_linked(target) && self.lower.image.is_none();
+        if is_folder && !stays {
             let target = self.folder(target);
             if known.is_some_and(|known| !known.is_directory) {
                 volume::remove(&target)?;
@@ -129,7 +133,11 @@ impl Disk {
         if !is_folder {
             return self.install(source, target);
         }
-        let link = source.as_os_str().as_bytes().to_vec();
+        let link = self
+            .lower
+            .checkouts
+            .name(source)
+            .map_or_else(|| source.as_os_str().as_bytes().to_vec(), |name| bytes_of(&name));
         volume::create(target, self.attributes(libc::S_IFLNK | 0o777), Some(link.into()), true)
     }
 }

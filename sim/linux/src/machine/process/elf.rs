@@ -77,7 +77,11 @@ pub(crate) fn find(program: &crate::Program, disk: &Disk) -> Result<Executable, 
     }
     // A script's interpreter doesn't start in this folder.
     let real = on_path(name)?;
-    examine(&real, &real.to_string_lossy(), disk)
+    let plain = real.parent().and_then(|folder| folder.canonicalize().ok()).zip(real.file_name());
+    let seen = plain
+        .filter(|_| !name.starts_with('/'))
+        .and_then(|(folder, file)| disk.lower.checkouts.name(&folder.join(file)));
+    examine(&real, &seen.unwrap_or_else(|| real.to_string_lossy().into_owned()), disk)
 }
 
 /// Like [`find`], for a known program that programs see as `name`.

@@ -1,7 +1,7 @@
 //! Users, groups and sessions of processes.
 
+use super::Process;
 use super::thread::Thread;
-use super::{Process, imitation};
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::page::call;
 use std::rc::Rc;
@@ -60,9 +60,7 @@ impl Thread {
             {
                 Ok(0)
             }
-            _ if process.host.imitates_users && imitation::CALLS.contains(&number) => {
-                self.imitate(number, args)
-            }
+            _ if self.imitates(number) => self.imitate(number, args),
             call::getgroups | call::getresuid | call::getresgid | call::setgroups => {
                 Ok(self.perform(number, args))
             }

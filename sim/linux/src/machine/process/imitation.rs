@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// The calls on users, then those on groups.
-pub(super) const CALLS: [i64; 12] = [
+const CALLS: [i64; 12] = [
     call::setuid,
     call::setreuid,
     call::setresuid,
@@ -25,6 +25,11 @@ pub(super) const CALLS: [i64; 12] = [
 const SAME: u32 = u32::MAX;
 
 impl Thread {
+    /// Whether the simulation answers this call in place of the kernel.
+    pub(super) fn imitates(&self, number: i64) -> bool {
+        self.process.host.imitates_users && CALLS.contains(&number)
+    }
+
     /// Answers one of [`CALLS`] as Linux does.
     pub(super) fn imitate(&self, number: i64, args: [u64; 6]) -> Answer {
         let (mut all, is_root) = (self.process.ids.get(), self.process.user() == 0);

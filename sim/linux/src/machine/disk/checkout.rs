@@ -1,0 +1,68 @@
+//! Folders of the machine that a node uses in place: those around a volume's dependencies, and around a script that is started by a
+//! relative path. Programs see them as `/.checkout-N`, so that no history depends on where they are.
+
+use super::paths::{os_path, text_of};
+use super::volumes::is_linked;
+use crate::Program;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Component, Path, PathBuf};
+
+const NAME: &str = "/.checkout-";
+/// Another way to `/`. It tells a file that was reached by such a name from one that was reached by its own path.
+const DETOUR: &str = "/proc/self/root";
+
+/// The folders, numbered from 1.
+pub(crate) struct Checkouts(Vec<PathBuf>);
+
+impl Checkouts {
+    pub(super) fn of(program: &Program) -> Self {
+        let around = |(source, target): &(PathBuf, String)| {
+            let source = source.canonicalize().ok().filter(|source| source.is_dir())?;
+            Some(if is_linked(target.trim_end_matches('/')) { source.parent()?.to_owned() } else { source })
+        };
+        let folders = start_of(program).into_iter().chain(program.volumes.iter().filter_map(around));
+        Self(folders.filter(|_| program.root.is_none()).collect())
+    }
+
+    /// Their names below `/`.
+    pub(crate) fn names(&self) -> impl Iterator<Item = String> {
+        (1..=self.0.len()).map(|number| format!("{}{number}", &NAME[1..]))
+    }
+
+    /// What programs call the machine's `file`, if it is in one of them. The outermost counts.
+    pub(crate) fn name(&self, file: &Path) -> Option<String> {
+        let within =
+            (1..).zip(&self.0).filter_map(|(number, folder)| Some((number, file.strip_prefix(folder).ok()?)));
+        let (number, below) =
+            within.min_by_key(|(_, below)| std::cmp::Reverse(below.components().count()))?;
+        let name = format!("{NAME}{number}/{}", text_of(below.as_os_str().as_bytes()));
+        Some(name.trim_end_matches('/').to_owned())
+    }
+
+    /// Where hogwash finds `path`, if that is in one of them.
+    pub(super) fn real(&self, path: &str) -> Option<PathBuf> {
+        let rest = path.strip_prefix(NAME)?;
+        let (number, below) = rest.split_once('/').unwrap_or((rest, ""));
+        let folder = self.0.get(number.parse::<usize>().ok()?.checked_sub(1)?)?.strip_prefix("/").ok()?;
+        Some(Path::new(DETOUR).join(folder).join(os_path(below)))
+    }
+
+    /// The inverse of [`Self::real`].
+    pub(super) fn path(&self, real: &Path) -> Option<String> {
+        self.name(&direct(real)?)
+    }
+}
+
+/// The usual path of a file that [`Checkouts::real`] has returned.
+pub(crate) fn direct(real: &Path) -> Option<PathBuf> {
+    Some(Path::new("/").join(real.strip_prefix(DETOUR).ok()?))
+}
+
+/// The folder from which the relative path of `program` leads down, if it has one.
+fn start_of(program: &Program) -> Option<PathBuf> {
+    let name =
+        Path::new(program.command.first().filter(|name| name.contains('/') && !name.starts_with('/'))?);
+    let depth = name.components().rev().take_while(|part| matches!(part, Component::Normal(_))).count();
+    let file = std::path::absolute(sim::host::locate(name)).ok()?;
+    file.ancestors().nth(depth)?.canonicalize().ok()
+}
