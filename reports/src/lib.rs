@@ -85,8 +85,13 @@ fn hosting(
     common: options::Common,
 ) -> program::Program {
     let images = Arc::new(pull::sources(&common));
+    let starts = images::user_cache()
+        .map(|cache| programs::StartCache::new(cache.join("starts"), scenarios::store::program_digest));
     let stack = Arc::new(
-        programs::Hosting::new(stack, Vec::new()).with_images(images.clone()).with_judge(judge::client),
+        programs::Hosting::new(stack, Vec::new())
+            .with_images(images.clone())
+            .with_starts(starts)
+            .with_judge(judge::client),
     );
     program::Program { stack, served, common, images }
 }

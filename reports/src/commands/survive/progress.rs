@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 /// Minimum time between lines.
 const LINE_EVERY: Duration = Duration::from_secs(30);
+/// The questions of one run are answered together, so fewer answers say nothing about the time of each.
+const TIMED_MIN: u32 = 12;
 
 pub(super) struct Progress {
     bar: Option<ProgressBar>,
@@ -58,7 +60,7 @@ impl Drop for Progress {
 
 /// The time for the questions that are `left`, if `timed` took `elapsed`.
 fn rest(elapsed: Duration, timed: u32, left: usize) -> Option<String> {
-    let each = elapsed.checked_div(timed).filter(|_| left > 0)?;
+    let each = elapsed.checked_div(timed).filter(|_| left > 0 && timed >= TIMED_MIN)?;
     Some(match each.saturating_mul(u32::try_from(left).ok()?).as_secs() {
         seconds @ ..=80 => format!("about {} s left", seconds.max(1).next_multiple_of(10)),
         seconds => format!("about {} min left", seconds.div_ceil(60)),

@@ -225,7 +225,12 @@ fn names(exchanges: &[Exchange]) -> Vec<String> {
                     && exchanges[0].before.get(name).is_none_or(|first| !first.rows.contains_key(word))
             };
             // The name of a key such as `orders` may well be that of a path too.
-            exchange.before.iter().filter(|(_, table)| table.object != word).any(is_new)
+            exchange
+                .before
+                .iter()
+                .chain(exchange.after.iter())
+                .filter(|(_, table)| table.object != word)
+                .any(is_new)
         };
         let segment = |segment: &str| {
             let suffix = segment.rfind('.').filter(|dot| {

@@ -68,6 +68,8 @@ pub(crate) struct Host {
     /// How the first process ended, or why the programs can't continue.
     pub(crate) outcome: Cell<Option<Result<End, Refusal>>>,
     pub(crate) ids: Option<[u32; 2]>,
+    /// Whether its users exist only in the simulation, since the plan is another user's.
+    pub(crate) imitates_users: bool,
     pub(crate) processes_max: u32,
     /// Whether modes and a process's ids may not tell what it can open: threads may have ids of their own, or a file that is being
     /// executed may lack the bits for that.
@@ -132,6 +134,7 @@ impl Host {
             open_counts: RefCell::default(),
             outcome: Cell::new(None),
             ids: program.ids(),
+            imitates_users: sim::host::is_other_user(),
             processes_max: program.processes.unwrap_or(crate::PROCESSES),
             figures: super::process::usage::Figures::new(),
             terminals: super::io::terminals::Terminals::default(),
@@ -147,6 +150,7 @@ impl Host {
         host.shared.with(|page| page.random = sim::node::stream("rdrand").next_u64());
         ANSWERED.into_iter().for_each(|name| host.answer_for(name));
         host.disk.roots().iter().for_each(|name| host.answer_for(name));
+        host.disk.lower.checkouts.names().for_each(|name| host.answer_for(&name));
         if crate::inputs::are_noted() {
             host.answer_for_all();
         }

@@ -237,6 +237,10 @@ impl Thread {
     /// What is at `path`, whose directory is at `place`; `None` if there is nothing.
     fn look(&self, path: &str, place: Place) -> Answer<Option<(Place, Entry)>> {
         let disk = &self.process.host.disk;
+        // Redis looks below it ten times a second, and its list of names is costly.
+        if path == "/proc" {
+            return Ok(Some((Place::Made, Entry::Directory)));
+        }
         if let Some(made) = self.system_file(path) {
             let entry = match made {
                 // Others name sockets and the like.

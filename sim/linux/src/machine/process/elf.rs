@@ -77,13 +77,18 @@ pub(crate) fn find(program: &crate::Program, disk: &Disk) -> Result<Executable, 
     }
     // A script's interpreter doesn't start in this folder.
     let real = on_path(name)?;
-    examine(&real, &real.to_string_lossy(), disk)
+    let plain = real.parent().and_then(|folder| folder.canonicalize().ok()).zip(real.file_name());
+    let seen = plain
+        .filter(|_| !name.starts_with('/'))
+        .and_then(|(folder, file)| disk.lower.checkouts.name(&folder.join(file)));
+    examine(&real, &seen.unwrap_or_else(|| real.to_string_lossy().into_owned()), disk)
 }
 
 /// Like [`find`], for a known program that programs see as `name`.
 pub(crate) fn examine(real: &Path, name: &str, disk: &Disk) -> Result<Executable, Refusal> {
     if disk.path_of(real).is_none() {
         inputs::note(real, Use::Name);
+        super::used::note_file(real, disk);
     }
     look_at(real, name, &|path| locate(path, disk))
 }
@@ -124,10 +129,10 @@ fn name(command: &[String]) -> Result<&str, Refusal> {
 
 pub(crate) fn on_path(name: &str) -> Result<PathBuf, Refusal> {
     if name.contains('/') {
-        return std::path::absolute(name)
+        return std::path::absolute(sim::host::locate(Path::new(name)))
             .map_err(|error| Refusal::new(format!("`{name}` can't be run: {error}")));
     }
-    let folders = std::env::var_os("PATH").unwrap_or_default();
+    let folders = sim::host::path();
     std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| is_program(path)).ok_or_else(
         || {
             Refusal::new(format!(

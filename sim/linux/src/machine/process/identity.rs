@@ -8,9 +8,7 @@ use std::rc::Rc;
 
 /// Users and groups of a node's first process.
 pub(crate) fn first_ids(ids: Option<[u32; 2]>) -> [[u32; 4]; 2] {
-    // SAFETY: system calls on nothing.
-    let own = unsafe { [libc::geteuid(), libc::getegid()] };
-    ids.unwrap_or(own).map(|id| [id; 4])
+    ids.unwrap_or_else(sim::host::user).map(|id| [id; 4])
 }
 
 impl Thread {
@@ -62,6 +60,7 @@ impl Thread {
             {
                 Ok(0)
             }
+            _ if self.imitates(number) => self.imitate(number, args),
             call::getgroups | call::getresuid | call::getresgid | call::setgroups => {
                 Ok(self.perform(number, args))
             }
