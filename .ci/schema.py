@@ -67,7 +67,7 @@ for path, inner in places(schema, []):
     numbers = [limit + step for limit in limits for step in (-1, 0, 1) if abs(limit) < 2**53]
     # The first kinds of faults stand for the targets of all.
     is_target = len(path) > 4 and path[2] == "inject" and path[3] not in ("crash", "cut")
-    is_target = is_target and path[4] in ("nodes", "role", "count", "domain", "fraction", "leader-of", "any", "target", "from", "to")
+    is_target = is_target and path[4] in ("nodes", "role", "count", "domain", "fraction", "leader-of", "follower-of", "any", "target", "from", "to")
     if path and not is_target and "load" not in path and path[-1] not in ("share", "lasts"):
         cases += [(path, value, value in numbers, changed(path, value)) for value in VALUES + numbers]
 os.makedirs(folder, exist_ok=True)

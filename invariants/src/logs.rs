@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use sim::history::NodeIndex;
 use sim::plan::NodePlan;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A line that a role logs this often is frequent.
 const FREQUENT: usize = 3;
@@ -56,6 +56,8 @@ impl Repeated {
 #[derive(Clone, Debug)]
 struct Count {
     first: String,
+    /// Whether it is the last line of a traceback.
+    is_exception: bool,
     count: usize,
     first_ns: u64,
     last_ns: u64,
@@ -63,7 +65,11 @@ struct Count {
 
 /// Counts the lines of a run's logs.
 #[derive(Clone, Debug, Default)]
-pub struct Lines(BTreeMap<NodeIndex, BTreeMap<String, Count>>);
+pub struct Lines {
+    patterns: BTreeMap<NodeIndex, BTreeMap<String, Count>>,
+    /// The nodes that are in the middle of a traceback.
+    tracing: BTreeSet<NodeIndex>,
+}
 
 impl Lines {
     /// Counts a line of `node`.
@@ -72,13 +78,25 @@ impl Lines {
         if line.starts_with([' ', '\t']) || line.contains("hogwash_kv") {
             return;
         }
+        // Only the last line of a traceback says what happened.
+        if line.ends_with("Traceback (most recent call last):") {
+            self.tracing.insert(node);
+            return;
+        }
+        if line.ends_with("another exception occurred:")
+            || line.ends_with("cause of the following exception:")
+        {
+            return;
+        }
+        let is_exception = self.tracing.remove(&node);
         let (patterns, pattern) =
-            (self.0.entry(node).or_default(), pattern(gist(line).as_deref().unwrap_or(line)));
+            (self.patterns.entry(node).or_default(), pattern(gist(line).as_deref().unwrap_or(line)));
         if let Some(known) = patterns.get_mut(&pattern) {
             (known.count, known.last_ns) = (known.count + 1, at_ns);
         } else if patterns.len() < PATTERNS_MOST && !pattern.is_empty() {
+            let first = line.to_owned();
             patterns
-                .insert(pattern, Count { first: line.to_owned(), count: 1, first_ns: at_ns, last_ns: at_ns });
+                .insert(pattern, Count { first, is_exception, count: 1, first_ns: at_ns, last_ns: at_ns });
         }
     }
 
@@ -86,7 +104,7 @@ impl Lines {
     /// among them the most frequent.
     pub fn ranked(&self, nodes: &[NodePlan], are_wanted: impl Fn(u64, u64) -> bool) -> Vec<Repeated> {
         let mut by_role: BTreeMap<(&String, &String), Count> = BTreeMap::new();
-        for (node, patterns) in &self.0 {
+        for (node, patterns) in &self.patterns {
             let Some(node) = nodes.get(node.0 as usize).filter(|node| !node.is_client()) else { continue };
             for (pattern, one) in patterns {
                 let all =
@@ -95,19 +113,22 @@ impl Lines {
                 (all.first_ns, all.last_ns) = (all.first_ns.min(one.first_ns), all.last_ns.max(one.last_ns));
             }
         }
-        let repeated =
-            |((role, pattern), Count { first, count, first_ns, last_ns }): ((&String, &String), Count)| {
-                let (role, pattern, severity) = (role.clone(), pattern.clone(), severity(&first));
-                Repeated {
-                    role,
-                    pattern,
-                    line: gist(&first).unwrap_or(first),
-                    severity,
-                    count,
-                    first_ns,
-                    last_ns,
-                }
-            };
+        let repeated = |((role, pattern), Count { first, is_exception, count, first_ns, last_ns }): (
+            (&String, &String),
+            Count,
+        )| {
+            let severity = if is_exception { Severity::Error } else { severity(&first) };
+            let (role, pattern) = (role.clone(), pattern.clone());
+            Repeated {
+                role,
+                pattern,
+                line: gist(&first).unwrap_or(first),
+                severity,
+                count,
+                first_ns,
+                last_ns,
+            }
+        };
         let wanted = by_role.into_iter().filter(|(_, one)| are_wanted(one.first_ns, one.last_ns));
         let mut lines: Vec<Repeated> = wanted.map(repeated).collect();
         lines.sort_by_key(|line| Reverse((line.severity, line.count)));
@@ -153,6 +174,18 @@ fn pattern(line: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_traceback_is_known_by_its_last_line() {
+        let mut lines = Lines::default();
+        for line in ["Traceback (most recent call last):", "  File \"a.py\"", "redis.Gone: bye"].repeat(3) {
+            lines.add(NodeIndex(0), 1, line);
+        }
+        let counts = Vec::from_iter(lines.patterns[&NodeIndex(0)].values());
+        assert!(
+            matches!(counts[..], [Count { first, is_exception: true, count: 3, .. }] if first == "redis.Gone: bye")
+        );
+    }
 
     #[test]
     fn a_line_of_json_is_known_by_its_message_and_error() {

@@ -6,7 +6,7 @@
 
 use crate::ids::IdSet;
 use crate::table::Table;
-use crate::tolerances::{CALM_NS, UNANSWERED_NS};
+use crate::tolerances::{CALM_NS, FAILOVER_NS, UNANSWERED_NS};
 use serde::{Deserialize, Serialize};
 use sim::duration_text::readable;
 use sim::history::{Event, Fact, FailureKind, Id, NodeIndex, Then};
@@ -14,6 +14,9 @@ use sim::plan::Plan;
 use sim::stack::PROGRAMS;
 use std::collections::BTreeMap;
 use std::fmt;
+
+/// Below this share of failed requests, other replicas serve the rest.
+pub const SHARE_OF_REPLICA: f64 = 0.75;
 
 /// A part of a run. A request belongs to it if it was first sent in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -316,6 +319,23 @@ impl Requests {
     /// The longest outage since the service began to work.
     pub fn longest_outage(&self) -> Option<Outage> {
         self.availability(self.in_service()?, |_| true).longest()
+    }
+
+    /// The outage that begins when the fault of `window` ends, as when a node comes back and deposes the leader: most requests
+    /// were served just before, and then nearly all fail for longer than [`FAILOVER_NS`].
+    pub fn relapse(&self, window: Window, counts: impl Fn(Id) -> bool) -> Option<Outage> {
+        // Later requests may still wait when the fault ends.
+        let to_ns = window.healed_ns.saturating_sub(UNANSWERED_NS);
+        let from_ns = to_ns.checked_sub(CALM_NS).filter(|from_ns| *from_ns >= window.from_ns)?;
+        let before = self.availability(Window { from_ns, to_ns, ..window }, &counts);
+        let after = self.availability(Window { from_ns: window.healed_ns, ..window }, &counts);
+        let is_relapse = |outage: &Outage| {
+            outage.from_ns <= window.healed_ns + FAILOVER_NS
+                && outage.length_ns() > FAILOVER_NS
+                && outage.failed_share() >= SHARE_OF_REPLICA
+                && outage.failed > 2
+        };
+        after.outages.into_iter().find(is_relapse).filter(|_| 2 * before.failed < before.sent)
     }
 
     /// A request's state for its user, who doesn't wait for ever, and when it had that state.

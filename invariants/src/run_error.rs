@@ -2,7 +2,7 @@
 
 use crate::names::Names;
 use crate::tolerances::LOG_LAST_NS;
-use sim::fault::LEADER_OF;
+use sim::fault::Member;
 use sim::history::{Down, Event, Fact, NodeIndex};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ const NOT_IMPLEMENTED: [&str; 2] = ["unction not implemented", "ENOSYS"];
 pub(crate) struct RunErrors {
     names: Names,
     roles: Vec<String>,
-    /// By fault, the roles of programs whose leader it hits.
+    /// By fault, the roles whose leader must be known.
     targets: Vec<Vec<String>>,
     /// Roles that have had a leader.
     led: BTreeSet<String>,
@@ -28,10 +28,13 @@ impl RunErrors {
     pub(crate) fn new(plan: &Plan) -> Self {
         let programs: BTreeSet<&str> = sim::stack::program_roles(&plan.settings).collect();
         let leaders = |fault: &sim::fault::Fault| {
-            let named = fault.inject.targets().into_iter().filter_map(|name| name.strip_prefix(LEADER_OF));
             // The only node of a role is its leader.
-            let is_open = |role: &&str| plan.nodes.iter().filter(|node| node.role == *role).count() > 1;
-            named.filter(|role| programs.contains(role)).filter(is_open).map(str::to_owned).collect()
+            let is_open = |role: &str| plan.nodes.iter().filter(|node| node.role == role).count() > 1;
+            let needs_one = |member: &Member<'_>| {
+                member.rank > 0 || programs.contains(member.role) && is_open(member.role)
+            };
+            let members = fault.inject.targets().into_iter().filter_map(Member::of);
+            members.filter(needs_one).map(|member| member.role.to_owned()).collect()
         };
         Self {
             names: Names::of(plan),
@@ -57,7 +60,7 @@ impl RunErrors {
                 let role =
                     self.targets.get(*fault as usize)?.iter().find(|role| !self.led.contains(*role))?;
                 return Some(format!(
-                    "no leader of {role} is known when the fault begins: set the role's `leader` to a command that succeeds only on the leader"
+                    "no leader of {role} is known when the fault begins: begin it later, or set the role's `leader` to a command that succeeds only on the leader"
                 ));
             }
             Fact::Unsupported { .. } => {

@@ -1,7 +1,7 @@
 //! Describes plans in words.
 use crate::planner::{inject_of, names_of, take_apart};
 use sim::duration_text::readable as duration;
-use sim::fault::{Fault, Inject, LEADER_OF, Trigger};
+use sim::fault::{Fault, Inject, Member, Trigger};
 use sim::plan::Plan;
 use std::collections::BTreeSet;
 
@@ -34,7 +34,8 @@ fn by_role(plan: &Plan, inject: &Inject) -> Inject {
             let of_role: Vec<&String> = of_role.map(|node| &node.name).collect();
             if let ([first, _, ..], true) = (&of_role[..], of_role.iter().all(|name| names.contains(name))) {
                 let index = names.iter().position(|name| name == *first).unwrap_or(0);
-                let other = if hit.contains(&format!("{LEADER_OF}{role}")) { "other " } else { "" };
+                let mut members = hit.iter().filter_map(|name| Member::of(name));
+                let other = if members.any(|member| member.role == *role) { "other " } else { "" };
                 names[index] = format!("every {other}{role} node");
                 names.retain(|name| !of_role.contains(&name));
             }

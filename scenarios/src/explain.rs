@@ -291,7 +291,7 @@ impl Asker<'_> {
         (!self.pace.is_over()).then_some(Outcome::Same)
     }
 
-    /// The plan's faults, the version that operators push, and changes of the load: all that can set off a failure.
+    /// The plan's faults, the version that operators push, poison, and changes of the load: all that can set off a failure.
     fn faults(&self, plan: &Plan) -> Vec<WithoutFault> {
         let without = |index: usize| {
             let mut plan = plan.clone();
@@ -310,6 +310,7 @@ impl Asker<'_> {
         let faults: Vec<WithoutFault> = faults.collect();
         let others = [
             (usual::PUSHED, pushed::describe(plan), pushed::without(plan)),
+            ("poison", crate::poison::describe(plan), crate::poison::without(plan)),
             ("load", variant::load(plan), variant::with_even_load(plan)),
         ];
         let others = others.into_iter().filter_map(|(name, what, without)| {

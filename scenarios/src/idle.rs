@@ -6,7 +6,7 @@ use crate::planner;
 use crate::runner::{self, Options};
 use crate::scenario::{Scenario, When};
 use sim::duration_text::readable;
-use sim::fault::{Cause, LEADER_OF, Load, Trigger, WHERE_IT_HAPPENED};
+use sim::fault::{Cause, Load, Member, Trigger, WHERE_IT_HAPPENED};
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::world::Limits;
@@ -51,7 +51,7 @@ pub fn triggers(scenario: &Scenario, stack: &Arc<dyn Stack>) -> Vec<Diagnostic> 
         .collect()
 }
 
-/// The error of a run until a fault hits the leader of programs without a `leader` command, which must print `lead` facts.
+/// The error of a run until a fault hits a follower, or the leader of programs without a `leader` command.
 fn without_leader(scenario: &Scenario, stack: &Arc<dyn Stack>) -> Option<Diagnostic> {
     let mut plan = planner::plan(scenario, stack.as_ref(), None, 0, &[]).ok()?;
     let is_unnamed = |role: &str| {
@@ -60,7 +60,8 @@ fn without_leader(scenario: &Scenario, stack: &Arc<dyn Stack>) -> Option<Diagnos
             && !plan.settings.contains_key(&format!("{role}.leader"))
     };
     let needs_one = |fault: &&sim::fault::Fault| {
-        fault.inject.targets().iter().filter_map(|target| target.strip_prefix(LEADER_OF)).any(is_unnamed)
+        let mut members = fault.inject.targets().into_iter().filter_map(Member::of);
+        members.any(|member| member.rank > 0 || is_unnamed(member.role))
     };
     let first = plan.faults.iter().filter(needs_one).min_by_key(|fault| fault.start_ns)?.clone();
     if first.after.is_none() {

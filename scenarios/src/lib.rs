@@ -87,8 +87,10 @@ pub mod idle;
 pub mod incident;
 pub mod kinds;
 pub mod library;
+pub mod partitions;
 pub mod plan_file;
 pub mod planner;
+mod poison;
 #[cfg(not(live))]
 pub mod reference;
 #[cfg(not(live))]

@@ -92,7 +92,9 @@ impl Size {
     /// The size of `plan`.
     pub fn of(plan: &Plan) -> Self {
         Self {
-            faults: plan.faults.len() + aims::named(plan).len(),
+            faults: plan.faults.len()
+                + aims::named(plan).len()
+                + crate::poison::describe(plan).iter().count(),
             operations: if aims::are_set(plan) { 0 } else { passes::operations(plan).len() },
             clients: plan.workload.clients,
             nodes: plan.nodes.len(),
@@ -223,11 +225,12 @@ pub fn shrink(
     }
     let (complete, runs) = (!tester.is_spent(), tester.runs());
     let answers = tester.into_answers();
-    let report = if smallest == *plan {
+    // After an interrupt, start no further run. Otherwise even an unchanged plan is stored, so that it is the latest run.
+    let is_stopped = stop.load(Ordering::Relaxed);
+    let report = if smallest == *plan && (is_stopped || options.store.is_none()) {
         first
     } else {
-        // After an interrupt, start no further run.
-        if !stop.load(Ordering::Relaxed) {
+        if !is_stopped && smallest != *plan {
             let shown = runner::run(&smallest, stack, Options::default())?;
             only_expect(&mut smallest, &broken.invariant, &shown);
         }

@@ -4,7 +4,7 @@ use crate::diagnostics::{Diagnostic, nearest, one_of};
 use crate::scenario::{ANY, NODES_MAX};
 use crate::section::Section;
 use crate::value::{self, Between, Wrong};
-use sim::fault::{LEADER_OF, WHERE_IT_HAPPENED};
+use sim::fault::{Member, WHERE_IT_HAPPENED};
 use sim::plan::{CLIENT_ROLE, NodePlan};
 use sim::rng::Stream;
 use std::collections::BTreeSet;
@@ -34,6 +34,8 @@ pub enum Target {
     },
     /// The leader of this role when the fault begins.
     LeaderOf(String),
+    /// A node of this role that doesn't lead when the fault begins.
+    FollowerOf(String),
     /// Random nodes, except clients'.
     Any(Between<u64>),
     /// Every node.
@@ -52,7 +54,7 @@ pub(crate) struct Resolved {
     pub(crate) shared: Option<String>,
 }
 
-const KEYS: [&str; 6] = ["domain", "nodes", "role", "leader-of", "any", "target"];
+const KEYS: [&str; 7] = ["domain", "nodes", "role", "leader-of", "follower-of", "any", "target"];
 
 impl Target {
     /// Reads the target from a fault's table; reports none or several. Messages use `role` as an example.
@@ -104,6 +106,7 @@ impl Target {
             }
             "role" => Ok(Self::Role { role: value::text(value)?, count: None }),
             "leader-of" => Ok(Self::LeaderOf(value::text(value)?)),
+            "follower-of" => Ok(Self::FollowerOf(value::text(value)?)),
             _ => Ok(Self::Any(value::wholes(1, NODES_MAX)(value)?)),
         }
     }
@@ -139,7 +142,7 @@ impl Target {
             Ok(target) => Some(Spanned::new(item.span(), target)),
             Err(_) => {
                 let wrong = Wrong::expected("a target").help(format!(
-                    "a target is `role={role}`, `domain=power=A` or `power=A`, `node={role}-1`, `leader-of={role}`, `any=2`, `any` or `all`"
+                    "a target is `role={role}`, `domain=power=A` or `power=A`, `node={role}-1`, `leader-of={role}`, `follower-of={role}`, `any=2`, `any` or `all`"
                 ));
                 section.wrong(key, item, wrong);
                 None
@@ -161,6 +164,7 @@ impl Target {
             "role" => Ok(Self::Role { role: rest.to_owned(), count: None }),
             "node" => Ok(Self::Nodes(vec![rest.to_owned()])),
             "leader-of" => Ok(Self::LeaderOf(rest.to_owned())),
+            "follower-of" => Ok(Self::FollowerOf(rest.to_owned())),
             "any" => value::wholes(1, NODES_MAX)(&DeValue::String(rest.into())).map(Self::Any),
             "domain" => domain(rest),
             _ => domain(text),
@@ -182,7 +186,8 @@ impl Target {
                     _ => Ok(()),
                 }
             }
-            Self::LeaderOf(role) => check_planned(&format!("{LEADER_OF}{role}"), nodes),
+            Self::LeaderOf(role) => check_member(Member { role, rank: 0 }, nodes),
+            Self::FollowerOf(role) => check_member(Member { role, rank: 1 }, nodes),
             Self::Any(count) => {
                 let there = u64::try_from(nodes.iter().filter(|node| !node.is_client()).count()).unwrap_or(0);
                 let enough = count.most <= there;
@@ -205,7 +210,8 @@ impl Target {
         let unshared = |nodes| Resolved { nodes, shared: None };
         match self {
             Self::Nodes(names) => unshared(names.clone()),
-            Self::LeaderOf(role) => unshared(vec![format!("{LEADER_OF}{role}")]),
+            Self::LeaderOf(role) => unshared(vec![Member { role, rank: 0 }.to_string()]),
+            Self::FollowerOf(role) => unshared(vec![Member { role, rank: 1 }.to_string()]),
             Self::All => unshared(names(&|_| true)),
             Self::Open => open(nodes, &stream).resolve(nodes, stream),
             Self::OpenPeers if stream("peers").chance(ALL_PEERS) => unshared(names(&|_| true)),
@@ -378,11 +384,20 @@ fn check_domain(kind: &str, value: Option<&str>, nodes: &[NodePlan]) -> Result<(
     Err((format!("no node has the domain `{kind}={wanted}`"), vec![help]))
 }
 
-/// Checks a target in a plan: a node, or the leader of an existing role.
+/// Checks a target in a plan: a node, or a member of an existing role.
 pub(crate) fn check_planned(name: &str, nodes: &[NodePlan]) -> Result<(), (String, Vec<String>)> {
-    match name.strip_prefix(LEADER_OF) {
-        Some(CLIENT_ROLE) => Err(("clients have no leader".to_owned(), Vec::new())),
-        Some(role) => check_role(role, nodes).map(drop),
-        None => check_node(name, nodes),
+    Member::of(name).map_or_else(|| check_node(name, nodes), |member| check_member(member, nodes))
+}
+
+fn check_member(member: Member<'_>, nodes: &[NodePlan]) -> Result<(), (String, Vec<String>)> {
+    let role = member.role;
+    if role == CLIENT_ROLE {
+        return Err(("clients have no leader".to_owned(), Vec::new()));
     }
+    let there = check_role(role, nodes)?;
+    if there <= member.rank as u64 {
+        let title = format!("there is no {member}: the role has only {}", sim::text::counted(there, "node"));
+        return Err((title, vec![format!("raise `nodes.{role}.count`")]));
+    }
+    Ok(())
 }

@@ -9,6 +9,7 @@ pub use crate::file_pattern::FilePattern;
 #[cfg(not(live))]
 pub use crate::simulated::faults::{at_call, at_call_on, has_commands, next_command, waits_for_calls};
 pub use crate::trigger::call::{CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call};
+pub use crate::trigger::member::{Leaders, Member};
 pub use crate::trigger::{
     After, Cause, Cause as TriggerEvent, LEADER_OF, Load, Sequence, Trigger, WHERE_IT_HAPPENED,
 };
@@ -33,6 +34,12 @@ pub fn ended() -> u64 {
 #[cfg(not(live))]
 pub fn are_over() -> bool {
     crate::simulated::kernel::with(|kernel| kernel.armed.is_healed())
+}
+
+/// Whether a fault of this run aims at the leader of `role` or at a follower, or waits for a new leader.
+#[cfg(not(live))]
+pub fn needs_leader(role: &str) -> bool {
+    crate::simulated::kernel::with(|kernel| kernel.armed.led_roles.contains(role))
 }
 
 /// A fault: kind, targets, start and end.
@@ -201,7 +208,7 @@ impl Inject {
         self.kind().word
     }
 
-    /// Names of the targets on both sides, as written; may include `leader of ROLE`.
+    /// Names of the targets on both sides, as written; may include a [`Member`].
     pub fn targets(&self) -> Vec<&str> {
         let (one, other): (&[String], &[String]) = match self.sides() {
             Sides::Nodes(nodes) => (nodes, &[]),

@@ -1,6 +1,7 @@
 //! What triggers a fault: an event, and which of its kind. Also the targets that are known only then.
 
 pub(crate) mod call;
+pub(crate) mod member;
 
 use crate::duration_text;
 use call::Call;

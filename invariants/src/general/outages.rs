@@ -3,18 +3,22 @@
 mod design;
 mod probes;
 
+pub use design::Group;
+
 use crate::names::Names;
-use crate::outage::{Outage, Requests, Window};
+use crate::outage::{Outage, Requests, SHARE_OF_REPLICA, Window};
 use crate::tolerances::{
     CALM_NS, FAILOVER_NS, FAILOVER_OUTAGE_NS, IN_FLIGHT_NS, REPLICA_OUTAGE_NS, SERVED_WITHIN_NS,
+    UNANSWERED_NS,
 };
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use design::Design;
 use probes::{Kill, Probes};
 use sim::duration_text::readable;
+use sim::fault::{Inject, Leaders, Member};
 use sim::history::{Down, Event, Fact, NodeIndex};
-use sim::plan::Plan;
+use sim::plan::{NodePlan, Plan};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With the objective `errors-for`, every outage is judged. Without it, only those of programs after faults of redundant parts,
@@ -30,12 +34,15 @@ pub const LAW: Law = Law {
     },
 };
 
+/// The groups of replicas in `plan`, as this law sees them.
+pub fn groups(plan: &Plan) -> Vec<Group> {
+    Design::of(plan).groups(plan)
+}
+
 /// Fewer failures may be chance.
 const FAILED_LEAST: u64 = 3;
 /// Without a target, an outage counts if this share of its requests fails, beyond the share before the faults.
 const SHARE_LEAST: f64 = 0.1;
-/// Below this share of failed requests, other replicas serve the rest.
-const SHARE_OF_REPLICA: f64 = 0.75;
 /// Number of failed requests in the evidence.
 const SHOWN: usize = 5;
 
@@ -43,6 +50,10 @@ struct Outages {
     names: Names,
     design: Design,
     probes: Probes,
+    nodes: Vec<NodePlan>,
+    /// By fault, both sides of a cut.
+    cuts: BTreeMap<u32, [Vec<String>; 2]>,
+    leaders: Leaders,
     target_ns: Option<u64>,
     requests: Requests,
     faults: BTreeMap<u32, Hit>,
@@ -58,16 +69,36 @@ struct Hit {
 
 impl Outages {
     fn new(plan: &Plan) -> Self {
+        let sides = |(number, fault): (u32, &sim::fault::Fault)| match &fault.inject {
+            Inject::Cut(cut) => Some((number, [cut.from.clone(), cut.to.clone()])),
+            _ => None,
+        };
         Self {
             names: Names::of(plan),
             design: Design::of(plan),
             probes: Probes::of(plan),
+            nodes: plan.nodes.clone(),
+            cuts: (0..).zip(&plan.faults).filter_map(sides).collect(),
+            leaders: Leaders::default(),
             target_ns: plan.objectives.errors_for_ns,
             requests: Requests::new(plan),
             faults: BTreeMap::new(),
             violations: Violations::default(),
             judged: 0,
         }
+    }
+
+    /// The smaller side of the fault with this number, if it is a cut that begins now.
+    fn cut_off(&mut self, fault: u32) -> Option<Vec<NodeIndex>> {
+        let node = |target: &String| match Member::of(target) {
+            Some(member) => self.leaders.node(member, self.nodes.iter().map(|node| node.role.as_str())),
+            None => {
+                (0..).zip(&self.nodes).find(|(_, node)| node.name == *target).map(|(at, _)| NodeIndex(at))
+            }
+        };
+        let [from, to] = self.cuts.get(&fault)?.each_ref().map(|side| side.iter().map(node).collect());
+        let (from, to): (Vec<NodeIndex>, Vec<NodeIndex>) = Option::zip(from, to)?;
+        Some(if to.len() < from.len() { to } else { from })
     }
 
     /// The nodes that faults hit in this time or shortly before, if the design can do without them.
@@ -97,6 +128,8 @@ impl Outages {
             is_long
                 && during(hit.from_ns, hit.to_ns).sent >= FAILED_LEAST
                 && self.spare(hit.from_ns, hit.to_ns).is_some()
+                // A fault that ends before the failover doesn't show whether that works.
+                && !outages.iter().any(|outage| outage.to_ns >= hit.to_ns && self.is_failover(outage, hit))
         };
         let judged = self.faults.values().filter(is_test).count() as u64;
         let before = during(window.from_ns, self.faults.values().map(|hit| hit.from_ns).min().unwrap_or(0));
@@ -109,12 +142,31 @@ impl Outages {
                 && outage.length_ns() <= REPLICA_OUTAGE_NS
                 && nodes.iter().any(|node| design.is_replaced(*node))
         };
-        for outage in outages.iter().filter(|outage| outage.length_ns() > FAILOVER_NS) {
+        let relapse = |hit: &Hit| {
+            let window = Window { from_ns: hit.from_ns, healed_ns: hit.to_ns, ..window };
+            let outage = self.requests.relapse(window, |_| true)?;
+            let is_alone = |other: &Hit| {
+                other.from_ns <= hit.from_ns && other.to_ns <= hit.to_ns || other.from_ns >= outage.to_ns
+            };
+            Some((
+                outage,
+                self.spare(hit.from_ns, outage.to_ns).filter(|_| self.faults.values().all(is_alone))?,
+            ))
+        };
+        let relapses =
+            Vec::from_iter(self.faults.values().filter(|hit| hit.to_ns < at_ns).filter_map(relapse));
+        for (outage, nodes) in &relapses {
+            let names: Vec<&str> = nodes.iter().map(|node| self.names.name(*node)).collect();
+            let why = format!("users were served without {}, until that fault ended", names.join(", "));
+            self.add(at_ns, "down when a part returns", outage, &why);
+        }
+        let is_told = |outage: &Outage| relapses.iter().any(|(told, _)| told.to_ns == outage.to_ns);
+        for outage in outages.iter().filter(|outage| outage.length_ns() > FAILOVER_NS && !is_told(outage)) {
             if outage.failed >= FAILED_LEAST
                 && outage.failed_share() >= 2.0 * usual + SHARE_LEAST
                 && let Some(nodes) = self.spare(outage.from_ns, outage.to_ns)
                 && !is_ejecting(&self.design, outage, &nodes)
-                && !self.has_failed_over(outage, &nodes)
+                && !self.faults.values().any(|hit| self.is_failover(outage, hit))
             {
                 let names: Vec<&str> = nodes.iter().map(|node| self.names.name(*node)).collect();
                 let why = format!("only {} failed, which the system should do without", names.join(", "));
@@ -126,13 +178,19 @@ impl Outages {
         }
     }
 
-    /// Whether `outage` ended in the time that a failover may take, while the primary among `nodes` was still away.
-    fn has_failed_over(&self, outage: &Outage, nodes: &BTreeSet<NodeIndex>) -> bool {
-        let is_away = |hit: &Hit| {
-            let is_primary = |node: &NodeIndex| nodes.contains(node) && self.design.is_primary(*node);
-            hit.from_ns < outage.to_ns && outage.to_ns < hit.to_ns && hit.nodes.iter().any(is_primary)
-        };
-        outage.is_over && outage.length_ns() <= FAILOVER_OUTAGE_NS && self.faults.values().any(is_away)
+    /// Whether `outage` may be the failover from a node of `hit`: it began while that was away, and is within the limit.
+    fn is_failover(&self, outage: &Outage, hit: &Hit) -> bool {
+        // A request that waits may fail of what happens later.
+        let latest_ns = hit.to_ns.saturating_sub(UNANSWERED_NS).max(hit.from_ns + UNANSWERED_NS);
+        // If nobody is served until others take over, the replicas are a cluster, whatever they run.
+        let was_elected =
+            outage.is_over && outage.to_ns < hit.to_ns && outage.failed_share() >= SHARE_OF_REPLICA;
+        let fails_over =
+            |node: &NodeIndex| self.design.fails_over(*node) || was_elected && self.design.is_replaced(*node);
+        outage.from_ns < latest_ns
+            && hit.from_ns < outage.to_ns
+            && outage.length_ns() <= FAILOVER_OUTAGE_NS
+            && hit.nodes.iter().any(fails_over)
     }
 
     /// A probe is to blame if users were served until it killed a process, and then either they weren't, or no replica was spared.
@@ -180,9 +238,11 @@ impl Invariant for Outages {
     fn observe(&mut self, event: &Event) {
         self.requests.observe(event);
         self.probes.observe(event);
+        self.leaders.observe(event);
         match &event.fact {
+            Fact::Lead { .. } => self.design.elects(event.node),
             Fact::FaultStart { fault, nodes } => {
-                let nodes = self.design.cut_off(*fault).unwrap_or(nodes).to_vec();
+                let nodes = self.cut_off(*fault).unwrap_or_else(|| nodes.clone());
                 self.faults.entry(*fault).or_insert(Hit { from_ns: event.at_ns, to_ns: u64::MAX, nodes });
             }
             Fact::FaultEnd { fault } => {

@@ -448,7 +448,7 @@ struct Hits {
 /// Whether the nodes hit at `place` depend on the seed.
 fn is_open(place: &Place) -> bool {
     let drawn = |target: &Target| match target {
-        Target::Nodes(_) | Target::LeaderOf(_) | Target::All => false,
+        Target::Nodes(_) | Target::LeaderOf(_) | Target::FollowerOf(_) | Target::All => false,
         Target::Domain { value, fraction, .. } => value.is_none() || fraction.is_some(),
         Target::Role { count, .. } => count.is_some(),
         Target::Any(_) | Target::Open | Target::OpenPeers => true,
@@ -473,8 +473,8 @@ struct Cause<'a> {
 
 /// Whether a fault's target `name` is a node of `role` or its leader.
 fn is_of(name: &str, role: &str, nodes: &[NodePlan]) -> bool {
-    match name.strip_prefix(harm::LEADER_OF) {
-        Some(leads) => leads == role,
+    match sim::fault::Member::of(name) {
+        Some(member) => member.role == role,
         None => nodes.iter().any(|node| node.name == name && node.role == role),
     }
 }

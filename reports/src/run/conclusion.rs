@@ -235,6 +235,7 @@ fn done(report: &RunReport, happened: &Happened, stack: &dyn Stack) -> Vec<Strin
         }
         lines.extend(fault);
     }
+    lines.extend(happened.poison().map(|text| line("poison", &sim::text::harmless(&text))));
     let never: Vec<&str> = happened.never(plan).iter().map(|fault| fault.name.as_str()).collect();
     if !never.is_empty() {
         lines.push(line("faults", &format!("never happened: {}", listed(&never))));

@@ -3,7 +3,7 @@
 use crate::run::unmodelled::Unmodelled;
 use review::harm;
 use scenarios::describe;
-use sim::fault::{Fault, Inject, LEADER_OF};
+use sim::fault::{Fault, Inject, Leaders, Member, WHERE_IT_HAPPENED};
 use sim::history::{Down, Event, Fact, Id, NodeIndex, Observer};
 use sim::plan::Plan;
 use sim::text::counted;
@@ -39,6 +39,9 @@ pub(crate) struct Happened {
     probed: BTreeMap<NodeIndex, u32>,
     /// System calls that hogwash can't answer, with their program and effect, and their callers.
     unanswered: BTreeMap<[String; 3], BTreeSet<NodeIndex>>,
+    /// When poisonous requests were sent, and which.
+    poison: Vec<(u64, String)>,
+    leaders: Leaders,
     /// What the nodes have logged.
     pub(crate) lines: invariants::logs::Lines,
 }
@@ -49,6 +52,8 @@ struct Began {
     at_ns: u64,
     end_ns: Option<u64>,
     nodes: Vec<NodeIndex>,
+    /// Who led then.
+    leaders: Leaders,
     /// What it affected, in words, which are empty if that is nothing. `None` in histories of older versions.
     effect: Option<String>,
 }
@@ -70,9 +75,12 @@ impl Happened {
     }
 
     fn note(&mut self, event: &Event) {
+        self.leaders.observe(event);
         match &event.fact {
+            Fact::Poison { request } => self.poison.push((event.at_ns, request.clone())),
             Fact::FaultStart { fault, nodes } if !nodes.is_empty() => {
-                let began = Began { at_ns: event.at_ns, end_ns: None, nodes: nodes.clone(), effect: None };
+                let (nodes, leaders) = (nodes.clone(), self.leaders.clone());
+                let began = Began { at_ns: event.at_ns, end_ns: None, nodes, leaders, effect: None };
                 self.faults.entry(*fault).or_insert(began);
             }
             Fact::FaultEnd { fault } => {
@@ -149,9 +157,17 @@ impl Happened {
                 let (inject, end_ns) = (began.hits(fault, plan), began.end_ns.unwrap_or(fault.end_ns));
                 let taken = Fault { start_ns: began.at_ns, end_ns, after: None, inject, ..fault.clone() };
                 let cause = self.causes.get(index).map(|cause| format!(", triggered when {cause}"));
-                Some(describe::fault(&taken) + &cause.unwrap_or_default() + &began.met())
+                let what = began.with_names(describe::fault(&taken), fault, plan);
+                Some(what + &cause.unwrap_or_default() + &began.met())
             })
             .collect()
+    }
+
+    /// The poisonous requests that were sent, if any.
+    pub(crate) fn poison(&self) -> Option<String> {
+        let ((at_ns, first), others) = self.poison.split_first()?;
+        let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
+        Some(format!("`{first}` is sent at {}{more}", length(*at_ns)))
     }
 
     /// What the plan's fault number `index` affected, as the end of a sentence.
@@ -262,17 +278,23 @@ impl Began {
         }
     }
 
-    /// The fault, with the node that it really hit in place of an open target.
+    /// The fault, with the node that it really hit in place of that of its trigger.
     fn hits(&self, fault: &Fault, plan: &Plan) -> Inject {
-        let (targets, inject) = (fault.inject.targets(), &fault.inject);
-        let ([target], [node], None) = (&targets[..], &self.nodes[..], inject.links()) else {
-            return inject.clone();
+        let ([WHERE_IT_HAPPENED], [node]) = (&fault.inject.targets()[..], &self.nodes[..]) else {
+            return fault.inject.clone();
         };
-        let Some(name) = plan.nodes.get(node.0 as usize).map(|node| node.name.clone()) else {
-            return inject.clone();
-        };
-        let leader = target.strip_prefix(LEADER_OF);
-        harm::only(inject, &[leader.map_or(name.clone(), |role| format!("the {role} leader ({name})"))])
+        let name = plan.nodes.get(node.0 as usize).map(|node| node.name.clone());
+        name.map_or_else(|| fault.inject.clone(), |name| harm::only(&fault.inject, &[name]))
+    }
+
+    /// The `sentence` about `fault`, with the names of the leader and the followers that it hit.
+    fn with_names(&self, sentence: String, fault: &Fault, plan: &Plan) -> String {
+        let targets = BTreeSet::from_iter(fault.inject.targets());
+        targets.into_iter().filter_map(Member::of).fold(sentence, |sentence, member| {
+            let node = self.leaders.node(member, plan.nodes.iter().map(|node| node.role.as_str()));
+            let Some(node) = node.map(|node| &plan.nodes[node.0 as usize].name) else { return sentence };
+            sentence.replacen(&member.words(), &format!("{} ({node})", member.words()), 1)
+        })
     }
 }
 

@@ -2,14 +2,17 @@
 //!
 //! "A node fails with probability P, so N nodes fail together with P^N" holds only for independent failures.
 //! A run measures how long each node of a role was down, which gives P and P^N, and how long all of them were
-//! down at once.
+//! down at once. A program that runs again may serve nobody, so after all were down, they count as down until users are served.
 
+use invariants::outage::{Outage, Requests, SHARE_OF_REPLICA};
+use invariants::tolerances::CALM_NS;
 use render::figures::rough;
 use serde::Serialize;
 use sim::duration_text;
 use sim::history::{Event, Fact, NodeIndex, Observer};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 /// P^N and the measured value for a role.
@@ -126,6 +129,8 @@ pub struct SharingObserver {
     role_of: Vec<String>,
     shared: Vec<Option<String>>,
     window_ns: u64,
+    /// Only for programs.
+    requests: Option<Requests>,
     measured: Arc<Mutex<Vec<Sharing>>>,
 }
 
@@ -134,8 +139,8 @@ struct Role {
     nodes: u32,
     down: u32,
     since_ns: u64,
-    down_ns: u64,
-    all_down_ns: u64,
+    /// The time so far, with the number of nodes that were down.
+    spans: Vec<(Range<u64>, u32)>,
     /// By domain: the nodes that faults hit through it.
     shared: BTreeMap<String, BTreeSet<NodeIndex>>,
 }
@@ -143,12 +148,29 @@ struct Role {
 impl Role {
     /// Adds the time up to `now_ns`.
     fn advance(&mut self, now_ns: u64) {
-        let elapsed_ns = now_ns.saturating_sub(self.since_ns);
-        self.down_ns += elapsed_ns * u64::from(self.down);
-        if self.down == self.nodes {
-            self.all_down_ns += elapsed_ns;
+        if now_ns > self.since_ns {
+            self.spans.push((self.since_ns..now_ns, self.down));
+            self.since_ns = now_ns;
         }
-        self.since_ns = now_ns.max(self.since_ns);
+    }
+
+    /// The sum of its nodes' downtimes, and the time with all of them down.
+    fn downtime(&self, outages: &[Outage]) -> (u64, u64) {
+        let (mut down_ns, mut all_down_ns, mut back_ns) = (0, 0, 0);
+        let end_ns = |outage: &Outage| if outage.is_over { outage.to_ns } else { u64::MAX };
+        for (span, down) in &self.spans {
+            if *down == self.nodes {
+                // The first request that fails may come only after a short restart.
+                let follows = |outage: &&Outage| {
+                    outage.from_ns < span.end + CALM_NS && outage.failed_share() >= SHARE_OF_REPLICA
+                };
+                back_ns = outages.iter().filter(follows).map(end_ns).fold(back_ns.max(span.end), u64::max);
+            }
+            let all_ns = back_ns.clamp(span.start, span.end) - span.start;
+            all_down_ns += all_ns;
+            down_ns += all_ns * u64::from(self.nodes) + (span.end - span.start - all_ns) * u64::from(*down);
+        }
+        (down_ns, all_down_ns)
     }
 }
 
@@ -168,6 +190,7 @@ impl SharingObserver {
             role_of: plan.nodes.iter().map(|node| node.role.clone()).collect(),
             shared: plan.faults.iter().map(|fault| fault.shared.clone()).collect(),
             window_ns: plan.duration_ns,
+            requests: plan.is_programs().then(|| Requests::new(plan)),
             measured: measured.clone(),
         };
         (observer, measured)
@@ -189,15 +212,18 @@ impl SharingObserver {
     fn end(&mut self, at_ns: u64) {
         let window_ns = self.window_ns.min(at_ns);
         let mut measured = Vec::new();
+        let of = |requests: &Requests| Some(requests.availability(requests.in_service()?, |_| true).outages);
+        let outages = self.requests.as_ref().and_then(of).unwrap_or_default();
         for (name, role) in &mut self.roles {
             role.advance(window_ns);
-            if role.down_ns > 0 {
+            let (down_ns, all_down_ns) = role.downtime(&outages);
+            if down_ns > 0 {
                 measured.push(Sharing {
                     role: name.clone(),
                     nodes: role.nodes,
                     window_ns,
-                    down_ns_mean: seconds(role.down_ns) * 1e9 / f64::from(role.nodes),
-                    all_down_ns: role.all_down_ns,
+                    down_ns_mean: seconds(down_ns) * 1e9 / f64::from(role.nodes),
+                    all_down_ns,
                     shared: role.shared.keys().cloned().collect(),
                     sharers: role.shared.values().map(BTreeSet::len).collect(),
                 });
@@ -210,6 +236,7 @@ impl SharingObserver {
 impl Observer for SharingObserver {
     fn observe(&mut self, event: &Event) {
         let at_ns = event.at_ns.min(self.window_ns);
+        self.requests.iter_mut().for_each(|requests| requests.observe(event));
         match &event.fact {
             Fact::Boot { incarnation } => {
                 if let Some(role) = self.role_of(event.node) {

@@ -141,6 +141,7 @@ pub(crate) fn sentence_with(fact: &Fact, values: &Values) -> String {
             format!("{unsynced_bytes} bytes written and not synced are lost")
         }
         Fact::Lead { ballot, .. } => format!("becomes leader (ballot {ballot})"),
+        Fact::Follow {} => "doesn't lead".to_owned(),
         Fact::Killed { process, signal } => format!("process {process} is killed by {signal}"),
         Fact::Await { program, port } => format!("waits until {program} answers on port {port}"),
         Fact::Ready { program, port } => format!("{program} answers on port {port}"),

@@ -38,6 +38,8 @@ mod outside;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod own_clients;
 mod page;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod partitions;
 mod pipes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod products;

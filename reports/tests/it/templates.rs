@@ -53,6 +53,7 @@ fn calls(script: &str) -> Vec<Vec<String>> {
 fn the_templates_are_yaml_and_their_commands_are_ours() {
     for (name, verbs) in [
         ("github.yml", ["fuzz", "merge"].as_slice()),
+        ("github-cluster.yml", &["fuzz"]),
         ("gitlab.yml", &["fuzz", "merge"]),
         ("kubernetes.yaml", &["survive", "fuzz"]),
         ("slurm.sh", &["survive", "fuzz"]),

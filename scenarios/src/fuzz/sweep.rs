@@ -2,11 +2,14 @@
 //!
 //! A run without strikes counts the calls and marks. Equivalent ones are merged into points, and each point gets a run with a
 //! crash or a power loss. Series strike at many points in one run. Other runs step clocks, fail disks, take nodes down, or mix
-//! these at random. After strikes that the system survives, the calls are counted again, and struck too.
+//! these at random. After strikes that the system survives, the calls are counted again, and struck too. A cluster's
+//! sweep begins with partitions and a shared power loss.
 #![expect(clippy::disallowed_types, reason = "batches have time limits")]
 
+mod blame;
 mod census;
 mod clocks;
+mod clusters;
 mod files;
 mod mixes;
 mod pairs;
@@ -168,7 +171,8 @@ struct Sweep<'a> {
 
 /// What a job found out.
 enum Outcome {
-    Struck(Box<Entry>),
+    /// The run of a strike, and the family of the faults that it needs.
+    Struck(Box<Entry>, Family),
     Counted(Census),
     /// Time was up, or it couldn't run.
     Nothing,
@@ -212,7 +216,15 @@ impl Sweep<'_> {
         let points = points::merge(&system, &census.moments, swept.warm_ns, &|_| true);
         let at_points = [points::first_start(&system, &start), points::steady(&system, &points)];
         let at_times = [timed::all(&system), clocks::all(&system, &points), mixes::all(&system)];
-        for strike in at_times.into_iter().chain(at_points).flatten() {
+        let clusters = clusters::find(&system, &counter)?;
+        let mut of_clusters = clusters::all(&system, &clusters);
+        let second = of_clusters.len().min(1);
+        of_clusters.splice(second..second, timed::blackouts(&system));
+        // Runs of a service in Rust are cheap, so no family needs a head start.
+        let opens = |strike: &Strike| strike.rank == 0 && !clusters.is_empty() && system.plan.is_programs();
+        let (opening, later): (Vec<Strike>, Vec<Strike>) = of_clusters.into_iter().partition(opens);
+        opening.into_iter().for_each(|strike| queue.open_with(strike));
+        for strike in [later].into_iter().chain(at_times).chain(at_points).flatten() {
             queue.add(Job::Strike(strike));
         }
         swept.state = self.strike_all(&system, &mut Pairs::new(&census), &mut queue, runs);
@@ -253,8 +265,8 @@ impl Sweep<'_> {
             let is_whole = !outcomes.iter().any(|outcome| matches!(outcome, Outcome::Nothing));
             for (job, outcome) in jobs.into_iter().zip(outcomes) {
                 match (job, outcome) {
-                    (Job::Strike(strike), Outcome::Struck(entry)) => {
-                        queue.struck(&strike, &entry);
+                    (Job::Strike(strike), Outcome::Struck(entry, family)) => {
+                        queue.struck(&strike, family, &entry);
                         pairs.after(strike, &entry).into_iter().for_each(|job| queue.add(job));
                     }
                     (Job::Count(first), Outcome::Counted(census)) if !census.has_failed => {
@@ -304,8 +316,8 @@ impl Sweep<'_> {
     }
 
     fn strike(&self, system: &System, strike: &Strike, batch_index: u64) -> Result<Outcome, ScenarioError> {
-        let plan = strike.plan(system);
-        let Made { result, faults } = self.work.run(&plan)?;
+        let mut plan = strike.plan(system);
+        let Made { mut result, mut faults } = self.work.run(&plan)?;
         let own = &plan.faults[self.plan.faults.len()..];
         let has_happened = |fault: &&Fault| !faults.idle.contains(&fault.name);
         let mut series = strike.series.iter().map(|series| &own[series.clone()]);
@@ -316,7 +328,20 @@ impl Sweep<'_> {
         let missed = !single.iter().all(has_happened)
             || main.is_some_and(|fault| faults.without_effect.contains(&fault.name))
             || series.any(|series| !series.is_empty() && !series.iter().any(|fault| has_happened(&fault)));
-        let shown = own.iter().filter(|fault| missed || has_happened(fault));
+        let (first, mut family) = (self.plan.faults.len(), strike.family);
+        for names in blame::suspects(family, own) {
+            let mut fewer = plan.clone();
+            fewer.faults.retain(|fault| !names.contains(&fault.name));
+            let is_smaller = (first + 1..plan.faults.len()).contains(&fewer.faults.len());
+            if is_smaller && result.has_failed() && !(self.is_over)() {
+                let made = self.work.run(&fewer)?;
+                if blame::is_same(&result, &made.result) {
+                    family = blame::family(strike.family, &fewer.faults[first..]);
+                    (plan, result, faults) = (fewer, made.result, made.faults);
+                }
+            }
+        }
+        let shown = plan.faults[first..].iter().filter(|fault| missed || !faults.idle.contains(&fault.name));
         let mut run = Run::of(&plan.scenario, &plan);
         run.strike = Some(Struck {
             faults: shown.map(|fault| describe::fault_in(&plan, fault)).collect(),
@@ -324,7 +349,7 @@ impl Sweep<'_> {
             plan: (result.has_failed() || strike.hangs(&result)).then(|| self.write(&plan, &run)).flatten(),
         });
         let entry = Entry { batch_index, run, result, stored: None, faults };
-        Ok(Outcome::Struck(Box::new(self.report(&plan, entry))))
+        Ok(Outcome::Struck(Box::new(self.report(&plan, entry)), family))
     }
 
     fn report(&self, plan: &Plan, mut entry: Entry) -> Entry {

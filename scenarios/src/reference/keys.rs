@@ -496,7 +496,7 @@ fn inject() -> Shape {
 }
 
 fn harm(kind: &Kind) -> Vec<Key> {
-    let target = "`role=queue`, `power=A`, `node=queue-1`, `leader-of=queue`, `any=2`, `any` or `all`";
+    let target = "`role=queue`, `power=A`, `node=queue-1`, `leader-of=queue`, `follower-of=queue`, `any=2`, `any` or `all`";
     let mut keys = match kind.hits {
         Hits::Nodes => target_keys(),
         Hits::Links => {
@@ -544,6 +544,12 @@ fn target_keys() -> Vec<Key> {
             "the leader of this role when the fault begins",
             Shape::Text,
             "leader-of = \"queue\"",
+        ),
+        key(
+            "follower-of",
+            "a node of this role that doesn't lead when the fault begins",
+            Shape::Text,
+            "follower-of = \"queue\"",
         ),
         key(
             "any",

@@ -179,7 +179,7 @@ fn domains(section: &Section<'_>) -> BTreeMap<String, Placement> {
 /// Rejects kinds of domains whose name would be read as another kind of target.
 pub(crate) fn check_kind(section: &Section<'_>, kind: &Spanned<&str>) {
     let name = *kind.get_ref();
-    let reserved = ["role", "node", "leader-of", "domain", "any"].contains(&name);
+    let reserved = ["role", "node", "leader-of", "follower-of", "domain", "any"].contains(&name);
     if reserved || name.is_empty() || name.contains(['=', ' ']) {
         let title = format!("`{name}` cannot be a kind of domain");
         let label = if reserved { "the word means another target" } else { "not a plain word" };

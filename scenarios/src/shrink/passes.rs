@@ -7,7 +7,7 @@ use crate::store::Broken;
 use crate::{aims, usual};
 use invariants::service;
 use sim::duration_text;
-use sim::fault::{Fault, Inject, LEADER_OF, WHERE_IT_HAPPENED};
+use sim::fault::{Fault, Inject, Member, WHERE_IT_HAPPENED};
 use sim::history::Id;
 use sim::plan::{DiskPlan, NetworkPlan, NodePlan, Plan};
 use std::collections::BTreeSet;
@@ -398,12 +398,11 @@ fn ranges(ids: &[Id]) -> Vec<String> {
 /// The plan with only the nodes `kept`; `None` if a fault would have no target or clients no node.
 fn with_nodes(plan: &Plan, kept: &[NodePlan]) -> Option<Plan> {
     let names: BTreeSet<&str> = kept.iter().map(|node| node.name.as_str()).collect();
-    let roles: BTreeSet<&str> = kept.iter().map(|node| node.role.as_str()).collect();
     if kept.is_empty() || (plan.workload.clients > 0 && !kept.iter().any(NodePlan::is_client)) {
         return None;
     }
-    let stays = |name: &String| match name.strip_prefix(LEADER_OF) {
-        Some(role) => roles.contains(role),
+    let stays = |name: &String| match Member::of(name) {
+        Some(member) => kept.iter().filter(|node| node.role == member.role).count() > member.rank,
         None if name == WHERE_IT_HAPPENED => true,
         None => names.contains(name.as_str()),
     };

@@ -2,7 +2,7 @@
 
 use super::SECOND_NS;
 use super::cause::Symptom;
-use super::question::{Effect, Question};
+use super::question::{Effect, Question, Spare};
 use super::roles::Link;
 use super::rounds::Round;
 use super::seen::Seen;
@@ -184,7 +184,10 @@ impl Answer {
 
     pub(crate) fn new(targets: &Targets, question: &Question, seen: &Seen) -> Self {
         let back_ns = seen.back_ns.filter(|_| seen.down.is_empty());
-        let outage = seen.outages.iter().copied().max_by_key(|outage| outage.length_ns);
+        let outage = match question.spare {
+            Some(Spare::Returned) if targets.errors_for_ns.is_none() => seen.relapse,
+            _ => seen.outages.iter().copied().max_by_key(|outage| outage.length_ns),
+        };
         let mut answer = Self {
             broken: seen.broken.clone(),
             back_ns,

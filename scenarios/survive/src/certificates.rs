@@ -9,6 +9,10 @@ use std::path::{Path, PathBuf};
 /// The date of a node's clock at the start of a run, without its offset: 1 January 2026.
 const START_S: i64 = 1_767_225_600;
 const DAY_S: i64 = 86_400;
+/// Clocks that are all off by more were set on purpose.
+const SKEW_NS: u64 = 60 * crate::SECOND_NS;
+/// A file with more certificates is a list of authorities, of which the system uses few.
+const CHAIN_MOST: usize = 5;
 const DEPTH_MOST: usize = 5;
 /// Folders with certificates that the system doesn't use.
 const SKIPPED: [&str; 7] = ["node_modules", "venv", "vendor", "target", "test", "tests", "site-packages"];
@@ -20,8 +24,12 @@ struct Certificate {
     until_s: i64,
 }
 
-/// Sets all clocks ahead if the system's certificates aren't valid yet.
+/// Sets all clocks ahead if the system's certificates aren't valid yet, unless the scenario has a `start-date`.
 pub(crate) fn make_valid(plan: &mut Plan) {
+    // A plan has that date as the offset of all clocks.
+    if plan.nodes.iter().all(|node| node.clock_offset_ns.unsigned_abs() > SKEW_NS) {
+        return;
+    }
     let Some(from_s) =
         all(plan).iter().map(|certificate| certificate.from_s).max().filter(|from_s| *from_s > START_S)
     else {
@@ -58,7 +66,7 @@ fn all(plan: &Plan) -> Vec<Certificate> {
     }
     files.sort();
     let read = |file: &PathBuf| {
-        let (from_s, until_s) = validity(&String::from_utf8(std::fs::read(file).ok()?).ok()?)?;
+        let (from_s, until_s) = validity(&std::fs::read_to_string(file).ok()?)?;
         Some(Certificate { name: file.file_name()?.to_string_lossy().into_owned(), from_s, until_s })
     };
     files.iter().filter_map(read).collect()
@@ -76,10 +84,16 @@ fn search(path: &Path, depth: usize, files: &mut Vec<PathBuf>) {
     }
 }
 
-/// The validity of the first certificate in a PEM file, which may also have keys.
+/// When all certificates of the chain in a PEM file are valid. It may also have keys.
 fn validity(pem: &str) -> Option<(i64, i64)> {
-    let (text, _) =
-        pem.split_once("-----BEGIN CERTIFICATE-----")?.1.split_once("-----END CERTIFICATE-----")?;
+    let chain: Vec<&str> = pem.split("-----BEGIN CERTIFICATE-----").skip(1).collect();
+    let used = if chain.len() > CHAIN_MOST { &chain[..1] } else { &chain };
+    let each = used.iter().filter_map(|rest| validity_of(rest.split_once("-----END CERTIFICATE-----")?.0));
+    each.reduce(|one, other| (one.0.max(other.0), one.1.min(other.1)))
+}
+
+/// The validity of one certificate in Base64.
+fn validity_of(text: &str) -> Option<(i64, i64)> {
     let certificate = STANDARD.decode(String::from_iter(text.split_whitespace())).ok()?;
     let fields = items(items(&certificate)?.first()?)?;
     // No other field is a pair of times (RFC 5280, 4.1).
@@ -119,7 +133,20 @@ GAvTZ17qUsSH97jCokRJ4AAI
 ";
 
     #[test]
-    fn the_validity_is_that_of_the_first_certificate() {
+    fn clocks_move_to_a_valid_date_unless_the_scenario_has_one() {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("ca.crt"), CERTIFICATE).unwrap();
+        let days = |date: &str| {
+            let mut plan = crate::plan_of(&format!("{date}\nnodes.db.run = 'true'"));
+            plan.settings.insert("db.files".to_owned(), folder.path().display().to_string());
+            make_valid(&mut plan);
+            plan.nodes[0].clock_offset_ns / 1_000_000_000 / DAY_S
+        };
+        assert_eq!(["", "start-date = 2027-01-01T12:00:00"].map(days), [359, 365]);
+    }
+
+    #[test]
+    fn the_validity_is_read_from_a_chain_beside_its_key() {
         let key = "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n";
         let chain = format!("{key}{CERTIFICATE}{CERTIFICATE}");
         assert_eq!(validity(&chain), Some((1_798_293_850, 2_662_293_850)));

@@ -172,7 +172,12 @@ fn describe(sign: &Sign<'_>, roles: &str) -> (Class, String) {
                 Spare::Cache => format!("without {role}, which is only a cache"),
                 Spare::Optional => format!("while {role} is silent, though they don't need it"),
                 Spare::Replica => format!("while a node of {role} is gone, though other replicas run"),
-                Spare::Primary => format!("while a node of {role} is gone, though another should take over"),
+                Spare::Returned => {
+                    format!("when a node of {role} returns, though they were served without it")
+                }
+                Spare::Primary | Spare::Member => {
+                    format!("while a node of {role} is gone, though another should take over")
+                }
             };
             (Class::Outage, format!("Requests fail {without}"))
         }

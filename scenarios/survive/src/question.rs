@@ -4,7 +4,7 @@ use super::SECOND_NS;
 use super::roles::{Link, Role};
 use programs::effects::Aim;
 use serde::{Deserialize, Serialize};
-use sim::fault::Inject;
+use sim::fault::{Inject, Member};
 
 /// What a fault does to its target, as far as causes and safeguards depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,6 +77,22 @@ kinds! {
     Gone "gone" EndsProcesses,
     /// A node of a cluster is without power for long enough to be replaced.
     Failover "failover" EndsProcesses,
+    /// A cluster's leader is cut off from its peers.
+    LeaderCutOff "leader-cut-off" DropsPackets,
+    /// A follower comes back after it was cut off.
+    Rejoin "rejoin" DropsPackets,
+    /// A cluster's leader is cut off with a minority.
+    MinorityCutOff "minority-cut-off" DropsPackets,
+    /// A follower is cut off from its peers.
+    FollowerCutOff "follower-cut-off" DropsPackets,
+    /// A cluster is split, and one node reaches both sides.
+    Bridge "bridge" DropsPackets,
+    /// A leader's packets to its peers are lost.
+    OneWayOut "one-way-out" DropsPackets,
+    /// Packets from its peers to a leader are lost.
+    OneWayIn "one-way-in" DropsPackets,
+    /// A leader's links go down and up.
+    Flapping "flapping" DropsPackets,
     /// A role restarts while names lead to old addresses.
     RestartWithStaleDns "restart-with-stale-dns" Other,
     /// The load rises.
@@ -164,6 +180,10 @@ pub enum Spare {
     Replica,
     /// Another node is meant to take over.
     Primary,
+    /// The same, but users ask each node in turn, so its share of their requests may fail.
+    Member,
+    /// They were served while it was away, and now it is back.
+    Returned,
 }
 
 /// What happens to the system.
@@ -320,6 +340,9 @@ impl Question {
             return self.roles.is_empty() || self.roles.contains(&role.name);
         }
         let mut targets = self.harms.iter().flat_map(|harm| harm.inject.targets());
-        targets.any(|target| role.nodes.iter().any(|node| node == target))
+        targets.any(|target| {
+            role.nodes.iter().any(|node| node == target)
+                || Member::of(target).is_some_and(|one| one.role == role.name)
+        })
     }
 }

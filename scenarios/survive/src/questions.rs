@@ -1,5 +1,6 @@
 //! The questions that a system is asked, from its [roles] and the links between them.
 
+mod of_clusters;
 mod of_links;
 mod of_roles;
 mod of_system;
@@ -22,6 +23,8 @@ struct Layout<'a> {
     roles: &'a [Role],
     links: &'a BTreeSet<Link>,
     pairs: &'a Pairs,
+    /// The roles that have a leader.
+    led: &'a BTreeSet<String>,
     /// When the system serves; 0 if no run has shown that.
     ready_ns: u64,
 }
@@ -57,6 +60,7 @@ impl Layout<'_> {
         }
         let mut all: Vec<Question> = self.roles.iter().flat_map(|role| of_roles::all(self, role)).collect();
         all.extend(self.own().flat_map(|role| of_links::all(self, role)));
+        all.extend(of_clusters::all(self));
         all.extend(of_system::all(self));
         all.sort_by_key(|question| question.kind);
         all
@@ -70,6 +74,7 @@ pub fn questions(plan: &Plan, idle: &BTreeSet<String>, start: &Start) -> Vec<Que
         roles: &roles::serving(plan, idle),
         links: &start.links,
         pairs: &start.pairs,
+        led: &start.led,
         ready_ns: start.ready_ns,
     }
     .questions();
@@ -85,11 +90,19 @@ pub fn may_aim(plan: &Plan) -> bool {
 /// The questions as far as they are known without a run: their links are guessed from settings.
 pub fn guessed(plan: &Plan) -> Vec<Question> {
     let roles = roles::serving(plan, &BTreeSet::new());
+    let mut links = roles::guessed_links(&roles);
+    // The replicas of a store most likely talk to each other.
+    let is_asked = |role: &Role| !may_aim(plan) && stores::entrances(plan).contains(&role.name);
+    let stores = roles
+        .iter()
+        .filter(|role| role.nodes.len() > 1 && !role.is_cache && (role.is_store() || is_asked(role)));
+    links.extend(stores.map(|role| Link::new(&role.name, &role.name)));
     Layout {
         plan,
         roles: &roles,
-        links: &roles::guessed_links(&roles),
+        links: &links,
         pairs: &Pairs::default(),
+        led: &BTreeSet::new(),
         ready_ns: 0,
     }
     .questions()
@@ -106,6 +119,7 @@ pub fn possible(plan: &Plan, start: Option<&Start>) -> Vec<Question> {
         roles: &roles,
         links: &links,
         pairs: &pairs,
+        led: &start.map(|start| start.led.clone()).unwrap_or_default(),
         ready_ns: start.map_or(0, |start| start.ready_ns),
     }
     .questions();

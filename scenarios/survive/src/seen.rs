@@ -39,6 +39,8 @@ pub(crate) struct Seen {
     pub(crate) sent: u64,
     pub(crate) failed: BTreeMap<FailureKind, u64>,
     pub(crate) outages: Vec<Outage>,
+    /// The one that began when the fault ended.
+    pub(crate) relapse: Option<Outage>,
     /// When each of them was.
     pub(crate) spans: Vec<std::ops::Range<u64>>,
     /// What a cluster reports.
@@ -162,6 +164,12 @@ impl Watching {
         self.events.iter().find_map(|event| pick(&event.fact))
     }
 
+    /// The roles that have had a leader.
+    pub(crate) fn led(&self) -> BTreeSet<String> {
+        let leads = self.events.iter().filter(|event| matches!(event.fact, Fact::Lead { .. }));
+        leads.map(|event| self.logs.role_of(event).to_owned()).collect()
+    }
+
     fn down(&self) -> Vec<Ending> {
         self.logs.down().into_iter().filter(|ending| !self.idle.contains(&ending.role)).collect()
     }
@@ -179,6 +187,7 @@ impl Watching {
             | Fact::Replicas { .. }
             | Fact::Blocked { .. }
             | Fact::Operated {}
+            | Fact::Lead { .. }
             | Fact::Uses { .. }
             | Fact::Discover { .. }
             | Fact::Lesson { .. }
@@ -294,14 +303,19 @@ impl Watching {
             (store.clone(), self.losses.summary(window.healed_ns, has, &counts))
         };
         let is_own = |ending: &&Ending| is_within(ending.at_ns) && !self.idle.contains(&ending.role);
-        let outages = users.outages.iter();
+        let brief = |one: &invariants::outage::Outage| Outage {
+            length_ns: one.length_ns(),
+            sent: one.sent,
+            failed: one.failed,
+        };
+        let relapse =
+            self.requests.relapse(window, |id| stores::of_request(&self.stores, id) == self.witness);
         let mut seen = Seen {
             sent: users.sent,
             round: self.rounds.at(window.healed_ns).cloned(),
             failed: users.reasons.clone(),
-            outages: outages
-                .map(|one| Outage { length_ns: one.length_ns(), sent: one.sent, failed: one.failed })
-                .collect(),
+            outages: users.outages.iter().map(brief).collect(),
+            relapse: relapse.as_ref().map(brief),
             spans: users.outages.iter().map(|one| one.from_ns..one.to_ns).collect(),
             out_ns: users
                 .outages

@@ -52,6 +52,8 @@ pub struct Start {
     pub broken: Vec<Broken>,
     /// All links that carry traffic, also that of health checks and polling.
     pub links: BTreeSet<Link>,
+    /// The roles that have a leader.
+    pub(crate) led: BTreeSet<String>,
     /// What the application's requests depend on. Only questions about that can count as survived.
     pub usage: Usage,
     /// Which roles behind a proxy share their work.

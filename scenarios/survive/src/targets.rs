@@ -3,7 +3,10 @@
 use super::answer::{Answer, Outage};
 use super::question::Spare;
 use super::{SECOND_NS, roles, setting};
-use invariants::tolerances::{CACHE_OUTAGE_NS, FAILOVER_OUTAGE_NS, OUTAGE_FAILED_PERCENT, REPLICA_OUTAGE_NS};
+use invariants::outage::SHARE_OF_REPLICA;
+use invariants::tolerances::{
+    CACHE_OUTAGE_NS, FAILOVER_NS, FAILOVER_OUTAGE_NS, OUTAGE_FAILED_PERCENT, REPLICA_OUTAGE_NS,
+};
 use sim::plan::Plan;
 
 /// The limits within which a system survives.
@@ -40,6 +43,7 @@ impl Targets {
     }
 
     /// Whether `outage` is too long, for a fault that takes only `spare` away if there is one.
+    #[expect(clippy::cast_precision_loss, reason = "a share")]
     pub(crate) fn is_too_long(&self, outage: Outage, spare: Option<Spare>) -> bool {
         if let Some(most_ns) = self.errors_for_ns {
             return outage.length_ns > most_ns;
@@ -48,7 +52,11 @@ impl Targets {
             None => return false,
             Some(Spare::Cache | Spare::Optional) => CACHE_OUTAGE_NS,
             Some(Spare::Replica) => REPLICA_OUTAGE_NS,
-            Some(Spare::Primary) => FAILOVER_OUTAGE_NS,
+            Some(Spare::Member) if (outage.failed as f64) < SHARE_OF_REPLICA * outage.sent as f64 => {
+                return false;
+            }
+            Some(Spare::Primary | Spare::Member) => FAILOVER_OUTAGE_NS,
+            Some(Spare::Returned) => FAILOVER_NS,
         };
         outage.length_ns > most_ns && outage.failed_percent() >= OUTAGE_FAILED_PERCENT
     }

@@ -3,7 +3,7 @@
 use super::lines::is_nobody_served;
 use super::operations::{Caller, LAST_CLIENT};
 use super::settings::{Endpoint, LAST_KEY, Settings};
-use super::{Connection, Protocol, Trouble, Why, messages, transactions, value};
+use super::{Connection, Protocol, Trouble, Why, leader, messages, transactions, value};
 use sim::history::{Digest, Fact, Id};
 use sim::node::record;
 use sim::stack::{Deployment, Process, Task};
@@ -22,6 +22,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// Runs beside the program on its node, until that ends.
 pub async fn attend(process: Process) {
+    leader::watch(&process);
     let own = |settings: Settings| {
         let endpoint =
             settings.replicas.iter().find(|endpoint| endpoint.node == process.node.name).cloned()?;

@@ -1,5 +1,6 @@
 //! etcd's JSON gateway: <https://etcd.io/docs/latest/dev-guide/api_grpc_gateway/>.
 
+use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Settings};
 use super::{About, Speak, Trouble, http};
 
@@ -29,6 +30,18 @@ impl Speak for Connection {
 
     fn is_idle(&mut self) -> bool {
         self.0.is_idle()
+    }
+}
+
+impl Replica for Connection {
+    async fn connect(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
+        Self::open(settings, endpoint).await
+    }
+
+    async fn standing(&mut self) -> Result<Standing, Trouble> {
+        let status = self.0.ask("POST /v3/maintenance/status", "{}").await?.done()?;
+        let status: serde_json::Value = serde_json::from_str(&status).unwrap_or_default();
+        Ok(Standing::leads_if(status.get("leader").is_some_and(|id| *id == status["header"]["member_id"])))
     }
 }
 

@@ -15,6 +15,7 @@ mod etcd;
 mod fit;
 mod guess;
 mod http;
+mod leader;
 mod lines;
 mod memcached;
 mod messages;

@@ -66,6 +66,7 @@ const OF_THE_WORLD: &[&str] = &[
     "uses",
     "discover",
     "logged-out",
+    "poison",
     "unanswered",
     "complete",
     "invalid-fact",

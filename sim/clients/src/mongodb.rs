@@ -1,5 +1,6 @@
 //! MongoDB's `OP_MSG`, without a login: <https://www.mongodb.com/docs/manual/reference/mongodb-wire-protocol/>.
 
+use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Settings};
 use super::wire::{Wire, strange};
 use super::{About, Speak, Trouble};
@@ -45,6 +46,17 @@ impl Speak for Connection {
 
     fn is_idle(&mut self) -> bool {
         self.wire.is_idle()
+    }
+}
+
+impl Replica for Connection {
+    async fn connect(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
+        Self::open(settings, endpoint).await
+    }
+
+    async fn standing(&mut self) -> Result<Standing, Trouble> {
+        let set = self.ask("isMaster", json!({})).await?;
+        Ok(Standing::leads_if(set.get("primary").is_some_and(|primary| *primary == set["me"])))
     }
 }
 

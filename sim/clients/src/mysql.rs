@@ -1,6 +1,7 @@
 //! The text protocol of MySQL and MariaDB, with logins by `mysql_native_password` or `caching_sha2_password`:
 //! <https://mariadb.com/kb/en/clientserver-protocol/>.
 
+use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Login, Settings};
 use super::transactions::{Rejection, Sql};
 use super::wire::{Wire, strange};
@@ -89,6 +90,18 @@ impl Sql for Connection {
             _ if CONFLICTS.contains(&number) => Rejection::Conflict,
             _ => Trouble::unknown(why).into(),
         })
+    }
+}
+
+impl Replica for Connection {
+    async fn connect(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
+        Self::open(settings, endpoint).await
+    }
+
+    async fn standing(&mut self) -> Result<Standing, Trouble> {
+        let query = "select case when @@read_only then 'follows' when exists (select 1 from \
+                     information_schema.processlist where command like 'Binlog Dump%') then 'leads' else 'alone' end";
+        Ok(Standing::named(self.value(query).await?.as_deref()))
     }
 }
 

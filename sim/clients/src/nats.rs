@@ -1,6 +1,7 @@
 //! NATS' protocol, with a stream of JetStream and a pull consumer: <https://docs.nats.io/reference/reference-protocols/nats-protocol>
 //! and <https://docs.nats.io/reference/reference-protocols/nats_api_reference>.
 
+use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Settings, Storage};
 use super::wire::{Wire, strange};
 use super::{About, Broker, Delivery, QUEUE, REDELIVER_AFTER, Trouble, Why};
@@ -24,6 +25,8 @@ thread_local! {
 pub(super) struct Connection {
     wire: Wire,
     inbox: String,
+    /// The name of the server in its cluster.
+    server: Value,
 }
 
 struct Message {
@@ -36,18 +39,7 @@ struct Message {
 
 impl Broker for Connection {
     async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
-        let mut wire = Wire::connect(endpoint).await.map_err(Trouble::unavailable)?;
-        let info = wire.line().await.map_err(Trouble::unavailable)?;
-        if !info.starts_with("INFO ") {
-            return Err(Trouble::unavailable(strange("greeting of NATS", &info)));
-        }
-        let mut hello = json!({"verbose": false, "headers": true, "no_responders": true});
-        if !settings.login.password.is_empty() {
-            (hello["user"], hello["pass"]) = (json!(settings.login.user), json!(settings.login.password));
-        }
-        let inbox = format!("_INBOX.{}", OPENED.replace(OPENED.get() + 1));
-        wire.send(format!("CONNECT {hello}\r\nSUB {inbox} 1\r\n")).await.map_err(Trouble::unavailable)?;
-        let mut connection = Self { wire, inbox };
+        let mut connection = Self::connect(settings, endpoint).await?;
         match connection.call(&format!("$JS.API.CONSUMER.INFO.{QUEUE}.{CONSUMER}"), "").await? {
             Ok(()) => {}
             Err(error) if error["code"] == 404 => connection.create(settings).await?,
@@ -80,6 +72,33 @@ impl Broker for Connection {
 
     fn is_idle(&mut self) -> bool {
         self.wire.is_idle()
+    }
+}
+
+impl Replica for Connection {
+    async fn connect(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
+        let mut wire = Wire::connect(endpoint).await.map_err(Trouble::unavailable)?;
+        let info = wire.line().await.map_err(Trouble::unavailable)?;
+        let Some(info) = info.strip_prefix("INFO ") else {
+            return Err(Trouble::unavailable(strange("greeting of NATS", &info)));
+        };
+        let server = serde_json::from_str::<Value>(info).unwrap_or_default()["server_name"].take();
+        let mut hello = json!({"verbose": false, "headers": true, "no_responders": true});
+        if !settings.login.password.is_empty() {
+            (hello["user"], hello["pass"]) = (json!(settings.login.user), json!(settings.login.password));
+        }
+        let inbox = format!("_INBOX.{}", OPENED.replace(OPENED.get() + 1));
+        wire.send(format!("CONNECT {hello}\r\nSUB {inbox} 1\r\n")).await.map_err(Trouble::unavailable)?;
+        Ok(Self { wire, inbox, server })
+    }
+
+    /// Each stream has its own leader. That of the first one counts.
+    async fn standing(&mut self) -> Result<Standing, Trouble> {
+        let json = |answer: Message| serde_json::from_str::<Value>(&answer.body).unwrap_or_default();
+        let names = json(self.request("$JS.API.STREAM.NAMES", "").await?);
+        let Some(stream) = names["streams"][0].as_str() else { return Ok(Standing::Follows) };
+        let info = json(self.request(&format!("$JS.API.STREAM.INFO.{stream}"), "").await?);
+        Ok(Standing::leads_if(info["cluster"].get("leader") == Some(&self.server)))
     }
 }
 

@@ -4,6 +4,7 @@ use super::http::Connection;
 use super::settings::{Http, Settings};
 use super::{Protocol, Speak, web};
 use sim::history::Fact;
+use sim::node::record;
 use sim::stack::Deployment;
 use sim::time::{Instant, sleep_until, timeout};
 use std::sync::Arc;
@@ -13,7 +14,8 @@ const LONG: usize = 70_000;
 /// IDs that name nothing.
 pub const IDS: [&str; 3] = ["no-such-id", "99999999999999999999", "%00"];
 
-/// Sends the requests at the times of `workload.poison-at`, each as often as a role has instances.
+/// Sends the requests at the times of `workload.poison-at`, each once to each target. One without an answer is sent again, as
+/// a user would, so that it gets to all instances behind a proxy.
 pub(super) async fn send(settings: Settings, deployment: Arc<Deployment>) {
     if !matches!(settings.protocol, Protocol::Http | Protocol::Web) {
         return;
@@ -29,14 +31,18 @@ pub(super) async fn send(settings: Settings, deployment: Arc<Deployment>) {
             requests = malformed(&http, &pages);
         }
         for (question, body) in requests {
-            for endpoint in settings.targets.iter().cycle().take(instances.max(settings.targets.len())) {
-                let Ok(mut connection) = Connection::open(&settings, endpoint).await else { continue };
-                connection.settings = http.clone();
-                let answer = timeout(settings.timeout, connection.ask_as_user(&question, &body)).await;
-                // A proxy answers for an instance that doesn't.
-                if !matches!(answer, Ok(Ok(answer)) if answer.status != 502) {
-                    let request: String = format!("{question} {body}").trim().chars().take(80).collect();
-                    sim::node::record(Fact::Unanswered { request });
+            let request: String = format!("{question} {body}").trim().chars().take(80).collect();
+            for endpoint in &settings.targets {
+                for _ in 0..instances {
+                    let Ok(mut connection) = Connection::open(&settings, endpoint).await else { break };
+                    connection.settings = http.clone();
+                    record(Fact::Poison { request: request.clone() });
+                    let answer = timeout(settings.timeout, connection.ask_as_user(&question, &body)).await;
+                    // A proxy answers for an instance that doesn't.
+                    if matches!(answer, Ok(Ok(answer)) if answer.status != 502) {
+                        break;
+                    }
+                    record(Fact::Unanswered { request: request.clone() });
                 }
             }
         }

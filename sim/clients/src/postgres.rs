@@ -1,5 +1,6 @@
 //! PostgreSQL's protocol, simple queries: <https://www.postgresql.org/docs/current/protocol-flow.html>.
 
+use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Login, Settings};
 use super::transactions::{Rejection, Sql};
 use super::wire::{Wire, strange};
@@ -104,6 +105,18 @@ impl Sql for Connection {
             Err(error) if error.code == UNDEFINED_TABLE => Err(Rejection::NoTable),
             Err(error) => Err(error.trouble().into()),
         }
+    }
+}
+
+impl Replica for Connection {
+    async fn connect(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
+        Self::open(settings, endpoint).await
+    }
+
+    async fn standing(&mut self) -> Result<Standing, Trouble> {
+        let query = "select case when pg_is_in_recovery() then 'follows' \
+                     when exists (select from pg_stat_replication) then 'leads' end";
+        Ok(Standing::named(self.value(query).await?.as_deref()))
     }
 }
 

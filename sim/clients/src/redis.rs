@@ -1,6 +1,7 @@
 //! Redis' protocol (RESP2): <https://redis.io/docs/latest/develop/reference/protocol-spec/>, and redirections of a cluster:
 //! <https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#redirection-and-resharding>.
 
+use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Settings};
 use super::wire::{Wire, strange};
 use super::{About, Speak, Trouble};
@@ -77,6 +78,21 @@ impl Speak for Connection {
 
     fn is_idle(&mut self) -> bool {
         self.wire.is_idle()
+    }
+}
+
+impl Replica for Connection {
+    async fn connect(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
+        Self::open(settings, endpoint).await
+    }
+
+    async fn standing(&mut self) -> Result<Standing, Trouble> {
+        // A primary answers with its offset, and then with its replicas.
+        Ok(match &self.values(&["ROLE"]).await?[..] {
+            [Some(role), ..] if role != "master" => Standing::Follows,
+            [_, _, _, ..] => Standing::Leads,
+            _ => Standing::Alone,
+        })
     }
 }
 

@@ -33,6 +33,7 @@ pub(crate) async fn send(users: Rc<Users>) {
         }
         for request in requests {
             for _ in &app.settings.fronts {
+                sim::node::record(Fact::Poison { request: quoted(&request) });
                 match app.ask(&learned.api, &request, app.settings.timeout).await {
                     // A proxy answers for a replica that doesn't.
                     Ok(response) if response.status != 502 => break,

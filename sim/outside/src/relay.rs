@@ -3,10 +3,11 @@
 use crate::{INNER_PORT, READ, Service, Shared, lock, tls};
 use rustls::ServerConnection;
 use sim::history::Fact;
+use sim::net::overlay;
 use sim::net::socket::{Patience, Stream};
 use std::future::poll_fn;
 use std::io::{self, Read as _, Write as _};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
@@ -53,15 +54,14 @@ pub(crate) async fn run(
     None
 }
 
-/// The name of the node that called. Addresses count up in the order of the nodes.
+/// The name of the node that called.
 fn caller(stream: &Stream, shared: &Shared) -> Option<String> {
-    let [own, peer] = stream.addresses().ok()?.map(|address| match address.ip() {
-        IpAddr::V4(ip) => ip.to_bits(),
-        IpAddr::V6(ip) => ip.to_bits() as u32,
-    });
-    let nodes = &shared.process.deployment.nodes;
-    let me = nodes.iter().position(|node| node.name == shared.process.node.name)?;
-    Some(nodes.get((me as u32).wrapping_add(peer).wrapping_sub(own) as usize)?.name.clone())
+    let peer = match stream.addresses().ok()?[1].ip() {
+        IpAddr::V4(ip) => ip,
+        // It ends with the IPv4 address.
+        IpAddr::V6(ip) => Ipv4Addr::from_bits(ip.to_bits() as u32),
+    };
+    Some(shared.process.deployment.nodes.get(overlay::node_at(peer)?.0 as usize)?.name.clone())
 }
 
 async fn relay(outer: &mut Outer, service: Service, caller: &str, shared: &Shared) -> io::Result<()> {

@@ -1,7 +1,7 @@
 //! Shared by the files of all kinds: targets, and their descriptions.
 
 pub(super) use super::kind::{Field, Group, Hits, Kind, Outage, Range, Text};
-use super::{LEADER_OF, WHERE_IT_HAPPENED};
+use super::{Member, WHERE_IT_HAPPENED};
 pub(super) use crate::duration_text::{self, readable as duration};
 pub(super) use crate::fault_effect::{Counted, Effect};
 pub(super) use crate::history::Down;
@@ -132,8 +132,8 @@ pub(super) fn list(names: &[String]) -> String {
 
 /// A node's name, or its description in the plan.
 fn node(name: &str) -> String {
-    match name.strip_prefix(LEADER_OF) {
-        Some(role) => format!("the {role} leader"),
+    match Member::of(name) {
+        Some(member) => member.words(),
         None if name == WHERE_IT_HAPPENED => "the same node".to_owned(),
         None => name.to_owned(),
     }

@@ -323,6 +323,8 @@ facts! {
         /// Its ballot.
         ballot: u64
     }
+    /// A replica doesn't lead, or no longer does.
+    Follow = 150 "follow" {}
     /// A replica promised durably to ignore lower ballots.
     Promise = 41 "promise" {
         /// The replica group.
@@ -768,6 +770,11 @@ facts! {
     }
     /// The service no longer knew a client's session, so the client logged in again.
     LoggedOut = 116 "logged-out" {}
+    /// A client sends a poisonous request.
+    Poison = 151 "poison" {
+        /// Its method, path and body, shortened.
+        request: String
+    }
     /// A poisonous request got no answer.
     Unanswered = 117 "unanswered" {
         /// Its method, path and body, shortened.

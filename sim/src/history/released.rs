@@ -97,6 +97,7 @@ impl Fact {
             Self::Discover { settings } => format!("{DISCOVER}{settings}"),
             Self::LoggedOut {} => LOGGED_OUT.to_owned(),
             Self::Unanswered { request } => format!("{UNANSWERED}{request}`"),
+            Self::Poison { request } => format!("sends the poisonous request `{request}`"),
             Self::Complete {} => COMPLETE.to_owned(),
             Self::Overstay { grace_ns } => {
                 format!("killed {} after its stop signal", crate::duration_text::format(*grace_ns))

@@ -16,7 +16,8 @@ use super::kernel::{self, Kernel};
 use super::reached;
 use crate::fault_effect::Counted;
 use crate::history::{Fact, NodeIndex, WORLD};
-use crate::trigger::{LEADER_OF, WHERE_IT_HAPPENED};
+use crate::trigger::WHERE_IT_HAPPENED;
+use crate::trigger::member::Member;
 use armed::SetOff;
 use std::collections::BTreeSet;
 
@@ -104,16 +105,14 @@ fn begin(beginning: Beginning) {
     });
 }
 
-/// Resolves target names. `leader of ROLE` is the role's latest leader, or its first node if there was none.
-/// Names were checked with the plan.
+/// Resolves target names, which were checked with the plan.
 fn resolve(kernel: &Kernel, names: &[&str], trigger_node: Option<NodeIndex>) -> Vec<NodeIndex> {
     let mut nodes = BTreeSet::new();
     for name in names {
         let node = if *name == WHERE_IT_HAPPENED {
             trigger_node
-        } else if let Some(role) = name.strip_prefix(LEADER_OF) {
-            let leads = kernel.leaders.iter().find(|(of, _)| of == role).map(|(_, node)| *node);
-            leads.or_else(|| kernel.index_of(&format!("{role}-1")))
+        } else if let Some(member) = Member::of(name) {
+            kernel.leaders.node(member, kernel.nodes.iter().map(|node| node.plan.role.as_str()))
         } else {
             kernel.index_of(name)
         };

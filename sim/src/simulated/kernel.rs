@@ -19,6 +19,7 @@ use crate::restart::Supervisor;
 use crate::rng::Stream;
 use crate::secrets::Mask;
 use crate::trace;
+use crate::trigger::member::Leaders;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -54,8 +55,7 @@ pub(crate) struct Kernel {
     pub(crate) recorder: Recorder,
     /// Keeps secrets out of the history.
     pub(crate) mask: Mask,
-    /// The latest leader of each role.
-    pub(crate) leaders: Vec<(String, NodeIndex)>,
+    pub(crate) leaders: Leaders,
     /// Client nodes with open or coming requests.
     pub(crate) clients_at_work: u32,
     /// Faults that wait for a trigger.
@@ -113,7 +113,7 @@ impl Kernel {
             net: Network::new(plan),
             recorder,
             mask: Mask::of(&plan.secrets),
-            leaders: Vec::new(),
+            leaders: Leaders::default(),
             clients_at_work: 0,
             armed: Armed::default(),
             power_losses: Vec::new(),
@@ -155,14 +155,10 @@ impl Kernel {
     /// Records an event on `node` at the current time.
     pub(crate) fn record(&mut self, node: NodeIndex, mut fact: Fact) {
         self.mask.conceal_fact(&mut fact);
-        if let Fact::Lead { .. } = fact {
-            let role = self.node(node).plan.role.clone();
-            self.leaders.retain(|(of, _)| *of != role);
-            self.leaders.push((role, node));
-        }
         let at_ns = self.event_queue.now_ns();
         let event = Event { at_ns, node, fact };
         trace::event(&event);
+        self.leaders.observe(&event);
         let set_off = self.armed.hear(&event, &self.nodes);
         self.recorder.record(event);
         if !set_off.is_empty() {

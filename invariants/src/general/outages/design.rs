@@ -1,6 +1,5 @@
 //! The parts that a system of programs is designed to do without, as its scenario shows.
 
-use sim::fault::Inject;
 use sim::history::NodeIndex;
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,10 +8,23 @@ use std::collections::{BTreeMap, BTreeSet};
 const MANAGERS: [&str; 5] = ["sentinel", "patroni", "repmgrd", "autoctl", "orchestrator"];
 /// Stores in which such programs elect it. A healthy primary doesn't need them.
 const COORDINATORS: [&str; 3] = ["etcd", "consul", "zookeeper"];
+/// Other servers whose replicas elect a leader.
+const ELECTING: [&str; 4] = ["mongod", "nats-server", "redis-server", "valkey-server"];
 /// Words in the settings of a replica that only follows, and never takes over by itself.
 const FOLLOWING: [&str; 5] = ["replicaof", "slaveof", "master", "primary", "pg_basebackup"];
 /// Two roles may be a primary and a replica that never takes over.
 const CLUSTER_LEAST: usize = 3;
+
+/// Nodes that may be replicas of each other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Group {
+    /// Their role, or several numbered ones such as `nats1` to `nats3`.
+    pub roles: Vec<String>,
+    /// Their names.
+    pub nodes: Vec<String>,
+    /// The other nodes that take part in a failover, such as Sentinels.
+    pub managers: Vec<String>,
+}
 
 pub(super) struct Design {
     /// The role of each node. Members of a cluster that have roles of their own count as one.
@@ -23,8 +35,10 @@ pub(super) struct Design {
     primaries: BTreeSet<String>,
     helpers: BTreeSet<String>,
     caches: BTreeSet<String>,
-    /// By fault, the smaller side of a cut.
-    cuts: BTreeMap<u32, Vec<NodeIndex>>,
+    /// Roles whose nodes elect a leader, or share out their work.
+    clusters: BTreeSet<String>,
+    /// The programs that manage failovers, and their stores.
+    managers: BTreeSet<String>,
 }
 
 impl Design {
@@ -93,7 +107,18 @@ impl Design {
         let caches: BTreeSet<String> =
             servers.iter().filter(|role| is_cache(role)).map(|role| (*role).to_owned()).collect();
         let roles = plan.nodes.iter().map(|node| node.role.clone()).collect();
-        let mut design = Self { roles, spare, primaries, helpers, caches, cuts: cuts(plan) };
+        let is_cluster = |role: &&&str| {
+            let is_asked = if target.is_empty() { servers.len() == 1 } else { has(target, role) };
+            let is_store =
+                is_asked && !["", "none", "http", "web", "app"].contains(&setting("workload", "client"));
+            let names_peers = has(&told(plan, role), &format!("{role}-1"));
+            count(role) > 1
+                && !is_cache(role)
+                && (is_store || names_peers || runs(role, &COORDINATORS) || runs(role, &ELECTING))
+        };
+        let clusters = servers.iter().filter(is_cluster).map(|role| (*role).to_owned()).collect();
+        let managers = managers.iter().map(|role| (*role).to_owned()).chain(helpers.clone()).collect();
+        let mut design = Self { roles, spare, primaries, helpers, caches, clusters, managers };
         design.join_clusters(plan, servers.into_iter().filter(|role| !is_asked_blindly(role)).collect());
         design
     }
@@ -117,18 +142,39 @@ impl Design {
                     self.roles.iter_mut().filter(|role| members.contains(&role.as_str())).collect();
                 self.spare.insert(members[0].to_owned(), nodes.len() / 2);
                 nodes.into_iter().for_each(|role| members[0].clone_into(role));
+                self.clusters.insert(members[0].to_owned());
             }
         }
     }
 
-    /// The nodes that fault number `fault` cuts off, if it is a cut.
-    pub(super) fn cut_off(&self, fault: u32) -> Option<&[NodeIndex]> {
-        self.cuts.get(&fault).map(Vec::as_slice)
+    /// Takes the role of `node` for a cluster, since the run has shown that it is one.
+    pub(super) fn elects(&mut self, node: NodeIndex) {
+        self.clusters.extend(self.roles.get(node.0 as usize).cloned());
     }
 
-    /// Whether another node is meant to take over from `node`.
-    pub(super) fn is_primary(&self, node: NodeIndex) -> bool {
-        self.roles.get(node.0 as usize).is_some_and(|role| self.primaries.contains(role))
+    /// Whether another node is meant to take over from `node`, after an election or by a manager.
+    pub(super) fn fails_over(&self, node: NodeIndex) -> bool {
+        let has = |role: &String| self.primaries.contains(role) || self.clusters.contains(role);
+        self.roles.get(node.0 as usize).is_some_and(has) && self.is_replaced(node)
+    }
+
+    /// The groups of two or more replicas.
+    pub(super) fn groups(&self, plan: &Plan) -> Vec<Group> {
+        let servers = || plan.nodes.iter().zip(&self.roles).filter(|(node, _)| !node.is_client());
+        let nodes = |is: &dyn Fn(&String) -> bool| {
+            Vec::from_iter(servers().filter(|(_, role)| is(role)).map(|(node, _)| node.name.clone()))
+        };
+        let group = |name: &String| {
+            let is_managed = self.primaries.contains(name) && !self.managers.contains(name);
+            let mut roles = Vec::from_iter(
+                servers().filter(|(_, role)| *role == name).map(|(node, _)| node.role.clone()),
+            );
+            roles.dedup();
+            let managers = nodes(&|role| is_managed && self.managers.contains(role));
+            Group { roles, nodes: nodes(&|role| role == name), managers }
+        };
+        let names = BTreeSet::from_iter(servers().map(|(_, role)| role));
+        names.into_iter().map(group).filter(|group| group.nodes.len() > 1).collect()
     }
 
     /// Whether users do without `node` only once its work has moved to another.
@@ -175,16 +221,4 @@ fn has(text: &str, word: &str) -> bool {
         !text[..at].ends_with(is_part) && !text[at + word.len()..].starts_with(is_part)
     };
     text.match_indices(word).any(is_word)
-}
-
-fn cuts(plan: &Plan) -> BTreeMap<u32, Vec<NodeIndex>> {
-    let index = |name: &String| {
-        (0..).zip(&plan.nodes).find(|(_, node)| node.name == *name).map(|(index, _)| NodeIndex(index))
-    };
-    let side = |(number, fault): (u32, &sim::fault::Fault)| {
-        let Inject::Cut(cut) = &fault.inject else { return None };
-        let smaller = if cut.to.len() < cut.from.len() { &cut.to } else { &cut.from };
-        Some((number, smaller.iter().map(index).collect::<Option<_>>()?))
-    };
-    (0..).zip(&plan.faults).filter_map(side).collect()
 }

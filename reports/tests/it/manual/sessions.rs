@@ -16,6 +16,7 @@ const LONG: [&str; 5] = ["fuzz", "shrink", "explain", "review", "survive"];
 /// Words in a command or a scenario, and the programs that it needs then.
 const NEEDS: &[(&str, &[&str])] = &[
     ("redis", &["redis-server"]),
+    ("etcd.toml", &["etcd"]),
     ("k8s.yaml", &["nginx"]),
     ("kubernetes/", &["python3"]),
     ("nat.toml", &["python3"]),

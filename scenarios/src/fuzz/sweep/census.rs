@@ -27,6 +27,10 @@ pub(super) struct Census {
     pub(super) marks: BTreeSet<String>,
     /// The nodes that made requests.
     pub(super) askers: BTreeSet<NodeIndex>,
+    /// The nodes that have led.
+    pub(super) leaders: BTreeSet<NodeIndex>,
+    /// The indexes of the faults that had an effect.
+    pub(super) effective: BTreeSet<usize>,
     /// Just after the first change was confirmed, or else the first read or check. If the load ends before, when programs were ready.
     pub(super) served_ns: Option<u64>,
     pub(super) has_failed: bool,
@@ -120,7 +124,8 @@ impl Counter<'_> {
                 ..Census::default()
             }));
         };
-        let Seen { askers, changed_ns, read_ns, ready_ns } = std::mem::take(&mut *lock(&seen));
+        let Seen { askers, leaders, effective, changed_ns, read_ns, ready_ns } =
+            std::mem::take(&mut *lock(&seen));
         let times_ns = [changed_ns, read_ns, ready_ns].into_iter().flatten();
         let mut times_ns = times_ns.map(|at_ns| (at_ns / MILLISECOND + 1) * MILLISECOND);
         let serves_nobody = report.nothing_served.is_some() && report.broken().is_empty();
@@ -130,6 +135,8 @@ impl Counter<'_> {
             marks: report.coverage.marks.keys().map(|mark| (*mark).to_owned()).collect(),
             moments: report.coverage.moments,
             askers,
+            leaders,
+            effective,
             is_cut_off: false,
             served_ns: times_ns.find(|at_ns| *at_ns < plan.duration_ns),
         }))
@@ -139,6 +146,8 @@ impl Counter<'_> {
 #[derive(Default)]
 struct Seen {
     askers: BTreeSet<NodeIndex>,
+    leaders: BTreeSet<NodeIndex>,
+    effective: BTreeSet<usize>,
     changed_ns: Option<u64>,
     read_ns: Option<u64>,
     /// When the last program that others wait for got ready.
@@ -176,6 +185,10 @@ impl Observer for Requests {
             }
             Fact::Found { .. } | Fact::Sum { .. } | Fact::Check { .. } | Fact::Done { .. } => {
                 lock(&self.seen).read_ns.get_or_insert(event.at_ns);
+            }
+            Fact::Lead { .. } => drop(lock(&self.seen).leaders.insert(event.node)),
+            Fact::FaultEffect { fault, times: 1.., .. } => {
+                drop(lock(&self.seen).effective.insert(fault as usize))
             }
             Fact::Ready { .. } => lock(&self.seen).ready_ns = Some(event.at_ns),
             _ => {}

@@ -55,7 +55,9 @@ impl Pairs {
         self.marks.extend(summary.marks.keys().cloned());
         let rank = match strike.family {
             _ if self.marks.len() > known => 0,
-            Family::Recovery | Family::Pair | Family::Clock | Family::FirstStart => return None,
+            Family::Recovery | Family::Pair | Family::Clock | Family::FirstStart | Family::Partition => {
+                return None;
+            }
             _ if strike.is_lasting => return None,
             _ => {
                 let count = self.counts.entry((strike.kind(), strike.role.clone())).or_default();

@@ -5,7 +5,7 @@ use super::{Count, Find};
 use crate::fuzz::journal::Entry;
 use crate::fuzz::{RunResult, causes};
 use crate::store::Broken;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 pub(super) enum Job {
     Strike(Strike),
@@ -18,7 +18,7 @@ fn pause(family: Family) -> u64 {
     match family {
         Family::Clock | Family::Outage | Family::CrashSeries => 2,
         Family::PowerLossSeries => 3,
-        Family::Damage | Family::Disk | Family::Mix => 4,
+        Family::Damage | Family::Disk | Family::Mix | Family::Partition => 4,
         // Series try most points much sooner.
         Family::Crash | Family::PowerLoss | Family::LatePowerLoss | Family::FirstStart | Family::Recovery => {
             6
@@ -48,6 +48,8 @@ impl Record {
 pub(super) struct Queue {
     /// By [`Strike::means`].
     records: BTreeMap<(&'static str, bool), Record>,
+    /// The strikes that come before the families take turns.
+    opening: VecDeque<Strike>,
     lanes: BTreeMap<Family, Lane>,
     /// The turn of the last job.
     now: u64,
@@ -85,7 +87,16 @@ impl Queue {
         lane.jobs.insert((rank, self.added), job);
     }
 
+    /// Adds a strike that comes before all jobs of [`Queue::add`].
+    pub(super) fn open_with(&mut self, strike: Strike) {
+        self.counts.entry(strike.family).or_default().planned += 1;
+        self.opening.push_back(strike);
+    }
+
     pub(super) fn next(&mut self) -> Option<Job> {
+        if let Some(strike) = self.opening.pop_front() {
+            return Some(Job::Strike(strike));
+        }
         loop {
             let waiting = self.lanes.iter_mut().rev().filter(|(_, lane)| !lane.jobs.is_empty());
             let (family, lane) = waiting.min_by_key(|(_, lane)| lane.turn)?;
@@ -104,13 +115,22 @@ impl Queue {
         }
     }
 
-    /// Counts the run of `strike`.
-    pub(super) fn struck(&mut self, strike: &Strike, entry: &Entry) {
-        let (family, has_failed) = (strike.family, entry.result.has_failed());
-        let (count, lane) = (self.counts.entry(family).or_default(), self.lanes.entry(family).or_default());
-        let Some(struck) = &entry.run.strike else { return };
+    /// Counts the run of `strike` under the `family` of the faults that it needs.
+    pub(super) fn struck(&mut self, strike: &Strike, family: Family, entry: &Entry) {
+        let has_failed = entry.result.has_failed();
         // The first run of a prolonged strike is counted already.
         let new = u64::from(!strike.is_prolonged());
+        if family != strike.family {
+            let [from, to] = [strike.family, family].map(|family| *self.counts.entry(family).or_default());
+            let moved = 1 - new;
+            self.counts.insert(
+                strike.family,
+                Count { planned: from.planned - 1, struck: from.struck - moved, ..from },
+            );
+            self.counts.insert(family, Count { planned: to.planned + 1, struck: to.struck + moved, ..to });
+        }
+        let (count, lane) = (self.counts.entry(family).or_default(), self.lanes.entry(family).or_default());
+        let Some(struck) = &entry.run.strike else { return };
         if struck.missed && !has_failed {
             count.missed += new;
             return;

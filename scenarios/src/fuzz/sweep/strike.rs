@@ -56,6 +56,8 @@ pub enum Family {
     Pair,
     /// Several random faults that overlap or follow each other.
     Mix,
+    /// Cuts among the replicas of a cluster.
+    Partition,
 }
 
 impl Family {
@@ -75,6 +77,7 @@ impl Family {
             Self::Recovery => "points during recovery",
             Self::Pair => "pairs of points",
             Self::Mix => "mixes of faults",
+            Self::Partition => "partitions",
         }
     }
 }
@@ -123,6 +126,17 @@ impl Strike {
 
     pub(super) fn lasting(self) -> Self {
         Self { is_lasting: true, ..self }
+    }
+
+    /// Lets the load go on for this time after it.
+    pub(super) fn followed_by(self, after_ns: u64) -> Self {
+        Self { after_ns, ..self }
+    }
+
+    /// Names the domain of each of its faults.
+    pub(super) fn sharing(mut self, domains: impl Iterator<Item = String>) -> Self {
+        self.faults.iter_mut().zip(domains).for_each(|(fault, domain)| fault.shared = Some(domain));
+        self
     }
 
     /// Makes all its faults one series.

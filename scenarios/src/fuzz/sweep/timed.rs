@@ -9,7 +9,7 @@ use sim::stack::PROGRAMS;
 /// An outage in which most clusters elect another leader.
 pub(super) const ELECTION_NS: u64 = 10 * SECOND;
 /// An outage that outlasts sessions, retries and the slowest failovers.
-const ABSENCE_NS: u64 = 50 * SECOND;
+pub(super) const ABSENCE_NS: u64 = 50 * SECOND;
 /// The usual time that a supervisor gives a program to stop.
 const GRACE_NS: u64 = 10 * SECOND;
 /// With fewer replicas, no majority is left to repair damage.
@@ -26,12 +26,17 @@ const DAMAGES: [(FileDamage, f64); 8] = [
     (FileDamage::Flip, 0.0),
 ];
 
+/// All nodes lose power together.
+pub(super) fn blackouts(system: &System) -> Vec<Strike> {
+    let all = system.nodes();
+    let blackout = |(rank, percent)| {
+        Strike::new(Family::Outage, rank, "").at(system.at(percent), DOWN_NS, Inject::PowerLoss(on(&all)))
+    };
+    [(0, 70), (3, 30), (5, 95)].into_iter().filter(|_| !all.is_empty()).map(blackout).collect()
+}
+
 pub(super) fn all(system: &System) -> Vec<Strike> {
-    let (all, mut strikes) = (system.nodes(), Vec::new());
-    for (rank, percent) in [(0, 70), (3, 30), (5, 95)].into_iter().filter(|_| !all.is_empty()) {
-        let strike = Strike::new(Family::Outage, rank, "");
-        strikes.push(strike.at(system.at(percent), DOWN_NS, Inject::PowerLoss(on(&all))));
-    }
+    let mut strikes = Vec::new();
     for role in &system.roles {
         strikes.extend(outages(system, role));
         if !role.files.is_empty() {

@@ -73,7 +73,7 @@ fn domains(layout: &Layout<'_>, all: &[String]) -> Vec<Question> {
                 .combining(each(Kind::PowerLoss)),
         });
         let others: Vec<String> = all.iter().filter(|node| !nodes.contains(node)).cloned().collect();
-        if matches!(kind, "zone" | "region" | "rack") && !others.is_empty() {
+        if scenarios::partitions::is_network(kind) && !others.is_empty() {
             let question = ask(Kind::DomainCutOff, format!("{domain} is cut off from the others for 30 s"));
             questions.push(question.and(0, 30, cut(&nodes, &others)));
         }

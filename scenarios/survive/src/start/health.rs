@@ -32,13 +32,14 @@ impl System<'_> {
     /// Runs the system without requests and then with them, and adds what that shows to `start`.
     pub(super) fn measure(&mut self, start: &mut Start) -> Result<()> {
         let (plan, traffic) = Traffic::plan(&self.plan, start.ready_ns);
-        let busy = traffic.busy();
+        let (plan, busy) = (scenarios::partitions::finding_leaders(plan), traffic.busy());
         let slot =
             |from_ns, to_ns| Slot { window: Window { from_ns, healed_ns: from_ns, to_ns }, fault: None };
         let (busy_ns, slots) = (busy.start, vec![slot(0, busy.start), slot(busy.start, busy.end)]);
         let meter = Meter::detailed();
         let (watching, traffic, (keys, routes)) = self.listen(&plan, slots, traffic, meter.clone())?;
         self.note_endings(&watching, start);
+        start.led = watching.led();
         let seen = watching.finish();
         let (quiet, busy) = (&seen[0], &seen[1]);
         let measurement = meter.finish(&plan);

@@ -7,9 +7,10 @@ use crate::simulated::event_queue::QueuedEvent;
 use crate::simulated::kernel::{self, Kernel, Node};
 use crate::simulated::reached;
 use crate::trigger::call::{self, Call};
+use crate::trigger::member::Member;
 use crate::trigger::{Cause, Load, Trigger};
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 thread_local! {
     /// Whether a fault waits for a system call. Outside the kernel, since every call asks.
@@ -29,6 +30,8 @@ pub(crate) struct Armed {
     is_healed: bool,
     /// Whether any fault is a command.
     pub(super) has_commands: bool,
+    /// The roles whose leader a fault needs to know.
+    pub(crate) led_roles: BTreeSet<String>,
 }
 
 /// A fault that waits for an event.
@@ -124,6 +127,16 @@ impl Armed {
     pub(super) fn know(&mut self, faults: &[impl Injectable]) {
         self.names = faults.iter().map(|fault| fault.schedule().name.to_owned()).collect();
         self.has_commands = faults.iter().any(Injectable::is_command);
+        for fault in faults {
+            let members = fault.targets().into_iter().filter_map(Member::of);
+            self.led_roles.extend(members.map(|member| member.role.to_owned()));
+            let Some(after) = fault.schedule().after else { continue };
+            for cause in Trigger::from(&after.event).event.parts() {
+                if let Cause::Lead(role) = cause {
+                    self.led_roles.insert(role.clone());
+                }
+            }
+        }
     }
 
     /// Whether all faults are over.

@@ -3,7 +3,7 @@
 use super::builder;
 use serde::{Deserialize, Serialize};
 use sim::control;
-use sim::fault::{Fault, LEADER_OF, WHERE_IT_HAPPENED};
+use sim::fault::{Fault, Member, WHERE_IT_HAPPENED};
 
 /// Names a file of `[[fault]]`s, as plans have them.
 pub(super) const FILE: &str = "HOGWASH_FAULTS";
@@ -27,7 +27,7 @@ pub(super) fn assert_exercised(faults: &[Fault]) {
     for Fault { name, start_ns, inject, .. } in faults {
         let is_known = |target: &&str| {
             names.iter().any(|name| name == target)
-                || target.starts_with(LEADER_OF)
+                || Member::of(target).is_some()
                 || *target == WHERE_IT_HAPPENED
         };
         if let Some(unknown) = inject.targets().into_iter().find(|target| !is_known(target)) {

@@ -1,0 +1,54 @@
+//! Finds the faults that a failed strike needs, so that it is booked under their family.
+
+use super::strike::Family;
+use crate::fuzz::{RunResult, causes};
+use sim::fault::{Fault, Inject};
+use std::collections::BTreeSet;
+
+/// The family of strikes that have only faults like this one.
+fn family_of(fault: &Fault) -> Family {
+    match fault.inject {
+        Inject::ClockStep(_) => Family::Clock,
+        Inject::FullDisk(_) | Inject::StuckDisk(_) | Inject::SlowDisk(_) | Inject::FailedSync(_) => {
+            Family::Disk
+        }
+        Inject::Damage(_) | Inject::LostDisk(_) => Family::Damage,
+        Inject::Cut(_) | Inject::Flap(_) => Family::Partition,
+        Inject::Crash(_) if fault.after.is_some() => Family::Crash,
+        Inject::PowerLoss(_) if fault.after.is_some() => Family::PowerLoss,
+        _ => Family::Outage,
+    }
+}
+
+/// The names of the faults that a strike of `family` is tried without, one set after another.
+pub(super) fn suspects(family: Family, faults: &[Fault]) -> Vec<BTreeSet<String>> {
+    let of = |family| {
+        faults.iter().filter(|fault| family_of(fault) == family).map(|fault| fault.name.clone()).collect()
+    };
+    match family {
+        // Their other faults only prepare the one that names them.
+        Family::Clock | Family::Disk | Family::Damage => vec![of(family)],
+        Family::Mix => BTreeSet::from_iter(faults.iter().map(family_of)).into_iter().map(of).collect(),
+        // Later faults come first, since the failure is often there before them.
+        Family::Partition => faults.iter().rev().map(|fault| [fault.name.clone()].into()).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The family of a strike of `family`, of which only `needed` are left.
+pub(super) fn family(family: Family, needed: &[Fault]) -> Family {
+    match Vec::from_iter(BTreeSet::from_iter(needed.iter().map(family_of)))[..] {
+        [only] => only,
+        _ if family == Family::Mix => family,
+        _ => Family::Outage,
+    }
+}
+
+/// Whether `other` breaks all laws that `result` does, in the same ways.
+pub(super) fn is_same(result: &RunResult, other: &RunResult) -> bool {
+    let (RunResult::Ended(result), RunResult::Ended(other)) = (result, other) else { return false };
+    let [ways, others] = [result, other].map(|summary| {
+        BTreeSet::from_iter(causes::unexpected(summary).into_iter().map(|one| one.fingerprint))
+    });
+    !ways.is_empty() && ways.is_subset(&others)
+}

@@ -1,0 +1,125 @@
+//! Strikes at clusters: partitions, lost leaders and shared domains. A cluster's runs are costly, so the first have several.
+
+use super::census::{Counter, Until};
+use super::strike::{Family, LONG_NS, SECOND, Strike};
+use super::system::{System, on, without};
+use super::timed::ABSENCE_NS;
+use crate::error::ScenarioError;
+use crate::partitions::{self, Cluster, Group, Shape};
+use invariants::tolerances::SERVED_WITHIN_NS;
+use sim::fault::{Cut, Delay, Fault, Inject};
+use std::collections::BTreeMap;
+
+/// A fault that outlasts the usual elections.
+const STEP_NS: u64 = 20 * SECOND;
+/// Time between two faults, so that `outages` judges each alone.
+const GAP_NS: u64 = SERVED_WITHIN_NS + 5 * SECOND;
+/// A leader is known this long after the first write at the latest.
+const ELECTED_NS: u64 = 3 * SECOND;
+/// Partitions under which a correct cluster may be unable to keep a leader.
+const PARTIAL: [Shape; 5] = [Shape::Minority, Shape::Bridge, Shape::Deaf, Shape::Mute, Shape::Flapping];
+
+/// When the first fault begins.
+fn start_ns(system: &System) -> u64 {
+    system.at(30).max(system.plan.disk.warm_ns + ELECTED_NS)
+}
+
+/// The groups of replicas that talk to each other, as a run until the first strike shows.
+pub(super) fn find(system: &System, counter: &Counter<'_>) -> Result<Vec<Cluster>, ScenarioError> {
+    let mut groups = partitions::groups(&system.plan);
+    groups.retain(|group| without(&group.nodes, &system.nodes()).is_empty());
+    if groups.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (mut plan, end_ns) = (system.plan.clone(), start_ns(system) - SECOND);
+    plan.duration_ns = plan.duration_ns.max(start_ns(system));
+    let first = plan.faults.len();
+    for group in &groups {
+        // A delay of nothing counts the messages on its links.
+        let (from, to) = (group.nodes[..1].to_vec(), group.nodes[1..].to_vec());
+        let inject = Inject::Delay(Delay { from, to, both_ways: true, by_ns: 0, jitter_ns: 0 });
+        let name = format!("counts-messages-of-{}", group.roles[0]);
+        plan.faults.push(Fault { name, start_ns: 0, end_ns, after: None, shared: None, inject });
+    }
+    let Some(census) = counter.count(&partitions::finding_leaders(plan), Until::Time(end_ns))? else {
+        return Ok(Vec::new());
+    };
+    let has_leader = |group: &Group| {
+        census
+            .leaders
+            .iter()
+            .filter_map(|node| system.role_of(*node))
+            .any(|role| group.roles.contains(&role.name))
+    };
+    let talking = (first..).zip(groups).filter(|(fault, _)| census.effective.contains(fault));
+    Ok(talking.map(|(_, group)| Cluster { has_leader: has_leader(&group), group }).collect())
+}
+
+/// The strikes at `clusters`. Those of rank 0 have each fault once.
+pub(super) fn all(system: &System, clusters: &[Cluster]) -> Vec<Strike> {
+    let mut strikes: Vec<Strike> = clusters.iter().flat_map(|cluster| of(system, cluster)).collect();
+    if !clusters.is_empty() {
+        strikes.extend(domains(system));
+    }
+    strikes
+}
+
+/// `strike` with these faults, one after another.
+fn series(system: &System, strike: Strike, faults: impl IntoIterator<Item = (u64, Inject)>) -> Strike {
+    let add = |(strike, at_ns): (Strike, u64), (length_ns, inject)| {
+        (strike.at(at_ns, length_ns, inject), at_ns + length_ns + GAP_NS)
+    };
+    faults.into_iter().fold((strike, start_ns(system)), add).0.followed_by(GAP_NS)
+}
+
+fn of(system: &System, cluster: &Cluster) -> Vec<Strike> {
+    let cuts = |rank, shapes: &[(Shape, u64)]| {
+        let faults =
+            shapes.iter().filter_map(|(shape, length_ns)| Some((*length_ns, cluster.partition(*shape)?)));
+        series(system, Strike::new(Family::Partition, rank, cluster.name()), faults)
+    };
+    let (leader, follower) = (on(&[cluster.member(0)]), on(&[cluster.member(1)]));
+    let losses = [
+        (STEP_NS, Inject::Pause(leader.clone())),
+        (STEP_NS, Inject::Crash(leader.clone())),
+        (LONG_NS, Inject::PowerLoss(follower)),
+        (LONG_NS, Inject::PowerLoss(leader)),
+    ];
+    let mut strikes = vec![
+        cuts(0, &[(Shape::Leader, ABSENCE_NS), (Shape::Follower, ABSENCE_NS)]),
+        cuts(0, &PARTIAL.map(|shape| (shape, STEP_NS))).lasting(),
+        series(system, Strike::new(Family::Outage, 0, cluster.name()), losses).lasting(),
+        // The cut heals in the middle of the failover.
+        cuts(1, &[2, 6, 12, 32].map(|seconds| (Shape::Leader, seconds * SECOND))).lasting(),
+    ];
+    let possible = PARTIAL.into_iter().filter(|shape| cluster.partition(*shape).is_some());
+    strikes.extend(possible.map(|shape| cuts(2, &[(shape, ABSENCE_NS)]).lasting()));
+    strikes
+}
+
+/// For each kind of domain, a run in which its domains of several nodes are cut off in turn, and one in which they lose power.
+fn domains(system: &System) -> Vec<Strike> {
+    let all = system.nodes();
+    let mut kinds: BTreeMap<&str, BTreeMap<&str, Vec<String>>> = BTreeMap::new();
+    for node in system.plan.nodes.iter().filter(|node| all.contains(&node.name)) {
+        for (kind, value) in &node.domains {
+            kinds.entry(kind).or_default().entry(value).or_default().push(node.name.clone());
+        }
+    }
+    let mut strikes = Vec::new();
+    for (kind, mut domains) in kinds {
+        domains.retain(|_, nodes| (2..all.len()).contains(&nodes.len()));
+        let each = |family, inject: &dyn Fn(&[String]) -> Inject| {
+            let faults = domains.values().map(|nodes| (ABSENCE_NS, inject(nodes)));
+            let names = domains.keys().map(|value| format!("{kind}={value}"));
+            (!domains.is_empty()).then(|| series(system, Strike::new(family, 0, ""), faults).sharing(names))
+        };
+        if partitions::is_network(kind) {
+            let cut =
+                |nodes: &[String]| Cut { from: nodes.to_vec(), to: without(&all, nodes), both_ways: true };
+            strikes.extend(each(Family::Partition, &|nodes| Inject::Cut(cut(nodes))));
+        }
+        strikes.extend(each(Family::Outage, &|nodes| Inject::PowerLoss(on(nodes))));
+    }
+    strikes
+}

@@ -1,0 +1,140 @@
+//! Finds the leader of known products: an agent on each node asks its program whether it leads.
+//!
+//! A product is known by the answer on its port, so it doesn't matter which script or image starts it.
+
+use super::settings::{Endpoint, Settings};
+use super::{Protocol, Speak, Trouble, etcd, http, mongodb, mysql, nats, postgres, redis};
+use sim::history::Fact;
+use sim::net::overlay;
+use sim::stack::Process;
+use sim::task::spawn;
+use sim::time::{sleep, timeout};
+use std::cell::Cell;
+use std::time::Duration;
+
+const POLL: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_secs(2);
+const CONSUL_PORT: u16 = 8500;
+
+thread_local! {
+    /// The number of leaders so far, which stands for their ballots. Each world has its own thread.
+    static BALLOT: Cell<u64> = const { Cell::new(0) };
+}
+
+/// What a node says of itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    Leads,
+    /// It takes writes, and nobody follows it. That makes it a leader only if it was promoted.
+    Alone,
+    Follows,
+}
+
+impl Standing {
+    pub(super) fn leads_if(leads: bool) -> Self {
+        if leads { Self::Leads } else { Self::Follows }
+    }
+
+    /// Reads the answer to a query that names one of the three.
+    pub(super) fn named(word: Option<&str>) -> Self {
+        match word {
+            Some("leads") => Self::Leads,
+            Some("follows") => Self::Follows,
+            _ => Self::Alone,
+        }
+    }
+}
+
+/// A connection to a product that has leaders.
+pub(super) trait Replica: Sized {
+    fn connect(
+        settings: &Settings,
+        endpoint: &Endpoint,
+    ) -> impl Future<Output = Result<Self, Trouble>> + Send;
+
+    fn standing(&mut self) -> impl Future<Output = Result<Standing, Trouble>> + Send;
+}
+
+/// Watches the current node's program, if a fault needs its role's leader and the role has no command for that.
+pub(super) fn watch(process: &Process) {
+    let (deployment, node) = (&process.deployment, &process.node);
+    if !sim::fault::needs_leader(&node.role)
+        || deployment.program(&node.role, "leader").is_some_and(|it| !it.is_empty())
+    {
+        return;
+    }
+    let stores = Settings::all(deployment);
+    // Clients know the port and the login.
+    let as_clients = |protocols: &[Protocol]| {
+        stores.iter().filter(|store| protocols.contains(&store.protocol)).find_map(|store| {
+            let own =
+                store.targets.iter().chain(&store.replicas).find(|endpoint| endpoint.node == node.name)?;
+            Some((store.clone(), own.port))
+        })
+    };
+    let usual = |protocol: Protocol, port| {
+        let mut settings = Settings::as_of(deployment, protocol);
+        settings.login.password.clear();
+        (settings, port)
+    };
+    let either = |protocols: &[Protocol]| {
+        as_clients(protocols).unwrap_or_else(|| usual(protocols[0], protocols[0].about().port))
+    };
+    spawn(poll::<etcd::Connection>(either(&[Protocol::Etcd])));
+    spawn(poll::<redis::Connection>(either(&[Protocol::Redis, Protocol::RedisStreams])));
+    spawn(poll::<mongodb::Connection>(either(&[Protocol::Mongodb])));
+    spawn(poll::<nats::Connection>(either(&[Protocol::Nats])));
+    spawn(poll::<Consul>(usual(Protocol::Http, CONSUL_PORT)));
+    // These would log each guessed login as an error.
+    if let Some(known) = as_clients(&[Protocol::Postgres]) {
+        spawn(poll::<postgres::Connection>(known));
+    }
+    if let Some(known) = as_clients(&[Protocol::Mysql]) {
+        spawn(poll::<mysql::Connection>(known));
+    }
+}
+
+/// Records whenever the program on `port` begins to lead or to follow.
+async fn poll<R: Replica>((settings, port): (Settings, u16)) {
+    // It may listen on only one of them.
+    let endpoints = ["localhost".to_owned(), sim::node::name()].map(|node| Endpoint { node, port });
+    let (mut kept, mut known) = (None::<R>, None);
+    loop {
+        sleep(POLL).await;
+        let ask = async {
+            let mut connection = match kept.take() {
+                Some(connection) => connection,
+                None => match R::connect(&settings, &endpoints[0]).await {
+                    Ok(connection) => connection,
+                    Err(_) => R::connect(&settings, &endpoints[1]).await?,
+                },
+            };
+            Ok::<_, Trouble>((connection.standing().await?, connection))
+        };
+        let Ok(Ok((standing, connection))) = timeout(TIMEOUT, ask).await else { continue };
+        kept = Some(connection);
+        let leads = match (standing, known) {
+            (Standing::Alone, None) => continue,
+            (standing, _) => standing != Standing::Follows,
+        };
+        if known.replace(leads) != Some(leads) {
+            let lead = || Fact::Lead { group: 0, ballot: BALLOT.replace(BALLOT.get() + 1) + 1 };
+            sim::node::record(if leads { lead() } else { Fact::Follow {} });
+        }
+    }
+}
+
+/// <https://developer.hashicorp.com/consul/api-docs/status>
+struct Consul(http::Connection);
+
+impl Replica for Consul {
+    async fn connect(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
+        <http::Connection as Speak>::open(settings, endpoint).await.map(Self)
+    }
+
+    async fn standing(&mut self) -> Result<Standing, Trouble> {
+        let leader = self.0.ask("GET /v1/status/leader", "").await?.done()?;
+        let own = sim::control::current().map(|node| format!("\"{}:", overlay::address_of(node)));
+        Ok(Standing::leads_if(own.is_some_and(|own| leader.starts_with(&own))))
+    }
+}
