@@ -6,7 +6,7 @@
 
 use crate::ids::IdSet;
 use crate::table::Table;
-use crate::tolerances::{CALM_NS, FAILOVER_NS, UNANSWERED_NS};
+use crate::tolerances::{CALM_NS, RETURN_OUTAGE_NS, UNANSWERED_NS};
 use serde::{Deserialize, Serialize};
 use sim::duration_text::readable;
 use sim::history::{Event, Fact, FailureKind, Id, NodeIndex, Then};
@@ -322,7 +322,7 @@ impl Requests {
     }
 
     /// The outage that begins when the fault of `window` ends, as when a node comes back and deposes the leader: most requests
-    /// were served just before, and then nearly all fail for longer than [`FAILOVER_NS`].
+    /// were served just before, and then nearly all fail for longer than [`RETURN_OUTAGE_NS`].
     pub fn relapse(&self, window: Window, counts: impl Fn(Id) -> bool) -> Option<Outage> {
         // Later requests may still wait when the fault ends.
         let to_ns = window.healed_ns.saturating_sub(UNANSWERED_NS);
@@ -330,8 +330,8 @@ impl Requests {
         let before = self.availability(Window { from_ns, to_ns, ..window }, &counts);
         let after = self.availability(Window { from_ns: window.healed_ns, ..window }, &counts);
         let is_relapse = |outage: &Outage| {
-            outage.from_ns <= window.healed_ns + FAILOVER_NS
-                && outage.length_ns() > FAILOVER_NS
+            outage.from_ns <= window.healed_ns + RETURN_OUTAGE_NS
+                && outage.length_ns() > RETURN_OUTAGE_NS
                 && outage.failed_share() >= SHARE_OF_REPLICA
                 && outage.failed > 2
         };

@@ -26,6 +26,8 @@ pub const CACHE_OUTAGE_NS: u64 = 5 * SECOND;
 pub const REPLICA_OUTAGE_NS: u64 = 20 * SECOND;
 /// A failover may take this long. Patroni and Redis Sentinel wait 30 s by default before they begin.
 pub const FAILOVER_OUTAGE_NS: u64 = 45 * SECOND;
+/// A node that returns may force elections. NATS waits up to 9 s before one, and may need a second.
+pub const RETURN_OUTAGE_NS: u64 = 20 * SECOND;
 /// Kubernetes sends connections to the pods of a lost host for up to 55 s. No manifest shortens that, and requests time out after it.
 pub const HOST_OUTAGE_NS: u64 = 70 * SECOND;
 /// Such an outage counts if at least this share of its requests fail. Fewer are probes of whether the part is back.

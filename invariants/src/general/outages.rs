@@ -8,8 +8,8 @@ pub use design::Group;
 use crate::names::Names;
 use crate::outage::{Outage, Requests, SHARE_OF_REPLICA, Window};
 use crate::tolerances::{
-    CALM_NS, FAILOVER_NS, FAILOVER_OUTAGE_NS, IN_FLIGHT_NS, REPLICA_OUTAGE_NS, SERVED_WITHIN_NS,
-    UNANSWERED_NS,
+    CALM_NS, FAILOVER_NS, FAILOVER_OUTAGE_NS, IN_FLIGHT_NS, REPLICA_OUTAGE_NS, RETURN_OUTAGE_NS,
+    SERVED_WITHIN_NS, UNANSWERED_NS,
 };
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
@@ -37,6 +37,12 @@ pub const LAW: Law = Law {
 /// The groups of replicas in `plan`, as this law sees them.
 pub fn groups(plan: &Plan) -> Vec<Group> {
     Design::of(plan).groups(plan)
+}
+
+/// Whether `plan` has programs that elect a leader, or whose failover another manages.
+pub(crate) fn has_failover(plan: &Plan) -> bool {
+    let design = Design::of(plan);
+    plan.is_programs() && (0..).zip(&plan.nodes).any(|(index, _)| design.fails_over(NodeIndex(index)))
 }
 
 /// Fewer failures may be chance.
@@ -129,7 +135,7 @@ impl Outages {
                 && during(hit.from_ns, hit.to_ns).sent >= FAILED_LEAST
                 && self.spare(hit.from_ns, hit.to_ns).is_some()
                 // A fault that ends before the failover doesn't show whether that works.
-                && !outages.iter().any(|outage| outage.to_ns >= hit.to_ns && self.is_failover(outage, hit))
+                && !outages.iter().any(|outage| (outage.from_ns..=outage.to_ns).contains(&hit.to_ns) && self.is_failover(outage, hit))
         };
         let judged = self.faults.values().filter(is_test).count() as u64;
         let before = during(window.from_ns, self.faults.values().map(|hit| hit.from_ns).min().unwrap_or(0));
@@ -178,7 +184,7 @@ impl Outages {
         }
     }
 
-    /// Whether `outage` may be the failover from a node of `hit`: it began while that was away, and is within the limit.
+    /// Whether `outage` may be the failover from a node of `hit`: it is within the limit, which is lower once the node is back.
     fn is_failover(&self, outage: &Outage, hit: &Hit) -> bool {
         // A request that waits may fail of what happens later.
         let latest_ns = hit.to_ns.saturating_sub(UNANSWERED_NS).max(hit.from_ns + UNANSWERED_NS);
@@ -187,9 +193,10 @@ impl Outages {
             outage.is_over && outage.to_ns < hit.to_ns && outage.failed_share() >= SHARE_OF_REPLICA;
         let fails_over =
             |node: &NodeIndex| self.design.fails_over(*node) || was_elected && self.design.is_replaced(*node);
-        outage.from_ns < latest_ns
+        let most_ns = if outage.from_ns < latest_ns { FAILOVER_OUTAGE_NS } else { RETURN_OUTAGE_NS };
+        outage.from_ns <= hit.to_ns.saturating_add(SERVED_WITHIN_NS)
             && hit.from_ns < outage.to_ns
-            && outage.length_ns() <= FAILOVER_OUTAGE_NS
+            && outage.length_ns() <= most_ns
             && hit.nodes.iter().any(fails_over)
     }
 

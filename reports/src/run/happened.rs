@@ -157,7 +157,11 @@ impl Happened {
                 let (inject, end_ns) = (began.hits(fault, plan), began.end_ns.unwrap_or(fault.end_ns));
                 let taken = Fault { start_ns: began.at_ns, end_ns, after: None, inject, ..fault.clone() };
                 let cause = self.causes.get(index).map(|cause| format!(", triggered when {cause}"));
-                let what = began.with_names(describe::fault(&taken), fault, plan);
+                // One side of such a cut is a whole role, which has the member too.
+                let has_member = fault.inject.targets().into_iter().any(|name| Member::of(name).is_some());
+                let what =
+                    if has_member { describe::fault_in(plan, &taken) } else { describe::fault(&taken) };
+                let what = began.with_names(what, fault, plan);
                 Some(what + &cause.unwrap_or_default() + &began.met())
             })
             .collect()

@@ -5,7 +5,7 @@ use super::question::Spare;
 use super::{SECOND_NS, roles, setting};
 use invariants::outage::SHARE_OF_REPLICA;
 use invariants::tolerances::{
-    CACHE_OUTAGE_NS, FAILOVER_NS, FAILOVER_OUTAGE_NS, OUTAGE_FAILED_PERCENT, REPLICA_OUTAGE_NS,
+    CACHE_OUTAGE_NS, FAILOVER_OUTAGE_NS, OUTAGE_FAILED_PERCENT, REPLICA_OUTAGE_NS, RETURN_OUTAGE_NS,
 };
 use sim::plan::Plan;
 
@@ -56,7 +56,7 @@ impl Targets {
                 return false;
             }
             Some(Spare::Primary | Spare::Member) => FAILOVER_OUTAGE_NS,
-            Some(Spare::Returned) => FAILOVER_NS,
+            Some(Spare::Returned) => RETURN_OUTAGE_NS,
         };
         outage.length_ns > most_ns && outage.failed_percent() >= OUTAGE_FAILED_PERCENT
     }

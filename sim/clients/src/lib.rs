@@ -143,7 +143,7 @@ struct Delivery {
 macro_rules! protocols {
     (
         brokers { $($broker:ident = $broker_word:literal in $broker_file:ident)+ }
-        stores { $($name:ident $(= $word:literal)? in $file:ident)+ }
+        stores { $($name:ident = $word:literal in $file:ident)+ }
     ) => {
         /// The protocol of clients.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,8 +152,8 @@ macro_rules! protocols {
         impl Protocol {
             const ALL: &[Self] = &[$(Self::$name,)+ $(Self::$broker),+];
             const BROKERS: &[Self] = &[$(Self::$broker),+];
-            /// The choices of `workload.client`. Protocols without a word are only for `workload.beside`.
-            const WORDS: &[&str] = &["none", $($($word,)?)+ $($broker_word,)+ query::CLIENT];
+            /// The choices of `workload.client`.
+            const WORDS: &[&str] = &["none", $($word,)+ $($broker_word,)+ query::CLIENT];
 
             fn about(self) -> &'static About {
                 match self { $(Self::$name => &$file::ABOUT,)+ $(Self::$broker => &$broker_file::ABOUT),+ }
@@ -242,7 +242,7 @@ protocols! {
         Mysql = "mysql" in mysql
         Web = "web" in web
         S3 = "s3" in s3
-        Mongodb in mongodb
+        Mongodb = "mongodb" in mongodb
     }
 }
 
@@ -265,8 +265,7 @@ mod tests {
 
     #[test]
     fn each_protocol_is_found_by_the_word_that_scenarios_use() {
-        let named = Protocol::ALL.iter().filter(|protocol| **protocol != Protocol::Mongodb);
-        for (protocol, word) in named.zip(&Protocol::WORDS[1..]) {
+        for (protocol, word) in Protocol::ALL.iter().zip(&Protocol::WORDS[1..]) {
             assert_eq!(Protocol::of(word), Some(*protocol));
         }
         assert_eq!(Protocol::of("none"), None);

@@ -22,6 +22,8 @@ pub(super) struct Connection {
     database: String,
     /// Whether the URL has `?journal=true`, so that writes are on disk when they are confirmed.
     is_journaled: bool,
+    /// Whether the node may be a secondary.
+    has_others: bool,
 }
 
 impl Speak for Connection {
@@ -30,11 +32,20 @@ impl Speak for Connection {
         let given = &settings.login.database;
         let (database, options) = given.split_once('?').unwrap_or((given, ""));
         let database = if database.is_empty() { "hogwash" } else { database }.to_owned();
-        Ok(Self { wire, database, is_journaled: options.contains("journal=true") })
+        Ok(Self {
+            wire,
+            database,
+            is_journaled: options.contains("journal=true"),
+            has_others: settings.replicas.len() > 1,
+        })
     }
 
-    async fn get(&mut self, key: &str, _: bool) -> Result<Option<String>, Trouble> {
-        let answer = self.ask("find", json!({"filter": {"_id": key}})).await?;
+    async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, Trouble> {
+        let mut arguments = json!({"filter": {"_id": key}});
+        if is_local && self.has_others {
+            arguments["$readPreference"] = json!({"mode": "nearest"});
+        }
+        let answer = self.ask("find", arguments).await?;
         Ok(answer["cursor"]["firstBatch"]["0"]["value"].as_str().map(str::to_owned))
     }
 

@@ -6,7 +6,7 @@
 use super::once::Once;
 use crate::names::Names;
 use crate::outage::{Availability, Request, Requests, State};
-use crate::tolerances::{IN_FLIGHT_NS, SERVED_WITHIN_NS, UNANSWERED_NS};
+use crate::tolerances::{IN_FLIGHT_NS, RETURN_OUTAGE_NS, SERVED_WITHIN_NS, UNANSWERED_NS};
 use crate::verdict::Violations;
 use sim::duration_text::readable;
 use sim::history::{Event, Fact};
@@ -25,6 +25,7 @@ const SHOWN: usize = 5;
 pub(super) struct Served {
     /// Whether all servers are unmodified programs.
     programs: bool,
+    has_failover: bool,
     requests: Requests,
     seen: Seen,
     once: Once,
@@ -116,6 +117,7 @@ impl Served {
     pub(super) fn new(plan: &Plan) -> Self {
         Self {
             programs: plan.stack == PROGRAMS,
+            has_failover: crate::outages::has_failover(plan),
             requests: Requests::with_last_client(plan),
             seen: Seen::default(),
             once: Once::of(plan),
@@ -268,6 +270,9 @@ impl Served {
         let (before, after) = (Share::of(self.before()), Share::of(settled));
         // A service that starts slowly may serve the last requests.
         let last = Share::of(&settled[after.sent.saturating_sub(COMPARED_REQUESTS)..]);
+        // The load may have ended during the elections that a returning node forces.
+        let is_early = |one: &Request| one.sent_ns < self.settled_ns().saturating_add(RETURN_OUTAGE_NS);
+        let may_elect = self.has_failover && settled.iter().all(is_early);
         if streak.lasts(at_ns) {
             let message = streak.message("request");
             violations.add_all(
@@ -281,6 +286,7 @@ impl Served {
             && !before.is_below(90)
             && after.is_below(50)
             && last.is_below(75)
+            && !may_elect
         {
             let message = format!(
                 "{} of {} requests were answered after the faults, and {} of {} before them",

@@ -6,7 +6,7 @@ use super::system::{System, on, without};
 use super::timed::ABSENCE_NS;
 use crate::error::ScenarioError;
 use crate::partitions::{self, Cluster, Group, Shape};
-use invariants::tolerances::SERVED_WITHIN_NS;
+use invariants::tolerances::{RETURN_OUTAGE_NS, SERVED_WITHIN_NS};
 use sim::fault::{Cut, Delay, Fault, Inject};
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ fn series(system: &System, strike: Strike, faults: impl IntoIterator<Item = (u64
     let add = |(strike, at_ns): (Strike, u64), (length_ns, inject)| {
         (strike.at(at_ns, length_ns, inject), at_ns + length_ns + GAP_NS)
     };
-    faults.into_iter().fold((strike, start_ns(system)), add).0.followed_by(GAP_NS)
+    faults.into_iter().fold((strike, start_ns(system)), add).0.followed_by(GAP_NS + RETURN_OUTAGE_NS)
 }
 
 fn of(system: &System, cluster: &Cluster) -> Vec<Strike> {

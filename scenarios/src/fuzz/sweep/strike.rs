@@ -149,9 +149,9 @@ impl Strike {
         self.after_ns == PROLONGED_NS
     }
 
-    /// The same with a longer load after it, unless it has that.
+    /// The same with a longer load after it, unless it has that or more.
     pub(super) fn prolonged(&self) -> Option<Self> {
-        (!self.is_prolonged()).then(|| Self { rank: 0, after_ns: PROLONGED_NS, ..self.clone() })
+        (self.after_ns < PROLONGED_NS).then(|| Self { rank: 0, after_ns: PROLONGED_NS, ..self.clone() })
     }
 
     /// Whether its run shows no recovery, although it is prolonged.
