@@ -11,7 +11,7 @@ pub fn fault(fault: &Fault) -> String {
 }
 
 /// As [`fault`], with the role's name where a fault hits all of its nodes in `plan`.
-pub(crate) fn fault_in(plan: &Plan, fault: &Fault) -> String {
+pub fn fault_in(plan: &Plan, fault: &Fault) -> String {
     sentence(fault, &by_role(plan, &fault.inject))
 }
 

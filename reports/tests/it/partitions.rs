@@ -130,7 +130,7 @@ fn a_loss_that_needs_only_a_crash_is_not_booked_under_clock_steps() {
     )
     .sweep();
     let find = &swept["finds"][0];
-    assert!(find["family"] == "crash" && find["strike"]["faults"].as_array().unwrap().len() == 1, "{swept}");
+    assert!(find["family"] == "outage" && find["strike"]["faults"].as_array().unwrap().len() == 1, "{swept}");
     assert_eq!(swept["strikes"]["clock"]["failed"], 0);
 }
 

@@ -184,9 +184,10 @@ impl Answer {
 
     pub(crate) fn new(targets: &Targets, question: &Question, seen: &Seen) -> Self {
         let back_ns = seen.back_ns.filter(|_| seen.down.is_empty());
-        let outage = match question.spare {
+        let longest = seen.outages.iter().copied().max_by_key(|outage| outage.length_ns);
+        let judged = match question.spare {
             Some(Spare::Returned) if targets.errors_for_ns.is_none() => seen.relapse,
-            _ => seen.outages.iter().copied().max_by_key(|outage| outage.length_ns),
+            _ => longest,
         };
         let mut answer = Self {
             broken: seen.broken.clone(),
@@ -194,8 +195,8 @@ impl Answer {
             is_back_in_time: back_ns.is_some_and(|back_ns| back_ns <= targets.back_after_ns),
             waited_ns: Some(seen.waited_ns).filter(|_| !seen.down.iter().any(|ending| ending.is_for_good)),
             out_ns: seen.out_ns,
-            outage,
-            is_out_too_long: outage.is_some_and(|outage| targets.is_too_long(outage, question.spare)),
+            outage: judged.or(longest),
+            is_out_too_long: judged.is_some_and(|outage| targets.is_too_long(outage, question.spare)),
             requests: count(seen.sent),
             failed: seen
                 .failed

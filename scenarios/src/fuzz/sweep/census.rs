@@ -188,7 +188,7 @@ impl Observer for Requests {
             }
             Fact::Lead { .. } => drop(lock(&self.seen).leaders.insert(event.node)),
             Fact::FaultEffect { fault, times: 1.., .. } => {
-                drop(lock(&self.seen).effective.insert(fault as usize))
+                lock(&self.seen).effective.insert(fault as usize);
             }
             Fact::Ready { .. } => lock(&self.seen).ready_ns = Some(event.at_ns),
             _ => {}
