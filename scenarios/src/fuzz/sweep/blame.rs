@@ -20,15 +20,21 @@ fn family_of(fault: &Fault) -> Family {
     }
 }
 
+fn kinds(faults: &[Fault]) -> BTreeSet<&'static str> {
+    faults.iter().map(|fault| fault.inject.word()).collect()
+}
+
 /// The names of the faults that a strike of `family` is tried without, one set after another.
 pub(super) fn suspects(family: Family, faults: &[Fault]) -> Vec<BTreeSet<String>> {
-    let of = |family| {
-        faults.iter().filter(|fault| family_of(fault) == family).map(|fault| fault.name.clone()).collect()
+    let names = |is: &dyn Fn(&Fault) -> bool| {
+        faults.iter().filter(|one| is(one)).map(|one| one.name.clone()).collect()
     };
     match family {
         // Their other faults only prepare the one that names them.
-        Family::Clock | Family::Disk | Family::Damage => vec![of(family)],
-        Family::Mix => BTreeSet::from_iter(faults.iter().map(family_of)).into_iter().map(of).collect(),
+        Family::Clock | Family::Disk | Family::Damage => vec![names(&|fault| family_of(fault) == family)],
+        Family::Mix => {
+            kinds(faults).into_iter().map(|kind| names(&|fault| fault.inject.word() == kind)).collect()
+        }
         // Later faults come first, since the failure is often there before them.
         Family::Partition => faults.iter().rev().map(|fault| [fault.name.clone()].into()).collect(),
         _ => Vec::new(),
@@ -38,8 +44,8 @@ pub(super) fn suspects(family: Family, faults: &[Fault]) -> Vec<BTreeSet<String>
 /// The family of a strike of `family`, of which only `needed` are left.
 pub(super) fn family(family: Family, needed: &[Fault]) -> Family {
     match Vec::from_iter(BTreeSet::from_iter(needed.iter().map(family_of)))[..] {
+        _ if family == Family::Mix && kinds(needed).len() > 1 => family,
         [only] => only,
-        _ if family == Family::Mix => family,
         _ => Family::Outage,
     }
 }
