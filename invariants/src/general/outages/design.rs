@@ -44,11 +44,7 @@ pub(super) struct Design {
 impl Design {
     pub(super) fn of(plan: &Plan) -> Self {
         let setting = |role: &str, key: &str| setting(plan, role, key);
-        let runs = |role: &str, programs: &[&str]| {
-            programs.iter().any(|program| {
-                [role, setting(role, "run"), setting(role, "image")].iter().any(|text| has(text, program))
-            })
-        };
+        let runs = |role: &str, programs: &[&str]| runs(plan, role, programs);
         let servers: BTreeSet<&str> = sim::stack::program_roles(&plan.settings)
             .filter(|role| {
                 setting(role, "once") != "true" && plan.nodes.iter().any(|node| node.role == *role)
@@ -107,15 +103,8 @@ impl Design {
         let caches: BTreeSet<String> =
             servers.iter().filter(|role| is_cache(role)).map(|role| (*role).to_owned()).collect();
         let roles = plan.nodes.iter().map(|node| node.role.clone()).collect();
-        let is_cluster = |role: &&&str| {
-            let is_asked = if target.is_empty() { servers.len() == 1 } else { has(target, role) };
-            let is_store =
-                is_asked && !["", "none", "http", "web", "app"].contains(&setting("workload", "client"));
-            let names_peers = has(&told(plan, role), &format!("{role}-1"));
-            count(role) > 1
-                && !is_cache(role)
-                && (is_store || names_peers || runs(role, &COORDINATORS) || runs(role, &ELECTING))
-        };
+        let is_cluster =
+            |role: &&&str| count(role) > 1 && !is_cache(role) && is_clustered(plan, role, servers.len() == 1);
         let clusters = servers.iter().filter(is_cluster).map(|role| (*role).to_owned()).collect();
         let managers = managers.iter().map(|role| (*role).to_owned()).chain(helpers.clone()).collect();
         let mut design = Self { roles, spare, primaries, helpers, caches, clusters, managers };
@@ -203,6 +192,20 @@ impl Design {
 
 fn setting<'a>(plan: &'a Plan, role: &str, key: &str) -> &'a str {
     plan.settings.get(&format!("{role}.{key}")).map_or("", String::as_str)
+}
+
+fn runs(plan: &Plan, role: &str, programs: &[&str]) -> bool {
+    let texts = [role, setting(plan, role, "run"), setting(plan, role, "image")];
+    programs.iter().any(|program| texts.iter().any(|text| has(text, program)))
+}
+
+/// Whether the settings show that the nodes of `role` work together. `is_only` says that no other role serves.
+fn is_clustered(plan: &Plan, role: &str, is_only: bool) -> bool {
+    let target = setting(plan, "workload", "target");
+    let is_asked = if target.is_empty() { is_only } else { has(target, role) };
+    let is_store = !["", "none", "http", "web", "app"].contains(&setting(plan, "workload", "client"));
+    let names_peers = has(&told(plan, role), &format!("{role}-1"));
+    is_asked && is_store || names_peers || runs(plan, role, &COORDINATORS) || runs(plan, role, &ELECTING)
 }
 
 /// The command, variables and files of `role`.
