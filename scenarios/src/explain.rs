@@ -288,7 +288,7 @@ impl Asker<'_> {
         Some(if holds { Outcome::Holds } else { Outcome::Same })
     }
 
-    /// The plan's faults, the version that operators push, and changes of the load: all that can set off a failure.
+    /// The plan's faults, the version that operators push, poison, and changes of the load: all that can set off a failure.
     fn faults(&self, plan: &Plan) -> Vec<WithoutFault> {
         let without = |index: usize| {
             let mut plan = plan.clone();
@@ -307,6 +307,7 @@ impl Asker<'_> {
         let faults: Vec<WithoutFault> = faults.collect();
         let others = [
             (usual::PUSHED, pushed::describe(plan), pushed::without(plan)),
+            ("poison", crate::poison::describe(plan), crate::poison::without(plan)),
             ("load", variant::load(plan), variant::with_even_load(plan)),
         ];
         let others = others.into_iter().filter_map(|(name, what, without)| {

@@ -56,6 +56,8 @@ pub enum Family {
     Pair,
     /// Several random faults that overlap or follow each other.
     Mix,
+    /// Cuts among the replicas of a cluster.
+    Partition,
 }
 
 impl Family {
@@ -75,6 +77,7 @@ impl Family {
             Self::Recovery => "points during recovery",
             Self::Pair => "pairs of points",
             Self::Mix => "mixes of faults",
+            Self::Partition => "partitions",
         }
     }
 }
@@ -125,6 +128,17 @@ impl Strike {
         Self { is_lasting: true, ..self }
     }
 
+    /// Lets the load go on for this time after it.
+    pub(super) fn followed_by(self, after_ns: u64) -> Self {
+        Self { after_ns, ..self }
+    }
+
+    /// Names the domain of each of its faults.
+    pub(super) fn sharing(mut self, domains: impl Iterator<Item = String>) -> Self {
+        self.faults.iter_mut().zip(domains).for_each(|(fault, domain)| fault.shared = Some(domain));
+        self
+    }
+
     /// Makes all its faults one series.
     pub(super) fn into_series(mut self) -> Self {
         self.series.push(0..self.faults.len());
@@ -135,9 +149,9 @@ impl Strike {
         self.after_ns == PROLONGED_NS
     }
 
-    /// The same with a longer load after it, unless it has that.
+    /// The same with a longer load after it, unless it has that or more.
     pub(super) fn prolonged(&self) -> Option<Self> {
-        (!self.is_prolonged()).then(|| Self { rank: 0, after_ns: PROLONGED_NS, ..self.clone() })
+        (self.after_ns < PROLONGED_NS).then(|| Self { rank: 0, after_ns: PROLONGED_NS, ..self.clone() })
     }
 
     /// Whether its run shows no recovery, although it is prolonged.
