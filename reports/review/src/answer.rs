@@ -43,6 +43,14 @@ pub struct Answer {
     pub failed: Vec<String>,
     /// The claims with their verdicts.
     pub claims: Vec<ClaimAnswer>,
+    /// For a deployed system: what a request needs, the entrance first.
+    pub way: Vec<super::deployed::Stop>,
+    /// For a deployed system: what the figures lack, so that they may be too good.
+    pub caveats: Vec<String>,
+    /// Hours of downtime per year, with planned maintenance.
+    pub down_hours: Figure,
+    /// Probability of losing acknowledged requests within the horizon.
+    pub loss: Figure,
     /// The effect of each event.
     pub events: Vec<EventAnswer>,
     /// The services that aren't simulated.
@@ -325,6 +333,8 @@ pub struct CommonCause {
 pub struct MitigationAnswer {
     /// Their names.
     pub names: Vec<String>,
+    /// The change as a patch, if hogwash has found it.
+    pub patch: Option<String>,
     /// Pairs of runs, of the same event and seed.
     pub pairs: u64,
     /// Losses per year without it.

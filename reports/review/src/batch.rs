@@ -1,7 +1,7 @@
 //! The runs of a review, on all cores. Results are saved as they come, so an interrupted review continues where it was.
 
 use super::file::Run;
-use super::outcome::{Outcome, OutcomeObserver};
+use super::outcome::{Frame, Outcome, OutcomeObserver};
 use anyhow::{Context, Result, bail};
 use scenarios::sandbox::{self, Budget, Cut, Ending, Sandbox};
 use scenarios::store::{plan_digest, program_digest};
@@ -132,15 +132,25 @@ impl Batch<'_> {
     /// # Errors
     /// If the ledger can't be read or written, or is in use by another review. A failed run doesn't end the batch.
     pub fn run(&self, plans: &[&Plan], watcher: &dyn Watcher) -> Result<Runs> {
-        let wanted: BTreeMap<String, &Plan> = plans.iter().map(|plan| (plan_digest(plan), *plan)).collect();
+        self.resume(Runs::default(), plans.iter().map(|plan| (*plan, None)), watcher)
+    }
+
+    /// The same for plans that may have frames, beside the runs that were made `before`.
+    ///
+    /// # Errors
+    /// Those of [`Self::run`].
+    pub fn resume<'p>(
+        &self,
+        before: Runs,
+        plans: impl Iterator<Item = (&'p Plan, Option<Frame>)>,
+        watcher: &dyn Watcher,
+    ) -> Result<Runs> {
+        let wanted = BTreeMap::from_iter(plans.map(|run| (plan_digest(run.0), run)));
         let measured = format!("{:?}", self.run);
         let (ledger, mut done) = self.open(&measured)?;
+        done.extend(before.0);
         done.retain(|digest, _| wanted.contains_key(digest));
-        let left: Vec<(&String, &Plan)> = wanted
-            .iter()
-            .filter(|(digest, _)| !done.contains_key(*digest))
-            .map(|(digest, plan)| (digest, *plan))
-            .collect();
+        let left = Vec::from_iter(wanted.iter().filter(|(digest, _)| !done.contains_key(*digest)));
         watcher.begin(wanted.len() as u64, done.len() as u64);
         let next = AtomicUsize::new(0);
         let kept = Mutex::new(Kept { done, ledger, written: Ok(()) });
@@ -149,8 +159,8 @@ impl Batch<'_> {
                 scope.spawn(|| {
                     while !self.stop.load(Ordering::Relaxed) {
                         let place = next.fetch_add(1, Ordering::Relaxed);
-                        let Some((digest, plan)) = left.get(place) else { return };
-                        let ran = self.one(plan);
+                        let Some((digest, (plan, frame))) = left.get(place) else { return };
+                        let ran = self.one(plan, frame.as_ref());
                         kept.lock().unwrap_or_else(PoisonError::into_inner).add(&measured, digest, ran);
                         watcher.ended();
                     }
@@ -197,8 +207,9 @@ impl Batch<'_> {
         Ok((Some(file), done))
     }
 
-    fn one(&self, plan: &Plan) -> Ran {
+    fn one(&self, plan: &Plan, frame: Option<&Frame>) -> Ran {
         let (observer, outcome) = OutcomeObserver::new(plan, self.run);
+        let observer = frame.into_iter().fold(observer, OutcomeObserver::within);
         let sandbox = Sandbox { budget: self.budget, ..Sandbox::default() };
         match sandbox::run_observed(plan, self.stack, &sandbox, vec![Box::new(observer)]) {
             Ok(Ending::Ended(_)) => {

@@ -5,12 +5,16 @@
 mod chain;
 mod event;
 mod experience;
+mod frequencies;
+mod inputs;
 mod lasting;
 
 pub use super::promise::{Period, Promise};
 pub use chain::Dependency;
 pub use event::{Event, Place, Rate, Sizes};
 pub use experience::{FleetLog, PastOutage, Production};
+pub use frequencies::Frequency;
+pub use inputs::{Inputs, USUAL_CLAIM};
 pub use lasting::Lasting;
 
 pub(super) use event::among;
@@ -261,7 +265,12 @@ fn read(root: &Section<'_>, origin: &str, stack: &dyn Stack) -> Option<Review> {
     let events = event::read(root, worlds.as_deref());
     let dependencies = chain::read(root, &events);
     let past_outages = experience::past_outages(root, worlds.as_deref());
-    let claims = claims(root, topology.as_ref());
+    if root.raw("claim").is_none() {
+        root.log.push(Diagnostic::of_file("a review needs at least one `[[claim]]`").help(
+            "add `[[claim]]` with `name`, `measure = \"loss\"`, `role = \"queue\"`, `failures = 3` and `target = 1e-9`",
+        ));
+    }
+    let claims = claims(root, &|section| replicas(section, topology.as_ref()));
     root.finish();
     let seeds = seeds?.into_inner();
     Some(Review {
@@ -383,17 +392,15 @@ fn floor(root: &Section<'_>) -> Option<(u64, u32)> {
     Some((seeds?.into_inner(), u32::try_from(replicas).unwrap_or(REPLICAS_MAX)))
 }
 
-fn claims(root: &Section<'_>, topology: Option<&Scenario>) -> Vec<Claim> {
+/// A claim's role, the number of its nodes that must fail together, and its chain.
+type Replicas = (String, u32, BTreeMap<String, u32>);
+
+fn claims(root: &Section<'_>, replicas: &dyn Fn(&Section<'_>) -> Option<Replicas>) -> Vec<Claim> {
     let sections = root.sections("claim", "a claim");
-    if sections.is_empty() && root.raw("claim").is_none() {
-        root.log.push(Diagnostic::of_file("a review needs at least one `[[claim]]`").help(
-            "add `[[claim]]` with `name`, `measure = \"loss\"`, `role = \"queue\"`, `failures = 3` and `target = 1e-9`",
-        ));
-    }
     let mut names = BTreeSet::new();
     let mut claims = Vec::new();
     for section in sections {
-        let claim = claim(&section, topology);
+        let claim = claim(&section, replicas);
         section.finish();
         let Some(claim) = claim else { continue };
         if !names.insert(claim.name.clone()) {
@@ -406,7 +413,7 @@ fn claims(root: &Section<'_>, topology: Option<&Scenario>) -> Vec<Claim> {
     claims
 }
 
-fn claim(section: &Section<'_>, topology: Option<&Scenario>) -> Option<Claim> {
+fn claim(section: &Section<'_>, replicas: &dyn Fn(&Section<'_>) -> Option<Replicas>) -> Option<Claim> {
     let name = section.need("name", "name = \"three replicas lose nothing\"", value::text);
     let promise = promise::read(section);
     let promised = section.raw("availability").is_some();
@@ -421,10 +428,7 @@ fn claim(section: &Section<'_>, topology: Option<&Scenario>) -> Option<Claim> {
     } else {
         section.need("measure", "measure = \"loss\"", read_measure)
     };
-    let role = section.need("role", "role = \"queue\"", value::text);
-    let nodes = role.as_ref().zip(topology).and_then(|(role, topology)| nodes_of(section, role, topology));
-    let most = nodes.unwrap_or(REPLICAS_MAX);
-    let failures = section.need("failures", "failures = 3", value::whole(1, most.into()));
+    let replicas = replicas(section);
     let target = match (&promise, section.raw("target")) {
         (_, Some(target)) if promised => {
             let problem =
@@ -438,19 +442,28 @@ fn claim(section: &Section<'_>, topology: Option<&Scenario>) -> Option<Claim> {
     let node_unavailability = section.get("node-unavailability", value::share(0.0, 1.0));
     let source = section.get("source", value::text);
     let with_planned = section.get("with-planned", value::flag).is_some_and(Spanned::into_inner);
-    let chain = chain_of(section, role.as_ref().map(Spanned::get_ref), topology);
+    let (role, failures, chain) = replicas?;
     Some(Claim {
         chain,
         with_planned,
         name: name?.into_inner(),
         measure: measure?.into_inner(),
-        role: role?.into_inner(),
-        failures: u32::try_from(failures?.into_inner()).unwrap_or(REPLICAS_MAX),
+        role,
+        failures,
         target: target?,
         promise,
         node_unavailability: node_unavailability.map(Spanned::into_inner),
         source: source.map(Spanned::into_inner),
     })
+}
+
+fn replicas(section: &Section<'_>, topology: Option<&Scenario>) -> Option<Replicas> {
+    let role = section.need("role", "role = \"queue\"", value::text);
+    let nodes = role.as_ref().zip(topology).and_then(|(role, topology)| nodes_of(section, role, topology));
+    let most = nodes.unwrap_or(REPLICAS_MAX);
+    let failures = section.need("failures", "failures = 3", value::whole(1, most.into()));
+    let chain = chain_of(section, role.as_ref().map(Spanned::get_ref), topology);
+    Some((role?.into_inner(), u32::try_from(failures?.into_inner()).unwrap_or(REPLICAS_MAX), chain))
 }
 
 /// Reads the roles that a claim needs besides its `own`.

@@ -1,6 +1,6 @@
 //! The reliability review: what a claim is worth when failures share causes.
 //!
-//! A review [`mod@file`] is divided into [`strata`], each with a frequency and simulated runs. A [`batch`] runs them. Their
+//! A review [`mod@file`], or a [`deployed`] system, is divided into [`strata`], each with a frequency and simulated runs. A [`batch`] runs them. Their
 //! [`outcome`]s are combined ([`compose`]) into an [`answer`], which [`words`] and [`page`] show. [`evidence`] reads
 //! incident logs, and [`calc`] answers from closed [`models`].
 //!
@@ -13,9 +13,10 @@ pub mod answer;
 #[cfg(not(live))]
 pub mod batch;
 pub mod calc;
-pub mod cluster;
 #[cfg(not(live))]
 pub mod compose;
+#[cfg(not(live))]
+pub mod deployed;
 pub mod evidence;
 #[cfg(not(live))]
 pub mod failing;

@@ -30,3 +30,9 @@ pub fn find(path: &Path) -> Result<Vec<u8>, ScenarioError> {
         })
     })
 }
+
+/// A short hash of the texts that a review follows from.
+pub fn digest(sources: &[Vec<u8>]) -> String {
+    let each = Vec::from_iter(sources.iter().flat_map(|source| *blake3::hash(source).as_bytes()));
+    blake3::hash(&each).to_hex()[..16].to_owned()
+}

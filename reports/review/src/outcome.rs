@@ -14,9 +14,12 @@ use serde::{Deserialize, Serialize};
 use sim::history::{Event, Fact, Id, Observer};
 use sim::plan::{NodePlan, Plan};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 const SECOND: u64 = 1_000_000_000;
+/// The end of a [`Frame`] that counts as steady.
+const STEADY: u64 = 30 * SECOND;
 
 /// The outcome of one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -72,20 +75,21 @@ pub struct Below {
 impl Outcome {
     /// Hours of downtime if the faults lasted `hours`, extrapolated from the steady state.
     pub fn down_hours(&self, hours: f64) -> f64 {
-        self.lasting(hours, self.down_within_seconds + self.down_after_seconds, self.down_settled_seconds)
+        self.lasting(hours, [self.down_within_seconds, self.down_settled_seconds, self.down_after_seconds])
     }
 
     /// Hours below the stated share of service if the faults lasted `hours`.
     pub fn hours_below(&self, hours: f64) -> f64 {
         let Below { within_seconds, settled_seconds, after_seconds } = self.below;
-        self.lasting(hours, within_seconds + after_seconds, settled_seconds)
+        self.lasting(hours, [within_seconds, settled_seconds, after_seconds])
     }
 
-    fn lasting(&self, hours: f64, seen_seconds: f64, settled_seconds: f64) -> f64 {
+    fn lasting(&self, hours: f64, [within, settled_seconds, after]: [f64; 3]) -> f64 {
         let share = if self.settled_seconds > 0.0 { settled_seconds / self.settled_seconds } else { 0.0 };
         // A shorter event than the simulated one ends sooner.
         let simulated = self.fault_seconds.min(hours * 3_600.0);
-        let seen = seen_seconds - share * (self.fault_seconds - simulated);
+        let within = within - share * (self.fault_seconds - simulated);
+        let seen = after + if simulated < self.fault_seconds { within.min(simulated) } else { within };
         (seen.max(0.0) + share * (hours * 3_600.0 - simulated)) / 3_600.0
     }
 
@@ -121,12 +125,22 @@ impl Outcome {
     }
 }
 
+/// What a plan alone doesn't tell about its run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Frame {
+    /// The time for which the event lasts. Only its end is steady, since pods may be replaced on the way.
+    pub lasts: Range<u64>,
+    /// Each n-th client is a user. The others only probe stores.
+    pub users_apart: u32,
+}
+
 /// Measures an [`Outcome`] during a run.
 pub struct OutcomeObserver {
     run: Run,
     plan: Plan,
     /// When all faults are active: from the last start to the first end.
     window: (u64, u64),
+    frame: Option<Frame>,
     role_of: Vec<String>,
     index_of: BTreeMap<String, usize>,
     /// By fault: names of the nodes that it hits, including `leader of ROLE`.
@@ -188,6 +202,7 @@ impl OutcomeObserver {
             run: *run,
             plan: plan.clone(),
             window: (start, end.max(start)),
+            frame: None,
             role_of: plan.nodes.iter().map(|node| node.role.clone()).collect(),
             index_of: plan.nodes.iter().enumerate().map(|(index, node)| (node.name.clone(), index)).collect(),
             hits: plan.faults.iter().map(|fault| harm::hit(&fault.inject)).collect(),
@@ -207,6 +222,16 @@ impl OutcomeObserver {
             result: result.clone(),
         };
         (observer, result)
+    }
+
+    /// The same within `frame`.
+    #[must_use]
+    pub fn within(self, frame: &Frame) -> Self {
+        Self { window: (frame.lasts.start, frame.lasts.end), frame: Some(frame.clone()), ..self }
+    }
+
+    fn is_of_user(&self, id: Id) -> bool {
+        self.frame.as_ref().is_none_or(|frame| id.client().is_multiple_of(frame.users_apart))
     }
 
     /// Applies `change`, and counts `node` anew if that took it down or up.
@@ -285,6 +310,8 @@ impl OutcomeObserver {
 
     fn lost(&mut self) -> u64 {
         let jobs = self.acknowledged.difference(&self.done).filter(|id| !self.writes.contains(id)).count();
+        // Programs don't tell when a job is done.
+        let jobs = if self.frame.is_some() { 0 } else { jobs };
         if self.writes.is_empty() {
             return jobs as u64;
         }
@@ -296,7 +323,9 @@ impl OutcomeObserver {
         let (start, end) = self.window;
         let count = usize::try_from(self.plan.duration_ns / SECOND).unwrap_or(0);
         let mut bins = vec![(0_u32, 0_u32); count];
-        for request in self.submitted.values().filter(|request| !request.refused) {
+        for (_, request) in
+            self.submitted.iter().filter(|(id, request)| !request.refused && self.is_of_user(**id))
+        {
             let second = usize::try_from(request.at_ns / SECOND).ok();
             let Some((valid, good)) = second.and_then(|second| bins.get_mut(second)) else { continue };
             *valid += 1;
@@ -316,6 +345,7 @@ impl OutcomeObserver {
             ..Outcome::default()
         };
         let middle = start + (end - start) / 2;
+        let middle = if self.frame.is_some() { middle.max(end.saturating_sub(STEADY)) } else { middle };
         let settled = middle..end.saturating_sub(self.run.served_within_ns).max(middle);
         let mut judged = (0_u32, 0_u32);
         for ((second, share), (valid, good)) in (0_u64..).zip(&served).zip(&bins) {

@@ -1,17 +1,17 @@
 //! Writes a review as one HTML file: verdicts in a sentence each, pictures, causes, mitigations, inputs with their sources,
 //! what was left out, and in an appendix a check of the formulas.
 
-mod cluster;
+mod head;
 mod plots;
 
-pub use cluster::html as of_cluster;
+pub use head::Stamp;
 
-use super::answer::{Answer, ClaimAnswer, ClaimVerdict, Column, Contributor};
+use super::answer::{Answer, ClaimAnswer, ClaimVerdict, Column, Contributor, Figure};
 use super::figures::Unit;
 use super::file::Measure;
 use super::words::{
-    self, COLUMNS, FLOOR, TIME, after_trigger, alphas, best_value, contributor, definition, input,
-    interrupted, notes, ranks, recoveries, say_in_full, seen_and_interval, sentence, where_it_stops,
+    self, COLUMNS, FLOOR, TIME, after_trigger, alphas, best_value, contributor, definition, input, notes,
+    ranks, recoveries, say_in_full, seen_and_interval, sentence, where_it_stops,
 };
 use render::markup::Markup;
 use sim::text::counted;
@@ -20,19 +20,50 @@ const STYLE: &str = include_str!("page/page.css");
 
 /// The page. `call` is the command that runs this program.
 pub fn html(answer: &Answer, call: &str) -> String {
-    document(&answer.review, |body| {
-        head(body, answer);
-        claims(body, answer, call);
-        body.leaf("h2", &[("id", &"pictures")], "Pictures");
-        body.element("div", &[("class", &"plots")], |inside| plots::all(inside, answer));
-        causes(body, answer, call);
-        mitigations(body, answer, call);
-        floors(body, answer, call);
-        sets(body, answer, call);
-        events(body, answer, call);
-        past_outages(body, answer, call);
-        ends(body, answer);
+    stamped(std::slice::from_ref(answer), call, None, &[])
+}
+
+/// The page of a review with an answer for each entrance. `notes` say how its runs differ from the deployed system.
+pub fn stamped(answers: &[Answer], call: &str, stamp: Option<&Stamp>, notes: &[String]) -> String {
+    document(answers.first().map_or("", |answer| &answer.review), |body| {
+        head::head(body, answers, stamp);
+        match answers {
+            [answer] => sections(body, answer, call),
+            _ => answers.iter().for_each(|answer| {
+                body.element("details", &[("class", &"entrance")], |details| {
+                    details.leaf("summary", &[], format!("Way, causes and cures of {}", answer.why));
+                    sections(details, answer, call);
+                });
+            }),
+        }
+        if !notes.is_empty() {
+            body.leaf("h2", &[("id", &"notes")], "How the runs differ from the deployed system");
+            list(body, notes);
+        }
+        for answer in answers.iter().take(1) {
+            body.element("details", &[("id", &"known")], |appendix| known_answers(appendix, answer));
+        }
     })
+}
+
+fn sections(body: &mut Markup, answer: &Answer, call: &str) {
+    head::way(body, answer);
+    claims(body, answer, call);
+    body.leaf("h2", &[("id", &"pictures")], "Pictures");
+    body.element("div", &[("class", &"plots")], |inside| plots::all(inside, answer));
+    causes(body, answer, call);
+    mitigations(body, answer, call);
+    floors(body, answer, call);
+    sets(body, answer, call);
+    events(body, answer, call);
+    past_outages(body, answer, call);
+    ends(body, answer);
+}
+
+fn list(body: &mut Markup, items: &[String]) {
+    body.element("ul", &[], |list| {
+        items.iter().for_each(|text| list.element("li", &[], |item| item.prose(text)))
+    });
 }
 
 /// The page of the review with this `name`.
@@ -48,14 +79,6 @@ fn document(name: &str, body: impl FnOnce(&mut Markup)) -> String {
         html.element("body", &[], body);
     });
     format!("<!doctype html>\n{}\n", page.finish())
-}
-
-fn head(body: &mut Markup, answer: &Answer) {
-    if let Some(text) = interrupted(answer) {
-        body.leaf("p", &[("class", &"missed")], text);
-    }
-    body.leaf("h1", &[], format!("{}: reliability review", answer.review));
-    body.leaf("p", &[], &answer.why);
 }
 
 /// A table's cell.
@@ -170,7 +193,11 @@ fn causes(body: &mut Markup, answer: &Answer, call: &str) {
             answer.contributors.iter().filter(|one| one.measure == measure).collect();
         body.leaf("h3", &[], what);
         if own.is_empty() {
-            body.leaf("p", &[], "None was seen. The upper bounds are in the table of events.");
+            let text = match &answer.loss {
+                Figure::None { reason } if measure == Measure::Loss => reason,
+                _ => "None was seen. The upper bounds are in the table of events.",
+            };
+            body.element("p", &[], |line| line.prose(text));
             continue;
         }
         let heads = [
@@ -269,12 +296,22 @@ fn mitigations(body: &mut Markup, answer: &Answer, call: &str) {
             let [losses, downtime] = words::effects(one);
             vec![
                 plain(one.names.join(" and ")),
-                plain(losses).run(call, one.replay.as_ref()),
+                one.losses_before
+                    .below()
+                    .map_or(plain("not measured"), |_| plain(losses).run(call, one.replay.as_ref())),
                 plain(downtime).run(call, one.replay.as_ref()),
                 plain(one.pairs.to_string()),
             ]
         }),
     );
+    for (one, patch) in answer.mitigations.iter().filter_map(|one| Some((one, one.patch.as_ref()?))) {
+        body.element("details", &[], |details| {
+            details.element("summary", &[], |summary| {
+                summary.prose(&format!("Patch: {}", one.names.join(" and ")))
+            });
+            details.element("pre", &[("class", &"scroll patch")], |block| block.leaf("code", &[], patch));
+        });
+    }
 }
 
 fn floors(body: &mut Markup, answer: &Answer, call: &str) {
@@ -336,6 +373,7 @@ fn events(body: &mut Markup, answer: &Answer, call: &str) {
             let places = match &event.places[..] {
                 [] => String::new(),
                 [one] => format!(" at {one}"),
+                all if !answer.way.is_empty() => format!(" at {}", all.join("; ")),
                 [first, .., last] => format!(" at one of {}, {first} to {last}", event.places.len()),
             };
             vec![
@@ -377,13 +415,10 @@ fn events(body: &mut Markup, answer: &Answer, call: &str) {
 
 fn ends(body: &mut Markup, answer: &Answer) {
     body.leaf("h2", &[("id", &"left-out")], "Not in these figures");
-    body.element("ul", &[], |list| {
-        answer.not_modelled.iter().for_each(|what| list.element("li", &[], |item| item.prose(what)))
-    });
+    list(body, &answer.not_modelled);
     for failed in &answer.failed {
         body.leaf("p", &[("class", &"missed")], format!("A run has no outcome: {failed}"));
     }
-    body.element("details", &[("id", &"known")], |appendix| known_answers(appendix, answer));
 }
 
 fn known_answers(body: &mut Markup, answer: &Answer) {

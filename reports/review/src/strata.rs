@@ -7,6 +7,7 @@ mod plans;
 pub use nodes::{FailureRates, Maintenance, NodeFailures};
 
 use super::alike;
+use super::deployed::Deployed;
 use super::failing::Failing;
 use super::file::{Dependency, Event, Place, Review, Run};
 use super::harm;
@@ -53,6 +54,8 @@ pub enum Origin {
     Fixed,
     /// The event with this index among the review's inputs.
     Event(usize),
+    /// The same for an event that ends by itself, such as a rollout. Its runs show all of it.
+    Operation(usize),
     /// The dependency with this index among them. What its outages do is known without any run.
     Dependency(usize, Box<Outcome>),
     /// Independent failures, of which this many overlap.
@@ -63,7 +66,7 @@ impl Stratum {
     /// The index of its event or dependency among the review's inputs.
     pub fn input(&self) -> Option<usize> {
         match self.origin {
-            Origin::Event(index) | Origin::Dependency(index, _) => Some(index),
+            Origin::Event(index) | Origin::Operation(index) | Origin::Dependency(index, _) => Some(index),
             Origin::Fixed | Origin::Coincidence(..) => None,
         }
     }
@@ -79,7 +82,8 @@ impl Stratum {
             return rates.at(factors).coincidence(*down);
         }
         let factor = self.input().map_or(Factor::ONE, |index| Factor::of(factors, index));
-        (self.per_year * factor.frequency, self.hours * factor.duration)
+        let duration = if matches!(self.origin, Origin::Operation(_)) { 1.0 } else { factor.duration };
+        (self.per_year * factor.frequency, self.hours * duration)
     }
 }
 
@@ -91,6 +95,8 @@ pub struct Strata<'a> {
     pub stack: &'a dyn Stack,
     /// Which events make nodes fail.
     pub failing: Failing,
+    /// The deployed system that the review is of, unless it is of its own topology.
+    pub(crate) deployed: Option<&'a Deployed>,
     /// Mean [`pull`] of all locations of events.
     pull_mean: f64,
 }
@@ -117,7 +123,12 @@ impl<'a> Strata<'a> {
             pulls.extend(event.places(&nodes).iter().map(|place| pull(place.per_year, hours)));
         }
         let pull_mean = pulls.iter().sum::<f64>() / real(pulls.len().max(1) as u64);
-        Self { review, stack, failing, pull_mean }
+        Self { review, stack, failing, deployed: None, pull_mean }
+    }
+
+    /// What the `review` of a `deployed` system needs beside its cases.
+    pub(crate) fn of(review: &'a Review, stack: &'a dyn Stack, deployed: &'a Deployed) -> Self {
+        Self { deployed: Some(deployed), ..Self::new(review, stack) }
     }
 
     /// The seeds of one location, if the mean is `seeds`: more for those that matter more.
@@ -311,6 +322,28 @@ impl<'a> Strata<'a> {
         topology: &Scenario,
         role: &str,
     ) -> Result<Option<FailureRates>, ScenarioError> {
+        if let Some(deployed) = self.deployed {
+            // A replica fails with its host or zone.
+            let events = self.review.events.iter().enumerate();
+            let causes =
+                events.filter(|(_, event)| ["host-lost", "zone-lost"].contains(&event.injection.kind));
+            let causes = Vec::from_iter(causes.map(|(index, event)| Cause {
+                index,
+                event,
+                place: Place {
+                    name: None,
+                    per_year: event.rate.per_year,
+                    injection: event.injection.clone(),
+                },
+                per_year: event.rate.per_year,
+                hours: event.lasting.hours_mean(),
+            }));
+            return Ok(deployed
+                .way
+                .iter()
+                .find(|stop| stop.name() == role)
+                .and_then(|stop| self.rates(&causes, stop.replicas)));
+        }
         Ok(self.rates(&self.causes(topology, role, false)?, nodes_of(topology, role)))
     }
 

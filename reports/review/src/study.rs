@@ -4,6 +4,7 @@ mod basis;
 mod claims;
 mod contributors;
 mod curves;
+mod deployed;
 mod events;
 mod floors;
 mod formula;
@@ -129,13 +130,19 @@ impl<'a> Study<'a> {
         let down: f64 =
             all.iter().map(|one| one.stratum.per_year * one.mean(|outcome| one.down_hours(outcome))).sum();
         let mitigations = self.mitigations(runs);
+        let (loss, down_hours) =
+            (self.weighed(Measure::Loss, &all), self.with_inputs(Measure::Downtime, &all));
         let after = compose::a_year(&all, |_, outcome| outcome.down_after_seconds / 3_600.0);
         let plans: BTreeMap<String, bool> = self
             .plans()
             .into_iter()
             .map(|plan| (scenarios::store::plan_digest(plan), runs.of(plan).is_some()))
             .collect();
-        Ok(Answer {
+        Ok(self.of_system(Answer {
+            way: Vec::new(),
+            caveats: Vec::new(),
+            loss,
+            down_hours,
             review: review.name.clone(),
             why: review.why.trim().to_owned(),
             horizon_hours: review.horizon_hours,
@@ -162,7 +169,7 @@ impl<'a> Study<'a> {
             curves: self.curves(&shared, &all)?,
             known_answers: super::known::answers(),
             not_modelled: self.not_modelled(&shared),
-        })
+        }))
     }
 
     /// All that goes wrong, with shared causes.
@@ -234,7 +241,15 @@ impl<'a> Study<'a> {
         ]
         .map(str::to_owned)
         .to_vec();
-        if !self.review.events.iter().any(|event| event.is_planned) {
+        if self.strata.deployed.is_some() {
+            left_out.push(
+                "replicas whose hosts fail at the same time by chance: that is what P^N has".to_owned(),
+            );
+            left_out.push(
+                "overload of the replicas that are left, and the time to pull images and attach volumes"
+                    .to_owned(),
+            );
+        } else if !self.review.events.iter().any(|event| event.is_planned) {
             left_out.push("planned maintenance: no event has `planned = true`".to_owned());
         }
         if self.review.dependencies.is_empty() {
@@ -261,7 +276,7 @@ impl<'a> Study<'a> {
             |event: &&Event| event.lasting.hours_p90.is_none() && event.lasting.hours_mean.is_none();
         let constant: Vec<&str> =
             self.review.events.iter().filter(constant).map(|event| event.name.as_str()).collect();
-        if !constant.is_empty() {
+        if !constant.is_empty() && self.strata.deployed.is_none() {
             left_out.push(format!(
                 "varying durations of events with only a median (add `down-hours-p90` or `down-hours-mean`): {}",
                 constant.join(", ")

@@ -3,6 +3,7 @@
 mod claims;
 mod figure;
 mod mitigations;
+mod summary;
 
 pub use super::answer::COLUMNS;
 pub use claims::{cell, definition, exact_frequencies, interrupted, notes, sentence, verdict};
@@ -14,12 +15,13 @@ pub use mitigations::{best_value, change};
 pub(super) use claims::number;
 pub(super) use figure::{TIME, say, say_in_full};
 pub(super) use mitigations::effects;
+pub(super) use summary::{SUMMARY, difference, summary, way};
 
 use super::answer::{Answer, CommonCause, Contributor, EventAnswer, Floor, FloorStep, HEADS, PastAnswer};
 use super::figures::{Unit, percent, time, two_digits};
 use super::file::Measure;
 use super::models::HOURS_PER_YEAR;
-use sim::text::counted;
+use sim::text::{counted, harmless};
 
 /// The whole answer, line by line.
 pub fn lines(answer: &Answer) -> Vec<String> {
@@ -33,7 +35,8 @@ pub fn lines(answer: &Answer) -> Vec<String> {
             sentence(claim, answer)
         ));
     }
-    for claim in &answer.claims {
+    lines.extend(beginning(answer));
+    for claim in answer.claims.iter().filter(|_| answer.way.is_empty() || answer.production.is_some()) {
         lines.push(claim.name.clone());
         let row = |(name, column): (&str, _)| vec![format!("  {name}"), cell(claim, column)];
         lines.extend(table(&claim.columns().map(row)));
@@ -54,7 +57,14 @@ pub fn lines(answer: &Answer) -> Vec<String> {
     for one in &answer.mitigations {
         let [losses, downtime] = effects(one);
         lines.push(format!("  {} ({})", one.names.join(" and "), counted(one.pairs, "pair")));
-        lines.extend([format!("    losses: {losses}"), format!("    downtime: {downtime}")]);
+        lines.extend(one.losses_before.below().map(|_| format!("    losses: {losses}")));
+        lines.push(format!("    downtime: {downtime}"));
+        lines.extend(
+            one.patch
+                .iter()
+                .flat_map(|patch| patch.lines())
+                .map(|line| format!("        {}", harmless(line))),
+        );
     }
     lines.extend(best_value(answer).map(|text| format!("  {text}")));
     answer.past_outages.iter().for_each(|past| lines.extend(past_lines(past)));
@@ -83,6 +93,19 @@ pub fn lines(answer: &Answer) -> Vec<String> {
     lines.extend(answer.not_modelled.iter().map(|what| format!("  {what}")));
     lines.extend(answer.failed.iter().map(|why| format!("warning: a run has no outcome: {why}")));
     lines
+}
+
+/// For a deployed system: P^N beside the simulation, what they are about, and what they lack.
+fn beginning(answer: &Answer) -> Vec<String> {
+    let Some(claim) = answer.claims.first().filter(|_| !answer.way.is_empty()) else { return Vec::new() };
+    let rows =
+        SUMMARY.into_iter().zip(summary(claim, answer)).map(|(head, cell)| vec![head.to_owned(), cell]);
+    let mut lines = table(&Vec::from_iter(rows));
+    lines.extend(difference(claim, answer).map(|text| format!("  {text}")));
+    lines.push("not counted, so the real downtime may be longer".to_owned());
+    lines.extend(answer.caveats.iter().map(|text| format!("  {}", harmless(text))));
+    lines.push("a request needs, with P^N of each".to_owned());
+    [lines, table(&way(answer))].concat()
 }
 
 /// How the figures were made.
@@ -193,25 +216,21 @@ fn event_lines(event: &EventAnswer) -> Vec<String> {
         true => format!("{} of requests fail during it", Unit::Percent.with(event.down_share, 2)),
         false => "no lasting failure of requests was seen".to_owned(),
     };
-    let mut lines = vec![
-        format!(
-            "  {} ({}{}): {} a year, lasting {} on average; source: {}",
-            event.name,
-            if event.planned { "planned, " } else { "" },
-            event.mechanism,
-            input(Unit::Plain, event.per_year, event.per_year_interval),
-            input(TIME, event.hours, event.hours_interval),
-            event.source
-        ),
-        format!(
-            "    probability of losing accepted requests: {}{lost}",
-            say_in_full(&event.loss, Unit::Percent)
-        ),
-        format!(
-            "    downtime per event: {}; {failed}; recovery after it: {recovery}",
-            say_in_full(&event.down_hours, TIME),
-        ),
-    ];
+    let mut lines = vec![format!(
+        "  {} ({}{}): {} a year, lasting {} on average; source: {}",
+        event.name,
+        if event.planned { "planned, " } else { "" },
+        event.mechanism,
+        input(Unit::Plain, event.per_year, event.per_year_interval),
+        input(TIME, event.hours, event.hours_interval),
+        event.source
+    )];
+    if event.loss.below().is_some() || event.runs == 0 {
+        let loss = say_in_full(&event.loss, Unit::Percent);
+        lines.push(format!("    probability of losing accepted requests: {loss}{lost}"));
+    }
+    let down = say_in_full(&event.down_hours, TIME);
+    lines.push(format!("    downtime per event: {down}; {failed}; recovery after it: {recovery}"));
     lines.extend(stall(event).map(|text| format!("    {text}")));
     lines.extend(event.replay.as_ref().map(|plan| format!("    worst run: hogwash replay {plan}")));
     lines

@@ -1,7 +1,9 @@
 //! `hogwash review`: reviews reliability claims such as P^N < R.
 #![expect(clippy::disallowed_methods, reason = "plans of the worst runs are kept on the machine's disk")]
 
-mod cluster;
+mod deployed;
+mod gaps;
+mod released;
 
 use crate::batch::progress::Progress;
 use crate::cli::ReviewArgs;
@@ -12,41 +14,91 @@ use anyhow::{Context, Result};
 use review::answer::{Answer, ClaimVerdict};
 use review::batch::{Batch, Watcher};
 use review::failing::Failing;
-use review::file::Review;
+use review::file::{Review, USUAL_CLAIM};
+use review::page::Stamp;
 use review::study::Study;
 use review::{library, page, stalls, words};
 use scenarios::plan_file;
 use scenarios::sandbox::Budget;
 use serde_json::json;
-use std::path::Path;
+use sim::text::quoted;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
+/// The file in the folder of reviews that keeps their runs.
+const LEDGER: &str = ".runs.jsonl";
+
+/// What the runs of a review have shown.
+#[derive(Default)]
+struct Reviewed {
+    /// One for each entrance.
+    answers: Vec<Answer>,
+    /// The texts that the answers follow from.
+    sources: Vec<Vec<u8>>,
+    /// The command that makes it again, without the flags that only reviews have.
+    command: String,
+    notes: Vec<String>,
+    /// The JSON line that releases before had for manifests.
+    released: Option<serde_json::Value>,
+    has_bug: bool,
+    is_interrupted: bool,
+}
+
 pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> {
-    if import::is_kubernetes(&arguments.file) {
-        return cluster::review(program, arguments);
+    let is_deployed = import::is_kubernetes(&arguments.file) || import::is_compose(&arguments.file);
+    let reviewed =
+        if is_deployed { deployed::review(program, arguments)? } else { Ok(of_file(program, arguments)?) };
+    let reviewed = match reviewed {
+        Ok(reviewed) => reviewed,
+        Err(exit) => return Ok(exit),
+    };
+    let (answers, stamp) = (&reviewed.answers, stamp(&reviewed, arguments));
+    let page = folder(program).join(format!("{}.html", file_name(&answers[0].review)));
+    std::fs::write(&page, page::stamped(answers, &program.call(), Some(&stamp), &reviewed.notes))
+        .with_context(|| format!("cannot write `{}`", page.display()))?;
+    show(program, &reviewed, &stamp, &page)?;
+    if reviewed.is_interrupted {
+        return Ok(Exit::Interrupted);
     }
+    if reviewed.has_bug {
+        return Ok(Exit::Bug);
+    }
+    let mut claims =
+        answers.iter().flat_map(|answer| &answer.claims).filter(|claim| claim.name != USUAL_CLAIM);
+    let missed = claims.any(|claim| claim.correlated.verdict == ClaimVerdict::Missed);
+    // As in `fuzz`, a run that exceeded its budget is a failure.
+    Ok(if missed || answers.iter().any(|answer| !answer.failed.is_empty()) {
+        Exit::Violation
+    } else {
+        Exit::Success
+    })
+}
+
+fn folder(program: &Program) -> PathBuf {
+    program.common.store.join("reviews")
+}
+
+fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Reviewed> {
     anyhow::ensure!(
-        arguments.frequencies.is_none(),
-        "`--frequencies` is for manifests: a review file has its own"
+        arguments.frequencies.is_none() && arguments.inputs.is_none(),
+        "`--inputs` and `--frequencies` are for manifests and compose files: a review file has its own"
     );
     let stack = program.stack.as_ref();
-    let source = library::find(&arguments.file)?;
+    let (source, origin) = (library::find(&arguments.file)?, arguments.file.display().to_string());
     if !arguments.file.exists() {
         scenarios::library::require_service(stack, "a built-in review")?;
     }
-    let mut review = Review::parse(&source, &arguments.file.display().to_string(), stack)?;
+    let mut review = Review::parse(&source, &origin, stack)?;
     if let Some(seeds) = arguments.seeds {
         review.set_seeds(seeds);
     }
     let stop = interrupt::flag("current runs will be finished; the same command continues from there")?;
-    let folder = program.common.store.join("reviews");
-    let ledger = folder.join(".runs.jsonl");
-    let jobs = program.jobs(arguments.jobs);
+    let ledger = folder(program).join(LEDGER);
     let batch = Batch {
         stack: &program.stack,
         run: &review.run,
         budget: Budget::default(),
-        jobs,
+        jobs: program.jobs(arguments.jobs),
         ledger: Some(&ledger),
         stop: &stop,
     };
@@ -62,20 +114,31 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     if !stop.load(Ordering::Relaxed) {
         stalls::add(&mut answer, &review, &program.stack)?;
     }
-    keep_plans(&mut answer, &study, &folder)?;
-    let page = folder.join(format!("{}.html", file_name(&answer.review)));
-    std::fs::write(&page, page::html(&answer, &program.call()))
-        .with_context(|| format!("cannot write `{}`", page.display()))?;
-    show(program, &answer, &page)?;
-    if stop.load(Ordering::Relaxed) {
-        return Ok(Exit::Interrupted);
+    keep_plans(&mut answer, &study, &folder(program))?;
+    // Its topology may be in another file.
+    let topology = study.plans().into_iter().take(1).map(|plan| plan_file::write(plan).into_bytes());
+    Ok(Reviewed {
+        answers: vec![answer],
+        sources: topology.chain([source]).collect(),
+        command: format!("{} review {}", program.call(), quoted(&origin)),
+        has_bug: runs.any_bug(),
+        is_interrupted: stop.load(Ordering::Relaxed),
+        ..Reviewed::default()
+    })
+}
+
+fn stamp(reviewed: &Reviewed, arguments: &ReviewArgs) -> Stamp {
+    let files = [("inputs", &arguments.inputs), ("frequencies", &arguments.frequencies)];
+    let files = files.into_iter().filter_map(|(flag, path)| {
+        Some(format!(" --{flag} {}", quoted(&path.as_ref()?.display().to_string())))
+    });
+    let seeds = arguments.seeds.map(|seeds| format!(" --seeds {seeds}"));
+    Stamp {
+        date: jiff::Timestamp::now().strftime("%Y-%m-%d").to_string(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        inputs: review::library::digest(&reviewed.sources),
+        command: [reviewed.command.clone()].into_iter().chain(files).chain(seeds).collect(),
     }
-    if runs.any_bug() {
-        return Ok(Exit::Bug);
-    }
-    let missed = answer.claims.iter().any(|claim| claim.correlated.verdict == ClaimVerdict::Missed);
-    // As in `fuzz`, a run that exceeded its budget is a failure.
-    Ok(if missed || !answer.failed.is_empty() { Exit::Violation } else { Exit::Success })
 }
 
 /// Shows the progress.
@@ -110,18 +173,24 @@ fn file_name(name: &str) -> String {
     name.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' }).collect()
 }
 
-fn show(program: &Program, answer: &Answer, page: &Path) -> Result<()> {
+fn show(program: &Program, reviewed: &Reviewed, stamp: &Stamp, page: &Path) -> Result<()> {
     if !program.json() {
-        words::lines(answer).iter().for_each(|line| println!("{line}"));
-        println!("the page: {}", page.display());
+        let texts = reviewed.answers.iter().map(|answer| words::lines(answer).join("\n"));
+        println!("{}\nthe page: {}", Vec::from_iter(texts).join("\n\n"), page.display());
         return Ok(());
     }
-    let mut line = json!({"v": 1, "type": "review-finished", "page": page});
-    if let (Some(line), serde_json::Value::Object(answer)) =
-        (line.as_object_mut(), serde_json::to_value(answer)?)
-    {
-        line.extend(answer);
+    if let (Some(review), [first, ..]) = (&reviewed.released, &reviewed.answers[..]) {
+        let kind = "cluster-review-finished";
+        println!("{}", json!({"v": 1, "type": kind, "system": first.review, "page": page, "review": review}));
     }
-    println!("{line}");
+    for answer in &reviewed.answers {
+        let mut line = json!({"v": 1, "type": "review-finished", "page": page, "stamp": stamp});
+        if let (Some(line), serde_json::Value::Object(answer)) =
+            (line.as_object_mut(), serde_json::to_value(answer)?)
+        {
+            line.extend(answer);
+        }
+        println!("{line}");
+    }
     Ok(())
 }

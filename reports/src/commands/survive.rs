@@ -156,13 +156,16 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
 /// A system that serves, with the notes on what differs from its deployment.
 type Started<'a> = (System<'a>, Start, Vec<String>);
 
-/// Reads the system of `arguments` and starts it, or says why that fails.
+/// Reads the system of `arguments` and starts it, or says why that fails. It comes with its plan before the start.
 pub(super) fn started<'a>(
     program: &'a Program,
     arguments: &SurviveArgs,
-) -> Result<Result<Started<'a>, Exit>> {
+) -> Result<Result<(Plan, Started<'a>), Exit>> {
     let described = described(program, arguments)?;
-    Ok(start(program, arguments, described)?.inspect(|(.., notes)| say_notes(program, notes)))
+    let plan = described.plan.clone();
+    Ok(start(program, arguments, described)?
+        .inspect(|(.., notes)| say_notes(program, notes))
+        .map(|all| (plan, all)))
 }
 
 fn start<'a>(
@@ -248,6 +251,12 @@ fn run(
     let mut answers = Vec::from_iter(start.answer());
     let questions = answers.len() + asked.len();
     answers.extend(ask(program, &system, &asked, &start, &journal)?);
+    let patches =
+        answers.iter_mut().flat_map(|answer| &mut answer.safeguards).flat_map(|tried| &mut tried.patch);
+    for patch in patches {
+        *patch = import::as_values(Path::new(&arguments.system), &arguments.compose.files, patch)
+            .unwrap_or(patch.clone());
+    }
     let about = About {
         before: before.map(<[Answer]>::to_vec),
         notes,

@@ -265,38 +265,108 @@ fn a_real_proxy_earns_no_green_for_an_application_that_is_a_stand_in() {
     );
 }
 
+/// The minutes a year that the event `name` costs in the `answer` of a review.
+fn minutes(answer: &Value, name: &str) -> f64 {
+    let mut causes = answer["contributors"].as_array().unwrap().iter();
+    causes.find(|cause| cause["name"] == name).map_or(0.0, |cause| cause["per-year"].as_f64().unwrap() * 60.0)
+}
+
+/// `[[event]]` tables that leave these kinds out.
+fn never(kinds: &str) -> String {
+    kinds.split(' ').map(|kind| format!("[[event]]\nname = '{kind}'\nper-year-each = 0\nsource = 'a test'\n")).collect()
+}
+
 #[test]
 fn a_review_of_manifests_ranks_cures_on_its_page() {
     let folder = tempfile::tempdir().unwrap();
-    let ours = "[[event]]\nname = 'bad-image'\nper-year-each = 4\ndown-hours = 2\nsource = '<b>our pager'";
-    std::fs::write(folder.path().join("ours.toml"), ours).unwrap();
-    let arguments =
-        ["--frequencies", "ours.toml", "--seeds", "5", "--without", "jobs", "--without", "search"];
+    let ours = "[[event]]\nname = 'bad-image'\nper-year-each = 4\ndown-hours = 2\nsource = '<b>our pager'\n";
+    std::fs::write(folder.path().join("ours.toml"), never("rollout cluster-restart zone-lost") + ours).unwrap();
+    let arguments = ["--frequencies", "ours.toml", "--seeds", "2", "--without", "jobs", "--without", "search"];
     let (code, lines) = imageless(folder.path(), "review", &arguments);
-    let (end, review) = (&lines[0], &lines[0]["review"]);
+    let [released, answer] = &lines[..] else { panic!("{lines:?}") };
     assert_eq!(code, Some(0));
-    let hours = |name: &str| {
-        let event = review["events"].as_array().unwrap().iter().find(|event| event["name"] == name).unwrap();
-        ["low", "value", "high"].map(|key| event["hours"][key].as_f64().unwrap())
-    };
     // Each bad image takes all requests down for its two hours.
-    assert!(
-        hours("web gets an image that never answers").iter().all(|hours| (7.8..8.2).contains(hours)),
-        "{review}"
-    );
-    // The one pod's host is lost 0.556 times a year, and the pod is replaced after 340 to 360 s. Every seed shows that.
-    assert!(hours("a host is lost").iter().all(|hours| (0.051..0.058).contains(hours)), "{review}");
-    assert!((review["promised-hours"].as_f64().unwrap() - 0.556).abs() < 0.001);
+    assert!((475.0..485.0).contains(&minutes(answer, "a workload gets an image that never answers")), "{answer}");
+    // The one pod's host is lost 0.556 times a year, and the pod is replaced after 340 to 360 s.
+    assert!((3.1..3.5).contains(&minutes(answer, "a host is lost")), "{answer}");
+    let review = &released["review"];
+    assert!((review["promised-hours"].as_f64().unwrap() - 0.556).abs() < 0.001, "{released}");
+    assert_eq!(review["simulated-hours"]["value"], answer["down-hours"]["value"]);
 
-    let page = std::fs::read_to_string(folder.path().join(end["page"].as_str().unwrap())).unwrap();
+    let page = std::fs::read_to_string(folder.path().join(answer["page"].as_str().unwrap())).unwrap();
     let parts = [
-        "the application doesn",
-        "1. a readiness probe for web: saves 8",
+        "requests to web: 99.9",
+        "stand-ins keep none",
+        "P^N counts only replicas",
+        "assumed perfect",
+        "events with the frequency 0: zone-lost",
+        &format!("by hogwash {}", env!("CARGO_PKG_VERSION")),
+        answer["stamp"]["inputs"].as_str().unwrap(),
+        "hogwash replay ",
+        "Patch: a readiness probe for web",
         "tcpSocket: {port: 3000}",
-        "2. a second replica of web",
-        "(yours; &lt;b&gt;our pager)",
-        "(default; Dean 2008",
+        "default; Dean 2008",
+        "yours; &lt;b&gt;our pager",
     ];
     let places = parts.map(|part| page.find(part).unwrap_or_else(|| panic!("no `{part}` in {page}")));
-    assert!(places.is_sorted(), "{page}");
+    assert!(places.is_sorted(), "{places:?} in {page}");
+}
+
+/// The exit code of the review of `way.yaml` with these `inputs`, and its answers.
+fn way(inputs: &str) -> (Option<i32>, Vec<Value>) {
+    let (folder, file) = (tempfile::tempdir().unwrap(), format!("{FILES}/way.yaml"));
+    let rare = never("cluster-restart drain rollout store-rollout bad-image bad-store-image");
+    std::fs::write(folder.path().join("ours.toml"), format!("{inputs}\n{rare}")).unwrap();
+    let arguments = ["review", &file, "--inputs", "ours.toml", "--seeds", "2", "--message-format", "json"];
+    let (code, said) = hogwash(folder.path(), &arguments);
+    let lines = Vec::from_iter(said.lines().filter_map(|line| serde_json::from_str(line).ok()));
+    assert!(!lines.is_empty(), "{said}");
+    (code, of_type(&lines, "review-finished").cloned().collect())
+}
+
+#[test]
+fn each_entrance_counts_all_that_its_requests_need() {
+    let (code, answers) = way("[[claim]]\nname = 'ours'\nmeasure = 'downtime'\ntarget = 1e-7\nrole = 'api'");
+    let [api, site] = &answers[..] else { panic!("{answers:?}") };
+    assert_eq!((code, &api["claims"][0]["correlated"]["verdict"]), (Some(1), &"missed".into()), "{api}");
+    // The ledger is away with its host for an hour 0.556 times a year, and with its zone for 6 h 0.1 times.
+    assert!((33.0..35.0).contains(&minutes(api, "a host is lost")), "{api}");
+    for answer in [api, site] {
+        assert!((35.5..36.5).contains(&minutes(answer, "a zone is lost")), "{answer}");
+        assert_eq!(answer["mitigations"].to_string().find("over zones"), None, "{answer}");
+    }
+    assert!(minutes(site, "a host is lost") < 1.0, "{site}");
+    let caveats = [api, site].map(|answer| answer["caveats"].to_string());
+    assert!(caveats[0].contains("MAIL_URL") && caveats[1].contains("on the way: api, ledger"), "{caveats:?}");
+    let interval = &api["down-hours"]["interval"];
+    assert!(interval["high"].as_f64().unwrap() > 2.0 * 69.0 / 60.0, "guessed rates widen it: {interval}");
+}
+
+#[test]
+fn a_short_outage_costs_its_own_time_and_a_dependency_counts_as_stated() {
+    let inputs = "entrances = ['api']\n\
+        [[event]]\nname = 'host-lost'\nper-year-each = 10\ndown-hours = 0.02\nsource = 'reboots'\n\
+        [[dependency]]\nname = 'MAIL_URL'\navailability = '99.99 %'\ndown-hours-mean = 1\nsource = 'its contract'\n";
+    let (_, answers) = way(&(inputs.to_owned() + &never("zone-lost")));
+    let [api] = &answers[..] else { panic!("{answers:?}") };
+    // The ledger's host costs 72 s and a start, and each other one of `api` a third of 50 s.
+    assert!((13.0..26.0).contains(&minutes(api, "a host is lost")), "{api}");
+    assert!((minutes(api, "MAIL_URL") - 52.6).abs() < 0.1 && !api["caveats"].to_string().contains("MAIL_URL"), "{api}");
+}
+
+#[test]
+fn a_compose_file_is_reviewed_with_its_programs_on_one_host() {
+    let folder = tempfile::tempdir().unwrap();
+    let compose = "services:\n  web: {image: python, command: python3 -m http.server 8000, ports: ['8000:8000']}\n";
+    std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
+    std::fs::write(folder.path().join("ours.toml"), never("rollout")).unwrap();
+    let arguments = ["review", "compose.yaml", "--inputs", "ours.toml", "--seeds", "1", "--message-format", "json"];
+    let (code, said) = hogwash(folder.path(), &arguments);
+    let answer: Value = serde_json::from_str(said.lines().next().unwrap()).unwrap_or_else(|_| panic!("{said}"));
+    assert_eq!(code, Some(0), "{said}");
+    // Without a restart policy, each of two crashes a year lasts for half an hour.
+    for (event, expected) in [("a host is lost", 33.4), ("a zone is lost", 36.0), ("a container crashes", 60.0)] {
+        assert!((minutes(&answer, event) - expected).abs() < 1.0, "{event}: {answer}");
+    }
+    assert_eq!(answer["mitigations"][0]["patch"], "services:\n  web: {restart: always}\n");
 }

@@ -1,22 +1,28 @@
 //! Reads Kubernetes manifests into the [model](crate::model): each container becomes one, and the rest becomes the cluster's objects.
 
+mod calls;
 mod chart;
 mod configs;
 mod container;
 mod document;
 mod fit;
+mod gitops;
 mod network;
+mod overlay;
 mod placement;
 mod sources;
 pub(super) mod stand_ins;
 mod stories;
 #[cfg(test)]
 mod tests;
+mod ties;
+mod values;
 mod workload;
 
 pub(super) use fit::Cluster;
 pub(super) use sources::are_manifests;
 pub use stories::{STORIES, Story};
+pub use values::as_values;
 
 use crate::Selection;
 use crate::model::{Keys, System};
@@ -45,6 +51,7 @@ struct Context<'a> {
     workloads: &'a [Declared<'a>],
     outside: &'a Outside,
     notes: &'a mut Vec<String>,
+    names: ties::Names,
 }
 
 impl<'a> Context<'a> {
@@ -60,7 +67,9 @@ impl<'a> Context<'a> {
 /// The system of the manifests at `path`.
 pub(super) fn read(path: &Path, selection: &Selection, notes: &mut Vec<String>) -> Result<System> {
     let path = &sources::rendered_folder(path).unwrap_or_else(|| path.to_owned());
-    let (objects, outside) = (sources::read(path, &selection.files, notes)?, Outside::default());
+    let overlay = overlay::Overlay::at(path);
+    let (objects, outside) = (sources::read(path, &selection.files, &overlay, notes)?, Outside::default());
+    notes.extend(gitops::commands(&objects));
     let workloads = workload::declared(&objects)?;
     ensure!(
         !workloads.is_empty(),
@@ -69,10 +78,18 @@ pub(super) fn read(path: &Path, selection: &Selection, notes: &mut Vec<String>) 
         { Vec::from_iter(notes.iter().chain(&others(&objects)).map(|note| format!("\n  {note}"))).concat() }
     );
     notes.extend(others(&objects));
-    let mut context = Context { objects: &objects, workloads: &workloads, outside: &outside, notes };
+    let mut context = Context {
+        objects: &objects,
+        workloads: &workloads,
+        outside: &outside,
+        notes,
+        names: ties::Names::default(),
+    };
     let mut cluster = Objects {
         services: network::services(&mut context)?,
         budgets: placement::budgets(&context)?,
+        operated: Vec::from_iter(left_out(&objects, false)),
+        renamed: overlay.renamed(),
         ..Objects::default()
     };
     for service in &cluster.services {
@@ -95,7 +112,9 @@ pub(super) fn read(path: &Path, selection: &Selection, notes: &mut Vec<String>) 
         .flat_map(annotations)
         .filter_map(|(key, value)| Some((key.strip_prefix(OF_USERS)?.to_owned(), value)))
         .collect();
-    if !users.contains_key("target") {
+    if let Some(target) = users.get("target").map(|target| target.trim_matches('"').to_owned()) {
+        cluster.services.iter_mut().for_each(|service| service.is_entrance = service.roles.contains(&target));
+    } else {
         network::check_entrances(&context, &cluster.services)?;
     }
     if cluster.services.iter().any(network::leads_outside) {
@@ -124,21 +143,22 @@ fn annotations(object: &Object) -> Keys {
     object.root().at("metadata.annotations").labels().into_iter().filter_map(own).collect()
 }
 
+/// The titles of the objects that are left out: those of Kubernetes itself if `is_own`, and else custom resources.
+fn left_out(objects: &[Object], is_own: bool) -> BTreeSet<String> {
+    let is = |kinds: &str, object: &Object| kinds.split_whitespace().any(|kind| kind == object.kind);
+    let left = objects.iter().filter(|object| !is(KNOWN, object) && workload::kind(object).is_none());
+    left.filter(|object| is(NOT_MODELLED, object) == is_own).map(Object::title).collect()
+}
+
 /// Notes about the objects that are left out.
 fn others(objects: &[Object]) -> Vec<String> {
-    let is = |kinds: &str, object: &Object| kinds.split_whitespace().any(|kind| kind == object.kind);
-    let named = |is_own: bool| {
-        let left = objects.iter().filter(|object| !is(KNOWN, object) && workload::kind(object).is_none());
-        let names: BTreeSet<String> =
-            left.filter(|object| is(NOT_MODELLED, object) == is_own).map(Object::title).collect();
-        (!names.is_empty()).then(|| crate::notes::some_of(&Vec::from_iter(names)))
+    let why = [
+        (true, "not modelled, and left out"),
+        (false, "left out, since only an operator or a controller acts on them"),
+    ];
+    let note = |(is_own, why)| {
+        let names = Vec::from_iter(left_out(objects, is_own));
+        (!names.is_empty()).then(|| format!("{why}: {}", crate::notes::some_of(&names)))
     };
-    let own = named(true).map(|names| format!("not modelled, and left out: {names}"));
-    own.into_iter()
-        .chain(
-            named(false).map(|names| {
-                format!("left out, since only an operator or a controller acts on them: {names}")
-            }),
-        )
-        .collect()
+    why.into_iter().filter_map(note).collect()
 }

@@ -23,7 +23,7 @@ mod variables;
 mod workload;
 mod write;
 
-pub use kubernetes::{STORIES, Story};
+pub use kubernetes::{STORIES, Story, as_values};
 pub use shipped::Images;
 
 use anyhow::{Context, Result, bail};

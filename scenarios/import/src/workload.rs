@@ -38,7 +38,8 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     };
     let named =
         given("target").and_then(|target| project.services.iter().find(|service| service.role() == target));
-    if let Some(front) = named.or_else(|| front(&project.services)) {
+    let entrances = project.cluster.as_ref().map(|cluster| cluster.entrances().0).unwrap_or_default();
+    if let Some(front) = named.or_else(|| front(&project.services, &entrances)) {
         key("client", quoted("web"), "");
         key("target", quoted(&front.role()), "");
         key("port", front.ports.first().copied().unwrap_or(80).to_string(), "");
@@ -116,8 +117,8 @@ fn description(project: &Project) -> Option<String> {
     Some(file.strip_prefix(folder).ok()?.display().to_string())
 }
 
-/// The service that users reach.
-fn front(services: &[Service]) -> Option<&Service> {
+/// The service that users reach. A cluster's manifests suggest `entrances`.
+fn front<'a>(services: &'a [Service], entrances: &[String]) -> Option<&'a Service> {
     let rank = |service: &&Service| {
         let text = format!("{} {}", service.name, service.image).to_ascii_lowercase();
         let is_web_server = PRODUCTS
@@ -130,6 +131,7 @@ fn front(services: &[Service]) -> Option<&Service> {
         (
             serves_only_files(service),
             !service.is_published,
+            !entrances.contains(&service.name),
             !is_web_server,
             may_be_store,
             place.unwrap_or(FRONTS.len()),

@@ -4,12 +4,11 @@ mod questions;
 mod risk;
 pub mod stand_ins;
 
-pub(crate) use questions::{all, domain, pods_in, topology};
+pub(crate) use questions::{all, domain, topology};
 pub use risk::Risk;
 
 use crate::question::Kind;
-use programs::cluster::Kind::StatefulSet;
-use programs::cluster::{Check, Cure, Setup, StandIn};
+use programs::cluster::{Check, Cure, Objects, Patch, Setup, StandIn};
 use programs::known_products::Product;
 use sim::history::{Event, Fact};
 use sim::plan::Plan;
@@ -21,7 +20,7 @@ pub(crate) struct Concern {
     pub(crate) kind: Kind,
     /// The workload that it is about; empty if none.
     pub(crate) role: String,
-    /// Its dependency, its ConfigMap or Secret, or else the host or zone; empty if the workload's placement decides.
+    /// Its dependency, or its ConfigMap or Secret; empty if none.
     pub(crate) other: String,
     /// Whether the workload has the worst placement that its rules allow.
     pub(crate) is_worst: bool,
@@ -69,27 +68,41 @@ pub fn is_cluster(plan: &Plan) -> bool {
     plan.settings.contains_key(&Setup::setting(programs::cluster::OBJECTS))
 }
 
+/// Whether `cure` would run two instances of what may be a store. They would have different data.
+fn splits_data(plan: &Plan, objects: &Objects, cure: &Cure) -> bool {
+    let (Cure::SecondReplica(name) | Cure::Surge(name)) = cure else { return false };
+    let is_opaque = stand_ins::mode(plan, name) == StandIn::Always;
+    crate::roles::all(plan).iter().any(|role| role.name == *name && role.is_store())
+        || objects.workload_of(name).is_some_and(|one| is_opaque && one.may_keep_data)
+        || Product::find(crate::setting(plan, &format!("{name}.image")))
+            .is_some_and(|product| product.kind.holds_data())
+}
+
+/// Those of `cures` that fit `plan` one after the other, and do no harm.
+pub(crate) fn harmless(plan: &Plan, cures: &[Cure]) -> Vec<Cure> {
+    let mut objects = Setup::of(plan).map(|setup| setup.objects).unwrap_or_default();
+    let mut fits = |cure: &&Cure| {
+        let is_single = objects.workload_of(cure.subject()).is_some_and(|one| one.replicas < 2);
+        // A budget would only let the drain take a single pod sooner.
+        !(splits_data(plan, &objects, cure) || is_single && matches!(cure, Cure::Budget(_)))
+            && cure.change(&mut objects).is_some()
+    };
+    cures.iter().filter(&mut fits).cloned().collect()
+}
+
 /// `plan` with those of `cures` that fit it, these, and their patch. `None` if none fits.
 pub fn cured(plan: &Plan, cures: &[Cure]) -> Option<(Plan, Vec<Cure>, String)> {
     let mut objects = Setup::of(plan)?.objects;
-    let (fitting, patches): (Vec<Cure>, Vec<String>) =
-        cures.iter().filter_map(|cure| Some((cure.clone(), cure.apply(&mut objects)?))).unzip();
-    // The rest of such a set only serves the second replica. That of a store would have other data.
-    let is_store = |name: &str| {
-        let image = crate::setting(plan, &format!("{name}.image"));
-        crate::roles::all(plan).iter().any(|role| role.name == name && role.is_store())
-            || stand_ins::mode(plan, name) == StandIn::Always
-                && objects.workload_of(name).is_some_and(|one| one.kind == StatefulSet)
-            || Product::find(image).is_some_and(|product| product.kind.holds_data())
-    };
-    let is_futile =
-        |cure: &Cure| matches!(cure, Cure::SecondReplica(role) if !fitting.contains(cure) || is_store(role));
-    if cures.iter().any(is_futile) {
+    let safe = Vec::from_iter(cures.iter().filter(|cure| !splits_data(plan, &objects, cure)));
+    let (fitting, patches): (Vec<Cure>, Vec<Patch>) =
+        safe.into_iter().filter_map(|cure| Some((cure.clone(), cure.change(&mut objects)?))).unzip();
+    // The rest of such a set only serves the second replica.
+    if cures.iter().any(|cure| matches!(cure, Cure::SecondReplica(_)) && !fitting.contains(cure)) {
         return None;
     }
     let mut plan = plan.clone();
     plan.settings.insert(Setup::setting(programs::cluster::OBJECTS), objects.json());
-    (!fitting.is_empty()).then(|| (plan, fitting, patches.join("---\n")))
+    (!fitting.is_empty()).then(|| (plan, fitting, Patch::from_iter(patches).to_string()))
 }
 
 /// Why dropped requests prove nothing about the workload `role`, if its main container stops without a hook that it has.
@@ -114,5 +127,7 @@ pub(crate) fn needs_lingering(plan: &Plan, Concern { kind, role, .. }: &Concern)
 
 /// `cures` as a phrase.
 pub fn named(cures: &[Cure]) -> String {
-    Vec::from_iter(cures.iter().map(Cure::to_string)).join(" and ")
+    let subjects = |alike: &[Cure]| Vec::from_iter(alike.iter().map(Cure::subject)).join(", ");
+    let groups = cures.chunk_by(|one, other| one.phrase("") == other.phrase(""));
+    Vec::from_iter(groups.map(|alike| alike[0].phrase(&subjects(alike)))).join(" and ")
 }

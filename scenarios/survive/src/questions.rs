@@ -146,7 +146,7 @@ fn mark_untested(plan: &Plan, start: &Start, question: &mut Question) {
     question.untested = Some(why);
 }
 
-fn stop(nodes: Vec<String>) -> Inject {
+pub(crate) fn stop(nodes: Vec<String>) -> Inject {
     Inject::GracefulStop(GracefulStop { nodes, grace_ns: GRACE * super::SECOND_NS })
 }
 

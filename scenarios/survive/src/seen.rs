@@ -39,8 +39,6 @@ pub(crate) struct Seen {
     pub(crate) sent: u64,
     pub(crate) failed: BTreeMap<FailureKind, u64>,
     pub(crate) outages: Vec<Outage>,
-    /// When each of them was.
-    pub(crate) spans: Vec<std::ops::Range<u64>>,
     /// What a cluster reports.
     pub(crate) cluster: crate::cluster::Reports,
     /// From the start of the first outage to the end of the last.
@@ -302,7 +300,6 @@ impl Watching {
             outages: outages
                 .map(|one| Outage { length_ns: one.length_ns(), sent: one.sent, failed: one.failed })
                 .collect(),
-            spans: users.outages.iter().map(|one| one.from_ns..one.to_ns).collect(),
             out_ns: users
                 .outages
                 .first()

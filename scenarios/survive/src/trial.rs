@@ -1,180 +1,235 @@
-//! Runs for a review: what one event costs users, with a seed and perhaps with cures.
+//! The runs of a review of a deployed system: what a request needs, what can happen to that, and what may cure it.
 
-use crate::answer::Answer;
-use crate::cause::Cause;
-use crate::cluster::{Concern, domain, pods_in, stand_ins, topology};
-use crate::question::Kind;
+mod containers;
+mod gaps;
+mod pods;
+
+pub use gaps::Gaps;
+pub use programs::cluster::{Needs, Reason, Stop};
+
+use crate::cluster::stand_ins;
+use crate::question::Question;
+use crate::roles::{self, Link};
 use crate::start::Start;
 use crate::system::System;
-use crate::targets::Targets;
-use crate::{SECOND_NS, costs, timetable};
-use anyhow::{Context, Result, bail};
-use invariants::tolerances::CALM_NS;
-use programs::cluster::{Cure, Setup, Workload};
-use sim::plan::Plan;
+use crate::{SECOND_NS, setting, stores, timetable};
+use anyhow::{Result, ensure};
+use programs::cluster::{Kind, Setup};
+use sim::plan::{Arrivals, Plan};
 use std::collections::BTreeSet;
+use std::ops::Range;
 
-/// Something that happens to a cluster now and then.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Event {
-    /// Its kind.
-    pub kind: Kind,
-    /// What happens, as a sentence.
+/// With fewer requests of users, a second can't tell up from down.
+const RATE_LEAST_PER_S: u32 = 2;
+
+/// One entrance of a system.
+#[derive(Clone, Debug)]
+pub struct Subject {
+    plan: Plan,
+    /// What a request needs, the entrance first.
+    pub way: Vec<Stop>,
+    /// Whether stand-ins run for all of that.
+    pub has_stand_ins: bool,
+    ready_ns: u64,
+    links: BTreeSet<Link>,
+    idle: BTreeSet<String>,
+}
+
+/// A kind of event at some of its places, with its runs.
+#[derive(Clone, Debug)]
+pub struct Case {
+    /// The kind, such as `host-lost`.
+    pub kind: &'static str,
+    /// What tells it from the others of its kind, with and without a cure.
+    pub id: String,
+    /// Its places, as a phrase.
+    pub place: String,
+    /// Their mean number.
+    pub places: f64,
+    /// The number of all places that can have its kind, if they aren't all in cases.
+    pub all_places: Option<usize>,
+    /// Whether its duration is that in its runs, and no input.
+    pub ends_by_itself: bool,
+    /// Each run, and the time for which the event lasts in it.
+    pub runs: Vec<(Plan, Range<u64>)>,
+    /// The workloads that may be to blame.
+    roles: Vec<String>,
+}
+
+/// How a review tries events.
+#[derive(Clone, Copy)]
+pub struct Effort<'a> {
+    /// Runs of each case of hosts and zones. Others get half as many.
+    pub seeds: u64,
+    /// For how many seconds an event of a kind lasts. No run has it for longer.
+    pub seconds: &'a dyn Fn(&str) -> u64,
+}
+
+/// A changed system.
+#[derive(Clone, Debug)]
+pub struct Remedy {
+    /// The change as a phrase.
     pub name: String,
-    /// Its forms: one for each host or zone that it may hit, or else one.
-    forms: Vec<Concern>,
+    /// The change as a patch.
+    pub patch: String,
+    /// The names of the smaller remedies that it contains.
+    pub contains: Vec<String>,
+    /// The system with it.
+    pub subject: Subject,
 }
 
-impl Event {
-    /// The number of hosts or zones that have it each by itself; 1 for other events.
-    pub fn places(&self) -> usize {
-        self.forms.len()
+impl Effort<'_> {
+    fn few(&self) -> u64 {
+        self.seeds.div_ceil(2).max(2).min(self.seeds)
     }
-
-    /// Its forms that can do harm with this `seed`, in groups of which each needs one run. The places with all pods of a workload that
-    /// users need are a group of their own: they are few, and cause most of the downtime.
-    fn strata(&self, setup: &Setup, seed: u64, start: &Start) -> Vec<Vec<&Concern>> {
-        let (cluster, topology) = (setup.started(seed), topology(self.kind));
-        let (mut fatal, mut others) = (Vec::new(), Vec::new());
-        for form in &self.forms {
-            let pods = |workload: &Workload| pods_in(&cluster, &workload.role, topology, &form.other);
-            let mut hit = setup.objects.workloads.iter().filter(|workload| pods(workload) > 0).peekable();
-            if !form.takes_hosts() || hit.peek().is_some() {
-                let is_emptied = |workload: &Workload| {
-                    start.usage.roles.contains(&workload.role) && pods(workload) >= workload.replicas as usize
-                };
-                if hit.any(is_emptied) { &mut fatal } else { &mut others }.push(form);
-            }
-        }
-        [fatal, others].into_iter().filter(|forms| !forms.is_empty()).collect()
-    }
-}
-
-/// What one event has cost users.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Loss {
-    /// The failed requests, as seconds of a full outage.
-    pub seconds: f64,
-    /// The seconds for which its cause lasted in the run, and the share of requests that still failed then.
-    pub lasted_seconds: f64,
-    /// See [`Self::lasted_seconds`].
-    pub lasting_share: f64,
-    /// The cures that fit what the run showed, each as a set.
-    pub cures: Vec<Vec<Cure>>,
 }
 
 impl System<'_> {
-    /// The events of a review of this cluster.
-    pub fn events(&self, start: &Start) -> Vec<Event> {
-        let Some(setup) = Setup::of(&self.plan) else { return Vec::new() };
-        let everywhere = |kind, name: &str| {
-            let places: BTreeSet<&str> =
-                setup.hosts.iter().map(|host| domain(host, topology(kind))).collect();
-            Event {
-                kind,
-                name: name.to_owned(),
-                forms: places.into_iter().map(|place| Concern::new(kind, "", place)).collect(),
-            }
-        };
-        let mut events =
-            vec![everywhere(Kind::HostLost, "a host is lost"), everywhere(Kind::ZoneLost, "a zone is lost")];
-        let kinds = [
-            Kind::Drain,
-            Kind::Rollout,
-            Kind::BadImage,
-            Kind::BadConfigMap,
-            Kind::SlowDependency,
-            Kind::ClusterRestart,
-        ];
-        for question in crate::questions::questions(&self.plan, &self.idle, start)
-            .into_iter()
-            .filter(|question| !question.is_skipped)
+    /// Where users enter: at the `stated` workloads, or else where the manifests say.
+    ///
+    /// # Errors
+    /// If a name in `stated` or `needs` is no workload.
+    pub fn entrances(&self, stated: &[String], needs: &Needs) -> Result<Vec<Stop>> {
+        let names = Vec::from_iter(roles::serving(&self.plan, &self.idle).into_iter().map(|role| role.name));
+        let objects = Setup::of(&self.plan).map(|setup| setup.objects);
+        let names = Vec::from_iter(
+            names.into_iter().filter(|name| objects.as_ref().is_none_or(|all| all.index_of(name).is_some())),
+        );
+        for name in stated.iter().chain(needs.keys()).chain(needs.values().flatten()) {
+            ensure!(
+                names.contains(name),
+                "`{name}` is no workload that runs here; there are {}",
+                names.join(", ")
+            );
+        }
+        let objects = objects.unwrap_or_default();
+        let mut all = Vec::from_iter(stated.iter().map(|role| objects.stop_at(role, Reason::Stated)));
+        if all.is_empty() {
+            all = objects.entrances(needs);
+        }
+        if all.is_empty() {
+            all.extend(
+                stores::entrances(&self.plan).first().map(|role| objects.stop_at(role, Reason::Guessed)),
+            );
+        }
+        Ok(all)
+    }
+
+    /// The plan in which users go to `entrance`, if its program runs and they go elsewhere now. It must be started to see their way.
+    pub fn redirected(&self, start: &Start, unstarted: &Plan, entrance: &Stop) -> Option<Plan> {
+        let role = &entrance.roles[0];
+        if self.needs_stand_ins(start, entrance)
+            || entrance.roles.contains(stores::entrances(&self.plan).first()?)
         {
-            // Without its hook, a rollout would be blamed for requests that it doesn't drop.
-            let is_fair = |concern: &Concern| {
-                concern.kind != Kind::Rollout || crate::cluster::without_hook(&setup, &concern.role).is_none()
-            };
-            // What users don't reach behind stand-ins costs them nothing here.
-            let is_felt = |concern: &Concern| {
-                concern.role.is_empty()
-                    || !stand_ins::replace_application(&self.plan, &start.usage)
-                    || start.usage.roles.contains(&concern.role)
-            };
-            let concern = question.concern.filter(|concern| {
-                kinds.contains(&concern.kind) && !concern.is_worst && is_fair(concern) && is_felt(concern)
-            });
-            events.extend(concern.map(|concern| Event {
-                kind: concern.kind,
-                name: question.name,
-                forms: vec![concern],
-            }));
+            return None;
         }
-        events
+        let mut plan = unstarted.clone();
+        let port = Setup::of(&plan).and_then(|setup| setup.objects.port_of(role));
+        let port = port.map_or(setting(&plan, &format!("{role}.ready")).to_owned(), |port| port.to_string());
+        plan.settings
+            .retain(|name, _| !["workload.description", "workload.other-ports"].contains(&name.as_str()));
+        plan.settings.insert("workload.target".to_owned(), role.clone());
+        plan.settings.extend(port.parse::<u16>().is_ok().then(|| ("workload.port".to_owned(), port)));
+        Some(plan)
     }
 
-    /// What `event` costs on average with the seed of this `number`, and with the `plan` of this system or a cured one.
-    pub fn trial(&self, plan: &Plan, start: &Start, event: &Event, number: u64) -> Result<Loss> {
-        let plan = Plan { seed: plan.seed.wrapping_add(number), ..plan.clone() };
-        let setup = Setup::of(&plan).context("only a cluster has events")?;
-        let mut total = Loss::default();
-        for alike in event.strata(&setup, plan.seed, start) {
-            let concern = alike[usize::try_from(number % alike.len() as u64)?];
-            let mut loss = self.measure_loss(&plan, start, (concern, &setup), false)?;
-            // Only a longer run shows whether pods are replaced.
-            if loss.lasting_share > 0.0 && concern.takes_hosts() {
-                loss = self.measure_loss(&plan, start, (concern, &setup), true)?;
-            }
-            let share = costs::real(alike.len() as u64) / costs::real(event.places() as u64);
-            total.seconds += share * loss.seconds;
-            total.lasting_share += share * loss.lasting_share;
-            total.lasted_seconds = total.lasted_seconds.max(loss.lasted_seconds);
-            total.cures.extend(loss.cures);
-        }
-        Ok(total)
+    fn needs_stand_ins(&self, start: &Start, entrance: &Stop) -> bool {
+        let replaced = stand_ins::workloads(&self.plan);
+        stand_ins::replace_application(&self.plan, &start.usage)
+            || entrance.roles.iter().any(|role| replaced.contains(role))
     }
 
-    fn measure_loss(
-        &self,
-        base: &Plan,
-        start: &Start,
-        (concern, setup): (&Concern, &Setup),
-        is_long: bool,
-    ) -> Result<Loss> {
-        let targets = Targets::of(base);
-        // Another seed may start more slowly.
-        let ready_ns = start.ready_ns + 15 * SECOND_NS;
-        let question =
-            concern.question(base, start.ready_ns, is_long).context("only a cluster has events")?;
-        let (plan, slots) =
-            timetable::plan(base, &[&question], ready_ns, targets.back_after_ns + 2 * CALM_NS);
-        let seen = self.seen(&plan, &slots, false)?.0.remove(0);
-        if let Some(error) = &seen.error {
-            bail!("the run in which {} had an error: {error}", question.name);
+    /// What is reviewed of `entrance`, which is one of `entrances`.
+    pub fn subject(&self, start: &Start, entrance: &Stop, entrances: &[Stop], needs: &Needs) -> Subject {
+        let objects = Setup::of(&self.plan).map(|setup| setup.objects).unwrap_or_default();
+        let (has_stand_ins, mut way) = (self.needs_stand_ins(start, entrance), vec![entrance.clone()]);
+        if has_stand_ins {
+            way = objects.way(entrance, entrances, needs);
         }
-        let answer = Answer::new(&targets, &question, &seen);
-        let window = slots[0].window;
-        let seconds = |nanoseconds: u64| costs::real(nanoseconds) / costs::real(SECOND_NS);
-        let lasted_ns =
-            concern.bad_seconds().map_or(window.healed_ns - window.from_ns, |bad| bad * SECOND_NS);
-        let has_cause = !question.harms.is_empty() || concern.bad_seconds().is_some();
-        let end_ns = window.from_ns + lasted_ns;
-        let lasting = seen
-            .spans
+        let serving = roles::serving(&self.plan, &self.idle);
+        for role in serving
             .iter()
-            .zip(&seen.outages)
-            .find(|(span, _)| has_cause && span.start < end_ns && end_ns <= span.end + CALM_NS);
-        let cures =
-            match concern.symptom((setup, base.seed), &seen, &answer, false).map(|symptom| symptom.cause) {
-                Some(Cause::Cluster { risk, subject }) => risk.cures(&subject, &concern.role),
-                _ => Vec::new(),
-            };
-        Ok(Loss {
-            seconds: seconds(window.to_ns - window.from_ns) * costs::real(seen.failed.values().sum())
-                / costs::real(seen.sent.max(1)),
-            lasted_seconds: seconds(lasted_ns),
-            lasting_share: lasting
-                .map_or(0.0, |(_, outage)| costs::real(outage.failed) / costs::real(outage.sent.max(1))),
-            cures,
-        })
+            .filter(|role| !has_stand_ins && !role.is_outside && start.usage.roles.contains(&role.name))
+        {
+            let role = objects.workload_of(&role.name).map_or(&role.name, |workload| &workload.role);
+            if way.iter().all(|stop| !stop.roles.contains(role)) {
+                way.push(Stop { caller: Some(0), ..objects.stop_at(role, Reason::Observed) });
+            }
+        }
+        let (plan, links, idle) = (self.plan.clone(), start.links.clone(), self.idle.clone());
+        Subject { plan, way, has_stand_ins, ready_ns: start.ready_ns, links, idle }
     }
+}
+
+impl Subject {
+    /// The name of its system.
+    pub fn name(&self) -> &str {
+        &self.plan.scenario
+    }
+
+    /// The number of replicas of which a request needs one at `stop`.
+    pub fn replicas(&self, stop: &Stop) -> u32 {
+        let of_cluster = |setup: Setup| {
+            let cluster = programs::cluster::Cluster::new(setup.objects, setup.hosts, 0);
+            stop.roles
+                .iter()
+                .filter_map(|role| cluster.objects.index_of(role))
+                .map(|index| cluster.wanted(index))
+                .sum()
+        };
+        let nodes = self.plan.nodes.iter().filter(|node| stop.roles.contains(&node.role)).count();
+        let all = Setup::of(&self.plan).map_or(u32::try_from(nodes).unwrap_or(1), of_cluster);
+        if stop.pod.is_empty() { all } else { 1 }
+    }
+
+    /// Each n-th client is a user. The others write probe keys to stores.
+    pub fn users_apart(&self) -> u32 {
+        if self.has_stand_ins { 1 } else { u32::try_from(stores::stores(&self.plan).len()).unwrap_or(1) }
+    }
+
+    /// All that can happen to it.
+    pub fn cases(&self, effort: Effort<'_>) -> Vec<Case> {
+        if crate::cluster::is_cluster(&self.plan) {
+            pods::cases(self, effort)
+        } else {
+            containers::cases(self, effort)
+        }
+    }
+
+    /// The changes that may help against the cases that `hurt`, the smaller ones first.
+    pub fn remedies(&self, hurt: &[&Case]) -> Vec<Remedy> {
+        if crate::cluster::is_cluster(&self.plan) {
+            pods::remedies(self, hurt)
+        } else {
+            containers::remedies(self, hurt)
+        }
+    }
+
+    fn roles(&self) -> impl Iterator<Item = &String> {
+        self.way.iter().flat_map(|stop| &stop.roles)
+    }
+
+    /// Whether `role` is a store, which is upgraded far less often than an application.
+    fn is_store(&self, role: &str) -> bool {
+        let is_product = roles::all(&self.plan).iter().any(|one| one.name == role && one.is_store());
+        let workload = Setup::of(&self.plan).and_then(|setup| setup.objects.workload_of(role).cloned());
+        is_product
+            || workload
+                .is_some_and(|one| one.kind == Kind::StatefulSet || self.has_stand_ins && one.may_keep_data)
+    }
+}
+
+/// The run of `question` with the seed of this `number`, and the time for which it lasts there. The system is ready after `ready`
+/// seconds, and gets `wait` seconds to recover.
+fn run(base: &Plan, question: &Question, number: u64, ready: u64, wait: u64) -> (Plan, Range<u64>) {
+    let mut base = Plan { seed: base.seed.wrapping_add(number), ..base.clone() };
+    let stores = u32::try_from(stores::stores(&base).len()).unwrap_or(1);
+    base.workload.rate_per_s = base.workload.rate_per_s.max(f64::from(stores * RATE_LEAST_PER_S));
+    base.workload.arrivals = Arrivals::Even;
+    // Downtime is counted by the second, so the event begins with one.
+    let round_ns = timetable::round_ns(&base);
+    let ready_ns = ready * SECOND_NS + round_ns.next_multiple_of(SECOND_NS) - round_ns;
+    let (mut plan, slots) = timetable::plan(&base, &[question], ready_ns, wait * SECOND_NS);
+    plan.variant = Some(question.name.clone());
+    (plan, slots[0].window.from_ns..slots[0].window.healed_ns)
 }

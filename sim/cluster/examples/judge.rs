@@ -1,7 +1,7 @@
 //! The model's side of `.ci/kubernetes`: it reads a command as JSON from each line, and answers with one.
 #![expect(clippy::print_stdout, reason = "the script reads it")]
 
-use hogwash_cluster::{Cluster, Host, Objects, Pod, PodId};
+use hogwash_cluster::{Cluster, Cure, Host, Objects, Pod, PodId};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -15,6 +15,10 @@ enum Command {
     /// The hosts that the first workload's next pod may get, and would get, beside these pods: workload and host of each.
     Place(Vec<(usize, usize)>),
     Cordon(usize),
+    /// Cordons the host of the first pod that has one, and evicts its pods.
+    Drain(()),
+    /// The patch of a cure.
+    Cure(Cure),
     RollOut(usize),
     RollBack(usize),
     /// The pods with hosts get ready, unless they have this revision.
@@ -39,7 +43,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 fn describe(pod: &Pod) -> Value {
-    json!({"workload": pod.workload, "name": pod.name, "revision": pod.revision, "placed": pod.host.is_some(),
+    json!({"workload": pod.workload, "name": pod.name, "revision": pod.revision, "placed": pod.host.is_some(), "host": pod.host,
         "ready": pod.is_ready(), "stopping": !pod.is_active()})
 }
 
@@ -52,6 +56,12 @@ fn obey(cluster: &mut Cluster, command: Command) -> Value {
         }
         Command::Place(others) => return place(cluster, &others),
         Command::Cordon(host) => cluster.hosts[host].is_cordoned = true,
+        Command::Drain(()) => {
+            let host = pods.iter().find_map(|pod| pod.host);
+            host.into_iter().for_each(|host| cluster.hosts[host].is_cordoned = true);
+            pods.iter().filter(|pod| host.is_some() && pod.host == host).for_each(|pod| _ = cluster.evict(pod.id));
+        }
+        Command::Cure(cure) => result = json!(cure.apply(&mut cluster.objects.clone())),
         Command::RollOut(workload) => _ = cluster.roll_out(workload),
         Command::RollBack(workload) => cluster.roll_back(workload),
         Command::Start(bad) => {

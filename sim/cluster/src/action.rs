@@ -4,6 +4,9 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+/// How long a drained host is away for its upgrade.
+pub const UPGRADE_SECONDS: u64 = 300;
+
 /// Something that an operator does. Workloads are named by their roles, ConfigMaps and Secrets by their ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {

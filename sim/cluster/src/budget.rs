@@ -20,7 +20,9 @@ impl Cluster {
                 let (ready, needed) = self.standing(budget);
                 let is_free =
                     !pod.is_ready() && (budget.always_evicts_unready || ready >= needed && needed > 0);
-                if !is_free && ready <= needed {
+                // Without numbers, the controller expects no pods, and allows no disruption.
+                let has_numbers = budget.min_available.or(budget.max_unavailable).is_some();
+                if !is_free && (ready <= needed || !has_numbers) {
                     return Err(budget.name.clone());
                 }
             }

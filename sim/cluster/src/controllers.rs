@@ -7,7 +7,7 @@ mod deployment;
 mod job;
 mod stateful_set;
 
-use crate::objects::{Kind, Workload};
+use crate::objects::{Form, Kind, Workload};
 use crate::state::Cluster;
 use std::time::Duration;
 
@@ -45,6 +45,11 @@ impl Progress {
 pub(crate) fn step(cluster: &mut Cluster, workload: usize) {
     autoscaler::step(cluster, workload);
     match cluster.workload(workload).kind {
+        Kind::Deployment if cluster.workload(workload).form == Form::Pod => {
+            if cluster.progress[workload].made < cluster.wanted(workload) {
+                cluster.create(workload, None, 0);
+            }
+        }
         Kind::Deployment => deployment::step(cluster, workload),
         Kind::StatefulSet => stateful_set::step(cluster, workload),
         Kind::DaemonSet => daemon_set::step(cluster, workload),

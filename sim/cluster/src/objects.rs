@@ -33,6 +33,10 @@ object! {
         budgets: Vec<Budget>,
         /// The ConfigMaps and Secrets that containers use.
         configs: Vec<Config>,
+        /// The resources that only an operator acts on, such as `Cluster/db`.
+        operated: Vec<String>,
+        /// For the objects that an overlay renames or moves: by `KIND/NAMESPACE/NAME`, the `NAMESPACE/NAME` that its patches know.
+        renamed: BTreeMap<String, String>,
     }
 }
 
@@ -43,6 +47,8 @@ object! {
         role: String,
         /// Its kind.
         kind: Kind,
+        /// What it is declared as.
+        form: Form,
         /// Its name in the manifests.
         name: String,
         /// Its namespace.
@@ -75,6 +81,22 @@ object! {
         spreads: Vec<Spread>,
         /// Whether each pod has a volume that outlives it, and that only one pod can use at a time.
         has_claim: bool,
+        /// Whether that volume is on the disks of one host.
+        has_local_claim: bool,
+        /// The `ReadWriteOnce` claims that several pods use, who must therefore share a host.
+        shared_claims: Vec<String>,
+        /// The hosts that its pods may have.
+        hosts: Places,
+        /// The zones that they may have.
+        zones: Places,
+        /// The names of the cluster's DNS that its settings have.
+        calls: Vec<String>,
+        /// Its variables that name hosts outside the cluster.
+        outside: Vec<String>,
+        /// The Services that its stand-in asks before it answers a request.
+        needs: Vec<String>,
+        /// Whether nothing in its manifest shows that it keeps no data.
+        may_keep_data: bool,
         /// Its autoscaler.
         autoscaler: Option<Autoscaler>,
         /// What a Job or CronJob adds.
@@ -96,6 +118,46 @@ pub enum Kind {
     Job,
     /// Jobs on a schedule.
     CronJob,
+}
+
+/// The object that declares a workload.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Form {
+    /// One of its [`Kind`].
+    #[default]
+    Usual,
+    /// A bare Pod, which nothing replaces.
+    Pod,
+    /// A ReplicaSet.
+    ReplicaSet,
+    /// A ReplicationController.
+    ReplicationController,
+    /// A Rollout of Argo.
+    Rollout,
+    /// One that takes its template from a Deployment.
+    RolloutByReference,
+}
+
+object! {
+    /// The hosts or zones that a selector allows. They are numbered, since their names in a real cluster mean nothing here.
+    Places {
+        /// Only these; all if there are none.
+        only: Vec<u32>,
+        /// Not these.
+        except: Vec<u32>,
+    }
+}
+
+impl Places {
+    /// Whether it allows the place with this `index` among `count`.
+    pub fn allows(&self, index: usize, count: usize) -> bool {
+        let has = |numbers: &[u32]| numbers.iter().any(|number| *number as usize % count == index);
+        if self.only.is_empty() {
+            !self.except.iter().any(|number| *number as usize == index)
+        } else {
+            has(&self.only)
+        }
+    }
 }
 
 impl Kind {
@@ -210,6 +272,10 @@ object! {
         is_per_revision: bool,
         /// Whether cordoned and unreachable hosts are left out of the count.
         honors_taints: bool,
+        /// Whether hosts count that the pod's own selector excludes.
+        ignores_selector: bool,
+        /// With fewer domains, the emptiest counts as empty.
+        min_domains: u32,
     }
 }
 
@@ -379,6 +445,10 @@ object! {
         external: String,
         /// Whether pods count before they are ready.
         publishes_unready: bool,
+        /// Whether users reach it from outside the cluster.
+        is_entrance: bool,
+        /// Whether only the API server or monitoring calls it.
+        is_auxiliary: bool,
         /// The only pod that it selects, if it names one.
         pod: String,
         /// Its ports.
@@ -417,6 +487,10 @@ object! {
 object! {
     /// A horizontal pod autoscaler that follows CPU.
     Autoscaler {
+        /// Its name.
+        name: String,
+        /// Its API version.
+        version: String,
         /// The fewest replicas.
         least: u32,
         /// The most.
@@ -457,6 +531,17 @@ pub enum Overlap {
 }
 
 impl Objects {
+    /// The namespace and name by which the patches of an overlay know an object.
+    pub(crate) fn before_overlay<'a>(
+        &'a self,
+        kind: &str,
+        namespace: &'a str,
+        name: &'a str,
+    ) -> (&'a str, &'a str) {
+        let before = self.renamed.get(&format!("{kind}/{namespace}/{name}"));
+        before.and_then(|before| before.split_once('/')).unwrap_or((namespace, name))
+    }
+
     /// The index of the workload with this role.
     pub fn index_of(&self, role: &str) -> Option<usize> {
         self.workloads.iter().position(|workload| workload.role == role)
@@ -494,6 +579,38 @@ impl Objects {
 }
 
 impl Workload {
+    /// The API version and kind of its object.
+    pub fn declared_as(&self) -> (&'static str, &'static str) {
+        match (self.form, self.kind) {
+            (Form::Pod, _) => ("v1", "Pod"),
+            (Form::ReplicaSet, _) => ("apps/v1", "ReplicaSet"),
+            (Form::ReplicationController, _) => ("v1", "ReplicationController"),
+            (Form::Rollout | Form::RolloutByReference, _) => ("argoproj.io/v1alpha1", "Rollout"),
+            (Form::Usual, Kind::Deployment) => ("apps/v1", "Deployment"),
+            (Form::Usual, Kind::StatefulSet) => ("apps/v1", "StatefulSet"),
+            (Form::Usual, Kind::DaemonSet) => ("apps/v1", "DaemonSet"),
+            (Form::Usual, Kind::Job) => ("batch/v1", "Job"),
+            (Form::Usual, Kind::CronJob) => ("batch/v1", "CronJob"),
+        }
+    }
+
+    /// What keeps all its pods in one host or zone, if something does.
+    pub fn tie(&self, topology: Topology) -> Option<&'static str> {
+        let is_one_volume = self.kind != Kind::StatefulSet || self.replicas == 1;
+        match topology {
+            _ if self.hosts.only.len() == 1 => Some("it selects one host"),
+            _ if !self.shared_claims.is_empty() => Some("its pods share a ReadWriteOnce claim"),
+            _ if self.has_local_claim && is_one_volume => Some("its volume is on one host"),
+            Topology::Zone if self.zones.only.len() == 1 => Some("it selects one zone"),
+            _ => None,
+        }
+    }
+
+    /// Whether a pod of it may have to wait for its own host.
+    pub fn is_bound_to_hosts(&self) -> bool {
+        self.has_local_claim || self.hosts.only.len() == 1
+    }
+
     /// Its first main container.
     pub fn main(&self) -> Option<&Container> {
         self.containers.iter().find(|container| container.role == self.role)
@@ -521,7 +638,8 @@ impl Workload {
         matches!(self.kind, Kind::Deployment | Kind::StatefulSet)
             && self.replicas == 1
             && !self.has_claim
-            && self.autoscaler.is_none()
+            && self.shared_claims.is_empty()
+            && self.form != Form::Pod
     }
 
     /// The number of nodes that each of its roles needs among `hosts`: pods that are stopping or lost hold on to theirs.

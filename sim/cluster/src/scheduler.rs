@@ -1,9 +1,10 @@
 //! The scheduler's default profile: its filters, and the scores for spreading, affinity and free resources.
 
-use crate::objects::{Affinity, Kind, Spread, Topology, Workload};
+use crate::objects::{Affinity, Kind, Places, Spread, Topology, Workload};
 use crate::state::{Cluster, Pod, count};
 use sim::rng::{Stream, ln};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// The weights of `PodTopologySpread` and `InterPodAffinity`. Those of the scores for resources are 1.
 const WEIGHT: i64 = 2;
@@ -25,7 +26,7 @@ impl Cluster {
             let pinned = self.pinned.get(&key).copied().filter(|host| allowed.contains(host));
             let Some(host) = pinned.or_else(|| self.choose(pod, &allowed)) else { continue };
             if let Some(volume) = self.volume_of(pod) {
-                self.volumes.insert(volume, self.hosts[host].zone.clone());
+                self.volumes.entry(volume).or_insert(host);
             }
             self.pinned.remove(&key);
             self.pods[index].host = Some(host);
@@ -35,7 +36,6 @@ impl Cluster {
     /// The hosts that pass all filters for `pod`.
     pub fn allowed_hosts(&self, pod: &Pod) -> Vec<usize> {
         let workload = self.workload(pod.workload);
-        let zone = self.volume_of(pod).and_then(|volume| self.volumes.get(&volume));
         let fits = |host: &usize| {
             let (cpu_millis, memory_bytes) = self.requested(pod, *host, (0, 0));
             let is_open = match workload.kind {
@@ -43,7 +43,8 @@ impl Cluster {
                 _ => self.is_untainted(*host),
             };
             is_open
-                && zone.is_none_or(|zone| *zone == self.hosts[*host].zone)
+                && self.is_selected(pod.workload, *host)
+                && self.reaches_volumes(pod, *host)
                 && cpu_millis <= self.hosts[*host].cpu_millis
                 && memory_bytes <= self.hosts[*host].memory_bytes
                 && self.meets_affinities(pod, *host)
@@ -58,9 +59,38 @@ impl Cluster {
 
     fn volume_of(&self, pod: &Pod) -> Option<(usize, u32)> {
         let workload = self.workload(pod.workload);
-        workload
-            .has_claim
+        (workload.has_claim || !workload.shared_claims.is_empty())
             .then_some((pod.workload, if workload.kind == Kind::StatefulSet { pod.ordinal } else { 0 }))
+    }
+
+    /// Whether the node selector and node affinity of a workload allow `host`.
+    pub(crate) fn is_selected(&self, workload: usize, host: usize) -> bool {
+        let Workload { hosts, zones, .. } = self.workload(workload);
+        // The zone of a named host isn't known.
+        if !hosts.only.is_empty() || *zones == Places::default() {
+            return hosts.allows(host, self.hosts.len());
+        }
+        let all = BTreeSet::from_iter(self.hosts.iter().map(|host| &host.zone));
+        let zone = all.iter().take_while(|zone| ***zone != self.hosts[host].zone).count();
+        hosts.allows(host, self.hosts.len()) && zones.allows(zone, all.len())
+    }
+
+    /// Whether `pod` can mount its volumes on `host`. The real scheduler also places it where a shared claim can't be attached, and
+    /// there it never starts.
+    fn reaches_volumes(&self, pod: &Pod, host: usize) -> bool {
+        let Workload { has_local_claim, shared_claims, .. } = self.workload(pod.workload);
+        let reach = if *has_local_claim { Topology::Host } else { Topology::Zone };
+        let made_at = self.volume_of(pod).and_then(|volume| self.volumes.get(&volume));
+        let holds_one_elsewhere = |other: &Pod| {
+            other.host.is_some_and(|at| at != host)
+                && self
+                    .workload(other.workload)
+                    .shared_claims
+                    .iter()
+                    .any(|claim| shared_claims.contains(claim))
+        };
+        made_at.is_none_or(|at| self.share(*at, host, reach))
+            && (shared_claims.is_empty() || !self.pods.iter().any(holds_one_elsewhere))
     }
 
     fn is_untainted(&self, host: usize) -> bool {
@@ -119,15 +149,31 @@ impl Cluster {
             other.is_active()
                 && spread.roles.contains(&self.workload(other.workload).role)
                 && (!spread.is_per_revision || other.revision == pod.revision)
-                && (!spread.honors_taints || other.host.is_some_and(|at| self.is_untainted(at)))
+                && other.host.is_some_and(|at| self.is_eligible(spread, pod, at))
         }))
     }
 
+    /// Whether `host` counts for the `spread` of `pod`.
+    fn is_eligible(&self, spread: &Spread, pod: &Pod, host: usize) -> bool {
+        (!spread.honors_taints || self.is_untainted(host))
+            && (spread.ignores_selector || self.is_selected(pod.workload, host))
+    }
+
     fn meets(&self, spread: &Spread, pod: &Pod, host: usize) -> bool {
-        let hosts = (0..self.hosts.len()).filter(|host| !spread.honors_taints || self.is_untainted(*host));
-        let fewest = hosts.map(|host| self.counted(spread, pod, host)).min().unwrap_or(0);
+        let hosts = Vec::from_iter((0..self.hosts.len()).filter(|host| self.is_eligible(spread, pod, *host)));
+        let fewest = hosts.iter().map(|host| self.counted(spread, pod, *host)).min();
+        let fewest =
+            fewest.filter(|_| self.domains(&hosts, spread.topology) >= spread.min_domains).unwrap_or(0);
         let own = u32::from(spread.roles.contains(&self.workload(pod.workload).role));
         self.counted(spread, pod, host) + own <= fewest + spread.max_skew
+    }
+
+    /// The number of domains that `hosts` are in.
+    fn domains(&self, hosts: &[usize], topology: Topology) -> u32 {
+        let is_first = |(index, one): &(usize, &usize)| {
+            !hosts[..*index].iter().any(|other| self.share(**one, *other, topology))
+        };
+        count(hosts.iter().enumerate().filter(is_first))
     }
 
     /// The best of the `allowed` hosts.
@@ -200,10 +246,7 @@ impl Cluster {
             }));
         }
         let cost = |host: usize, spread: &Spread| {
-            let is_first = |(index, one): &(usize, &usize)| {
-                !allowed[..*index].iter().any(|other| self.share(**one, *other, spread.topology))
-            };
-            let domains = count(allowed.iter().enumerate().filter(is_first));
+            let domains = self.domains(allowed, spread.topology);
             f64::from(self.counted(spread, pod, host)) * ln(f64::from(domains + 2))
                 + f64::from(spread.max_skew)
                 - 1.0

@@ -88,8 +88,8 @@ pub struct Cluster {
     pub(crate) lifecycle: Lifecycle,
     /// The hosts of first pods, by workload and ordinal.
     pub(crate) pinned: BTreeMap<(usize, u32), usize>,
-    /// The zones of volumes, by workload and ordinal.
-    pub(crate) volumes: BTreeMap<(usize, u32), String>,
+    /// The hosts at which volumes were made, by workload and ordinal.
+    pub(crate) volumes: BTreeMap<(usize, u32), usize>,
     /// The workload whose pods the scheduler keeps together as far as it may.
     pub(crate) packed: Option<usize>,
     pub(crate) last_id: u32,
@@ -134,7 +134,7 @@ impl Cluster {
     /// The number of pods that a workload wants now.
     pub fn wanted(&self, workload: usize) -> u32 {
         match self.workload(workload).kind {
-            Kind::DaemonSet => count(self.hosts.iter()),
+            Kind::DaemonSet => count((0..self.hosts.len()).filter(|host| self.is_selected(workload, *host))),
             _ => self.progress[workload].replicas,
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::answer::{Answer, DownAtOnce, Served, Tornado, Year};
 use crate::figures::{Unit, percent, rough, two_digits};
+use crate::file::Measure;
 use crate::words::TIME;
 use render::markup::Markup;
 use std::fmt::Write;
@@ -24,12 +25,36 @@ const POINTS_MAX: usize = 7;
 const CURVES_MAX: usize = 4;
 
 pub(super) fn all(body: &mut Markup, answer: &Answer) {
+    causes(body, answer);
     answer.curves.down_at_once.iter().for_each(|one| down_at_once(body, one));
     if let Some(year) = &answer.curves.year {
         exceeded(body, year);
     }
     served(body, &answer.curves.served);
     tornado(body, &answer.curves.tornado);
+}
+
+/// A bar for each large cause of downtime.
+fn causes(body: &mut Markup, answer: &Answer) {
+    let all = answer.contributors.iter().filter(|one| one.measure == Measure::Downtime);
+    let all = Vec::from_iter(all.take(POINTS_MAX - 1));
+    let [first, _, ..] = all[..] else { return };
+    figure(body, "Downtime a year by cause", |svg| {
+        for (row, one) in (0_u32..).zip(&all) {
+            let top = TOP + f64::from(row) * 34.0;
+            text(
+                svg,
+                LEFT + 4.0,
+                top + 11.0,
+                "start",
+                "",
+                &format!("{}: {}", one.name, TIME.with(one.per_year, 2)),
+            );
+            let wide = (across(one.per_year / first.per_year) - LEFT).max(1.0);
+            let bar = format!("M{LEFT} {} h{wide:.1} v12 H{LEFT} Z", top + 16.0);
+            svg.element("path", &[("class", &"bar"), ("d", &bar)], |_| {});
+        }
+    });
 }
 
 /// Draws axes, and what `inside` draws between them.

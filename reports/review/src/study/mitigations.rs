@@ -66,6 +66,7 @@ impl Study<'_> {
             let cost: Option<f64> = names.iter().map(|name| self.review.costs.get(name)).sum();
             Some(MitigationAnswer {
                 names: names.clone(),
+                patch: None,
                 pairs,
                 losses: floor(losses, &losses_before),
                 down_hours: floor(down_hours, &down_hours_before),

@@ -8,7 +8,7 @@ use crate::file::{Lasting, Measure, Promise, Review};
 use crate::models::intervals::bound_after_none;
 use crate::models::{HOURS_PER_YEAR, Interval, real};
 use crate::outcome::Outcome;
-use crate::strata::Stratum;
+use crate::strata::{Origin, Stratum};
 use crate::worlds::{self, Factor};
 use sim::rng::Stream;
 use std::collections::BTreeMap;
@@ -172,8 +172,8 @@ pub(super) struct Drawn {
     resampled: Vec<Sample>,
     /// In each world, as if all runs were known.
     in_worlds: Vec<Sample>,
-    /// The share of periods that runs which weren't made may break.
-    hidden: f64,
+    /// The shares of periods that runs which weren't made may break, each with the most hours of one such event.
+    hidden: Vec<(f64, f64)>,
     runs: u64,
     confidence: f64,
 }
@@ -194,7 +194,12 @@ impl Drawn {
             let (both, inputs) = (both[side].powi(2), inputs[side].powi(2));
             (inputs + (both - inputs).max(0.0) / times).sqrt()
         });
-        let high = (value + up.hypot(self.hidden / times)).min(1.0);
+        let hidden = self
+            .hidden
+            .iter()
+            .filter(|(_, hours)| *hours > allowed)
+            .fold(0.0, |sum: f64, (share, _)| sum.hypot(*share));
+        let high = (value + up.hypot(hidden / times)).min(1.0);
         if value == 0.0 {
             // Periods that weren't drawn may break it, too.
             let below = high.hypot(3.0 * self.given.each).min(1.0);
@@ -230,10 +235,12 @@ impl Study<'_> {
             let bound = bound_after_none(made, confidence).ok()? * real(harmless as u64) / real(made);
             let per_year = worlds.iter().map(|world| way.stratum.at(world).0).sum::<f64>()
                 / real(worlds.len().max(1) as u64);
-            *hidden.entry(way.first).or_insert(0.0) +=
+            let is_brief = matches!(way.stratum.origin, Origin::Operation(_));
+            let most = if is_brief { way.hours + self.run_hours() } else { f64::INFINITY };
+            hidden.entry(way.first).or_insert((0.0, most)).0 +=
                 per_year.max(way.per_year) * hours / HOURS_PER_YEAR * bound;
         }
-        let hidden = hidden.into_values().fold(0.0, f64::hypot);
+        let hidden = hidden.into_values().collect();
         Some(Drawn { given, resampled, in_worlds, hidden, runs: alike::runs(seen), confidence })
     }
 

@@ -199,6 +199,9 @@ fn replicas(claim: &ClaimAnswer) -> Vec<String> {
             .crews
             .map(|crews| format!("{} can be repaired at once, and others wait", counted(crews, "node"))),
     );
+    if correlated.below().is_none() && twin.below().is_none() {
+        return lines;
+    }
     lines.push(format!(
         "time a month with {} of {of} {role} nodes down: {} by formula, {} simulated, {} with shared causes",
         claim.failures,

@@ -8,18 +8,21 @@ use std::path::PathBuf;
 #[cfg(not(live))]
 #[derive(Debug, Args)]
 pub struct ReviewArgs {
-    /// The review: a .toml file, the built-in `queue` or `region`, or Kubernetes manifests
+    /// The review: a .toml file, the built-in `queue` or `region`, Kubernetes manifests or a compose file
     pub file: PathBuf,
-    /// Seeds per event [default: the file's; 6 for manifests]
+    /// Seeds per event [default: the file's; 6 with stand-ins, and 3 with a deployed system's programs]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub seeds: Option<u64>,
     /// Runs at once [default: the number of cores]
     #[arg(long)]
     pub jobs: Option<usize>,
-    /// For manifests: replace the default frequencies by those of this .toml file or incident log
+    /// For a deployed system: claims, rates, dependencies and entrances in this .toml file
+    #[arg(long, value_name = "FILE")]
+    pub inputs: Option<PathBuf>,
+    /// For a deployed system: replace the default frequencies by those of this .toml file or incident log
     #[arg(long, value_name = "FILE")]
     pub frequencies: Option<PathBuf>,
-    /// Flags for manifests.
+    /// Flags for a deployed system.
     #[command(flatten)]
     pub compose: super::ComposeArgs,
 }

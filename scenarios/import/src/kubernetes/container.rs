@@ -89,10 +89,11 @@ fn is_executable(field: &Field<'_>) -> bool {
 impl<'a> Reader<'a, '_> {
     fn used(&mut self, reference: &Reference<'_>) -> &mut cluster::Use {
         let annotations = self.declared.object.root();
-        let keys = ["spec.template.metadata.annotations", "metadata.annotations"]
-            .map(|path| annotations.at(path).labels());
+        let has = |path: &str, word: &str| annotations.at(path).labels().keys().any(|key| key.contains(word));
+        // Only a change of the template rolls pods out.
         let rolls =
-            keys.iter().flatten().any(|(key, _)| key.contains("checksum") || key.contains("reloader"));
+            ["checksum", "reloader"].iter().any(|word| has("spec.template.metadata.annotations", word))
+                || has("metadata.annotations", "reloader");
         reference.used_by(&mut self.container, self.cluster, rolls || self.declared.kind.ends())
     }
 
@@ -194,6 +195,7 @@ impl<'a> Reader<'a, '_> {
             }
             if let Some(claim) = volume.at("persistentVolumeClaim.claimName").text()? {
                 if self.is_shared(&claim)? {
+                    self.note_single_host(&claim)?;
                     shared.push(format!("{claim}:{path}"))
                 } else {
                     self.workload.has_claim = true;
@@ -231,6 +233,22 @@ impl<'a> Reader<'a, '_> {
             };
             self.container.empty_dirs.insert(path, format!("{volume}/{part}"));
         }
+    }
+
+    /// Notes a shared `claim` that only one host can attach.
+    fn note_single_host(&mut self, claim: &str) -> Result<()> {
+        let Workload { role, namespace, kind, shared_claims, .. } = &mut *self.workload;
+        let object = self.context.find("PersistentVolumeClaim", namespace, claim);
+        let modes = object.map(|object| object.root().at("spec.accessModes").words()).transpose()?.flatten();
+        let id = format!("{namespace}/{claim}");
+        let is_single = modes.is_some_and(|modes| modes.iter().all(|mode| !mode.ends_with("Many")));
+        if is_single && !kind.ends() && !shared_claims.contains(&id) {
+            shared_claims.push(id);
+            self.context.notes.push(format!(
+                "only one host can attach the claim {claim}, so all pods of {role} run there; a real cluster may place some elsewhere, where they never start"
+            ));
+        }
+        Ok(())
     }
 
     /// Whether several pods use the volume of `claim` at once.

@@ -112,7 +112,7 @@ fn apply_merge_keys(value: &mut Value) {
 }
 
 /// Applies a strategic merge `patch`: `null` removes a key, and items of lists are found by their names.
-fn merge(value: &mut Value, patch: &Value) {
+pub(super) fn merge(value: &mut Value, patch: &Value) {
     let key_of = |item: &Value| MERGE_KEYS.into_iter().find(|key| !item[key].is_null());
     match (value, patch) {
         (Value::Object(entries), Value::Object(changes)) => {
@@ -151,6 +151,17 @@ impl Object {
         let is_anywhere = is_patch && other.value["metadata"]["namespace"].is_null();
         (&self.kind, &self.name) == (&other.kind, &other.name)
             && (is_anywhere || self.namespace == other.namespace)
+    }
+
+    pub(super) fn rename(&mut self, namespace: String, name: String) {
+        self.value["metadata"]["namespace"] = namespace.clone().into();
+        self.value["metadata"]["name"] = name.clone().into();
+        (self.namespace, self.name) = (namespace, name);
+    }
+
+    /// All of it.
+    pub(super) fn value(&self) -> &Value {
+        &self.value
     }
 
     pub(super) fn patch(&mut self, patch: &Self) {

@@ -8,7 +8,8 @@ use crate::service::Service;
 use crate::write::quoted;
 use anyhow::{Result, ensure};
 use programs::cluster::{
-    CONTROL_PLANE, Check, Container, HOST, OBJECTS, Objects, Stage, StandIn, Topology, Workload,
+    CONTROL_PLANE, Check, Container, HOST, Needs, OBJECTS, Objects, Places, Reason, Stage, StandIn, Topology,
+    Workload,
 };
 use programs::known_products::Protocol;
 use std::path::Path;
@@ -33,7 +34,8 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(super) fn new(objects: Objects, Selection { hosts, zones, .. }: &Selection) -> Result<Self> {
-        let zones = zones.unwrap_or(ZONES.min(hosts.unwrap_or(ZONES)));
+        let usual = ZONES.max(named(&objects, |workload| &workload.zones));
+        let zones = zones.unwrap_or(usual.min(hosts.unwrap_or(usual)));
         ensure!(
             hosts.is_none_or(|hosts| (1..=HOSTS_MAX).contains(&hosts)),
             "a cluster has 1 to {HOSTS_MAX} hosts"
@@ -48,6 +50,13 @@ impl Cluster {
     /// Whether `role` is that of a workload that serves, and not of a Job or of another container of a pod.
     pub(crate) fn serves(&self, role: &str) -> bool {
         self.objects.workloads.iter().any(|workload| workload.role == role && !workload.kind.ends())
+    }
+
+    /// The workloads that users reach, the likeliest first, and whether they are a guess.
+    pub(crate) fn entrances(&self) -> (Vec<String>, bool) {
+        let all = self.objects.entrances(&Needs::new());
+        let is_guess = all.iter().any(|stop| stop.reason == Reason::Guessed);
+        (all.into_iter().map(|mut stop| stop.roles.remove(0)).collect(), is_guess)
     }
 
     /// Whether `role` is a container of a Job or CronJob.
@@ -113,6 +122,15 @@ impl Cluster {
                 service.deployment.replicas = workload.slots(hosts).max(least).into();
             }
         }
+        let (entrances, is_guess) = self.entrances();
+        let names = crate::notes::some_of(&entrances);
+        notes.extend(is_guess.then(|| format!(
+            "no Ingress, route, LoadBalancer or NodePort leads to a workload, so the entrance is a guess: {names}; the annotation `hogwash/workload.target` names it"
+        )));
+        notes.extend(
+            (entrances.len() > 1)
+                .then(|| format!("a scenario's users go to one of {names}; a review has a row for each")),
+        );
         let zones = sim::text::counted(self.zones, "zone");
         notes.push(format!(
             "the cluster has {} in {zones}: `--hosts` and `--zones` change that",
@@ -131,7 +149,8 @@ impl Cluster {
         };
         let needed =
             self.objects.workloads.iter().filter(is_alone).map(|workload| workload.replicas + 1).max();
-        self.hosts.unwrap_or(needed.unwrap_or(0).max(HOSTS).next_multiple_of(self.zones))
+        let least = HOSTS.max(named(&self.objects, |workload| &workload.hosts));
+        self.hosts.unwrap_or(needed.unwrap_or(0).max(least).next_multiple_of(self.zones))
     }
 
     /// What a host has of a resource, of which a pod `requests` some: twice its share, and twice the largest pod.
@@ -165,6 +184,12 @@ impl Cluster {
             quoted(&objects.json())
         )
     }
+}
+
+/// The number of hosts or zones that selectors name.
+fn named(objects: &Objects, places: fn(&Workload) -> &Places) -> u32 {
+    let numbers = objects.workloads.iter().flat_map(|workload| &places(workload).only);
+    numbers.max().map_or(0, |number| (number + 1).min(HOSTS_MAX))
 }
 
 fn checks(container: &mut Container) -> impl Iterator<Item = &mut Check> {

@@ -1,7 +1,7 @@
 //! Reads Services, and the Ingresses and routes that lead users to them.
 
 use super::Context;
-use super::document::Field;
+use super::document::{Field, Object};
 use super::placement::has_all;
 use super::workload::Declared;
 use crate::model::Port;
@@ -83,7 +83,14 @@ pub(super) fn services(context: &mut Context<'_>) -> Result<Vec<Service>> {
             }
             ports.push(ServicePort { port: field.at("port").port()?, targets });
         }
-        services.push(Service {
+        let fields = spec.at("ports").items()?;
+        let is_for_metrics = |port: &Field<'_>| {
+            port.at("name").text().is_ok_and(|name| name.is_some_and(|name| name.contains("metrics")))
+        };
+        let mut service = Service {
+            is_entrance: false,
+            is_auxiliary: is_webhook(object, context)?
+                || !fields.is_empty() && fields.iter().all(is_for_metrics),
             name: object.name.clone(),
             namespace: object.namespace.clone(),
             is_headless: spec.at("clusterIP").is("None"),
@@ -92,9 +99,24 @@ pub(super) fn services(context: &mut Context<'_>) -> Result<Vec<Service>> {
             pod,
             ports,
             roles: selected.iter().map(|workload| workload.role.clone()).collect(),
-        });
+        };
+        for field in fields.iter().filter(|port| is_tcp(port)) {
+            service.is_entrance |= access(context, &service, field)? != Access::Closed;
+        }
+        services.push(service);
     }
     Ok(services)
+}
+
+/// Whether the API server calls `service`.
+fn is_webhook(service: &Object, context: &Context<'_>) -> Result<bool> {
+    let mut named =
+        Vec::from_iter(context.of_kind("APIService").map(|object| object.root().at("spec.service")));
+    for object in context.objects.iter().filter(|object| object.kind.ends_with("WebhookConfiguration")) {
+        named
+            .extend(object.root().at("webhooks").items()?.iter().map(|hook| hook.at("clientConfig.service")));
+    }
+    Ok(named.iter().any(|one| one.at("name").is(&service.name)))
 }
 
 /// Whether `service` stands for a host outside the cluster.

@@ -40,11 +40,7 @@ fn roles(
 /// The topology of a term; `None`, with a note, if hosts have no such label here.
 fn topology(term: &Field<'_>, context: &mut Context<'_>) -> Result<Option<Topology>> {
     let key = term.at("topologyKey").needed()?;
-    let topology = match key.rsplit('/').next() {
-        Some("hostname") => Some(Topology::Host),
-        Some("zone") => Some(Topology::Zone),
-        _ => None,
-    };
+    let topology = super::ties::topology(&key);
     context.notes.extend(
         topology
             .is_none()
@@ -102,6 +98,8 @@ pub(super) fn read(
             is_required: term.at("whenUnsatisfiable").choice(&["DoNotSchedule", "ScheduleAnyway"])? == 0,
             is_per_revision: is_per_revision(&term)?,
             honors_taints: term.at("nodeTaintsPolicy").choice(&["Ignore", "Honor"])? == 1,
+            ignores_selector: term.at("nodeAffinityPolicy").choice(&["Honor", "Ignore"])? == 1,
+            min_domains: term.at("minDomains").number_or(0)?,
         });
     }
     let ports = declared
@@ -118,12 +116,7 @@ pub(super) fn read(
             ..Affinity::default()
         });
     }
-    let selects_hosts =
-        pod.at("nodeSelector").labels().keys().any(|key| !key.ends_with("/os") && !key.ends_with("/arch"));
-    if selects_hosts || !pod.at("affinity.nodeAffinity").entries().is_empty() {
-        context.notes.push(format!("all hosts count as those that {} asks for", declared.role));
-    }
-    Ok(())
+    super::ties::read(declared, context, workload)
 }
 
 pub(super) fn budgets(context: &Context<'_>) -> Result<Vec<Budget>> {

@@ -2,6 +2,7 @@
 
 use super::chart::{CHART, Completed};
 use super::document::{self, Object, Source};
+use super::overlay::Overlay;
 use super::stories::Story;
 use crate::files;
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -11,7 +12,7 @@ use std::process::{Command, Stdio};
 
 /// The path that stands for standard input.
 const STDIN: &str = "-";
-const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+pub(super) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// How deep folders are searched.
 const DEPTH_MAX: usize = 5;
 /// Maximum length of a manifest. Those of operators have megabytes of schemas.
@@ -41,7 +42,7 @@ fn is_rendered(folder: &Path) -> bool {
 }
 
 /// Whether `file` has the keys that all objects begin with, even if it is broken.
-fn is_manifest(file: &Path) -> bool {
+pub(super) fn is_manifest(file: &Path) -> bool {
     let is_yaml = file
         .extension()
         .is_some_and(|extension| ["yaml", "yml", "json"].iter().any(|known| extension == *known));
@@ -96,7 +97,12 @@ pub(super) fn name(path: &Path) -> String {
 }
 
 /// The objects at `path`. The `others` are patches or further objects, or for a chart values files.
-pub(super) fn read(path: &Path, others: &[PathBuf], notes: &mut Vec<String>) -> Result<Vec<Object>> {
+pub(super) fn read(
+    path: &Path,
+    others: &[PathBuf],
+    overlay: &Overlay,
+    notes: &mut Vec<String>,
+) -> Result<Vec<Object>> {
     let is_chart = path.join(CHART).is_file();
     let (values, others): (Vec<PathBuf>, Vec<PathBuf>) =
         others.iter().cloned().partition(|file| is_chart && !is_manifest(file));
@@ -112,7 +118,10 @@ pub(super) fn read(path: &Path, others: &[PathBuf], notes: &mut Vec<String>) -> 
     for (source, is_patch) in
         sources.into_iter().map(|one| (one, false)).chain(patches.into_iter().map(|one| (one, true)))
     {
-        for object in document::objects(source)? {
+        for mut object in document::objects(source)? {
+            if is_patch {
+                overlay.rename(&mut object);
+            }
             match objects.iter_mut().find(|known| known.is(&object, is_patch) && !object.name.is_empty()) {
                 Some(known) if is_patch => known.patch(&object),
                 Some(known) => {
@@ -141,7 +150,7 @@ fn of_file(file: &Path) -> Result<Source> {
     Ok(Source { name: file.display().to_string(), file: Some(files::whole(file)), text: text_of(file)? })
 }
 
-fn sources(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Source>> {
+pub(super) fn sources(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Source>> {
     if path == Path::new(STDIN) {
         let text = limited(std::io::stdin()).context("standard input can't be read")?;
         return Ok(vec![Source { name: "standard input".to_owned(), file: None, text }]);
@@ -164,7 +173,7 @@ fn sources(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Source>> {
     plain.iter().map(|file| of_file(file)).collect()
 }
 
-fn helm(chart: &Path, values: &[PathBuf], notes: &mut Vec<String>) -> Result<Source> {
+pub(super) fn helm(chart: &Path, values: &[PathBuf], notes: &mut Vec<String>) -> Result<Source> {
     let completed = Completed::of(&files::whole(chart))?;
     let differences = completed.as_ref().map(Completed::notes).unwrap_or_default();
     let folder = completed.as_ref().map_or_else(|| files::whole(chart), |completed| completed.folder.clone());

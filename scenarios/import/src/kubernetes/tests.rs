@@ -1,7 +1,7 @@
 #![expect(clippy::disallowed_methods, reason = "manifests are the machine's")]
 
 use crate::{Project, STORIES, Selection};
-use programs::cluster::{Check, Cure, Objects, Setup, Stage, Topology};
+use programs::cluster::{Check, Cluster, Cure, Needs, Objects, Reason, Setup, Stage, Topology};
 use scenarios::scenario::Scenario;
 use sim::plan::Plan;
 use std::path::Path;
@@ -238,4 +238,115 @@ fn a_chart_gets_the_dependencies_that_are_beside_it() {
     assert!(
         files.iter().all(|(name, text)| std::fs::read_to_string(folder.path().join(name)).unwrap() == *text)
     );
+}
+
+/// A Deployment with a Service at `port`. `spec` and `pod` are further keys, and `container` those of its container.
+fn deployment(name: &str, port: u16, [spec, pod, container]: [&str; 3]) -> String {
+    format!(
+        "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: {name}}}, spec: {{{spec} selector: {{matchLabels: {{app: {name}}}}}, \
+         template: {{metadata: {{labels: {{app: {name}}}}}, spec: {{{pod} containers: [{{{container} name: a, image: example/{name}}}]}}}}}}}}\n---\n\
+         {{apiVersion: v1, kind: Service, metadata: {{name: {name}}}, spec: {{selector: {{app: {name}}}, ports: [{{port: {port}}}]}}}}\n---\n"
+    )
+}
+
+fn started(manifest: &str) -> Cluster {
+    Setup::of(&imported(manifest, "").unwrap().1).unwrap().started(0)
+}
+
+/// The numbers of pods with a host, of their hosts, and of their zones.
+fn spread(cluster: &Cluster) -> [usize; 3] {
+    let hosts = || cluster.pods.iter().filter_map(|pod| Some(&cluster.hosts[pod.host?]));
+    let distinct = |names: Vec<&String>| std::collections::BTreeSet::from_iter(names).len();
+    [hosts().count(), distinct(hosts().map(|host| &host.name).collect()), distinct(hosts().map(|host| &host.zone).collect())]
+}
+
+const MOUNT: [&str; 2] = ["volumes: [{name: v, persistentVolumeClaim: {claimName: c}}],", "volumeMounts: [{name: v, mountPath: /v}],"];
+
+fn claim(spec: &str) -> String {
+    format!("{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: c}}, spec: {{{spec}}}}}")
+}
+
+#[test]
+fn selectors_and_shared_claims_keep_pods_together_and_no_cure_spreads_them() {
+    let zones = "affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [\
+        {matchExpressions: [{key: topology.kubernetes.io/zone, operator: In, values: [a, b]}]}]}}},";
+    let few = "topologySpreadConstraints: [{topologyKey: topology.kubernetes.io/zone, minDomains: 4, labelSelector: {}}],";
+    for (pod, container, mode, expected, is_curable) in [
+        ("", "", "", [4, 4, 3], true),
+        ("nodeSelector: {topology.kubernetes.io/zone: a},", "", "", [4, 2, 1], false),
+        (zones, "", "", [4, 4, 2], true),
+        ("nodeName: big,", "", "", [4, 1, 1], false),
+        (few, "", "", [3, 3, 3], false),
+        (MOUNT[0], MOUNT[1], "ReadWriteOnce", [4, 1, 1], false),
+        (MOUNT[0], MOUNT[1], "ReadWriteMany", [4, 4, 3], true),
+    ] {
+        let mut cluster = started(&(deployment("web", 80, ["replicas: 4,", pod, container]) + &claim(&format!("accessModes: [{mode}]"))));
+        assert_eq!(spread(&cluster), expected, "{pod} {mode}");
+        let patch = Cure::Spread("web".to_owned(), Topology::Zone).apply(&mut cluster.objects);
+        assert_eq!(patch.is_some(), is_curable, "{pod} {mode}");
+    }
+}
+
+#[test]
+fn a_drain_is_refused_by_a_budget_without_numbers_and_strands_local_volumes_and_bare_pods() {
+    let drained = |manifest: &str| {
+        let mut cluster = started(manifest);
+        let pod = cluster.pods[0].clone();
+        cluster.hosts[pod.host.unwrap()].is_cordoned = true;
+        let result = cluster.evict(pod.id);
+        cluster.settle();
+        result.map(|()| cluster.ready(0))
+    };
+    let (web, stored) = (deployment("web", 80, [""; 3]), deployment("web", 80, ["", MOUNT[0], MOUNT[1]]));
+    let budget = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: none}, spec: {selector: {}}}";
+    assert_eq!(drained(&(web + budget)), Err("none".to_owned()));
+    assert_eq!(drained(&(stored.clone() + &claim("storageClassName: gp3"))), Ok(1));
+    assert_eq!(drained(&(stored + &claim("storageClassName: local-path"))), Ok(0));
+    assert_eq!(drained("{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: example/a}]}}"), Ok(0));
+}
+
+#[test]
+fn a_rollout_of_argo_is_a_workload_that_a_patch_names() {
+    let rollout = deployment("web", 80, [""; 3]).replace("apps/v1, kind: Deployment", "argoproj.io/v1alpha1, kind: Rollout");
+    let patch = Cure::SecondReplica("web".to_owned()).apply(&mut objects(&rollout, "")).unwrap();
+    assert!(patch.contains("kind: Rollout") && objects(&rollout, &patch).workloads[0].replicas == 2, "{patch}");
+}
+
+#[test]
+fn the_way_follows_names_and_takes_in_what_nothing_names() {
+    let manifest = [
+        deployment("carts", 80, ["", "", "env: [{name: DSN, value: 'mysql://web:pw@db/web'}],"]),
+        deployment("db", 7000, ["", "", "env: [{name: DATABASE, value: web}],"]),
+        deployment("web", 80, ["", "", "args: [--carts, 'http://carts.default.svc'],"]),
+        deployment("search", 80, [""; 3]),
+    ]
+    .concat();
+    let ways = |objects: &Objects, needs: &Needs| {
+        let entrances = objects.entrances(needs);
+        let stops = entrances.iter().flat_map(|entrance| objects.way(entrance, &entrances, needs));
+        Vec::from_iter(stops.map(|stop| (stop.roles.concat(), stop.reason)))
+    };
+    let expected = |stops: &[(&str, Reason)]| Vec::from_iter(stops.iter().map(|(role, reason)| ((*role).to_owned(), *reason)));
+    let (guessed, [carts, db]) = (objects(&manifest, ""), [("carts", Reason::Named), ("db", Reason::Named)]);
+    assert_eq!(ways(&guessed, &Needs::new()), expected(&[("web", Reason::Guessed), carts, db, ("search", Reason::Guessed)]));
+    assert!(imported(&manifest, "").unwrap().2.contains("the entrance is a guess: web"));
+    assert_eq!(Vec::from_iter(guessed.workloads.iter().map(|one| one.may_keep_data)), [false, true, false, false]);
+
+    let exposed = objects(&manifest, "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: NodePort}}");
+    let web = ("web", Reason::Exposed);
+    assert_eq!(ways(&exposed, &Needs::new()), expected(&[web, carts, db, ("search", Reason::Unnamed)]));
+    let needs = [("web".to_owned(), vec!["db".to_owned()])].into();
+    assert_eq!(ways(&exposed, &needs), expected(&[web, ("db", Reason::Stated)]));
+}
+
+#[test]
+fn layouts_of_flux_and_argo_get_the_command_that_renders_them() {
+    for (object, command) in [
+        ("kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, spec: {path: ./apps}", "flux build kustomization shop --path ./apps"),
+        ("helm.toolkit.fluxcd.io/v2, kind: HelmRelease, spec: {chart: {spec: {chart: web}}}", "helm template shop web --repo"),
+        ("argoproj.io/v1alpha1, kind: Application, spec: {source: {repoURL: r, path: p}}", "argocd app manifests shop"),
+    ] {
+        let error = imported(&format!("{{apiVersion: {object}, metadata: {{name: shop}}}}"), "").unwrap_err();
+        assert!(error.contains(command), "{error}");
+    }
 }

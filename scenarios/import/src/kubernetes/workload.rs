@@ -1,11 +1,12 @@
 //! Reads Deployments, StatefulSets, DaemonSets, Jobs and CronJobs, and their autoscalers.
 
 use super::document::{Field, Object};
-use super::{Context, container, network, placement};
+use super::{Context, calls, container, network, placement};
 use crate::model;
 use anyhow::Result;
 use programs::cluster::{
-    Amount, Autoscaler, CONTROL_PLANE, HOST, Job, Kind, Objects, Overlap, Schedule, Stage, Strategy, Workload,
+    Amount, Autoscaler, CONTROL_PLANE, Form, HOST, Job, Kind, Objects, Overlap, Schedule, Stage, Strategy,
+    Workload,
 };
 use sim::plan::CLIENT_ROLE;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +38,7 @@ pub(super) fn kind(object: &Object) -> Option<Kind> {
     // Operators have kinds with the same names.
     let version = object.root().at("apiVersion").text().ok().flatten().unwrap_or_default();
     Some(match object.kind.as_str() {
+        "Rollout" if version.starts_with("argoproj.io/") => Kind::Deployment,
         _ if version.split('/').next().is_some_and(|group| group.contains('.')) => return None,
         "Deployment" | "ReplicaSet" | "ReplicationController" | "Pod" => Kind::Deployment,
         "StatefulSet" => Kind::StatefulSet,
@@ -45,6 +47,25 @@ pub(super) fn kind(object: &Object) -> Option<Kind> {
         "CronJob" => Kind::CronJob,
         _ => return None,
     })
+}
+
+fn form(object: &Object) -> Form {
+    match object.kind.as_str() {
+        "Pod" => Form::Pod,
+        "ReplicaSet" => Form::ReplicaSet,
+        "ReplicationController" => Form::ReplicationController,
+        "Rollout" if object.root().at("spec.workloadRef").given().is_some() => Form::RolloutByReference,
+        "Rollout" => Form::Rollout,
+        _ => Form::Usual,
+    }
+}
+
+/// Whether `rollout` takes its template from `other`, whose own pods it replaces.
+fn refers_to(rollout: &Object, other: &Object) -> bool {
+    let reference = rollout.root().at("spec.workloadRef");
+    rollout.namespace == other.namespace
+        && reference.at("kind").is(&other.kind)
+        && reference.at("name").is(&other.name)
 }
 
 /// The workloads among `objects`.
@@ -62,8 +83,18 @@ pub(super) fn declared(objects: &[Object]) -> Result<Vec<Declared<'_>>> {
     };
     let mut all = Vec::new();
     for (object, mut kind) in objects.iter().filter_map(|object| Some((object, kind(object)?))) {
+        if objects.iter().any(|other| other.kind == "Rollout" && refers_to(other, object)) {
+            continue;
+        }
         let root = object.root();
         let template = match kind {
+            _ if form(object) == Form::RolloutByReference => {
+                let other = objects.iter().find(|other| refers_to(object, other));
+                other
+                    .ok_or_else(|| root.at("spec.workloadRef").error("names nothing in the manifests"))?
+                    .root()
+                    .at("spec.template")
+            }
             _ if object.kind == "Pod" => root.clone(),
             Kind::CronJob => root.at("spec.jobTemplate.spec.template"),
             _ => root.at("spec.template"),
@@ -128,11 +159,22 @@ pub(super) fn read<'a>(
     let mut workload = Workload {
         role: role.clone(),
         kind: *kind,
+        form: form(object),
         name: object.name.clone(),
         namespace: object.namespace.clone(),
         labels: if selector.is_empty() { declared.labels.clone() } else { selector },
         replicas: spec.at(if kind.ends() { "parallelism" } else { "replicas" }).number_or(1)?,
-        strategy: strategy(*kind, &spec)?,
+        strategy: match form(object) {
+            Form::Pod if !kind.ends() => Strategy::OnDelete,
+            Form::Rollout | Form::RolloutByReference => {
+                context.notes.push(format!(
+                    "{} is rolled out as a Deployment is, without its steps and analyses",
+                    object.title()
+                ));
+                of_rollout(&spec.at("strategy"))?
+            }
+            _ => strategy(*kind, &spec)?,
+        },
         is_parallel: spec.at("podManagementPolicy").choice(&["OrderedReady", "Parallel"])? == 1,
         subdomain: spec.at("serviceName").text()?.unwrap_or_default(),
         min_ready_seconds: spec.at("minReadySeconds").number_or(0)?,
@@ -169,6 +211,13 @@ pub(super) fn read<'a>(
         workload.containers.push(container);
         containers.push(program);
     }
+    calls::read(declared, &containers, cluster, &mut workload);
+    context.notes.extend((!workload.outside.is_empty()).then(|| {
+        format!(
+            "variables of {role} name hosts outside the cluster: {}",
+            crate::notes::some_of(&workload.outside)
+        )
+    }));
     Ok((workload, containers))
 }
 
@@ -229,6 +278,16 @@ fn strategy(kind: Kind, spec: &Field<'_>) -> Result<Strategy> {
     })
 }
 
+fn of_rollout(strategy: &Field<'_>) -> Result<Strategy> {
+    let usual =
+        if strategy.at("blueGreen").given().is_some() { [100, 0] } else { [25, 25] }.map(Amount::Percent);
+    Ok(Strategy::Rolling {
+        surge: amount(&strategy.at("canary.maxSurge"))?.unwrap_or(usual[0]),
+        unavailable: amount(&strategy.at("canary.maxUnavailable"))?.unwrap_or(usual[1]),
+        partition: 0,
+    })
+}
+
 fn toleration(pod: &Field<'_>) -> Result<Option<u32>> {
     let is_open = |field: Field<'_>, value: &str| field.is(value) || field.is("") || field.given().is_none();
     let fits =
@@ -284,7 +343,7 @@ fn autoscaler(workload: &Workload, context: &mut Context<'_>) -> Result<Option<A
         let target = object.root().at("spec.scaleTargetRef");
         object.namespace == workload.namespace
             && target.at("name").is(&workload.name)
-            && target.at("kind").is(&format!("{:?}", workload.kind))
+            && target.at("kind").is(workload.declared_as().1)
     };
     let Some(object) = context.of_kind("HorizontalPodAutoscaler").find(is_own) else { return Ok(None) };
     let spec = object.root().at("spec");
@@ -308,7 +367,13 @@ fn autoscaler(workload: &Workload, context: &mut Context<'_>) -> Result<Option<A
         context.notes.push(format!("{} doesn't scale: only CPU with a request is followed", object.title()));
     }
     let least = spec.at("minReplicas").number_or(1)?.max(1);
-    Ok(Some(Autoscaler { least, most: spec.at("maxReplicas").number_or(least)?.max(least), target_millis }))
+    Ok(Some(Autoscaler {
+        name: object.name.clone(),
+        version: object.root().at("apiVersion").text()?.unwrap_or_default(),
+        least,
+        most: spec.at("maxReplicas").number_or(least)?.max(least),
+        target_millis,
+    }))
 }
 
 /// Whether `object` may be in the `namespace` that a field names. What names none goes wherever it is applied.

@@ -82,7 +82,8 @@ fn deep_probes(workload: &Workload) -> impl Iterator<Item = &cluster::Probe> {
 /// The questions whose answers depend on where the pods of `workload` are.
 fn of_placement(setup: &Setup, workload: &Workload) -> Vec<Concern> {
     let role = workload.role.as_str();
-    let has_zones = setup.hosts.iter().any(|host| host.zone != setup.hosts[0].zone) && workload.replicas > 1;
+    let has_zones = setup.hosts.iter().any(|host| host.zone != setup.hosts[0].zone)
+        && (workload.replicas > 1 || workload.zones.only.len() == 1);
     let kinds = [Kind::HostLost, Kind::HostCutOff, Kind::Drain, Kind::ZoneLost, Kind::ZoneCutOff];
     let mut concerns = Vec::new();
     for kind in kinds.into_iter().filter(|kind| has_zones || topology(*kind) == Topology::Host) {
@@ -133,6 +134,7 @@ fn rollout_seconds(workload: &Workload, start: u64, is_drain: bool) -> u64 {
     // What is blocked is reported after 40 s.
     (pods * (each + if is_serial { grace } else { 0 }) + grace)
         .clamp(50, ROLLOUT_MAX + pods * workload.unready_seconds())
+        + if is_drain && workload.is_bound_to_hosts() { pods * cluster::UPGRADE_SECONDS } else { 0 }
 }
 
 impl Concern {
@@ -149,18 +151,13 @@ impl Concern {
     pub(crate) fn placed(&self, setup: &Setup, seed: u64) -> (Cluster, String) {
         let packed = setup.objects.index_of(&self.role).filter(|_| self.is_worst).or(setup.packed);
         let cluster = Setup { packed, ..setup.clone() }.started(seed);
-        let name = if self.role.is_empty() {
-            self.other.clone()
-        } else {
-            fullest(&cluster, &self.role, topology(self.kind)).0
-        };
+        let (name, _) = fullest(&cluster, &self.role, topology(self.kind));
         (cluster, name)
     }
 
     fn sentence(&self) -> String {
         let Self { role, other, .. } = self;
         let sentence = match self.kind {
-            Kind::HostLost | Kind::ZoneLost if role.is_empty() => format!("{other} is lost"),
             Kind::HostLost => format!("a host of {role} is lost"),
             Kind::HostCutOff => format!("a host of {role} is cut off"),
             Kind::ZoneLost => format!("a zone of {role} is lost"),

@@ -8,7 +8,7 @@ use crate::finding::Class;
 use crate::question::Kind;
 use crate::seen::Seen;
 use invariants::tolerances::{HOST_OUTAGE_NS, OUTAGE_FAILED_PERCENT, REPLICA_OUTAGE_NS};
-use programs::cluster::{self, Cure, Setup, Topology, Workload};
+use programs::cluster::{self, Cure, Form, Setup, Topology, Workload};
 use serde::{Deserialize, Serialize};
 use sim::text::counted;
 
@@ -46,6 +46,10 @@ pub enum Risk {
     SlowStart,
     /// One request ends each replica.
     Poison,
+    /// A selector or a volume keeps all pods in one host or zone.
+    Tied,
+    /// Nothing replaces a pod.
+    BarePod,
 }
 
 impl Risk {
@@ -82,9 +86,13 @@ impl Risk {
             ),
             Self::SlowStart => format!("A probe stops the pods of {subject} while they start"),
             Self::Poison => format!("One request takes every replica of {subject} down"),
+            Self::Tied => {
+                format!("{subject} is down for as long as one host or zone is: its pods can go nowhere else")
+            }
+            Self::BarePod => format!("Nothing replaces {subject}: it is a bare Pod, and needs a Deployment"),
         };
         let class = match self {
-            Self::StaleSecret | Self::SlowStart | Self::StuckRollback => Class::NoRecovery,
+            Self::StaleSecret | Self::SlowStart | Self::StuckRollback | Self::BarePod => Class::NoRecovery,
             Self::DroppedRequests => Class::Transient,
             Self::OneReplica | Self::Blocked => Class::Configuration,
             _ => Class::Outage,
@@ -109,7 +117,7 @@ impl Risk {
             Self::NoBudget => {
                 vec![own(&[Cure::Budget]), own(&[Cure::Budget, Cure::PreStop, Cure::Readiness])]
             }
-            Self::Blocked => vec![own(&[Cure::Budget]), second],
+            Self::Blocked => vec![own(&[Cure::Budget]), own(&[Cure::Room]), second],
             Self::BadImage => vec![own(&[Cure::Readiness]), own(&[Cure::Readiness, Cure::Surge])],
             Self::StuckRollback => vec![own(&[Cure::Parallel])],
             Self::SharedConfig => vec![
@@ -119,7 +127,7 @@ impl Risk {
             Self::StaleSecret => vec![own(&[Cure::RollUsers])],
             Self::DeepLiveness | Self::DeepReadiness => vec![own(&[Cure::ShallowProbes])],
             Self::SlowStart => vec![own(&[Cure::Startup]), own(&[Cure::ShallowProbes])],
-            Self::SlowFailover | Self::Poison => Vec::new(),
+            Self::SlowFailover | Self::Poison | Self::Tied | Self::BarePod => Vec::new(),
         }
     }
 }
@@ -153,6 +161,9 @@ impl Concern {
         };
         let (risk, subject, mut evidence) = match self.kind {
             _ if self.takes_hosts() => self.of_hosts(setup, seed, seen).filter(|_| is_over(HOST_OUTAGE_NS)),
+            Kind::Drain if workload?.form == Form::Pod && reports.was_empty(role) => {
+                found(Risk::BarePod, role, &[])
+            }
             Kind::Drain | Kind::Rollout if !reports.is_operated => found(
                 Risk::Blocked,
                 role,
@@ -204,7 +215,7 @@ impl Concern {
         let ((cluster, name), topology) = (self.placed(setup, seed), topology(self.kind));
         let emptied =
             || setup.objects.workloads.iter().filter(|workload| seen.cluster.was_empty(&workload.role));
-        let Some(Workload { role, replicas, kind, affinities, spreads, .. }) =
+        let Some(workload @ Workload { role, replicas, kind, affinities, spreads, .. }) =
             emptied().find(|workload| workload.role == self.role).or_else(|| emptied().next())
         else {
             let hit = setup
@@ -240,7 +251,11 @@ impl Concern {
                     .to_owned(),
             );
         }
+        let tie = workload.tie(topology);
+        evidence.extend(tie.map(|tie| format!("{role} can't leave: {tie}")));
         let risk = match topology {
+            _ if workload.form == Form::Pod => Risk::BarePod,
+            _ if tie.is_some() => Risk::Tied,
             _ if *replicas == 1 => Risk::OneReplica,
             _ if pods < *replicas as usize => Risk::SlowFailover,
             Topology::Host => Risk::SharedHost,
@@ -251,7 +266,10 @@ impl Concern {
 
     fn of_replacement(&self, workload: &Workload, seen: &Seen) -> Option<Found> {
         let mut evidence = without_readiness(workload);
+        let tie = workload.tie(Topology::Host).filter(|_| self.kind == Kind::Drain);
+        evidence.extend(tie.map(|tie| format!("{} can't leave: {tie}", workload.role)));
         let risk = match seen.cluster.was_empty(&workload.role) {
+            true if tie.is_some() => Risk::Tied,
             true if workload.replicas == 1 => Risk::OneReplica,
             true if self.kind == Kind::Drain => Risk::NoBudget,
             _ => Risk::DroppedRequests,

@@ -1,13 +1,15 @@
 //! Questions about a cluster in which stand-ins replace programs. They can show that manifests fail, but nothing survives by them.
 //!
-//! A stand-in calls nothing. So where users reach only stand-ins, each workload is judged by requests that go straight to it.
+//! In a survey, a stand-in calls nothing. So where users reach only stand-ins, each workload is judged by requests that go straight to it.
 
 use super::Concern;
 use crate::question::{Kind, Question};
 use crate::roles::{self, Link};
 use crate::usage::Usage;
 use crate::{setting, stores};
-use programs::cluster::{OBJECTS, STAND_IN, STAND_IN_PORT, Setup, StandIn, Workload};
+use programs::cluster::{
+    OBJECTS, Reason, STAND_IN, STAND_IN_PORT, Service, ServicePort, Setup, StandIn, Stop, Workload,
+};
 use sim::plan::Plan;
 use std::collections::BTreeSet;
 
@@ -94,19 +96,62 @@ fn send_users(plan: &mut Plan, role: &str, port: u16) {
     *plan = crate::system::prepared(plan.clone());
 }
 
-/// Removes the stand-ins that neither users nor the rules and budgets of `role` refer to. Each would slow every run down.
-fn drop_unrelated(plan: &mut Plan, role: &str) {
+/// The plan in which stand-ins replace all programs, and pass each request of users along the stops of `way` that are `kept`.
+pub(crate) fn chained(base: &Plan, way: &[Stop], kept: &dyn Fn(usize) -> bool) -> Plan {
+    let (mut plan, Some(Setup { mut objects, .. })) = (base.clone(), Setup::of(base)) else {
+        return base.clone();
+    };
+    let stops = || way.iter().enumerate().filter(|(index, _)| kept(*index));
+    let service = |(index, stop): (usize, &Stop)| Service {
+        name: format!("stop-{index}"),
+        is_entrance: index == 0,
+        pod: stop.pod.clone(),
+        ports: vec![ServicePort {
+            port: STAND_IN_PORT,
+            targets: stop.roles.iter().map(|role| (role.clone(), STAND_IN_PORT)).collect(),
+        }],
+        roles: stop.roles.clone(),
+        ..Service::default()
+    };
+    objects.services = stops().map(service).collect();
+    let rank = |role: &String| way.iter().position(|stop| stop.roles.contains(role));
+    for workload in &mut objects.workloads {
+        // A workload may be in several stops, and no call may lead back.
+        let is_called = |(_, stop): &(usize, &Stop)| {
+            stop.caller.is_some_and(|caller| way[caller].roles.contains(&workload.role))
+                && stop.roles.iter().all(|role| rank(role) > rank(&workload.role))
+        };
+        workload.needs = stops().filter(is_called).map(|stop| service(stop).name).collect();
+    }
+    plan.settings.insert(Setup::setting(OBJECTS), objects.json());
+    replace(&mut plan, &objects.workloads.into_iter().map(|workload| workload.role).collect());
+    stores::stop_probes(&mut plan, &stores::stores(base).into_iter().map(|store| store.name).collect());
+    send_users(&mut plan, &way[0].roles[0], STAND_IN_PORT);
+    // Nothing is written, and a low rate shows as much.
+    plan.settings.insert("workload.keys".to_owned(), "1".to_owned());
+    (plan.workload.clients, plan.workload.rate_per_s) = (2, 0.0);
+    drop_unrelated(&mut plan, &Vec::from_iter(stops().flat_map(|(_, stop)| &stop.roles).map(String::as_str)));
+    plan
+}
+
+/// Removes the stand-ins that neither users nor the rules, budgets and Services of `roles` refer to. Each would slow every run down.
+fn drop_unrelated(plan: &mut Plan, roles: &[&str]) {
     let Some(Setup { mut objects, .. }) = Setup::of(plan) else { return };
-    let mut kept = BTreeSet::from([role.to_owned(), setting(plan, "workload.target").to_owned()]);
+    let has_one = |others: &[String]| others.iter().any(|other| roles.contains(&other.as_str()));
+    let mut kept = BTreeSet::from([setting(plan, "workload.target").to_owned()]);
+    let own = || objects.workloads.iter().filter(|workload| roles.contains(&workload.role.as_str()));
+    kept.extend(own().flat_map(|workload| objects.stop_at(&workload.role, Reason::Stated).roles));
     for workload in &objects.workloads {
         let terms = workload.affinities.iter().map(|term| &term.roles);
         let named =
             Vec::from_iter(terms.chain(workload.spreads.iter().map(|term| &term.roles)).flatten().cloned());
-        if workload.role == role || named.iter().any(|other| other == role) {
+        let shares_claim =
+            own().any(|one| one.shared_claims.iter().any(|claim| workload.shared_claims.contains(claim)));
+        if roles.contains(&workload.role.as_str()) || has_one(&named) || shares_claim {
             kept.extend(named.into_iter().chain([workload.role.clone()]));
         }
     }
-    let budgets = objects.budgets.iter().filter(|budget| budget.roles.iter().any(|other| other == role));
+    let budgets = objects.budgets.iter().filter(|budget| has_one(&budget.roles));
     kept.extend(budgets.flat_map(|budget| budget.roles.clone()));
     let is_gone = |one: &mut Workload| !kept.contains(&one.role) && mode(plan, &one.role) == StandIn::Always;
     let gone = objects.workloads.extract_if(.., is_gone).flat_map(|workload| workload.containers);
@@ -172,7 +217,7 @@ impl Witness {
         };
         replace(&mut plan, &others);
         port.into_iter().for_each(|port| send_users(&mut plan, role, port));
-        drop_unrelated(&mut plan, role);
+        drop_unrelated(&mut plan, &[role]);
         plan
     }
 

@@ -5,8 +5,10 @@ use crate::state::{Cluster, PodId, count};
 
 pub(super) fn step(cluster: &mut Cluster, workload: usize) {
     let (revision, hosts) = (cluster.revision(workload), cluster.wanted(workload));
-    for host in 0..hosts {
-        if cluster.pods_of(workload).all(|pod| pod.ordinal != host) {
+    for host in 0..count(cluster.hosts.iter()) {
+        if cluster.is_selected(workload, host as usize)
+            && cluster.pods_of(workload).all(|pod| pod.ordinal != host)
+        {
             cluster.create(workload, Some(host), revision);
         }
     }

@@ -2,13 +2,15 @@
 
 use super::state::{BLOCKED, State};
 use crate::Program;
-use cluster::{Action, Container, Kind, Objects, PodId, Script};
+use cluster::{Action, Container, Kind, Objects, PodId, Script, Workload};
 use sim::history::Fact;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// How often `kubectl drain` tries an eviction again.
 const EVICTION_RETRY: Duration = Duration::from_secs(5);
+/// How long a drained host is away for its upgrade. Only pods that can go nowhere else wait for that.
+const UPGRADE: Duration = Duration::from_secs(cluster::UPGRADE_SECONDS);
 /// What stands around a password in a connection string.
 const DELIMITERS: [char; 4] = ['=', ';', '&', ' '];
 /// A file of a bad ConfigMap, which no usual format accepts.
@@ -26,6 +28,8 @@ pub(super) struct Operator {
     drain_begun: Option<Duration>,
     next_eviction: Duration,
     is_reported: bool,
+    /// When it is back from its upgrade, once it is empty.
+    upgraded: Option<Duration>,
     /// The workloads whose pods are being replaced.
     open: BTreeSet<usize>,
 }
@@ -44,6 +48,7 @@ impl Operator {
             drain_begun: None,
             next_eviction: Duration::ZERO,
             is_reported: false,
+            upgraded: None,
             open: BTreeSet::new(),
         }
     }
@@ -188,9 +193,15 @@ impl State {
         let pods = self.cluster.pods.iter().filter(|pod| pod.host == Some(host) && leaves(pod.workload));
         let pods: Vec<(PodId, String)> =
             pods.map(|pod| (pod.id, workloads[pod.workload].role.clone())).collect();
-        self.cluster.hosts[host].is_cordoned = !pods.is_empty();
+        let is_bound = |(index, workload): (usize, &Workload)| leaves(index) && workload.is_bound_to_hosts();
+        let is_awaited = pods.is_empty() && workloads.iter().enumerate().any(is_bound);
         let (operator, now) = (&mut self.operator, self.now);
+        if is_awaited && now < *operator.upgraded.get_or_insert(now + UPGRADE) {
+            return;
+        }
+        self.cluster.hosts[host].is_cordoned = !pods.is_empty();
         if pods.is_empty() {
+            operator.upgraded = None;
             operator.drains.pop_front();
             (operator.drain_begun, operator.next_eviction, operator.is_reported) = (None, now, false);
         } else if operator.next_eviction <= now {

@@ -172,14 +172,23 @@ impl State {
         }
         let time = self.endpoints.known_to("users", BALANCER_LAG);
         self.endpoints.turns[workload] += 1;
-        let ready = self.endpoints.at(workload, time).iter().filter(|endpoint| endpoint.is_ready());
-        let turn = self.endpoints.turns[workload] % ready.clone().count().max(1);
-        Some(
-            ready
-                .map(|endpoint| Route::To((endpoint.address, port).into()))
-                .nth(turn)
-                .unwrap_or(Route::Refused),
-        )
+        let role = declared.role.as_str();
+        let ready: Vec<SocketAddr> = match self.cluster.objects.balanced(role, port) {
+            // It may lead to other workloads too.
+            Some(service) if service.roles.len() > 1 => {
+                let targets = &service.ports.iter().find(|one| one.targets.get(role) == Some(&port))?.targets;
+                let ready = self.selected(service, time).filter(|(_, endpoint)| endpoint.is_ready());
+                ready
+                    .filter_map(|(role, endpoint)| Some((endpoint.address, *targets.get(role)?).into()))
+                    .collect()
+            }
+            _ => {
+                let ready = self.endpoints.at(workload, time).iter().filter(|endpoint| endpoint.is_ready());
+                ready.map(|endpoint| (endpoint.address, port).into()).collect()
+            }
+        };
+        let turn = self.endpoints.turns[workload] % ready.len().max(1);
+        Some(ready.get(turn).map_or(Route::Refused, |to| Route::To(*to)))
     }
 
     fn route(&mut self, from: NodeIndex, ip: Ipv4Addr, port: u16) -> Route {

@@ -3,17 +3,22 @@
 use super::container::first;
 use crate::End;
 use cluster::{Check, Container, Objects, STAND_IN, STAND_IN_PORT, StandIn};
-use sim::net::{TcpListener, TcpStream};
+use sim::net::{TcpListener, TcpStream, overlay};
 use sim::stack::Deployment;
 use sim::{task, time};
 use std::collections::BTreeSet;
 use std::future::{pending, poll_fn};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
 /// How long it serves after its stop signal: longer than endpoints lag.
 const LINGER: Duration = Duration::from_secs(3);
 const ANSWER: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+const FAILURE: &str = "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+/// How long it waits for a Service that it needs.
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Whether a stand-in runs for `role`.
 pub(crate) fn is_stand_in(deployment: &Deployment, role: &str) -> bool {
@@ -24,6 +29,8 @@ pub(crate) fn is_stand_in(deployment: &Deployment, role: &str) -> bool {
 pub(super) struct Server {
     /// Only a pod's main container has any.
     ports: BTreeSet<u16>,
+    /// The Services that each request needs.
+    needs: Arc<[Ipv4Addr]>,
     /// Whether its container is meant to end.
     ends: bool,
 }
@@ -48,13 +55,17 @@ impl Server {
         }
         let ports = objects.services.iter().flat_map(|service| &service.ports);
         let ports = ports.filter_map(|port| port.targets.get(role).copied());
-        Self { ports: ports.chain(is_main.then_some(STAND_IN_PORT)).collect(), ends }
+        let names = objects.workload_of(role).map_or(&[][..], |workload| &workload.needs);
+        let needed = (0..).zip(&objects.services).filter(|(_, service)| names.contains(&service.name));
+        let needs = needed.map(|(number, _)| overlay::service_address(number)).collect();
+        Self { ports: ports.chain(is_main.then_some(STAND_IN_PORT)).collect(), needs, ends }
     }
 
-    /// Answers each request with success, until a while after `signal`.
+    /// Answers each request, until a while after `signal`.
     pub(super) async fn run(&self, signal: impl Future<Output = ()>) -> End {
         if !self.ends {
-            let mut listeners = Vec::from_iter(self.ports.iter().map(|port| Box::pin(listen(*port))));
+            let mut listeners =
+                Vec::from_iter(self.ports.iter().map(|port| Box::pin(listen(*port, self.needs.clone()))));
             let serving = poll_fn(|context| {
                 listeners.iter_mut().for_each(|listener| _ = listener.as_mut().poll(context));
                 Poll::Pending
@@ -70,17 +81,29 @@ impl Server {
 }
 
 /// Never ends.
-async fn listen(port: u16) {
+async fn listen(port: u16, needs: Arc<[Ipv4Addr]>) {
     if let Ok(listener) = TcpListener::bind(port).await {
         while let Ok((stream, _)) = listener.accept().await {
-            drop(task::spawn(answer(stream)));
+            drop(task::spawn(answer(stream, needs.clone())));
         }
     }
     pending().await
 }
 
-async fn answer(mut stream: TcpStream) {
-    if matches!(stream.receive().await, Ok(Some(_))) && stream.send(ANSWER.into()).await.is_ok() {
+/// Whether all `services` answer with success.
+async fn ask(services: &[Ipv4Addr]) -> Option<()> {
+    for service in services {
+        let mut stream = TcpStream::connect(&service.to_string(), STAND_IN_PORT).await.ok()?;
+        stream.send("GET /".into()).await.ok()?;
+        stream.receive().await.ok()?.filter(|answer| ANSWER.as_bytes() == &answer[..])?;
+    }
+    Some(())
+}
+
+async fn answer(mut stream: TcpStream, needs: Arc<[Ipv4Addr]>) {
+    let Ok(Some(_)) = stream.receive().await else { return };
+    let is_served = needs.is_empty() || matches!(time::timeout(TIMEOUT, ask(&needs)).await, Ok(Some(())));
+    if stream.send(if is_served { ANSWER } else { FAILURE }.into()).await.is_ok() {
         // Closing with unread data would reset the connection.
         let _ = time::timeout(LINGER, async { while let Ok(Some(_)) = stream.receive().await {} }).await;
     }

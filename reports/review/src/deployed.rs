@@ -1,0 +1,215 @@
+//! A system as a team deploys it, from manifests or a compose file. It brings its own runs, where a review file has a topology and
+//! faults. With its [`Inputs`] it becomes a [`Review`] and strata, and all that follows is the same.
+
+use super::compose::seconds;
+use super::file::{Claim, Event, Good, Inputs, Lasting, Review, Run};
+use super::models::real;
+use super::strata::{Origin, Stratum};
+use scenarios::scenario::{Injection, Scenario, Targets};
+use scenarios::target::Target;
+use serde::Serialize;
+use sim::plan::Plan;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+const SECOND: u64 = 1_000_000_000;
+
+/// How its runs are measured. Each has its own times.
+pub const RUN: Run = Run {
+    at_ns: 0,
+    fault_ns: 0,
+    after_ns: 10 * SECOND,
+    drain_ns: 0,
+    good: Good::Answered,
+    served_within_ns: 2 * SECOND,
+    down_below: 0.5,
+};
+
+/// One entrance of a deployed system.
+#[derive(Clone, Debug)]
+pub struct Deployed {
+    /// The system's name.
+    pub name: String,
+    /// What a request needs, the entrance first.
+    pub way: Vec<Stop>,
+    /// What can happen to that.
+    pub cases: Vec<Case>,
+    /// The changes that are tried.
+    pub cures: Vec<Cure>,
+    /// The runs of a case.
+    pub seeds: u64,
+    /// What the figures lack, so that they may be too good.
+    pub caveats: Vec<String>,
+    /// Why runs don't show lost data, if they don't.
+    pub unchecked_writes: Option<String>,
+}
+
+/// Replicas of which a request needs one.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Stop {
+    /// Their workloads or services.
+    pub roles: Vec<String>,
+    /// N.
+    pub replicas: u32,
+    /// Why they count.
+    pub why: String,
+}
+
+/// A kind of event at some of its places.
+#[derive(Clone, Debug)]
+pub struct Case {
+    /// The kind, such as `host-lost`.
+    pub kind: &'static str,
+    /// What tells it from the others of its kind, with and without a cure.
+    pub id: String,
+    /// Its places, as a phrase.
+    pub place: String,
+    /// Their mean number.
+    pub places: f64,
+    /// The number of all places that can have its kind, if they aren't all in cases.
+    pub all_places: Option<usize>,
+    /// Whether its duration is that in its runs, and no input.
+    pub ends_by_itself: bool,
+    /// Each run, and the time for which the event lasts in it.
+    pub runs: Vec<(Plan, Range<u64>)>,
+}
+
+/// A change of the system.
+#[derive(Clone, Debug)]
+pub struct Cure {
+    /// The change as a phrase.
+    pub name: String,
+    /// The change as a patch.
+    pub patch: String,
+    /// The names of the smaller cures that it contains.
+    pub contains: Vec<String>,
+    /// What can happen with it.
+    pub cases: Vec<Case>,
+}
+
+impl Stop {
+    /// Its name.
+    pub fn name(&self) -> String {
+        self.roles.join(" or ")
+    }
+}
+
+impl Case {
+    fn hours_in_runs(&self) -> f64 {
+        self.runs.first().map_or(0.0, |(_, lasts)| seconds(lasts.end - lasts.start) / 3_600.0)
+    }
+}
+
+impl Deployed {
+    /// Its review; `None` if no event can happen.
+    pub fn review(&self, inputs: &Inputs) -> Option<Review> {
+        let (entrance, rest) = self.way.split_first()?;
+        let chain = BTreeMap::from_iter(rest.iter().map(|stop| (stop.name(), stop.replicas)));
+        let about = |claim| Claim {
+            role: entrance.name(),
+            failures: entrance.replicas,
+            chain: chain.clone(),
+            ..claim
+        };
+        let (plan, events) = (&self.cases.first()?.runs.first()?.0, self.events(inputs));
+        (!events.is_empty()).then(|| Review {
+            name: self.name.clone(),
+            why: format!("requests to {}", entrance.name()),
+            horizon_hours: super::models::HOURS_PER_YEAR,
+            confidence: 0.95,
+            seeds: self.seeds,
+            base: 0,
+            run: RUN,
+            topology: load_of(plan),
+            claims: inputs.claims_of(&entrance.roles).into_iter().map(about).collect(),
+            events,
+            dependencies: inputs.dependencies.clone(),
+            past_outages: Vec::new(),
+            mitigations: Vec::new(),
+            mitigation_seeds: self.seeds,
+            combinations: false,
+            floor_seeds: None,
+            floor_replicas: 0,
+            set_seeds: None,
+            production: inputs.production.clone(),
+            repair_crews: None,
+            costs: BTreeMap::new(),
+        })
+    }
+
+    fn events(&self, inputs: &Inputs) -> Vec<Event> {
+        let events =
+            inputs.frequencies.iter().filter(|one| one.rate.per_year > 0.0).filter_map(|frequency| {
+                let cases = Vec::from_iter(self.cases.iter().filter(|case| case.kind == frequency.kind));
+                let places = cases.first()?.all_places.unwrap_or(cases.len());
+                let in_runs =
+                    cases.iter().map(|case| case.hours_in_runs()).sum::<f64>() / real(cases.len() as u64);
+                let lasting = frequency.lasting.filter(|_| cases.iter().any(|case| !case.ends_by_itself));
+                Some(Event {
+                    name: frequency.name.to_owned(),
+                    rate: frequency.among(places as u64),
+                    lasting: lasting.unwrap_or(Lasting::always(in_runs)),
+                    source: format!(
+                        "{}; {}",
+                        if frequency.is_default { "default" } else { "yours" },
+                        frequency.source
+                    ),
+                    injection: Injection {
+                        kind: frequency.kind,
+                        targets: Targets::On(Target::Open),
+                        fields: Vec::new(),
+                        texts: Vec::new(),
+                    },
+                    sizes: None,
+                    is_planned: false,
+                    stall_ns: None,
+                })
+            });
+        events.collect()
+    }
+
+    /// All its runs, with and without cures.
+    pub fn runs(&self) -> impl Iterator<Item = &(Plan, Range<u64>)> {
+        self.cases.iter().chain(self.cures.iter().flat_map(|cure| &cure.cases)).flat_map(|case| &case.runs)
+    }
+}
+
+/// The strata of `cases`, in the order of the events of `review`.
+pub(crate) fn strata(review: &Review, cases: &[Case]) -> Vec<Stratum> {
+    let of_event = |(index, event): (usize, &Event)| {
+        let stratum = |case: &Case| Stratum {
+            name: format!("{}: {}", event.name, case.id),
+            event: Some(event.name.clone()),
+            place: Some(case.place.clone()),
+            per_year: event.rate.per_year * case.places,
+            hours: if case.ends_by_itself { case.hours_in_runs() } else { event.lasting.hours_mean() },
+            origin: if case.ends_by_itself { Origin::Operation(index) } else { Origin::Event(index) },
+            plans: case.runs.iter().map(|(plan, _)| plan.clone()).collect(),
+        };
+        Vec::from_iter(cases.iter().filter(|case| case.kind == event.injection.kind).map(stratum))
+    };
+    review.events.iter().enumerate().flat_map(of_event).collect()
+}
+
+/// A scenario with the load of `plan`, and no nodes: those differ from run to run.
+fn load_of(plan: &Plan) -> Scenario {
+    let rate_per_s = plan.workload.steps.first().map_or(plan.workload.rate_per_s, |step| step.rate_per_s);
+    Scenario {
+        name: plan.scenario.clone(),
+        why: String::new(),
+        incident: None,
+        duration_ns: plan.duration_ns,
+        drain_ns: plan.drain_ns,
+        nodes: Vec::new(),
+        workload: sim::plan::Workload { rate_per_s, ..plan.workload.clone() },
+        network: plan.network.clone(),
+        disk: plan.disk.clone(),
+        byte_scale: plan.byte_scale,
+        settings: BTreeMap::new(),
+        secrets: BTreeMap::new(),
+        faults: Vec::new(),
+        expect: BTreeMap::new(),
+        objectives: plan.objectives.clone(),
+        variants: Vec::new(),
+    }
+}

@@ -1,0 +1,175 @@
+//! `hogwash review` of manifests or a compose file: starts the system, and studies each of its entrances.
+
+use super::{LEDGER, Reviewed, Shown, gaps, released};
+use crate::batch::progress::Progress;
+use crate::cli::ReviewArgs;
+use crate::commands::survive::{SurviveArgs, again, say, started};
+use crate::exit::Exit;
+use crate::program::Program;
+use anyhow::{Context, Result, bail, ensure};
+use review::answer::Answer;
+use review::batch::{Batch, Runs};
+use review::deployed::{self, Cure, Deployed};
+use review::file::Inputs;
+use review::outcome::Frame;
+use review::study::Study;
+use scenarios::sandbox::Budget;
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+use survive::costs::Source;
+use survive::system::System;
+use survive::trial::{Case, Effort, Subject};
+
+/// Runs of a case. Those of programs take far longer than those of stand-ins.
+const SEEDS_OF_STAND_INS: u64 = 6;
+const SEEDS_OF_PROGRAMS: u64 = 3;
+/// A case that costs fewer hours a year needs no cure.
+const HOURS_LEAST: f64 = 1.0 / 3_600.0;
+
+pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result<Reviewed, Exit>> {
+    let (mut inputs, mut reviewed) = (Inputs::default(), Reviewed::default());
+    for path in arguments.inputs.iter().chain(&arguments.frequencies) {
+        let name = path.display().to_string();
+        let bytes = std::fs::read(path).with_context(|| format!("`{name}` can't be read"))?;
+        inputs.add(&sim::encoding::lines(&bytes), &name)?;
+        reviewed.sources.push(bytes);
+    }
+    let survey = SurviveArgs {
+        system: arguments.file.display().to_string(),
+        jobs: arguments.jobs,
+        compose: arguments.compose.clone(),
+        ..SurviveArgs::default()
+    };
+    let (imported, (system, start, notes)) = match started(program, &survey)? {
+        Ok(started) => started,
+        Err(exit) => return Ok(Err(exit)),
+    };
+    start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
+    reviewed.sources.push(scenarios::plan_file::write(&imported).into_bytes());
+    (reviewed.notes, reviewed.command) =
+        ([start.warnings.clone(), notes].concat(), again(program, "review", &survey));
+    let entrances = system.entrances(&inputs.entrances, &inputs.needs)?;
+    let names = Vec::from_iter(entrances.iter().flat_map(|stop| stop.roles.clone()));
+    for claim in inputs.claims.iter().filter(|claim| !claim.role.is_empty()) {
+        ensure!(
+            names.contains(&claim.role),
+            "`{}` of the claim `{}` is no entrance; there are {}",
+            claim.role,
+            claim.name,
+            names.join(", ")
+        );
+    }
+    for entrance in &entrances {
+        let subject = match system.redirected(&start, &imported, entrance) {
+            None => system.subject(&start, entrance, &entrances, &inputs.needs),
+            Some(plan) => {
+                let (store, stop) = (system.store.clone(), system.stop.clone());
+                let mut other = System { plan, store, stop, idle: BTreeSet::new(), ..system };
+                let mut start = match other.start(&|_| {})? {
+                    Ok(start) => start,
+                    Err(failure) => bail!(
+                        "users aren't served at {}: {}\n`entrances` in the file of `--inputs` names those to review",
+                        entrance.roles[0],
+                        failure.reasons.join("; ")
+                    ),
+                };
+                other.charge(&mut start, Source::None, true)?;
+                other.subject(&start, entrance, &entrances, &inputs.needs)
+            }
+        };
+        let (answer, has_bug) = study(program, arguments, &system, (&subject, &inputs))?;
+        if reviewed.answers.is_empty() && survive::cluster::is_cluster(&imported) {
+            reviewed.released = Some(released::review(&answer, &inputs, &start.warnings));
+        }
+        reviewed.answers.push(answer);
+        (reviewed.has_bug, reviewed.is_interrupted) =
+            (reviewed.has_bug || has_bug, system.stop.load(Ordering::Relaxed));
+        if reviewed.is_interrupted {
+            break;
+        }
+    }
+    ensure!(!reviewed.answers.is_empty(), "no workload serves users");
+    Ok(Ok(reviewed))
+}
+
+/// Runs the cases of `subject`, and then those with the cures that they suggest. Also returns whether a run met a bug.
+fn study(
+    program: &Program,
+    arguments: &ReviewArgs,
+    system: &System<'_>,
+    (subject, inputs): (&Subject, &Inputs),
+) -> Result<(Answer, bool)> {
+    let lasting =
+        |kind: &str| inputs.frequency(kind).and_then(|one| one.lasting).map(|lasting| lasting.hours_mean());
+    let seconds = |kind: &str| {
+        lasting(kind)
+            .map_or(u64::MAX, |hours| std::time::Duration::from_secs_f64(hours * 3_600.0).as_secs().max(1))
+    };
+    let seeds =
+        arguments.seeds.unwrap_or(if subject.has_stand_ins { SEEDS_OF_STAND_INS } else { SEEDS_OF_PROGRAMS });
+    let cases = |subject: &Subject| {
+        let mut all = subject.cases(Effort { seeds, seconds: &seconds });
+        all.retain(|case| inputs.frequency(case.kind).is_some_and(|one| one.rate.per_year > 0.0));
+        all
+    };
+    let (own, (caveats, unchecked_writes)) = (cases(subject), gaps::caveats(subject, inputs));
+    let mut deployed = Deployed {
+        name: subject.name().to_owned(),
+        way: gaps::way(subject),
+        cases: own.iter().cloned().map(converted).collect(),
+        cures: Vec::new(),
+        seeds,
+        caveats,
+        unchecked_writes,
+    };
+    let review = deployed.review(inputs).context("no event can happen: all have the frequency 0")?;
+    // The files of programs may have changed since the last review.
+    let ledger = subject.has_stand_ins.then(|| super::folder(program).join(LEDGER));
+    let batch = Batch {
+        stack: &program.stack,
+        run: &review.run,
+        budget: Budget::default(),
+        jobs: system.jobs,
+        ledger: ledger.as_deref(),
+        stop: &system.stop,
+    };
+    let run = |deployed: &Deployed, before: Runs, what: &str| {
+        say(program, &format!("{}: {what} …", review.why));
+        let (progress, users_apart) = (Shown(Progress::new(program.common.quiet)), subject.users_apart());
+        let plans =
+            deployed.runs().map(|(plan, lasts)| (plan, Some(Frame { lasts: lasts.clone(), users_apart })));
+        let runs = batch.resume(before, plans, &progress);
+        progress.0.finish();
+        runs
+    };
+    let mut runs = run(&deployed, Runs::default(), "trying events")?;
+    let hurts = |case: &&Case| {
+        let per_year = inputs.frequency(case.kind).map_or(0.0, |one| one.rate.per_year);
+        let outcomes = case.runs.iter().filter_map(|(plan, _)| runs.of(plan)?.outcome());
+        outcomes
+            .map(|outcome| outcome.down_within_seconds + outcome.down_after_seconds)
+            .any(|seconds| per_year * seconds / 3_600.0 > HOURS_LEAST)
+    };
+    let remedies = subject.remedies(&Vec::from_iter(own.iter().filter(hurts)));
+    deployed.cures.extend(remedies.into_iter().map(|remedy| Cure {
+        cases: cases(&remedy.subject).into_iter().map(converted).collect(),
+        name: remedy.name,
+        patch: remedy.patch,
+        contains: remedy.contains,
+    }));
+    if !deployed.cures.is_empty() {
+        runs = run(&deployed, runs, "trying cures")?;
+    }
+    let study = Study::of(&review, program.stack.as_ref(), &deployed)?;
+    let mut answer = study.answer(&runs)?;
+    super::keep_plans(&mut answer, &study, &super::folder(program))?;
+    for patch in answer.mitigations.iter_mut().flat_map(|one| &mut one.patch) {
+        *patch = import::as_values(&arguments.file, &arguments.compose.files, patch).unwrap_or(patch.clone());
+    }
+    Ok((answer, runs.any_bug()))
+}
+
+fn converted(case: Case) -> deployed::Case {
+    let Case { kind, id, place, places, all_places, ends_by_itself, runs, .. } = case;
+    deployed::Case { kind, id, place, places, all_places, ends_by_itself, runs }
+}

@@ -1,0 +1,65 @@
+//! Says what the review of a deployed system counts, and what it doesn't.
+
+use review::deployed::Stop;
+use review::file::Inputs;
+use survive::trial::{Reason, Subject};
+
+/// The stops of a request, each with the reason why it counts.
+pub(super) fn way(subject: &Subject) -> Vec<Stop> {
+    let stop = |stop: &survive::trial::Stop| {
+        let caller = stop.caller.map(|index| subject.way[index].roles.join(" or "));
+        let why = match (stop.reason, caller) {
+            (Reason::Guessed, _) => "the entrance, as a guess".to_owned(),
+            (Reason::Stated, None) => "the entrance, as you say".to_owned(),
+            (_, None) | (Reason::Exposed, _) => "the entrance".to_owned(),
+            (Reason::Stated, Some(caller)) => format!("{caller} needs it, as you say"),
+            (Reason::Named, Some(caller)) => format!("assumed: settings of {caller} name it"),
+            (Reason::Unnamed, _) => "assumed: it has a Service that no setting on the way names".to_owned(),
+            (Reason::Observed, _) => "observed: its traffic grows with the requests".to_owned(),
+        };
+        let pod = if stop.pod.is_empty() { String::new() } else { format!("; only its pod {}", stop.pod) };
+        Stop { roles: stop.roles.clone(), replicas: subject.replicas(stop), why: why + &pod }
+    };
+    subject.way.iter().map(stop).collect()
+}
+
+/// What may make the figures too good, and why lost data isn't measured if it isn't.
+pub(super) fn caveats(subject: &Subject, inputs: &Inputs) -> (Vec<String>, Option<String>) {
+    let mut gaps = subject.gaps();
+    gaps.perfect.retain(|name| inputs.dependencies.iter().all(|one| !one.name.eq_ignore_ascii_case(name)));
+    let never =
+        inputs.frequencies.iter().filter(|one| one.rate.per_year <= 0.0).map(|one| one.kind.to_owned());
+    let guessed =
+        subject.way.iter().filter(|stop| stop.reason == Reason::Guessed).flat_map(|stop| stop.roles.clone());
+    let lists = [
+        ("the entrance is a guess, which `entrances` corrects", guessed.collect()),
+        ("assumed perfect, unless a `[[dependency]]` has that name", gaps.perfect),
+        (
+            if subject.has_stand_ins {
+                "workloads that aren't on the way"
+            } else {
+                "workloads that the review's requests don't reach"
+            },
+            gaps.unreached,
+        ),
+        ("stores that count as up with any one replica, without a quorum or a failover", gaps.replicated),
+        ("forced drains of workloads whose budgets allow none", gaps.undrained),
+        ("rollouts of workloads whose preStop hooks need their images", gaps.unrolled),
+        ("the time until a person makes a bare Pod again", gaps.unreplaced),
+        ("events with the frequency 0", never.collect()),
+    ];
+    let programs = "the programs themselves: stand-ins run, which start at once, stop gracefully, and mind no configuration or slow dependency";
+    let lists = lists.into_iter().filter(|(_, names): &(&str, Vec<String>)| !names.is_empty());
+    let lists = lists.map(|(what, names)| format!("{what}: {}", names.join(", ")));
+    let caveats = subject.has_stand_ins.then(|| programs.to_owned()).into_iter().chain(lists).collect();
+    let why = if subject.has_stand_ins {
+        "stand-ins keep none"
+    } else {
+        "`survive` judges the application's writes"
+    };
+    let volatile = match gaps.volatile.join(", ") {
+        names if names.is_empty() => names,
+        names => format!("; without a volume claim, each new pod starts empty: {names}"),
+    };
+    (caveats, (!gaps.checks_writes).then(|| format!("not measured: {why}{volatile}")))
+}
