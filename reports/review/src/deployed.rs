@@ -1,6 +1,7 @@
 //! A system as a team deploys it, from manifests or a compose file. It brings its own runs, where a review file has a topology and
 //! faults. With its [`Inputs`] it becomes a [`Review`] and strata, and all that follows is the same.
 
+use super::batch::Runs;
 use super::compose::seconds;
 use super::file::{Claim, Event, Good, Inputs, Lasting, Review, Run};
 use super::models::real;
@@ -34,6 +35,8 @@ pub struct Deployed {
     pub way: Vec<Stop>,
     /// What can happen to that.
     pub cases: Vec<Case>,
+    /// The same with the seeds of the cures.
+    pub uncured: Vec<Case>,
     /// The changes that are tried.
     pub cures: Vec<Cure>,
     /// The runs of a case.
@@ -168,9 +171,26 @@ impl Deployed {
         events.collect()
     }
 
+    /// The share of requests that fail just before the events of its `runs`.
+    pub fn unserved(&self, runs: &Runs) -> f64 {
+        let before = self.cases.iter().flat_map(|case| &case.runs).filter_map(|(plan, lasts)| {
+            runs.of(plan)?
+                .outcome()?
+                .served
+                .get(usize::try_from(lasts.start / SECOND).ok()?.checked_sub(2)?)
+                .copied()
+        });
+        let before = Vec::from_iter(before);
+        before.iter().map(|served| 1.0 - served).sum::<f64>() / real(before.len().max(1) as u64)
+    }
+
     /// All its runs, with and without cures.
     pub fn runs(&self) -> impl Iterator<Item = &(Plan, Range<u64>)> {
-        self.cases.iter().chain(self.cures.iter().flat_map(|cure| &cure.cases)).flat_map(|case| &case.runs)
+        self.cases
+            .iter()
+            .chain(&self.uncured)
+            .chain(self.cures.iter().flat_map(|cure| &cure.cases))
+            .flat_map(|case| &case.runs)
     }
 }
 

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 const TRIES: u64 = 3;
 
 /// Share of requests that may fail without any event.
-const UNSERVED_MAX: f64 = 0.1;
+pub const UNSERVED_MAX: f64 = 0.1;
 
 /// Which events make nodes fail.
 #[derive(Clone, Debug, Default, PartialEq)]

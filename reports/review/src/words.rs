@@ -19,7 +19,7 @@ pub(super) use summary::{SUMMARY, difference, summary, way};
 
 use super::answer::{Answer, CommonCause, Contributor, EventAnswer, Floor, FloorStep, HEADS, PastAnswer};
 use super::figures::{Unit, percent, time, two_digits};
-use super::file::Measure;
+use super::file::{Measure, USUAL_CLAIM};
 use super::models::HOURS_PER_YEAR;
 use sim::text::{counted, harmless};
 
@@ -36,7 +36,8 @@ pub fn lines(answer: &Answer) -> Vec<String> {
         ));
     }
     lines.extend(beginning(answer));
-    for claim in answer.claims.iter().filter(|_| answer.way.is_empty() || answer.production.is_some()) {
+    for claim in answer.claims.iter().filter(|claim| claim.name != USUAL_CLAIM || answer.production.is_some())
+    {
         lines.push(claim.name.clone());
         let row = |(name, column): (&str, _)| vec![format!("  {name}"), cell(claim, column)];
         lines.extend(table(&claim.columns().map(row)));

@@ -273,20 +273,28 @@ fn minutes(answer: &Value, name: &str) -> f64 {
 
 /// `[[event]]` tables that leave these kinds out.
 fn never(kinds: &str) -> String {
-    kinds.split(' ').map(|kind| format!("[[event]]\nname = '{kind}'\nper-year-each = 0\nsource = 'a test'\n")).collect()
+    kinds
+        .split(' ')
+        .map(|kind| format!("[[event]]\nname = '{kind}'\nper-year-each = 0\nsource = 'a test'\n"))
+        .collect()
 }
 
 #[test]
 fn a_review_of_manifests_ranks_cures_on_its_page() {
     let folder = tempfile::tempdir().unwrap();
     let ours = "[[event]]\nname = 'bad-image'\nper-year-each = 4\ndown-hours = 2\nsource = '<b>our pager'\n";
-    std::fs::write(folder.path().join("ours.toml"), never("rollout cluster-restart zone-lost") + ours).unwrap();
-    let arguments = ["--frequencies", "ours.toml", "--seeds", "2", "--without", "jobs", "--without", "search"];
+    std::fs::write(folder.path().join("ours.toml"), never("rollout cluster-restart zone-lost") + ours)
+        .unwrap();
+    let arguments =
+        ["--frequencies", "ours.toml", "--seeds", "2", "--without", "jobs", "--without", "search"];
     let (code, lines) = imageless(folder.path(), "review", &arguments);
     let [released, answer] = &lines[..] else { panic!("{lines:?}") };
     assert_eq!(code, Some(0));
     // Each bad image takes all requests down for its two hours.
-    assert!((475.0..485.0).contains(&minutes(answer, "a workload gets an image that never answers")), "{answer}");
+    assert!(
+        (475.0..485.0).contains(&minutes(answer, "a workload gets an image that never answers")),
+        "{answer}"
+    );
     // The one pod's host is lost 0.556 times a year, and the pod is replaced after 340 to 360 s.
     assert!((3.1..3.5).contains(&minutes(answer, "a host is lost")), "{answer}");
     let review = &released["review"];
@@ -351,21 +359,29 @@ fn a_short_outage_costs_its_own_time_and_a_dependency_counts_as_stated() {
     let [api] = &answers[..] else { panic!("{answers:?}") };
     // The ledger's host costs 72 s and a start, and each other one of `api` a third of 50 s.
     assert!((13.0..26.0).contains(&minutes(api, "a host is lost")), "{api}");
-    assert!((minutes(api, "MAIL_URL") - 52.6).abs() < 0.1 && !api["caveats"].to_string().contains("MAIL_URL"), "{api}");
+    assert!(
+        (minutes(api, "MAIL_URL") - 52.6).abs() < 0.1 && !api["caveats"].to_string().contains("MAIL_URL"),
+        "{api}"
+    );
 }
 
 #[test]
 fn a_compose_file_is_reviewed_with_its_programs_on_one_host() {
     let folder = tempfile::tempdir().unwrap();
-    let compose = "services:\n  web: {image: python, command: python3 -m http.server 8000, ports: ['8000:8000']}\n";
+    let compose =
+        "services:\n  web: {image: python, command: python3 -m http.server 8000, ports: ['8000:8000']}\n";
     std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
     std::fs::write(folder.path().join("ours.toml"), never("rollout")).unwrap();
-    let arguments = ["review", "compose.yaml", "--inputs", "ours.toml", "--seeds", "1", "--message-format", "json"];
+    let arguments =
+        ["review", "compose.yaml", "--inputs", "ours.toml", "--seeds", "1", "--message-format", "json"];
     let (code, said) = hogwash(folder.path(), &arguments);
-    let answer: Value = serde_json::from_str(said.lines().next().unwrap()).unwrap_or_else(|_| panic!("{said}"));
+    let answer: Value =
+        serde_json::from_str(said.lines().next().unwrap()).unwrap_or_else(|_| panic!("{said}"));
     assert_eq!(code, Some(0), "{said}");
     // Without a restart policy, each of two crashes a year lasts for half an hour.
-    for (event, expected) in [("a host is lost", 33.4), ("a zone is lost", 36.0), ("a container crashes", 60.0)] {
+    for (event, expected) in
+        [("a host is lost", 33.4), ("a zone is lost", 36.0), ("a container crashes", 60.0)]
+    {
         assert!((minutes(&answer, event) - expected).abs() < 1.0, "{event}: {answer}");
     }
     assert_eq!(answer["mitigations"][0]["patch"], "services:\n  web: {restart: always}\n");

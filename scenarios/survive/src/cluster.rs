@@ -127,7 +127,12 @@ pub(crate) fn needs_lingering(plan: &Plan, Concern { kind, role, .. }: &Concern)
 
 /// `cures` as a phrase.
 pub fn named(cures: &[Cure]) -> String {
+    phrases(cures).join(" and ")
+}
+
+/// A phrase for each kind among `cures`.
+pub(crate) fn phrases(cures: &[Cure]) -> Vec<String> {
     let subjects = |alike: &[Cure]| Vec::from_iter(alike.iter().map(Cure::subject)).join(", ");
     let groups = cures.chunk_by(|one, other| one.phrase("") == other.phrase(""));
-    Vec::from_iter(groups.map(|alike| alike[0].phrase(&subjects(alike)))).join(" and ")
+    groups.map(|alike| alike[0].phrase(&subjects(alike))).collect()
 }

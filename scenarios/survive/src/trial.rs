@@ -14,7 +14,7 @@ use crate::start::Start;
 use crate::system::System;
 use crate::{SECOND_NS, setting, stores, timetable};
 use anyhow::{Result, ensure};
-use programs::cluster::{Kind, Setup};
+use programs::cluster::Setup;
 use sim::plan::{Arrivals, Plan};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -212,10 +212,9 @@ impl Subject {
     /// Whether `role` is a store, which is upgraded far less often than an application.
     fn is_store(&self, role: &str) -> bool {
         let is_product = roles::all(&self.plan).iter().any(|one| one.name == role && one.is_store());
-        let workload = Setup::of(&self.plan).and_then(|setup| setup.objects.workload_of(role).cloned());
         is_product
-            || workload
-                .is_some_and(|one| one.kind == Kind::StatefulSet || self.has_stand_ins && one.may_keep_data)
+            || Setup::of(&self.plan)
+                .is_some_and(|setup| setup.objects.workload_of(role).is_some_and(|one| one.is_store))
     }
 }
 

@@ -59,7 +59,9 @@ fn obey(cluster: &mut Cluster, command: Command) -> Value {
         Command::Drain(()) => {
             let host = pods.iter().find_map(|pod| pod.host);
             host.into_iter().for_each(|host| cluster.hosts[host].is_cordoned = true);
-            pods.iter().filter(|pod| host.is_some() && pod.host == host).for_each(|pod| _ = cluster.evict(pod.id));
+            pods.iter()
+                .filter(|pod| host.is_some() && pod.host == host)
+                .for_each(|pod| _ = cluster.evict(pod.id));
         }
         Command::Cure(cure) => result = json!(cure.apply(&mut cluster.objects.clone())),
         Command::RollOut(workload) => _ = cluster.roll_out(workload),

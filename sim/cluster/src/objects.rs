@@ -95,6 +95,8 @@ object! {
         outside: Vec<String>,
         /// The Services that its stand-in asks before it answers a request.
         needs: Vec<String>,
+        /// Whether its manifest shows that it is a store.
+        is_store: bool,
         /// Whether nothing in its manifest shows that it keeps no data.
         may_keep_data: bool,
         /// Its autoscaler.

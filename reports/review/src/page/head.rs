@@ -52,7 +52,7 @@ pub(super) fn head(body: &mut Markup, answers: &[Answer], stamp: Option<&Stamp>)
         let about = if answers.len() > 1 { format!(" for {}", answer.why) } else { String::new() };
         if let Some(text) = answer.claims.first().and_then(|claim| words::difference(claim, answer)) {
             body.element("p", &[], |line| {
-                line.leaf("strong", &[], format!("P^N and the simulation{about}. "));
+                line.leaf("strong", &[], format!("The difference{about}: "));
                 line.prose(&text);
             });
         }

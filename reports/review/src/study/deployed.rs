@@ -30,7 +30,7 @@ impl<'a> Study<'a> {
         };
         Ok(Self {
             mitigated: deployed.cures.iter().map(cured).collect(),
-            unmitigated: [&shared[..], &rest].concat(),
+            unmitigated: [deployed::strata(review, &deployed.uncured), rest.clone()].concat(),
             shared,
             shared_rest: rest,
             private: Vec::new(),

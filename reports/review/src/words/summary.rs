@@ -19,7 +19,16 @@ pub(crate) fn summary(claim: &ClaimAnswer, answer: &Answer) -> [String; 3] {
     let cell = |figure: &Figure| match figure.value().or(figure.below()) {
         Some(share) if claim.measure == Measure::Downtime && claim.promise.is_none() => {
             let least = if figure.value().is_some() { "" } else { "at least " };
-            format!("{} a year, or {least}{} available", say(figure, YEAR), Unit::Rest.with(share, 2))
+            // With one digit, it wouldn't be the sum of its causes.
+            let time = match figure {
+                Figure::Estimated { value, interval, .. } if interval.high > interval.low => {
+                    let [value, low, high] =
+                        [*value, interval.low, interval.high].map(|share| YEAR.with(share, 2));
+                    format!("{value} ({low} to {high})")
+                }
+                _ => say(figure, YEAR),
+            };
+            format!("{time} a year, or {least}{} available", Unit::Rest.with(share, 2))
         }
         _ => number(claim, figure),
     };
@@ -56,7 +65,7 @@ pub(crate) fn difference(claim: &ClaimAnswer, answer: &Answer) -> Option<String>
         ratio if ratio * NEAR < 1.0 => {
             "P^N takes a replica to be missed for as long as its failure lasts. In the runs, it is replaced sooner, or requests do without it"
         }
-        _ => "Both agree",
+        _ => "P^N and the simulation agree",
     };
     Some(if causes.is_empty() { format!("{why}.") } else { format!("{why}. The largest causes: {causes}.") })
 }

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 pub struct ReviewArgs {
     /// The review: a .toml file, the built-in `queue` or `region`, Kubernetes manifests or a compose file
     pub file: PathBuf,
-    /// Seeds per event [default: the file's; 6 with stand-ins, and 3 with a deployed system's programs]
+    /// Seeds per event [default: the file's; 12 with stand-ins, and 3 with a deployed system's programs]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub seeds: Option<u64>,
     /// Runs at once [default: the number of cores]

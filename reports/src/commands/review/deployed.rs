@@ -10,6 +10,8 @@ use anyhow::{Context, Result, bail, ensure};
 use review::answer::Answer;
 use review::batch::{Batch, Runs};
 use review::deployed::{self, Cure, Deployed};
+use review::failing::UNSERVED_MAX;
+use review::figures::percent;
 use review::file::Inputs;
 use review::outcome::Frame;
 use review::study::Study;
@@ -20,8 +22,8 @@ use survive::costs::Source;
 use survive::system::System;
 use survive::trial::{Case, Effort, Subject};
 
-/// Runs of a case. Those of programs take far longer than those of stand-ins.
-const SEEDS_OF_STAND_INS: u64 = 6;
+/// Runs of a case; cures get a third. Those of programs take far longer than those of stand-ins.
+const SEEDS_OF_STAND_INS: u64 = 12;
 const SEEDS_OF_PROGRAMS: u64 = 3;
 /// A case that costs fewer hours a year needs no cure.
 const HOURS_LEAST: f64 = 1.0 / 3_600.0;
@@ -107,16 +109,17 @@ fn study(
     };
     let seeds =
         arguments.seeds.unwrap_or(if subject.has_stand_ins { SEEDS_OF_STAND_INS } else { SEEDS_OF_PROGRAMS });
-    let cases = |subject: &Subject| {
+    let cases = |subject: &Subject, seeds: u64| {
         let mut all = subject.cases(Effort { seeds, seconds: &seconds });
         all.retain(|case| inputs.frequency(case.kind).is_some_and(|one| one.rate.per_year > 0.0));
         all
     };
-    let (own, (caveats, unchecked_writes)) = (cases(subject), gaps::caveats(subject, inputs));
+    let (own, (caveats, unchecked_writes)) = (cases(subject, seeds), gaps::caveats(subject, inputs));
     let mut deployed = Deployed {
         name: subject.name().to_owned(),
         way: gaps::way(subject),
         cases: own.iter().cloned().map(converted).collect(),
+        uncured: Vec::new(),
         cures: Vec::new(),
         seeds,
         caveats,
@@ -143,6 +146,13 @@ fn study(
         runs
     };
     let mut runs = run(&deployed, Runs::default(), "trying events")?;
+    let unserved = deployed.unserved(&runs);
+    ensure!(
+        unserved <= UNSERVED_MAX,
+        "without any event, {} of the {} fail; if a pod finds no host, add `--hosts` or `--zones`",
+        percent(unserved),
+        review.why
+    );
     let hurts = |case: &&Case| {
         let per_year = inputs.frequency(case.kind).map_or(0.0, |one| one.rate.per_year);
         let outcomes = case.runs.iter().filter_map(|(plan, _)| runs.of(plan)?.outcome());
@@ -151,13 +161,15 @@ fn study(
             .any(|seconds| per_year * seconds / 3_600.0 > HOURS_LEAST)
     };
     let remedies = subject.remedies(&Vec::from_iter(own.iter().filter(hurts)));
+    let few = seeds.div_ceil(3).max(2).min(seeds);
     deployed.cures.extend(remedies.into_iter().map(|remedy| Cure {
-        cases: cases(&remedy.subject).into_iter().map(converted).collect(),
+        cases: cases(&remedy.subject, few).into_iter().map(converted).collect(),
         name: remedy.name,
         patch: remedy.patch,
         contains: remedy.contains,
     }));
     if !deployed.cures.is_empty() {
+        deployed.uncured = cases(subject, few).into_iter().map(converted).collect();
         runs = run(&deployed, runs, "trying cures")?;
     }
     let study = Study::of(&review, program.stack.as_ref(), &deployed)?;

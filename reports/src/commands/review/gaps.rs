@@ -27,6 +27,7 @@ pub(super) fn way(subject: &Subject) -> Vec<Stop> {
 pub(super) fn caveats(subject: &Subject, inputs: &Inputs) -> (Vec<String>, Option<String>) {
     let mut gaps = subject.gaps();
     gaps.perfect.retain(|name| inputs.dependencies.iter().all(|one| !one.name.eq_ignore_ascii_case(name)));
+    gaps.perfect.push("and any outside service that only code names".to_owned());
     let never =
         inputs.frequencies.iter().filter(|one| one.rate.per_year <= 0.0).map(|one| one.kind.to_owned());
     let guessed =

@@ -1,5 +1,6 @@
 //! What the settings of a pod say about its calls: the Services that they name, and the hosts outside the cluster.
 
+use super::configs::MADE_UP;
 use super::workload::Declared;
 use crate::model::{Container, Volume};
 use programs::cluster::{Check, Kind, Named, Objects, Workload};
@@ -64,7 +65,9 @@ pub(super) fn read(
                 match cluster.named(&host, &workload.namespace) {
                     Some(Named::Service(_) | Named::Pod(..)) => workload.calls.push(host),
                     // Only the variable is kept, since its value may be a secret.
-                    None if is_outside(&host) => workload.outside.extend(variable.cloned()),
+                    None if is_outside(&host) || host.starts_with(MADE_UP) => {
+                        workload.outside.extend(variable.cloned())
+                    }
                     _ => {}
                 }
             }
@@ -74,24 +77,21 @@ pub(super) fn read(
         names.sort();
         names.dedup();
     }
-    workload.may_keep_data = may_keep_data(declared, cluster, workload);
-}
-
-/// A workload is taken to keep no data if it speaks HTTP, calls others, is scaled, or has no Service. A store's port overrules that.
-fn may_keep_data(declared: &Declared<'_>, cluster: &Objects, workload: &Workload) -> bool {
-    let services = || cluster.services.iter().filter(|service| service.roles.contains(&workload.role));
+    let services = cluster.services.iter().filter(|service| service.roles.contains(&workload.role));
+    let ports = services.flat_map(|service| &service.ports);
     let ports = Vec::from_iter(
-        services()
-            .flat_map(|service| &service.ports)
-            .flat_map(|port| port.targets.get(&workload.role).into_iter().chain([&port.port])),
+        ports.flat_map(|port| port.targets.get(&workload.role).copied().into_iter().chain([port.port])),
     );
     let is_of_store =
-        |port: &&u16| PRODUCTS.iter().any(|product| product.kind.holds_data() && product.port == **port);
+        |port: &u16| PRODUCTS.iter().any(|product| product.kind.holds_data() && product.port == *port);
+    workload.is_store = workload.kind == Kind::StatefulSet || ports.iter().any(is_of_store);
+    workload.may_keep_data = workload.is_store || may_keep_data(declared, cluster, workload, &ports);
+}
+
+/// A workload at these `ports` is taken to keep no data if it speaks HTTP, calls others, is scaled, or has no Service.
+fn may_keep_data(declared: &Declared<'_>, cluster: &Objects, workload: &Workload, ports: &[u16]) -> bool {
     let volumes = declared.pod.at("volumes").items().unwrap_or_default();
-    if workload.kind == Kind::StatefulSet
-        || ports.iter().any(is_of_store)
-        || volumes.iter().any(|volume| volume.at("hostPath").given().is_some())
-    {
+    if volumes.iter().any(|volume| volume.at("hostPath").given().is_some()) {
         return true;
     }
     let main = declared.containers.iter().filter(|(role, ..)| *role == workload.role);

@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 
 /// Ends of keys whose values only say where and who.
 const PLAIN_KEYS: [&str; 6] = ["user", "name", "host", "port", "database", "db"];
+/// What the values begin with that the manifests lack.
+pub(super) const MADE_UP: &str = "made-up-";
 /// The length of the hash with which kustomize ends the names that it generates.
 const HASH_LETTERS: usize = 10;
 
@@ -103,7 +105,7 @@ impl<'a> Reference<'a> {
         match self.values(context)?.remove(&key) {
             None if self.is_optional => Ok(None),
             // Teams fill their Secrets elsewhere.
-            None if self.object.is_none() || self.config.is_secret => Ok(Some(format!("made-up-{key}"))),
+            None if self.object.is_none() || self.config.is_secret => Ok(Some(format!("{MADE_UP}{key}"))),
             None => Err(field.error(&format!("names `{key}`, which {} doesn't have", self.config.id))),
             value => Ok(value),
         }

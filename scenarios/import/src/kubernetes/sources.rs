@@ -96,6 +96,11 @@ pub(super) fn name(path: &Path) -> String {
     name.and_then(|name| crate::role_name(&name.to_string_lossy())).unwrap_or_else(|| "cluster".to_owned())
 }
 
+/// The name of the release as which `chart` is rendered.
+pub(super) fn release(chart: &Path) -> String {
+    name(chart).replace('_', "-")
+}
+
 /// The objects at `path`. The `others` are patches or further objects, or for a chart values files.
 pub(super) fn read(
     path: &Path,
@@ -178,7 +183,7 @@ pub(super) fn helm(chart: &Path, values: &[PathBuf], notes: &mut Vec<String>) ->
     let differences = completed.as_ref().map(Completed::notes).unwrap_or_default();
     let folder = completed.as_ref().map_or_else(|| files::whole(chart), |completed| completed.folder.clone());
     let mut command = Command::new("helm");
-    command.arg("template").arg(name(chart).replace('_', "-")).arg(folder);
+    command.arg("template").arg(release(chart)).arg(folder);
     for file in values {
         command.arg("--values").arg(file);
     }

@@ -257,10 +257,17 @@ fn started(manifest: &str) -> Cluster {
 fn spread(cluster: &Cluster) -> [usize; 3] {
     let hosts = || cluster.pods.iter().filter_map(|pod| Some(&cluster.hosts[pod.host?]));
     let distinct = |names: Vec<&String>| std::collections::BTreeSet::from_iter(names).len();
-    [hosts().count(), distinct(hosts().map(|host| &host.name).collect()), distinct(hosts().map(|host| &host.zone).collect())]
+    [
+        hosts().count(),
+        distinct(hosts().map(|host| &host.name).collect()),
+        distinct(hosts().map(|host| &host.zone).collect()),
+    ]
 }
 
-const MOUNT: [&str; 2] = ["volumes: [{name: v, persistentVolumeClaim: {claimName: c}}],", "volumeMounts: [{name: v, mountPath: /v}],"];
+const MOUNT: [&str; 2] = [
+    "volumes: [{name: v, persistentVolumeClaim: {claimName: c}}],",
+    "volumeMounts: [{name: v, mountPath: /v}],",
+];
 
 fn claim(spec: &str) -> String {
     format!("{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: c}}, spec: {{{spec}}}}}")
@@ -280,7 +287,10 @@ fn selectors_and_shared_claims_keep_pods_together_and_no_cure_spreads_them() {
         (MOUNT[0], MOUNT[1], "ReadWriteOnce", [4, 1, 1], false),
         (MOUNT[0], MOUNT[1], "ReadWriteMany", [4, 4, 3], true),
     ] {
-        let mut cluster = started(&(deployment("web", 80, ["replicas: 4,", pod, container]) + &claim(&format!("accessModes: [{mode}]"))));
+        let mut cluster = started(
+            &(deployment("web", 80, ["replicas: 4,", pod, container])
+                + &claim(&format!("accessModes: [{mode}]"))),
+        );
         assert_eq!(spread(&cluster), expected, "{pod} {mode}");
         let patch = Cure::Spread("web".to_owned(), Topology::Zone).apply(&mut cluster.objects);
         assert_eq!(patch.is_some(), is_curable, "{pod} {mode}");
@@ -298,18 +308,28 @@ fn a_drain_is_refused_by_a_budget_without_numbers_and_strands_local_volumes_and_
         result.map(|()| cluster.ready(0))
     };
     let (web, stored) = (deployment("web", 80, [""; 3]), deployment("web", 80, ["", MOUNT[0], MOUNT[1]]));
-    let budget = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: none}, spec: {selector: {}}}";
+    let budget =
+        "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: none}, spec: {selector: {}}}";
     assert_eq!(drained(&(web + budget)), Err("none".to_owned()));
     assert_eq!(drained(&(stored.clone() + &claim("storageClassName: gp3"))), Ok(1));
     assert_eq!(drained(&(stored + &claim("storageClassName: local-path"))), Ok(0));
-    assert_eq!(drained("{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: example/a}]}}"), Ok(0));
+    assert_eq!(
+        drained(
+            "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: example/a}]}}"
+        ),
+        Ok(0)
+    );
 }
 
 #[test]
 fn a_rollout_of_argo_is_a_workload_that_a_patch_names() {
-    let rollout = deployment("web", 80, [""; 3]).replace("apps/v1, kind: Deployment", "argoproj.io/v1alpha1, kind: Rollout");
+    let rollout = deployment("web", 80, [""; 3])
+        .replace("apps/v1, kind: Deployment", "argoproj.io/v1alpha1, kind: Rollout");
     let patch = Cure::SecondReplica("web".to_owned()).apply(&mut objects(&rollout, "")).unwrap();
-    assert!(patch.contains("kind: Rollout") && objects(&rollout, &patch).workloads[0].replicas == 2, "{patch}");
+    assert!(
+        patch.contains("kind: Rollout") && objects(&rollout, &patch).workloads[0].replicas == 2,
+        "{patch}"
+    );
 }
 
 #[test]
@@ -326,13 +346,22 @@ fn the_way_follows_names_and_takes_in_what_nothing_names() {
         let stops = entrances.iter().flat_map(|entrance| objects.way(entrance, &entrances, needs));
         Vec::from_iter(stops.map(|stop| (stop.roles.concat(), stop.reason)))
     };
-    let expected = |stops: &[(&str, Reason)]| Vec::from_iter(stops.iter().map(|(role, reason)| ((*role).to_owned(), *reason)));
+    let expected = |stops: &[(&str, Reason)]| {
+        Vec::from_iter(stops.iter().map(|(role, reason)| ((*role).to_owned(), *reason)))
+    };
     let (guessed, [carts, db]) = (objects(&manifest, ""), [("carts", Reason::Named), ("db", Reason::Named)]);
-    assert_eq!(ways(&guessed, &Needs::new()), expected(&[("web", Reason::Guessed), carts, db, ("search", Reason::Guessed)]));
+    assert_eq!(
+        ways(&guessed, &Needs::new()),
+        expected(&[("web", Reason::Guessed), carts, db, ("search", Reason::Guessed)])
+    );
     assert!(imported(&manifest, "").unwrap().2.contains("the entrance is a guess: web"));
-    assert_eq!(Vec::from_iter(guessed.workloads.iter().map(|one| one.may_keep_data)), [false, true, false, false]);
+    assert_eq!(
+        Vec::from_iter(guessed.workloads.iter().map(|one| one.may_keep_data)),
+        [false, true, false, false]
+    );
 
-    let exposed = objects(&manifest, "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: NodePort}}");
+    let exposed =
+        objects(&manifest, "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: NodePort}}");
     let web = ("web", Reason::Exposed);
     assert_eq!(ways(&exposed, &Needs::new()), expected(&[web, carts, db, ("search", Reason::Unnamed)]));
     let needs = [("web".to_owned(), vec!["db".to_owned()])].into();
@@ -342,11 +371,102 @@ fn the_way_follows_names_and_takes_in_what_nothing_names() {
 #[test]
 fn layouts_of_flux_and_argo_get_the_command_that_renders_them() {
     for (object, command) in [
-        ("kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, spec: {path: ./apps}", "flux build kustomization shop --path ./apps"),
-        ("helm.toolkit.fluxcd.io/v2, kind: HelmRelease, spec: {chart: {spec: {chart: web}}}", "helm template shop web --repo"),
-        ("argoproj.io/v1alpha1, kind: Application, spec: {source: {repoURL: r, path: p}}", "argocd app manifests shop"),
+        (
+            "kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, spec: {path: ./apps}",
+            "flux build kustomization shop --path ./apps",
+        ),
+        (
+            "helm.toolkit.fluxcd.io/v2, kind: HelmRelease, spec: {chart: {spec: {chart: web}}}",
+            "helm template shop web --repo",
+        ),
+        (
+            "argoproj.io/v1alpha1, kind: Application, spec: {source: {repoURL: r, path: p}}",
+            "argocd app manifests shop",
+        ),
     ] {
         let error = imported(&format!("{{apiVersion: {object}, metadata: {{name: shop}}}}"), "").unwrap_err();
         assert!(error.contains(command), "{error}");
     }
+}
+
+fn is_installed(program: &str) -> bool {
+    let is_there = crate::build::tools::is_installed(program);
+    if !is_there {
+        skip::skip(&format!("`{program}` isn't installed"));
+    }
+    is_there
+}
+
+#[path = "../../../../sim/tests/common/skip.rs"]
+mod skip;
+
+fn write_all(folder: &Path, files: &[(&str, &str)]) {
+    for (name, text) in files {
+        let path = folder.join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).and_then(|()| std::fs::write(&path, text)).unwrap();
+    }
+}
+
+fn objects_at(folder: &Path, files: &[&Path]) -> Objects {
+    let selection =
+        Selection { files: files.iter().map(|file| file.to_path_buf()).collect(), ..Selection::default() };
+    Setup::of(&plan(&Project::read(folder, &selection).unwrap(), folder).1).unwrap().objects
+}
+
+#[test]
+fn a_patch_applies_in_an_overlay_with_a_namespace_and_a_prefix() {
+    if !is_installed("kubectl") {
+        return;
+    }
+    let (folder, overlay) =
+        (tempfile::tempdir().unwrap(), "namespace: live\nnamePrefix: prod-\nresources: [../base]\n");
+    let base = deployment("web", 80, [""; 3]).replace("{name: web}", "{name: web, namespace: shop}");
+    write_all(
+        folder.path(),
+        &[
+            ("base/kustomization.yaml", "resources: [a.yaml]"),
+            ("base/a.yaml", &base),
+            ("prod/kustomization.yaml", overlay),
+        ],
+    );
+    let prod = folder.path().join("prod");
+    let mut tried = objects_at(&prod, &[]);
+    let cures = [Cure::SecondReplica, Cure::Readiness, Cure::PreStop].map(|cure| cure("prod-web".to_owned()));
+    let patch =
+        programs::cluster::Patch::from_iter(cures.iter().map(|cure| cure.change(&mut tried).unwrap()));
+    write_all(&prod, &[("patch.yaml", &patch.to_string())]);
+    assert_eq!(objects_at(&prod, &[&prod.join("patch.yaml")]), tried, "{patch}");
+    write_all(&prod, &[("kustomization.yaml", &format!("{overlay}patches: [{{path: patch.yaml}}]"))]);
+    assert_eq!(objects_at(&prod, &[]), tried, "{patch}");
+}
+
+#[test]
+fn a_patch_becomes_the_values_that_a_chart_has() {
+    if !is_installed("helm") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let one = |name: &str| {
+        deployment(name, 80, [&format!("replicas: {{{{ .Values.{name}.replicaCount }}}},"), "", ""])
+            .replace("{{{", "{ {{")
+    };
+    let files = [
+        ("shop/Chart.yaml", "{apiVersion: v2, name: shop, version: 1.0.0}"),
+        ("shop/values.yaml", "{api: {replicaCount: 1}, web: {replicaCount: 1}}"),
+        ("shop/templates/all.yaml", &(one("api") + &one("web"))),
+    ];
+    write_all(folder.path(), &files);
+    let chart = folder.path().join("shop");
+    let mut objects = objects_at(&chart, &[]);
+    let cures = [Cure::SecondReplica, Cure::Readiness].map(|cure| cure("web".to_owned()));
+    let patch =
+        programs::cluster::Patch::from_iter(cures.iter().map(|cure| cure.change(&mut objects).unwrap()));
+    let text = crate::as_values(&chart, &[], &patch.to_string()).unwrap();
+    let (values, rest) = text.split_once("---\n").unwrap();
+    assert!(
+        values.ends_with("\nweb: {replicaCount: 2}\n")
+            && rest.contains("readinessProbe")
+            && !rest.contains("replicas"),
+        "{text}"
+    );
 }

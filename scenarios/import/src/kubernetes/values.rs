@@ -34,6 +34,9 @@ pub fn as_values(path: &Path, files: &[PathBuf], patch: &str) -> Option<String> 
     let mut chart = Chart { folder, files, paths: Vec::new(), values: json!({}), objects: Vec::new() };
     let text = files::read_text(&folder.join("values.yaml")).ok()?;
     collect(&yaml_serde::from_str(&text).ok()?, &[], &mut chart.paths);
+    chart.paths.extend(in_templates(folder));
+    chart.paths.sort();
+    chart.paths.dedup();
     chart.objects = chart.render(&chart.values)?;
     let mut rest = Vec::new();
     for text in patch.split("---\n") {
@@ -51,8 +54,13 @@ pub fn as_values(path: &Path, files: &[PathBuf], patch: &str) -> Option<String> 
             text.split_inclusive('\n').take_while(|line| !line.starts_with("spec:")).collect::<String>();
         rest.push(if spec.is_null() { text.to_owned() } else { head + &yaml(&json!({"spec": spec})) });
     }
-    let values =
-        (chart.values != json!({})).then(|| format!("# values of the chart\n{}", yaml(&chart.values)))?;
+    let values = (chart.values != json!({})).then(|| {
+        format!(
+            "# values of the chart, for a release named {}\n{}",
+            sources::release(folder),
+            yaml(&chart.values)
+        )
+    })?;
     let remark = "# the chart has no values for the rest: patch its output\n";
     Some(if rest.is_empty() { values } else { format!("{values}---\n{remark}{}", rest.join("---\n")) })
 }
@@ -63,6 +71,19 @@ fn collect(value: &Value, above: &[String], paths: &mut Vec<Vec<String>>) {
         collect(inner, &path, paths);
         paths.push(path);
     }
+}
+
+/// The paths of the values that templates read. `values.yaml` often has optional ones only in comments.
+fn in_templates(folder: &Path) -> Vec<Vec<String>> {
+    let templates =
+        ["templates/*", "templates/*/*"].into_iter().flat_map(|pattern| files::matching(folder, pattern));
+    let path = |rest: &str| {
+        let keys =
+            rest.split(|letter: char| !letter.is_ascii_alphanumeric() && !"._".contains(letter)).next();
+        keys.unwrap_or_default().split('.').map(str::to_owned).collect()
+    };
+    let texts = templates.filter_map(|file| files::read_text(&file).ok());
+    texts.flat_map(|text| Vec::from_iter(text.split(".Values.").skip(1).map(path))).collect()
 }
 
 fn nested(path: &[String], value: Value) -> Value {
@@ -191,6 +212,9 @@ impl Chart<'_> {
             document::merge(&mut patched, patch);
             one.is(object, true) && patched == *one.value()
         };
+        if self.objects.iter().any(as_wanted) {
+            return true;
+        }
         // Such as `replicaCount`, `updateStrategy` and `lifecycleHooks`.
         let stem = key.trim_end_matches('s').to_lowercase();
         self.candidates(object, |other| other.contains(&stem))

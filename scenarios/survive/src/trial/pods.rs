@@ -281,7 +281,7 @@ pub(super) fn remedies(subject: &Subject, hurt: &[&Case]) -> Vec<Remedy> {
     let remedy = |cures: &[Cure], contains: Vec<String>| {
         let (plan, cures, patch) = cluster::cured(&subject.plan, &cluster::harmless(&subject.plan, cures))?;
         Some(Remedy {
-            name: cluster::named(&cures),
+            name: cluster::phrases(&cures).join("; "),
             patch,
             contains,
             subject: Subject { plan, ..subject.clone() },

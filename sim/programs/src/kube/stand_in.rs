@@ -1,11 +1,13 @@
 //! What runs in place of a container whose program can't. It is as good as a program can be, so only manifests make it fail.
 
 use super::container::first;
+use super::proxy::Proxy;
 use crate::End;
 use cluster::{Check, Container, Objects, STAND_IN, STAND_IN_PORT, StandIn};
-use sim::net::{TcpListener, TcpStream, overlay};
+use sim::net::overlay::{self, Overlay, Route};
+use sim::net::{TcpListener, TcpStream};
 use sim::stack::Deployment;
-use sim::{task, time};
+use sim::{control, task, time};
 use std::collections::BTreeSet;
 use std::future::{pending, poll_fn};
 use std::net::Ipv4Addr;
@@ -93,7 +95,10 @@ async fn listen(port: u16, needs: Arc<[Ipv4Addr]>) {
 /// Whether all `services` answer with success.
 async fn ask(services: &[Ipv4Addr]) -> Option<()> {
     for service in services {
-        let mut stream = TcpStream::connect(&service.to_string(), STAND_IN_PORT).await.ok()?;
+        let Route::To(pod) = Proxy.route(control::current()?, (*service, STAND_IN_PORT).into()) else {
+            return None;
+        };
+        let mut stream = TcpStream::connect(&pod.ip().to_string(), pod.port()).await.ok()?;
         stream.send("GET /".into()).await.ok()?;
         stream.receive().await.ok()?.filter(|answer| ANSWER.as_bytes() == &answer[..])?;
     }
