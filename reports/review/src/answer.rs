@@ -45,6 +45,8 @@ pub struct Answer {
     pub claims: Vec<ClaimAnswer>,
     /// For a deployed system: what a request needs, the entrance first.
     pub way: Vec<super::deployed::Stop>,
+    /// Whether stand-ins ran in place of its programs, so that only its manifests are judged.
+    pub has_stand_ins: bool,
     /// For a deployed system: what the figures lack, so that they may be too good.
     pub caveats: Vec<String>,
     /// Hours of downtime per year, with planned maintenance.

@@ -41,6 +41,8 @@ pub struct Deployed {
     pub cures: Vec<Cure>,
     /// The runs of a case.
     pub seeds: u64,
+    /// Whether stand-ins run in place of its programs.
+    pub has_stand_ins: bool,
     /// What the figures lack, so that they may be too good.
     pub caveats: Vec<String>,
     /// Why runs don't show lost data, if they don't.

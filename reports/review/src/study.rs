@@ -140,6 +140,7 @@ impl<'a> Study<'a> {
             .collect();
         Ok(self.of_system(Answer {
             way: Vec::new(),
+            has_stand_ins: false,
             caveats: Vec::new(),
             loss,
             down_hours,

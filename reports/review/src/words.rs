@@ -29,8 +29,9 @@ pub fn lines(answer: &Answer) -> Vec<String> {
     lines.push(format!("{}: {}", answer.review, answer.why));
     for claim in &answer.claims {
         lines.push(format!(
-            "{}: {}: {}",
+            "{}{}: {}: {}",
             verdict(claim.correlated.verdict),
+            limit(answer),
             claim.name,
             sentence(claim, answer)
         ));
@@ -107,6 +108,11 @@ fn beginning(answer: &Answer) -> Vec<String> {
     lines.extend(answer.caveats.iter().map(|text| format!("  {}", harmless(text))));
     lines.push("a request needs, with P^N of each".to_owned());
     [lines, table(&way(answer))].concat()
+}
+
+/// What limits all verdicts of `answer`, as their end.
+pub(super) fn limit(answer: &Answer) -> &'static str {
+    if answer.has_stand_ins { " with stand-ins" } else { "" }
 }
 
 /// How the figures were made.

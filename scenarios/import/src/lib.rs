@@ -251,4 +251,7 @@ fn role_name(name: &str) -> Option<String> {
 }
 
 #[cfg(test)]
+#[path = "../../../sim/tests/common/skip.rs"]
+mod skip;
+#[cfg(test)]
 mod tests;

@@ -132,7 +132,10 @@ pub fn named(cures: &[Cure]) -> String {
 
 /// A phrase for each kind among `cures`.
 pub(crate) fn phrases(cures: &[Cure]) -> Vec<String> {
-    let subjects = |alike: &[Cure]| Vec::from_iter(alike.iter().map(Cure::subject)).join(", ");
+    let subjects = |alike: &[Cure]| match alike {
+        [_, _, _, _, ..] => format!("{} workloads", alike.len()),
+        _ => Vec::from_iter(alike.iter().map(Cure::subject)).join(", "),
+    };
     let groups = cures.chunk_by(|one, other| one.phrase("") == other.phrase(""));
     groups.map(|alike| alike[0].phrase(&subjects(alike))).collect()
 }

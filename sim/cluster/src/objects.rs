@@ -91,7 +91,7 @@ object! {
         zones: Places,
         /// The names of the cluster's DNS that its settings have.
         calls: Vec<String>,
-        /// Its variables that name hosts outside the cluster.
+        /// Its variables that name hosts which the manifests lack.
         outside: Vec<String>,
         /// The Services that its stand-in asks before it answers a request.
         needs: Vec<String>,

@@ -39,7 +39,7 @@ pub(super) fn head(body: &mut Markup, answers: &[Answer], stamp: Option<&Stamp>)
                 format!("{}: {}", answer.why, claim.name)
             };
             let figures = words::summary(claim, answer).map(|text| plain(unbroken(&text)));
-            [plain(name), Cell { class, ..plain(word.replace(' ', "\u{a0}")) }]
+            [plain(name), Cell { class, ..plain(word.replace(' ', "\u{a0}") + words::limit(answer)) }]
                 .into_iter()
                 .chain(figures)
                 .collect()

@@ -81,6 +81,7 @@ impl<'a> Study<'a> {
         (answer.curves.down_at_once, answer.curves.served) = Default::default();
         Answer {
             way: deployed.way.clone(),
+            has_stand_ins: deployed.has_stand_ins,
             caveats: deployed.caveats.clone(),
             blast_radius: None,
             common_causes: Vec::new(),

@@ -63,7 +63,7 @@ pub(crate) fn difference(claim: &ClaimAnswer, answer: &Answer) -> Option<String>
             "P^N counts only replicas that fail independently, and at the same time by chance. It has no shared causes, no changes, and no time to notice a failure"
         }
         ratio if ratio * NEAR < 1.0 => {
-            "P^N takes a replica to be missed for as long as its failure lasts. In the runs, it is replaced sooner, or requests do without it"
+            "P^N counts a replica as down for as long as its failure lasts. In the runs, it is replaced sooner, or requests do without it"
         }
         _ => "P^N and the simulation agree",
     };

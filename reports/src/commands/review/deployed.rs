@@ -122,6 +122,7 @@ fn study(
         uncured: Vec::new(),
         cures: Vec::new(),
         seeds,
+        has_stand_ins: subject.has_stand_ins,
         caveats,
         unchecked_writes,
     };

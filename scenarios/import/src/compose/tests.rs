@@ -1,8 +1,5 @@
 //! `docker compose config` judges how the projects of `cases.txt` are read.
 
-#[path = "../../../../sim/tests/common/skip.rs"]
-mod skip;
-
 use super::*;
 use crate::model::{Condition, Health, Volume};
 use serde_json::{Value as Json, json};
@@ -77,7 +74,7 @@ fn theirs(service: &Json) -> Json {
 
 #[test]
 fn files_are_read_as_docker_compose_reads_them() {
-    let Some(judge) = judge() else { return skip::skip("it needs Docker Compose 2 or later") };
+    let Some(judge) = judge() else { return crate::skip::skip("it needs Docker Compose 2 or later") };
     let mut wrong = Vec::new();
     for (title, folder) in cases() {
         let path = folder.path().join("shop");

@@ -12,8 +12,8 @@ const KEYS: [&str; 7] = ["host", "addr", "server", "url", "uri", "endpoint", "se
 const WEB_PORTS: [u16; 3] = [80, 443, 8080];
 const WEB_NAMES: [&str; 3] = ["http", "grpc", "web"];
 
-/// The words of `text` that stand where a host would, in lower case.
-fn hosts(text: &str) -> Vec<String> {
+/// The words of `text` that stand where a host would, in lower case, each with whether it can be nothing else.
+fn hosts(text: &str) -> Vec<(String, bool)> {
     let is_part = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
     let (text, mut found, mut key, mut at) = (text.to_ascii_lowercase(), Vec::new(), "", 0);
     let text = text.as_str();
@@ -30,18 +30,21 @@ fn hosts(text: &str) -> Vec<String> {
                 || word.ends_with(".local")
                 || KEYS.iter().any(|part| key.contains(part)));
         if !is_login && !after.starts_with("://") && (is_in_url || has_port || is_value) {
-            found.push(word.to_owned());
+            found.push((word.to_owned(), is_in_url || key.ends_with("host")));
         }
         (key, at) = (word, end);
     }
     found
 }
 
-/// Whether `host` is a name that only public or private DNS outside the cluster can know.
-fn is_outside(host: &str) -> bool {
-    let top = host.rsplit_once('.').map(|(_, top)| top);
-    top.is_some_and(|top| top.len() > 1 && top.chars().all(|letter| letter.is_ascii_alphabetic()))
-        && !host.contains('_')
+/// Whether `host`, which no Service has, is another machine.
+fn is_elsewhere(host: &str, is_certain: bool) -> bool {
+    if let Ok(address) = host.parse::<std::net::Ipv4Addr>() {
+        return !address.is_loopback() && !address.is_unspecified();
+    }
+    let is_word = |text: &str| text.len() > 1 && text.chars().all(|letter| letter.is_ascii_alphabetic());
+    let has_domain = host.rsplit_once('.').is_some_and(|(_, top)| is_word(top));
+    (is_certain || has_domain || host.starts_with(MADE_UP)) && !["localhost", "true", "false"].contains(&host)
 }
 
 /// Adds what the settings of `containers` name to their `workload`.
@@ -61,11 +64,11 @@ pub(super) fn read(
         });
         let others = command.chain(files.flatten().map(str::to_owned)).map(|text| (None, text));
         for (variable, text) in variables.chain(others) {
-            for host in hosts(&text) {
+            for (host, is_certain) in hosts(&text) {
                 match cluster.named(&host, &workload.namespace) {
                     Some(Named::Service(_) | Named::Pod(..)) => workload.calls.push(host),
                     // Only the variable is kept, since its value may be a secret.
-                    None if is_outside(&host) || host.starts_with(MADE_UP) => {
+                    None | Some(Named::Nothing) if is_elsewhere(&host, is_certain) => {
                         workload.outside.extend(variable.cloned())
                     }
                     _ => {}
@@ -121,7 +124,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_host_that_the_manifests_lack_is_elsewhere() {
+        let has_one =
+            |text: &str| hosts(text).iter().any(|(host, is_certain)| is_elsewhere(host, *is_certain));
+        assert!(
+            ["A=jdbc:mysql://db.shop.svc:3306/a", "A=postgres://pg-rw/a", "DB_HOST=10.1.2.3"]
+                .into_iter()
+                .all(has_one)
+        );
+        assert!(
+            !["A=http://localhost:80", "HOST=0.0.0.0", "SERVER_MODE=fast", "AT=12:30"]
+                .into_iter()
+                .any(has_one)
+        );
+    }
+
+    #[test]
     fn a_word_is_a_host_only_where_a_host_would_stand() {
+        let hosts = |text: &str| Vec::from_iter(hosts(text).into_iter().map(|(host, _)| host));
         assert_eq!(hosts("DSN=postgres://shop:pw@DB/shop"), ["db"]);
         assert_eq!(hosts("CACHE=redis:6379 REDIS_HOST=hot"), ["redis", "hot"]);
         assert_eq!(hosts("proxy_pass http://api/v1/web;"), ["api"]);

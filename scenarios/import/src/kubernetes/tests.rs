@@ -392,13 +392,10 @@ fn layouts_of_flux_and_argo_get_the_command_that_renders_them() {
 fn is_installed(program: &str) -> bool {
     let is_there = crate::build::tools::is_installed(program);
     if !is_there {
-        skip::skip(&format!("`{program}` isn't installed"));
+        crate::skip::skip(&format!("`{program}` isn't installed"));
     }
     is_there
 }
-
-#[path = "../../../../sim/tests/common/skip.rs"]
-mod skip;
 
 fn write_all(folder: &Path, files: &[(&str, &str)]) {
     for (name, text) in files {

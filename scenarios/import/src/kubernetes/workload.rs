@@ -214,7 +214,7 @@ pub(super) fn read<'a>(
     calls::read(declared, &containers, cluster, &mut workload);
     context.notes.extend((!workload.outside.is_empty()).then(|| {
         format!(
-            "variables of {role} name hosts outside the cluster: {}",
+            "variables of {role} name hosts that the manifests lack: {}",
             crate::notes::some_of(&workload.outside)
         )
     }));
