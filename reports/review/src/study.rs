@@ -138,39 +138,42 @@ impl<'a> Study<'a> {
             .into_iter()
             .map(|plan| (scenarios::store::plan_digest(plan), runs.of(plan).is_some()))
             .collect();
-        Ok(self.of_system(Answer {
-            way: Vec::new(),
-            has_stand_ins: false,
-            caveats: Vec::new(),
-            loss,
-            down_hours,
-            review: review.name.clone(),
-            why: review.why.trim().to_owned(),
-            horizon_hours: review.horizon_hours,
-            confidence: review.confidence,
-            run: review.run,
-            first_seed: review.base,
-            seeds: review.seeds,
-            runs: plans.len() as u64,
-            made: plans.values().filter(|made| **made).count() as u64,
-            failed: self.failed(runs),
-            claims,
-            events: self.events(&shared),
-            dependencies: self.dependencies(),
-            phases: self.phases(&all),
-            past_outages: self.past_outages(runs),
-            contributors: self.contributors(&all),
-            after_trigger: (down > 0.0).then(|| after / down),
-            blast_radius: events::blast_radius(&self.strata, &shared),
-            common_causes: self.common_causes(&shared),
-            floors: self.floor_answers(runs, &mitigations)?,
-            mitigations,
-            minimal_sets: sets::minimal(&self.sets, runs),
-            production: review.production.clone(),
-            curves: self.curves(&shared, &all)?,
-            known_answers: super::known::answers(),
-            not_modelled: self.not_modelled(&shared),
-        }))
+        Ok(self.of_system(
+            &shared,
+            Answer {
+                way: Vec::new(),
+                has_stand_ins: false,
+                caveats: Vec::new(),
+                loss,
+                down_hours,
+                review: review.name.clone(),
+                why: review.why.trim().to_owned(),
+                horizon_hours: review.horizon_hours,
+                confidence: review.confidence,
+                run: review.run,
+                first_seed: review.base,
+                seeds: review.seeds,
+                runs: plans.len() as u64,
+                made: plans.values().filter(|made| **made).count() as u64,
+                failed: self.failed(runs),
+                claims,
+                events: self.events(&shared),
+                dependencies: self.dependencies(),
+                phases: self.phases(&all),
+                past_outages: self.past_outages(runs),
+                contributors: self.contributors(&all),
+                after_trigger: (down > 0.0).then(|| after / down),
+                blast_radius: events::blast_radius(&self.strata, &shared),
+                common_causes: self.common_causes(&shared),
+                floors: self.floor_answers(runs, &mitigations)?,
+                mitigations,
+                minimal_sets: sets::minimal(&self.sets, runs),
+                production: review.production.clone(),
+                curves: self.curves(&shared, &all)?,
+                known_answers: super::known::answers(),
+                not_modelled: self.not_modelled(&shared),
+            },
+        ))
     }
 
     /// All that goes wrong, with shared causes.
@@ -232,6 +235,13 @@ impl<'a> Study<'a> {
         self.plans().into_iter().map(|plan| (plan_name(plan), plan)).collect()
     }
 
+    /// The events after which a run ended with the service down.
+    fn unrecovered<'s>(&self, shared: &[Seen<'s>]) -> Vec<&'s str> {
+        let ends_down = |one: &&Seen<'_>| one.known().any(|outcome| outcome.ends_down(&self.review.run));
+        let events = shared.iter().filter(ends_down).filter_map(|one| one.stratum.event.as_deref());
+        Vec::from_iter(BTreeSet::from_iter(events))
+    }
+
     fn not_modelled(&self, shared: &[Seen<'_>]) -> Vec<String> {
         let mut left_out: Vec<String> = [
             "people: the times to detect, respond and repair are inputs",
@@ -256,14 +266,11 @@ impl<'a> Study<'a> {
         if self.review.dependencies.is_empty() {
             left_out.push("other services that requests need: there is no `[[dependency]]`".to_owned());
         }
-        let down_at_the_end =
-            |one: &&Seen<'_>| one.known().any(|outcome| outcome.ends_down(&self.review.run));
-        let open: BTreeSet<&str> =
-            shared.iter().filter(down_at_the_end).filter_map(|one| one.stratum.event.as_deref()).collect();
-        if !open.is_empty() {
+        let open = self.unrecovered(shared);
+        if !open.is_empty() && self.strata.deployed.is_none() {
             left_out.push(format!(
                 "downtime after the end of a run, where the service had not recovered by then (`run.after` makes runs longer): {}",
-                Vec::from_iter(open).join(", ")
+                open.join(", ")
             ));
         }
         let unserved = self.strata.failing.unserved;

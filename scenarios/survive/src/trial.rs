@@ -19,8 +19,10 @@ use sim::plan::{Arrivals, Plan};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// With fewer requests of users, a second can't tell up from down.
-const RATE_LEAST_PER_S: u32 = 2;
+/// Requests a second of users, and to each store. Fewer couldn't tell up from down, and more would only slow runs down.
+const RATE_PER_S: u32 = 2;
+/// The keys that clients write. All are read before and after an event.
+const KEYS: &str = "4";
 
 /// One entrance of a system.
 #[derive(Clone, Debug)]
@@ -223,7 +225,8 @@ impl Subject {
 fn run(base: &Plan, question: &Question, number: u64, ready: u64, wait: u64) -> (Plan, Range<u64>) {
     let mut base = Plan { seed: base.seed.wrapping_add(number), ..base.clone() };
     let stores = u32::try_from(stores::stores(&base).len()).unwrap_or(1);
-    base.workload.rate_per_s = base.workload.rate_per_s.max(f64::from(stores * RATE_LEAST_PER_S));
+    base.workload.rate_per_s = f64::from(stores * RATE_PER_S);
+    base.settings.entry("workload.keys".to_owned()).and_modify(|keys| KEYS.clone_into(keys));
     base.workload.arrivals = Arrivals::Even;
     // Downtime is counted by the second, so the event begins with one.
     let round_ns = timetable::round_ns(&base);

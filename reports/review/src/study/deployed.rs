@@ -2,6 +2,7 @@
 
 use super::Study;
 use crate::answer::{Answer, ClaimVerdict, Column, Figure, MitigationAnswer};
+use crate::compose::Seen;
 use crate::deployed::{self, Deployed};
 use crate::file::{Measure, Review};
 use crate::strata::Strata;
@@ -45,7 +46,7 @@ impl<'a> Study<'a> {
     }
 
     /// `answer` with what a deployed system adds, and without what its runs can't tell.
-    pub(super) fn of_system(&self, mut answer: Answer) -> Answer {
+    pub(super) fn of_system(&self, shared: &[Seen<'_>], mut answer: Answer) -> Answer {
         let Some(deployed) = self.strata.deployed else { return answer };
         let none = |reason: &str| Figure::None { reason: reason.to_owned() };
         let open = |reason: &str| Column { figure: none(reason), verdict: ClaimVerdict::Open, replay: None };
@@ -78,11 +79,17 @@ impl<'a> Study<'a> {
             }
         }
         answer.mitigations.sort_by(|one, other| saved(other).total_cmp(&saved(one)));
+        let stuck = Some(self.unrecovered(shared).join("; ")).filter(|events| !events.is_empty());
+        let stuck = stuck.map(|events| {
+            format!(
+                "the time until a person helps, since the service wasn't back at the end of a run: {events}"
+            )
+        });
         (answer.curves.down_at_once, answer.curves.served) = Default::default();
         Answer {
             way: deployed.way.clone(),
             has_stand_ins: deployed.has_stand_ins,
-            caveats: deployed.caveats.clone(),
+            caveats: stuck.into_iter().chain(deployed.caveats.clone()).collect(),
             blast_radius: None,
             common_causes: Vec::new(),
             ..answer

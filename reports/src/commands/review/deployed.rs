@@ -161,8 +161,11 @@ fn study(
             .map(|outcome| outcome.down_within_seconds + outcome.down_after_seconds)
             .any(|seconds| per_year * seconds / 3_600.0 > HOURS_LEAST)
     };
-    let remedies = subject.remedies(&Vec::from_iter(own.iter().filter(hurts)));
-    let few = seeds.div_ceil(3).max(2).min(seeds);
+    let mut remedies = subject.remedies(&Vec::from_iter(own.iter().filter(hurts)));
+    remedies.retain(|_| !system.stop.load(Ordering::Relaxed));
+    // With programs, there is time for only the largest.
+    remedies.drain(..if subject.has_stand_ins { 0 } else { remedies.len().saturating_sub(1) });
+    let few = seeds.div_ceil(3);
     deployed.cures.extend(remedies.into_iter().map(|remedy| Cure {
         cases: cases(&remedy.subject, few).into_iter().map(converted).collect(),
         name: remedy.name,

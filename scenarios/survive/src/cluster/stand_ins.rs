@@ -127,9 +127,7 @@ pub(crate) fn chained(base: &Plan, way: &[Stop], kept: &dyn Fn(usize) -> bool) -
     replace(&mut plan, &objects.workloads.into_iter().map(|workload| workload.role).collect());
     stores::stop_probes(&mut plan, &stores::stores(base).into_iter().map(|store| store.name).collect());
     send_users(&mut plan, &way[0].roles[0], STAND_IN_PORT);
-    // Nothing is written, and a low rate shows as much.
-    plan.settings.insert("workload.keys".to_owned(), "1".to_owned());
-    (plan.workload.clients, plan.workload.rate_per_s) = (2, 0.0);
+    plan.workload.clients = 2;
     drop_unrelated(&mut plan, &Vec::from_iter(stops().flat_map(|(_, stop)| &stop.roles).map(String::as_str)));
     plan
 }
