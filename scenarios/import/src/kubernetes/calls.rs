@@ -29,10 +29,21 @@ fn hosts(text: &str) -> Vec<(String, bool)> {
             && (word.ends_with(".svc")
                 || word.ends_with(".local")
                 || KEYS.iter().any(|part| key.contains(part)));
-        if !is_login && !after.starts_with("://") && (is_in_url || has_port || is_value) {
+        let is_host = !is_login && !after.starts_with("://") && (is_in_url || has_port || is_value);
+        if is_host && word.parse::<u32>().is_err() {
             found.push((word.to_owned(), is_in_url || key.ends_with("host")));
         }
-        (key, at) = (word, end);
+        // A list of hosts has one key.
+        (key, at) = (
+            if !is_host {
+                word
+            } else if after.starts_with(',') {
+                key
+            } else {
+                ""
+            },
+            end,
+        );
     }
     found
 }
@@ -143,7 +154,7 @@ mod tests {
     fn a_word_is_a_host_only_where_a_host_would_stand() {
         let hosts = |text: &str| Vec::from_iter(hosts(text).into_iter().map(|(host, _)| host));
         assert_eq!(hosts("DSN=postgres://shop:pw@DB/shop"), ["db"]);
-        assert_eq!(hosts("CACHE=redis:6379 REDIS_HOST=hot"), ["redis", "hot"]);
+        assert_eq!(hosts("CACHE=redis:6379 REDIS_HOSTS=hot,cold"), ["redis", "hot", "cold"]);
         assert_eq!(hosts("proxy_pass http://api/v1/web;"), ["api"]);
         assert_eq!(hosts("POSTGRES_DB=shop MODE=web /srv/api"), [""; 0]);
     }
