@@ -164,11 +164,11 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
 /// A system that serves, with the notes on what differs from its deployment.
 type Started<'a> = (System<'a>, Start, Vec<String>);
 
-/// Reads the system of `arguments` and starts it, or says why that fails.
+/// Reads the system of `arguments` and starts it, or says why that fails. It comes with its plan before the start.
 pub(super) fn started<'a>(
     program: &'a Program,
     arguments: &SurviveArgs,
-) -> Result<Result<Started<'a>, Exit>> {
+) -> Result<Result<(Plan, Started<'a>), Exit>> {
     let described = described(program, arguments)?;
     let journal = answers::journal(program, arguments, &described.plan);
     let Some(mut opened) = open(program, arguments, described)? else { return Ok(Err(Exit::NothingRan)) };
@@ -176,7 +176,7 @@ pub(super) fn started<'a>(
         Ok(start) => {
             let notes = opened.notes();
             say_notes(program, &notes);
-            Ok((opened.system, start, notes))
+            Ok((opened.described.plan, (opened.system, start, notes)))
         }
         Err(failure) => Err(opened.not_served(program, &failure)),
     })
@@ -382,7 +382,13 @@ fn run(
             Err(exit) => return Ok(exit),
         };
     let (notes, system) = (opened.notes(), opened.system);
-    let answers = Vec::from_iter(start.answer().into_iter().chain(got.answers.clone()));
+    let mut answers = Vec::from_iter(start.answer().into_iter().chain(got.answers.clone()));
+    let patches =
+        answers.iter_mut().flat_map(|answer| &mut answer.safeguards).flat_map(|tried| &mut tried.patch);
+    for patch in patches {
+        *patch = import::as_values(Path::new(&arguments.system), &arguments.compose.files, patch)
+            .unwrap_or(patch.clone());
+    }
     let questions = usize::from(start.answer().is_some()) + asked.len();
     let about = About {
         before: before.map(<[Answer]>::to_vec),

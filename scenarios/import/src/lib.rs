@@ -23,7 +23,7 @@ mod variables;
 mod workload;
 mod write;
 
-pub use kubernetes::{STORIES, Story};
+pub use kubernetes::{STORIES, Story, as_values};
 pub use shipped::Images;
 
 use anyhow::{Context, Result, bail};
@@ -250,5 +250,8 @@ fn role_name(name: &str) -> Option<String> {
     (!name.is_empty()).then_some(name)
 }
 
+#[cfg(test)]
+#[path = "../../../sim/tests/common/skip.rs"]
+mod skip;
 #[cfg(test)]
 mod tests;

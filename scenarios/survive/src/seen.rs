@@ -41,8 +41,6 @@ pub(crate) struct Seen {
     pub(crate) outages: Vec<Outage>,
     /// The one that began when the fault ended.
     pub(crate) relapse: Option<Outage>,
-    /// When each of them was.
-    pub(crate) spans: Vec<std::ops::Range<u64>>,
     /// What a cluster reports.
     pub(crate) cluster: crate::cluster::Reports,
     /// From the start of the first outage to the end of the last.
@@ -318,7 +316,6 @@ impl Watching {
             failed: users.reasons.clone(),
             outages: users.outages.iter().map(brief).collect(),
             relapse: relapse.as_ref().map(brief),
-            spans: users.outages.iter().map(|one| one.from_ns..one.to_ns).collect(),
             out_ns: users
                 .outages
                 .first()
