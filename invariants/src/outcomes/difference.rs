@@ -177,7 +177,7 @@ fn shown(fields: &Fields) -> String {
     let all = Vec::from_iter(telling.map(|(path, value)| format!("{path} = {}", quoted(value.as_deref()))));
     match all.len() {
         0 => String::new(),
-        ..=SHOWN_VALUES => format!(": {}", all.join(", ")),
+        1..=SHOWN_VALUES => format!(": {}", all.join(", ")),
         _ => format!(": {}, …", all[..SHOWN_VALUES].join(", ")),
     }
 }

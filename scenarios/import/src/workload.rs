@@ -59,11 +59,8 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
             key("fields", quoted(&routes.fields().join(" ")), "");
         }
         if given("traffic").or(given("prepare")).is_some() {
-            let ports: Vec<String> = front.outer_ports.iter().map(u16::to_string).collect();
             key("folder", quoted("."), "");
-            if !ports.is_empty() {
-                key("published", quoted(&ports.join(" ")), "");
-            }
+            published(front).into_iter().for_each(|ports| key("published", ports, ""));
         }
         if let Some(file) = description(project) {
             key("description", quoted(&file), "In `survive`, users send all its operations.");
@@ -96,6 +93,12 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     keys.retain(|(key, ..)| given(key).is_none());
     keys.extend(project.workload.iter().map(|(key, value)| (key.clone(), value.clone(), "")));
     keys
+}
+
+/// The ports at which the host reaches `front`, if the file fixes any.
+fn published(front: &Service) -> Option<String> {
+    let ports = Vec::from_iter(front.outer_ports.iter().map(u16::to_string));
+    (!ports.is_empty()).then(|| quoted(&ports.join(" ")))
 }
 
 /// The project's one OpenAPI description, relative to the compose file. Of several, none is taken: the service may serve its own.

@@ -18,6 +18,7 @@ use review::study::Study;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use survive::costs::Source;
+use survive::journal::Journal;
 use survive::system::System;
 use survive::trial::{Case, Effort, Subject};
 
@@ -65,7 +66,14 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result
             None => system.subject(&start, entrance, &entrances, &inputs.needs),
             Some(plan) => {
                 let (store, stop) = (system.store.clone(), system.stop.clone());
-                let mut other = System { plan, store, stop, idle: BTreeSet::new(), ..system };
+                let mut other = System {
+                    plan,
+                    store,
+                    stop,
+                    idle: BTreeSet::new(),
+                    unstored: Default::default(),
+                    ..system
+                };
                 let mut start = match other.start(&|_| {})? {
                     Ok(start) => start,
                     Err(failure) => bail!(
@@ -74,7 +82,8 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result
                         failure.reasons.join("; ")
                     ),
                 };
-                other.charge(&mut start, Source::None, true)?;
+                let journal = Journal::of(&program.common.store, &other.plan, "");
+                other.charge(&mut start, Source::None, true, &journal)?;
                 other.subject(&start, entrance, &entrances, &inputs.needs)
             }
         };

@@ -253,12 +253,12 @@ fn exempt(
 ) {
     let exempt = &mut application.exempt;
     // By table and column, who changes it, and whether a read does. Added rows have no column.
-    let mut changers: BTreeMap<(&str, Option<&String>), (BTreeSet<&String>, bool)> = BTreeMap::new();
+    let mut changers: BTreeMap<_, (BTreeSet<&String>, bool)> = BTreeMap::new();
     for (exchange, name) in exchanges.iter().zip(names) {
         for Entry { part, change, fields, .. } in
             exchange.entries.iter().filter(|entry| matches!(entry.part, Part::Table(_)))
         {
-            let columns = match change {
+            let columns: Vec<Option<&String>> = match change {
                 Change::Updated(_) => fields.iter().map(|(path, _)| Some(path)).collect(),
                 _ => vec![None],
             };
