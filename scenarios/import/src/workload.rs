@@ -38,8 +38,7 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     };
     let named =
         given("target").and_then(|target| project.services.iter().find(|service| service.role() == target));
-    let entrances = project.cluster.as_ref().map(|cluster| cluster.entrances().0).unwrap_or_default();
-    if let Some(front) = named.or_else(|| front(&project.services, &entrances)) {
+    if let Some(front) = named.or_else(|| front(project)) {
         key("client", quoted("web"), "");
         key("target", quoted(&front.role()), "");
         key("port", front.ports.first().copied().unwrap_or(80).to_string(), "");
@@ -117,8 +116,9 @@ fn description(project: &Project) -> Option<String> {
     Some(file.strip_prefix(folder).ok()?.display().to_string())
 }
 
-/// The service that users reach. A cluster's manifests suggest `entrances`.
-fn front<'a>(services: &'a [Service], entrances: &[String]) -> Option<&'a Service> {
+/// The service that users reach.
+fn front(Project { services, cluster, .. }: &Project) -> Option<&Service> {
+    let entrances = cluster.as_ref().map(|cluster| cluster.entrances().0).unwrap_or_default();
     let rank = |service: &&Service| {
         let text = format!("{} {}", service.name, service.image).to_ascii_lowercase();
         let is_web_server = PRODUCTS

@@ -154,17 +154,8 @@ fn study(
         percent(unserved),
         review.why
     );
-    let hurts = |case: &&Case| {
-        let per_year = inputs.frequency(case.kind).map_or(0.0, |one| one.rate.per_year);
-        let outcomes = case.runs.iter().filter_map(|(plan, _)| runs.of(plan)?.outcome());
-        outcomes
-            .map(|outcome| outcome.down_within_seconds + outcome.down_after_seconds)
-            .any(|seconds| per_year * seconds / 3_600.0 > HOURS_LEAST)
-    };
-    let mut remedies = subject.remedies(&Vec::from_iter(own.iter().filter(hurts)));
-    remedies.retain(|_| !system.stop.load(Ordering::Relaxed));
-    // With programs, there is time for only the largest.
-    remedies.drain(..if subject.has_stand_ins { 0 } else { remedies.len().saturating_sub(1) });
+    let stopped = system.stop.load(Ordering::Relaxed);
+    let remedies = if stopped { Vec::new() } else { remedies(subject, &own, inputs, &runs) };
     let few = seeds.div_ceil(3);
     deployed.cures.extend(remedies.into_iter().map(|remedy| Cure {
         cases: cases(&remedy.subject, few).into_iter().map(converted).collect(),

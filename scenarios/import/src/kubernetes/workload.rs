@@ -68,6 +68,11 @@ fn refers_to(rollout: &Object, other: &Object) -> bool {
         && reference.at("name").is(&other.name)
 }
 
+fn referred<'a>(rollout: &Object, objects: &'a [Object]) -> Result<&'a Object> {
+    let other = objects.iter().find(|other| refers_to(rollout, other));
+    other.ok_or_else(|| rollout.root().at("spec.workloadRef").error("names nothing in the manifests"))
+}
+
 /// The workloads among `objects`.
 pub(super) fn declared(objects: &[Object]) -> Result<Vec<Declared<'_>>> {
     let mut taken: BTreeSet<String> = [CLIENT_ROLE, CONTROL_PLANE, HOST, "outside"].map(str::to_owned).into();
@@ -89,11 +94,7 @@ pub(super) fn declared(objects: &[Object]) -> Result<Vec<Declared<'_>>> {
         let root = object.root();
         let template = match kind {
             _ if form(object) == Form::RolloutByReference => {
-                let other = objects.iter().find(|other| refers_to(object, other));
-                other
-                    .ok_or_else(|| root.at("spec.workloadRef").error("names nothing in the manifests"))?
-                    .root()
-                    .at("spec.template")
+                referred(object, objects)?.root().at("spec.template")
             }
             _ if object.kind == "Pod" => root.clone(),
             Kind::CronJob => root.at("spec.jobTemplate.spec.template"),
