@@ -172,7 +172,7 @@ fn the_page_is_one_file_that_shows_claims_causes_pictures_inputs_and_what_is_lef
         .collect();
     assert_eq!(heads[0], "Verdicts");
     assert!(heads.contains(&"Causes") && heads.contains(&"Not in these figures"), "{heads:?}");
-    assert_eq!(document.descendants().filter(|node| node.has_tag_name("svg")).count(), 4);
+    assert_eq!(document.descendants().filter(|node| node.has_tag_name("svg")).count(), 5);
     assert!(
         page.contains("made up for the test") && page.contains("at most 39 % (none in 6 runs)"),
         "{page}"

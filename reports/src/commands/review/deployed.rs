@@ -18,15 +18,16 @@ use review::study::Study;
 use scenarios::sandbox::Budget;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use survive::costs::Source;
 use survive::system::System;
-use survive::trial::{Case, Effort, Subject};
+use survive::trial::{Case, Effort, Remedy, Subject};
 
 /// Runs of a case; cures get a third. Those of programs take far longer than those of stand-ins.
 const SEEDS_OF_STAND_INS: u64 = 12;
 const SEEDS_OF_PROGRAMS: u64 = 3;
-/// A case that costs fewer hours a year needs no cure.
-const HOURS_LEAST: f64 = 1.0 / 3_600.0;
+/// A case that costs fewer seconds a year needs no cure.
+const SECONDS_LEAST: f64 = 1.0;
 
 pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result<Reviewed, Exit>> {
     let (mut inputs, mut reviewed) = (Inputs::default(), Reviewed::default());
@@ -101,20 +102,9 @@ fn study(
     system: &System<'_>,
     (subject, inputs): (&Subject, &Inputs),
 ) -> Result<(Answer, bool)> {
-    let lasting =
-        |kind: &str| inputs.frequency(kind).and_then(|one| one.lasting).map(|lasting| lasting.hours_mean());
-    let seconds = |kind: &str| {
-        lasting(kind)
-            .map_or(u64::MAX, |hours| std::time::Duration::from_secs_f64(hours * 3_600.0).as_secs().max(1))
-    };
     let seeds =
         arguments.seeds.unwrap_or(if subject.has_stand_ins { SEEDS_OF_STAND_INS } else { SEEDS_OF_PROGRAMS });
-    let cases = |subject: &Subject, seeds: u64| {
-        let mut all = subject.cases(Effort { seeds, seconds: &seconds });
-        all.retain(|case| inputs.frequency(case.kind).is_some_and(|one| one.rate.per_year > 0.0));
-        all
-    };
-    let (own, (caveats, unchecked_writes)) = (cases(subject, seeds), gaps::caveats(subject, inputs));
+    let (own, (caveats, unchecked_writes)) = (cases(subject, inputs, seeds), gaps::caveats(subject, inputs));
     let mut deployed = Deployed {
         name: subject.name().to_owned(),
         way: gaps::way(subject),
@@ -158,13 +148,13 @@ fn study(
     let remedies = if stopped { Vec::new() } else { remedies(subject, &own, inputs, &runs) };
     let few = seeds.div_ceil(3);
     deployed.cures.extend(remedies.into_iter().map(|remedy| Cure {
-        cases: cases(&remedy.subject, few).into_iter().map(converted).collect(),
+        cases: cases(&remedy.subject, inputs, few).into_iter().map(converted).collect(),
         name: remedy.name,
         patch: remedy.patch,
         contains: remedy.contains,
     }));
     if !deployed.cures.is_empty() {
-        deployed.uncured = cases(subject, few).into_iter().map(converted).collect();
+        deployed.uncured = cases(subject, inputs, few).into_iter().map(converted).collect();
         runs = run(&deployed, runs, "trying cures")?;
     }
     let study = Study::of(&review, program.stack.as_ref(), &deployed)?;
@@ -174,6 +164,29 @@ fn study(
         *patch = import::as_values(&arguments.file, &arguments.compose.files, patch).unwrap_or(patch.clone());
     }
     Ok((answer, runs.any_bug()))
+}
+
+/// The cases of `subject` that happen at all.
+fn cases(subject: &Subject, inputs: &Inputs, seeds: u64) -> Vec<Case> {
+    let seconds = |kind: &str| {
+        let lasting = inputs.frequency(kind).and_then(|one| one.lasting);
+        lasting.map_or(u64::MAX, |one| Duration::from_secs_f64(one.hours_mean() * 3_600.0).as_secs().max(1))
+    };
+    let mut all = subject.cases(Effort { seeds, seconds: &seconds });
+    all.retain(|case| inputs.frequency(case.kind).is_some_and(|one| one.rate.per_year > 0.0));
+    all
+}
+
+/// What to try against those of `cases` whose `runs` had downtime.
+fn remedies(subject: &Subject, cases: &[Case], inputs: &Inputs, runs: &Runs) -> Vec<Remedy> {
+    let hurts = |case: &&Case| {
+        let per_year = inputs.frequency(case.kind).map_or(0.0, |one| one.rate.per_year);
+        let mut outcomes = case.runs.iter().filter_map(|(plan, _)| runs.of(plan)?.outcome());
+        outcomes.any(|one| per_year * (one.down_within_seconds + one.down_after_seconds) > SECONDS_LEAST)
+    };
+    let mut all = subject.remedies(&Vec::from_iter(cases.iter().filter(hurts)));
+    // With programs, there is time for only the largest.
+    all.split_off(if subject.has_stand_ins { 0 } else { all.len().saturating_sub(1) })
 }
 
 fn converted(case: Case) -> deployed::Case {
