@@ -123,7 +123,7 @@ fn requests_race_where_there_is_enough_for_only_one_and_the_run_replays_without_
         1,
         &["VIOLATED", "tokens is -92 instead of 4"],
     );
-    let (_, events) = hogwash(folder.path(), "overdraft", &["events", run, "--format=json"]);
+    let (_, events) = hogwash(folder.path(), "overdraft", &["events", run, "--message-format=json"]);
     assert!(events.contains("db.wallets") && !events.contains("correct-horse"));
 }
 
