@@ -66,7 +66,7 @@ fn all(plan: &Plan) -> Vec<Certificate> {
     }
     files.sort();
     let read = |file: &PathBuf| {
-        let (from_s, until_s) = validity(&std::fs::read_to_string(file).ok()?)?;
+        let (from_s, until_s) = validity(&String::from_utf8(std::fs::read(file).ok()?).ok()?)?;
         Some(Certificate { name: file.file_name()?.to_string_lossy().into_owned(), from_s, until_s })
     };
     files.iter().filter_map(read).collect()
