@@ -231,7 +231,7 @@ fn load_of(plan: &Plan) -> Scenario {
         secrets: BTreeMap::new(),
         faults: Vec::new(),
         expect: BTreeMap::new(),
-        objectives: plan.objectives.clone(),
+        objectives: plan.objectives,
         variants: Vec::new(),
     }
 }

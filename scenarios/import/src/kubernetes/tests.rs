@@ -392,7 +392,7 @@ fn layouts_of_flux_and_argo_get_the_command_that_renders_them() {
 fn is_installed(program: &str) -> bool {
     let is_there = crate::build::tools::is_installed(program);
     if !is_there {
-        crate::skip::skip(&format!("`{program}` isn't installed"));
+        crate::skip::skip(format!("`{program}` isn't installed"));
     }
     is_there
 }

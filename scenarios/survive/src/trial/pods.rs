@@ -36,6 +36,9 @@ enum Class {
     Thins,
 }
 
+/// The places of a class, each with the number of its placement, and the workloads that it is due to.
+type Members<'a> = (Vec<(u64, &'a str)>, BTreeSet<String>);
+
 /// A plan to run events in, and the seconds until it serves.
 struct Base {
     plan: Plan,
@@ -203,7 +206,7 @@ fn classify(cluster: &Cluster, way: &[Stop], topology: Topology, name: &str) -> 
 fn lost(subject: &Subject, base: &Base, placements: &[Cluster], kind: Kind, effort: Effort<'_>) -> Vec<Case> {
     let (topology, first) = (topology(kind), &placements[0]);
     let names = BTreeSet::from_iter(first.hosts.iter().map(|host| domain(host, topology)));
-    let mut classes = BTreeMap::<Class, (Vec<(u64, &str)>, BTreeSet<String>)>::new();
+    let mut classes = BTreeMap::<Class, Members<'_>>::new();
     for (number, cluster) in (0..).zip(placements) {
         for name in &names {
             let Some((class, roles)) = classify(cluster, &subject.way, topology, name) else { continue };
@@ -221,7 +224,7 @@ fn lost(subject: &Subject, base: &Base, placements: &[Cluster], kind: Kind, effo
     let replaced = u64::from(tolerations.max().unwrap_or(0))
         + 10 * (first.hosts.len() / names.len()) as u64
         + base.ready;
-    let case = |(class, (places, roles)): (Class, (Vec<(u64, &str)>, BTreeSet<String>))| {
+    let case = |(class, (places, roles)): (Class, Members<'_>)| {
         let seconds =
             (NOTICED + if class == Class::Empties { replaced } else { 0 }).min((effort.seconds)(kind.word()));
         let count = places.len().min(usize::try_from(effort.seeds).unwrap_or(usize::MAX));
