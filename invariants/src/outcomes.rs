@@ -117,6 +117,8 @@ pub enum Disturbance {
         retry: Option<Trial>,
         /// The parts that the request changes even when it is refused, such as a rate limit. A failed attempt may too.
         of_refusals: BTreeSet<String>,
+        /// The answer to a new request long after the fault, if that fails or lacks effects.
+        lasting: Option<Answer>,
     },
     /// One was sent twice, and must act once.
     Repeat {

@@ -341,7 +341,7 @@ pub fn save(shrunk: &Shrunk, folder: &Path) -> Result<PathBuf, ScenarioError> {
     for fault in describe::faults(&shrunk.plan) {
         let _ = writeln!(text, "#   {fault}");
     }
-    text.push_str(&plan_file::write(&shrunk.report.pinned_plan()));
+    text.push_str(&plan_file::write(&sim::host::unpin(&shrunk.report.pinned_plan())));
     write_file(&path, text.as_bytes())?;
     Ok(path)
 }

@@ -98,7 +98,7 @@ fn values(found: &Entry, expected: &Entry) -> Vec<Value> {
     paths.into_iter().filter_map(value).collect()
 }
 
-pub(super) fn number(value: Option<&str>) -> Option<f64> {
+fn number(value: Option<&str>) -> Option<f64> {
     value?.parse().ok().filter(|number: &f64| number.is_finite())
 }
 

@@ -1,6 +1,6 @@
 //! How much each difference from one reference weighs.
 
-use super::difference::{self, Difference, Value, number};
+use super::difference::{self, Difference, Value};
 use super::mask::{Parts, VOLATILE};
 use super::{Change, Class, Comparison, Disturbance, Entry, Part};
 use std::collections::BTreeSet;
@@ -45,7 +45,11 @@ impl Masked<'_> {
             let class = |one: &Difference| match &self.comparison.disturbance {
                 _ if !is_steady => Class::Note,
                 Disturbance::Race => self.in_race(one),
-                Disturbance::Fault { of_refusals, .. } if of_refusals.contains(part.name()) => Class::Note,
+                Disturbance::Fault { of_refusals, .. }
+                    if matches!(part, Part::Table(_)) && of_refusals.contains(part.name()) =>
+                {
+                    self.after_fault(one, &all).max(Class::Decision)
+                }
                 Disturbance::Fault { .. } => self.after_fault(one, &all),
                 Disturbance::Repeat { has_key } => self.after_repeat(one, *has_key),
             };
@@ -60,7 +64,6 @@ impl Masked<'_> {
 
     fn in_race(&self, difference: &Difference) -> Class {
         let part = &difference.entry().part;
-        let mut fitting = self.references.iter().filter(|(_, fits)| *fits).flat_map(|(repeats, _)| repeats);
         match (part, difference) {
             (Part::Read(_), _) | (Part::Call(_), Difference::Changed(..)) => Class::Decision,
             (Part::Call(_), _) if self.is_known(part) => Class::Call,
@@ -69,9 +72,16 @@ impl Masked<'_> {
             _ if self.has_failure && (is_touch(difference) || !self.is_known(part)) => Class::Note,
             _ if self.is_input(part) => Class::WrongResult,
             // This part is as after one order, and the rest as after another.
-            _ if fitting.any(|repeat| of(repeat, part) == of(&self.observed, part)) => Class::WrongResult,
+            _ if self.is_as_after_one(part) => Class::WrongResult,
+            (_, Difference::Doubled(_)) if !self.has_failure => Class::Decision,
             _ => Class::Note,
         }
+    }
+
+    /// Whether `part` is as after an order that fits the answers.
+    fn is_as_after_one(&self, part: &Part) -> bool {
+        let mut fitting = self.references.iter().filter(|(_, fits)| *fits).flat_map(|(repeats, _)| repeats);
+        fitting.any(|repeat| of(repeat, part) == of(&self.observed, part))
     }
 
     fn after_repeat(&self, difference: &Difference, has_key: bool) -> Class {
@@ -159,8 +169,9 @@ impl Masked<'_> {
     }
 }
 
+/// Whether it may name a state, which a date, an amount or an ID doesn't.
 fn is_word(value: &&str) -> bool {
-    *value != VOLATILE && number(Some(value)).is_none()
+    *value != VOLATILE && !value.contains(|letter: char| letter.is_ascii_digit())
 }
 
 /// Whether only times or IDs of an old row differ.

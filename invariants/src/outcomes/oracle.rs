@@ -75,6 +75,21 @@ impl Trial {
 impl Comparison {
     /// How the outcome differs from all references; `None` if it equals one.
     pub fn verdict(&self) -> Option<Verdict> {
+        [self.of_effects(), self.of_recovery()].into_iter().flatten().min_by_key(|verdict| verdict.class)
+    }
+
+    /// Whether the application stays broken after the fault.
+    fn of_recovery(&self) -> Option<Verdict> {
+        let Disturbance::Fault { lasting: Some(answer), .. } = &self.disturbance else { return None };
+        let (class, what) = match answer.status {
+            None | Some(500..) => (Class::WrongResult, format!("still gets {}", answer.words())),
+            Some(400..) => return None,
+            Some(_) => (Class::Decision, "still lacks some of its effects".to_owned()),
+        };
+        self.of_answers(class, Damage::Fails, format!("long after the fault, a new request {what}"))
+    }
+
+    fn of_effects(&self) -> Option<Verdict> {
         let (earlier, retry) = match &self.disturbance {
             Disturbance::Fault { earlier, retry, .. } => (&earlier[..], retry.as_ref()),
             _ => (&[][..], None),
@@ -191,7 +206,11 @@ impl Comparison {
         order: &str,
     ) -> Option<(Verdict, usize)> {
         graded.sort_by_key(|(class, _)| *class);
-        let has_given_up = matches!(self.disturbance, Disturbance::Fault { .. }) && masked.has_given_up();
+        let has_given_up = matches!(self.disturbance, Disturbance::Fault { .. })
+            && masked.has_given_up()
+            && !graded
+                .iter()
+                .any(|(class, one)| *class < Class::Note && matches!(one, Difference::Doubled(_)));
         let damage = if has_given_up { Damage::GivenUp } else { self.damage(trial, masked, &graded) };
         if has_given_up {
             let class = if masked.keeps_call() { Class::Call } else { Class::Decision };

@@ -120,6 +120,7 @@ fn order(status: u16, entries: &[Entry], retry: Option<(u16, &[Entry])>) -> Comp
         earlier: vec![added("orders", "id=9 state=new")],
         retry,
         of_refusals: BTreeSet::new(),
+        lasting: None,
     };
     comparison(fault, outcome(&[status], entries), vec![reference(&[201], &whole), reference(&[1], &[])])
 }
@@ -170,6 +171,21 @@ fn half_done_work_is_harmless_if_a_retry_completes_it() {
     assert_eq!(graded(&order(0, &[], Some((409, &[])))), Some((Class::WrongResult, Damage::Fails)));
 }
 
+#[test]
+fn an_application_that_stays_broken_fails_though_the_request_was_done() {
+    let afterwards = |status| {
+        let mut comparison = order(201, &paid("500", "1"), None);
+        if let Disturbance::Fault { lasting, .. } = &mut comparison.disturbance {
+            *lasting = Some(Answer { status, ..Answer::default() });
+        }
+        graded(&comparison)
+    };
+    assert_eq!(afterwards(None), Some((Class::WrongResult, Damage::Fails)));
+    assert_eq!(afterwards(Some(500)), Some((Class::WrongResult, Damage::Fails)));
+    assert_eq!(afterwards(Some(201)), Some((Class::Decision, Damage::Fails)));
+    assert_eq!(afterwards(Some(429)), None);
+}
+
 fn entries() -> impl Strategy<Value = Vec<Entry>> {
     let entry = (0..3_usize, 0..3_usize, 0..3_usize).prop_map(|(kind, table, value)| {
         let values = format!("state={}", ["paid", "5", "#"][value]);
@@ -183,14 +199,14 @@ proptest! {
     #[test]
     fn an_outcome_that_equals_a_reference_holds(one in entries(), other in entries(), is_race: bool) {
         let references = vec![reference(&[200], &one), reference(&[200], &other)];
-        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier: Vec::new(), retry: None, of_refusals: BTreeSet::new() } };
+        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier: Vec::new(), retry: None, of_refusals: BTreeSet::new(), lasting: None } };
         let observed = outcome(&[200], &Vec::from_iter(other.into_iter().rev()));
         prop_assert_eq!(comparison(disturbance, observed, references).verdict(), None);
     }
 
     #[test]
     fn no_name_decides_a_verdict(found in entries(), usual in entries(), earlier in entries(), is_race: bool) {
-        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier, retry: None, of_refusals: BTreeSet::new() } };
+        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier, retry: None, of_refusals: BTreeSet::new(), lasting: None } };
         let original = comparison(disturbance, outcome(&[200], &found), vec![reference(&[200], &usual)]);
         let names = [("orders", "pilk"), ("jobs", "kweb"), ("audit", "bux"), ("state", "token"), ("paid", "failed")];
         let json = names.iter().fold(serde_json::to_string(&original).unwrap(), |json, (old, new)| json.replace(old, new));

@@ -65,7 +65,7 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     let mut claims =
         answers.iter().flat_map(|answer| &answer.claims).filter(|claim| claim.name != USUAL_CLAIM);
     let missed = claims.any(|claim| claim.correlated.verdict == ClaimVerdict::Missed);
-    // As in `fuzz`, a run that exceeded its budget is a failure.
+    // A run that exceeded its budget leaves the claims unproven.
     Ok(if missed || answers.iter().any(|answer| !answer.failed.is_empty()) {
         Exit::Violation
     } else {

@@ -321,7 +321,7 @@ fn ask_all(
             Some(Err(error)) => Some(error.root_cause().to_string()),
             None => None,
         };
-        let left = (!first.is_all && obstacle.is_none()).then(|| questions::guessed(&opened.system.plan));
+        let left = (!first.is_all).then(|| questions::guessed(&opened.system.plan));
         return first
             .alone(arguments, chosen(left.unwrap_or_default(), Vec::new(), arguments, before), obstacle)
             .map(Ok);

@@ -165,16 +165,18 @@ impl Lab {
 
     async fn make(&self, Listed { operation, kind, .. }: &Listed) -> Result<Comparison, Obstacle> {
         let operation = &self.operations.all[*operation];
-        match kind {
-            Kind::AtOnce => self.at_once(operation).await,
-            Kind::OtherValues => self.with_other_values(operation).await,
-            Kind::AtOnceLater => self.at_once_later(operation).await,
-            Kind::Scarce => self.at_the_limit(operation).await,
-            Kind::With(other) => self.with(operation, &self.operations.all[*other]).await,
-            Kind::During(other) => self.during(operation, &self.operations.all[*other]).await,
-            Kind::Twice => self.twice(operation.exchanges[0]).await,
-            Kind::Fault(exchange, at, fault) => self.with_fault(*exchange, *at, *fault).await,
-        }
+        let mut worst = races::Worst::default();
+        let ended = match kind {
+            Kind::AtOnce => self.at_once(&mut worst, operation).await,
+            Kind::OtherValues => self.with_other_values(&mut worst, operation).await,
+            Kind::AtOnceLater => self.at_once_later(&mut worst, operation).await,
+            Kind::Scarce => self.at_the_limit(&mut worst, operation).await,
+            Kind::With(other) => self.with(&mut worst, operation, &self.operations.all[*other]).await,
+            Kind::During(other) => self.during(&mut worst, operation, &self.operations.all[*other]).await,
+            Kind::Twice => return self.twice(operation.exchanges[0]).await,
+            Kind::Fault(exchange, at, fault) => return self.with_fault(*exchange, *at, *fault).await,
+        };
+        worst.finish(ended)
     }
 
     /// Tries `attempt` more slowly while a rate limit refuses it.

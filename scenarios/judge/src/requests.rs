@@ -27,7 +27,8 @@ pub(crate) fn name(request: &HttpRequest) -> String {
 pub(crate) fn brief(response: &HttpResponse) -> String {
     let text = String::from_utf8_lossy(&response.body);
     let words = Vec::from_iter(text.split_whitespace().take(BRIEF_LETTERS)).join(" ");
-    format!("{} {}", response.status, String::from_iter(words.chars().take(BRIEF_LETTERS)))
+    let rest = if words.chars().count() > BRIEF_LETTERS { "…" } else { "" };
+    format!("{} {}{rest}", response.status, String::from_iter(words.chars().take(BRIEF_LETTERS)))
         .trim_end()
         .to_owned()
 }
@@ -62,6 +63,11 @@ pub(crate) fn conceal(request: &HttpRequest, earlier: &[&HttpResponse]) {
     let mut secrets = Vec::from_iter(
         password_fields(&body).chain(password_fields(&request.target)).map(|(_, value)| value.to_owned()),
     );
+    // The application stores and logs what it has decoded.
+    let decoded = secrets.iter().flat_map(|secret| form_urlencoded::parse(secret.as_bytes()).next());
+    let decoded =
+        Vec::from_iter(decoded.map(|(text, _)| text.into_owned()).filter(|text| !secrets.contains(text)));
+    secrets.extend(decoded);
     for (name, value) in request.headers.iter().filter(|(name, _)| is_credential(name)) {
         match (name.as_str(), value.split_once(' ')) {
             ("authorization", Some((_, token))) => {

@@ -4,8 +4,9 @@
 
 use super::settings::{Endpoint, Settings};
 use super::{Protocol, Speak, Trouble, etcd, http, mongodb, mysql, nats, postgres, redis};
+#[cfg(not(live))]
+use sim::fault::needs_leader;
 use sim::history::Fact;
-use sim::net::overlay;
 use sim::stack::Process;
 use sim::task::spawn;
 use sim::time::{sleep, timeout};
@@ -58,8 +59,7 @@ pub(super) trait Replica: Sized {
 /// Watches the current node's program, if a fault needs its role's leader and the role has no command for that.
 pub(super) fn watch(process: &Process) {
     let (deployment, node) = (&process.deployment, &process.node);
-    if !sim::fault::needs_leader(&node.role)
-        || deployment.program(&node.role, "leader").is_some_and(|it| !it.is_empty())
+    if !needs_leader(&node.role) || deployment.program(&node.role, "leader").is_some_and(|it| !it.is_empty())
     {
         return;
     }
@@ -134,7 +134,22 @@ impl Replica for Consul {
 
     async fn standing(&mut self) -> Result<Standing, Trouble> {
         let leader = self.0.ask("GET /v1/status/leader", "").await?.done()?;
-        let own = sim::control::current().map(|node| format!("\"{}:", overlay::address_of(node)));
-        Ok(Standing::leads_if(own.is_some_and(|own| leader.starts_with(&own))))
+        Ok(Standing::leads_if(own_address().is_some_and(|own| leader.starts_with(&format!("\"{own}:")))))
     }
+}
+
+#[cfg(not(live))]
+fn own_address() -> Option<String> {
+    sim::control::current().map(|node| sim::net::overlay::address_of(node).to_string())
+}
+
+/// The live world has no faults that aim at a leader.
+#[cfg(live)]
+fn needs_leader(_: &str) -> bool {
+    false
+}
+
+#[cfg(live)]
+fn own_address() -> Option<String> {
+    None
 }

@@ -83,7 +83,7 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result
                         failure.reasons.join("; ")
                     ),
                 };
-                let journal = Journal::of(&program.common.store, &other.plan, "");
+                let journal = Journal::of(&program.common.store, other.plan.clone(), "");
                 other.charge(&mut start, Source::None, true, &journal)?;
                 other.subject(&start, entrance, &entrances, &inputs.needs)
             }

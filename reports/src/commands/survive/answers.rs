@@ -18,6 +18,8 @@ use survive::system::System;
 
 /// What one call has got.
 pub(super) struct Asked {
+    /// Whether the questions under a steady load are left, since the system doesn't serve one.
+    pub(super) is_unserved: bool,
     /// Also those of earlier calls.
     pub(super) answers: Vec<Answer>,
     /// The number of those.
@@ -107,7 +109,7 @@ pub(super) fn ask(
         });
     };
     let (answers, error) = system.ask(questions, known, start, &on);
-    Asked { answers, known: count, error, unkept: unkept.into_inner() }
+    Asked { answers, known: count, error, unkept: unkept.into_inner(), is_unserved: false }
 }
 
 impl Asked {
@@ -121,6 +123,9 @@ impl Asked {
         let is_whole = self.answers.len() == questions.len();
         if is_whole && self.answers.iter().all(|answer| answer.limit.is_none()) {
             return None;
+        }
+        if self.is_unserved {
+            return Some("the system doesn't serve a steady load: see the warning".to_owned());
         }
         let skipped = questions.iter().filter(|question| question.is_skipped).count();
         let (why, needs) = match () {

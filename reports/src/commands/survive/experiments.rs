@@ -56,7 +56,8 @@ impl First {
         left: Vec<Question>,
         obstacle: Option<String>,
     ) -> Result<Whole> {
-        let Self { mut start, questions, rare, got, journal, .. } = self;
+        let Self { mut start, questions, rare, mut got, journal, .. } = self;
+        got.is_unserved = obstacle.is_some();
         write_rules(arguments, &start)?;
         start.warnings.extend(obstacle.map(|why| format!("no question is asked under a steady load: {why}")));
         let all = [questions, left].concat();

@@ -141,13 +141,14 @@ impl Lab {
         story: String,
         step: String,
     ) -> Result<Comparison, Obstacle> {
-        let of_refusals = RefCell::default();
+        let (of_refusals, mut lasting) = (RefCell::default(), None);
         let compared = |scene: &Scene<'_>, first: &Outcome, retried: Option<&Outcome>| {
             let retry = retried.map(|retried| scene.trial(retried, |requests| requests > 0));
             let fault = Disturbance::Fault {
                 earlier: earlier.clone(),
                 retry,
                 of_refusals: RefCell::clone(&of_refusals).into_inner(),
+                lasting: None,
             };
             scene.comparison(fault, scene.trial(first, |requests| requests < 2))
         };
@@ -172,6 +173,7 @@ impl Lab {
         };
         self.is_harmed.set(persist(self.within, recovers).await.is_err());
         if self.is_harmed.get() {
+            lasting = self.lasting_harm(&scene).await;
             // Without the reference of two requests, only the failure of a retry can be judged.
             retried.take_if(|retried| {
                 retried
@@ -191,7 +193,27 @@ impl Lab {
                 }
             }
         }
-        Ok(Comparison { story: vec![story], step, ..compared(&scene, &first, retried.as_ref()) })
+        let mut comparison = compared(&scene, &first, retried.as_ref());
+        if let Disturbance::Fault { lasting: own, .. } = &mut comparison.disturbance {
+            *own = lasting;
+        }
+        Ok(Comparison { story: vec![story], step, ..comparison })
+    }
+
+    /// The answer to the request in its recorded state, unless it has its status and changes all that it did then.
+    async fn lasting_harm(&self, scene: &Scene<'_>) -> Option<Answer> {
+        scene.begin().await.ok()?;
+        let (answer, usual) = (requests::answer(scene.send(0).await.as_ref()), scene.recorded(0));
+        if answer.status != Some(usual.response.status) {
+            return answer.is_open().then_some(answer);
+        }
+        scene.settle().await;
+        let is_whole = |outcome: &Outcome| {
+            let mut parts = usual.entries.iter().map(|entry| &entry.part);
+            parts.all(|part| outcome.entries.iter().any(|entry| entry.part == *part))
+        };
+        let outcome = scene.outcome(vec![Some(answer.clone())], self.within, false, is_whole).await.ok()?;
+        (!is_whole(&outcome)).then_some(answer)
     }
 
     /// Sends the request again after its `first` outcome, as its user would, until an answer settles it.

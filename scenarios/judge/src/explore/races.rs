@@ -58,7 +58,15 @@ impl Worst {
             .then_some(class)
     }
 
-    pub(super) fn finish(self) -> Result<Comparison, Obstacle> {
+    pub(super) fn is_tried(&self) -> bool {
+        self.found.is_some()
+    }
+
+    /// A finding stands, even if the search has `ended` at an obstacle after it.
+    pub(super) fn finish(self, ended: Result<(), Obstacle>) -> Result<Comparison, Obstacle> {
+        if self.found.as_ref().is_none_or(|(class, _)| *class == Class::Note) {
+            ended?;
+        }
         let none = || Obstacle::Void("no step of one request conflicts with the other".to_owned());
         self.found
             .map(|(_, comparison)| comparison)

@@ -9,7 +9,7 @@ use crate::requests::Trace;
 use crate::requests::vary::{self, Place};
 use crate::stores::Snapshot;
 use decode::HttpRequest;
-use invariants::outcomes::{Change, Comparison};
+use invariants::outcomes::Change;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -212,8 +212,7 @@ impl Lab {
     }
 
     /// Races each recorded request with itself, and with its copy that has another idempotency key.
-    pub(super) async fn at_once(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
-        let mut worst = Worst::default();
+    pub(super) async fn at_once(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
         for index in self.instances(operation) {
             let Exchange { request, before, .. } = self.exchange(index);
             let mut rivals = vec![request.clone(), vary::varied(request, &[], 1)];
@@ -222,12 +221,16 @@ impl Lab {
                 worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
             }
         }
-        worst.finish()
+        Ok(())
     }
 
     /// Races a request with other recorded ones of its operation, and with its variants.
-    pub(super) async fn with_other_values(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
-        let (mut worst, all) = (Worst::default(), Vec::from_iter(self.instances(operation)));
+    pub(super) async fn with_other_values(
+        &self,
+        worst: &mut Worst,
+        operation: &Operation,
+    ) -> Result<(), Obstacle> {
+        let all = Vec::from_iter(self.instances(operation));
         for pair in all.windows(2) {
             let actors = [pair[0], pair[1]].map(|index| (index, self.exchange(index).request.clone()));
             worst.race(self.scene(&self.exchange(pair[1]).before, actors)).await?;
@@ -243,22 +246,30 @@ impl Lab {
         for rival in swapped(exchange).into_iter().chain(self.variants(index).await?) {
             worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
         }
-        worst.finish()
+        Ok(())
     }
 
     /// Races equal requests after an earlier one has made what they share, such as their owner.
-    pub(super) async fn at_once_later(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
-        let (mut worst, index) = (Worst::default(), operation.exchanges[operation.exchanges.len() - 1]);
+    pub(super) async fn at_once_later(
+        &self,
+        worst: &mut Worst,
+        operation: &Operation,
+    ) -> Result<(), Obstacle> {
+        let index = operation.exchanges[operation.exchanges.len() - 1];
         let Exchange { request, after, .. } = self.exchange(index);
         for request in [request.clone()].into_iter().chain(self.variants(index).await?) {
             worst.race(self.scene(after, [(index, request.clone()), (index, request)])).await?;
         }
-        worst.finish()
+        Ok(())
     }
 
     /// Races where there is enough for only one: after many repeats, and with large amounts.
-    pub(super) async fn at_the_limit(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
-        let (mut worst, index) = (Worst::default(), operation.exchanges[operation.exchanges.len() - 1]);
+    pub(super) async fn at_the_limit(
+        &self,
+        worst: &mut Worst,
+        operation: &Operation,
+    ) -> Result<(), Obstacle> {
+        let index = operation.exchanges[operation.exchanges.len() - 1];
         let (Exchange { request, before, after, .. }, free) =
             (self.exchange(index), self.probe(index).await?.free);
         let amounts = vary::values(request).into_iter().filter(|(place, _)| free.contains(place));
@@ -289,11 +300,19 @@ impl Lab {
                 }
             }
         }
-        worst.finish().map_err(|_| Obstacle::Void("it is never refused for a limit".to_owned()))
+        worst
+            .is_tried()
+            .then_some(())
+            .ok_or_else(|| Obstacle::Void("it is never refused for a limit".to_owned()))
     }
 
     /// Races two operations in the state of either, also with one aimed at the rows of the other.
-    pub(super) async fn with(&self, one: &Operation, other: &Operation) -> Result<Comparison, Obstacle> {
+    pub(super) async fn with(
+        &self,
+        worst: &mut Worst,
+        one: &Operation,
+        other: &Operation,
+    ) -> Result<(), Obstacle> {
         let mut pairs = Vec::from_iter(self.instances(one).flat_map(|first| {
             self.instances(other).map(move |second| [first.min(second), first.max(second)])
         }));
@@ -301,7 +320,6 @@ impl Lab {
             rows(self.exchange(first)).iter().filter(|row| rows(self.exchange(second)).contains(row)).count()
         };
         pairs.sort_by_key(|pair| (std::cmp::Reverse(shared(*pair)), pair[1] - pair[0]));
-        let mut worst = Worst::default();
         for [first, second] in pairs.into_iter().take(INSTANCES_MAX) {
             for (host, guest) in [(first, second), (second, first)] {
                 let (own, visiting) = (self.exchange(host), self.exchange(guest));
@@ -325,12 +343,16 @@ impl Lab {
                 worst.race(scene).await?;
             }
         }
-        worst.finish()
+        Ok(())
     }
 
     /// Races the job of `one` with a later request of `other`, or with its own variant.
-    pub(super) async fn during(&self, one: &Operation, other: &Operation) -> Result<Comparison, Obstacle> {
-        let mut worst = Worst::default();
+    pub(super) async fn during(
+        &self,
+        worst: &mut Worst,
+        one: &Operation,
+        other: &Operation,
+    ) -> Result<(), Obstacle> {
         for first in self.instances(one).filter(|first| self.exchange(*first).has_job()) {
             let own = self.exchange(first);
             let later = other.exchanges.iter().copied().filter(|second| *second > first).take(2);
@@ -350,6 +372,6 @@ impl Lab {
                 }
             }
         }
-        worst.finish()
+        Ok(())
     }
 }

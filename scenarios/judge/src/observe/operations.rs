@@ -299,7 +299,7 @@ fn exempt(
 /// The keys of Redis that `exchange` has increased for an ID, which it then names a new key or field by.
 fn counters(exchange: &Exchange) -> Vec<String> {
     let increased =
-        exchange.path.iter().filter(|step| step.kind == Kind::Message && step.words.starts_with("INCR "));
+        exchange.path.iter().filter(|step| step.kind == Kind::Message && step.words.starts_with("INCR"));
     let tables = increased.flat_map(|step| step.targets(&exchange.after));
     let gives_ids = |table: &String| {
         let (own, others): (Vec<&Entry>, Vec<&Entry>) =
