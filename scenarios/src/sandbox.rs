@@ -244,6 +244,7 @@ pub fn within<T>(
 
 /// Calls `run`, and sets `stop` once the process has grown by most of the memory that the machine had to spare. Returns by how many
 /// bytes, if it did.
+#[deprecated(note = "use `within`")]
 pub fn within_memory<T>(stop: &AtomicBool, run: impl FnOnce() -> T) -> (T, Option<u64>) {
     let budget = Budget::of_host();
     let (result, cut) = within(budget, stop, &|| false, run);
