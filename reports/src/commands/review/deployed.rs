@@ -52,16 +52,7 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result
     (reviewed.notes, reviewed.command) =
         ([start.warnings.clone(), notes].concat(), again(program, "review", &survey));
     let entrances = system.entrances(&inputs.entrances, &inputs.needs)?;
-    let names = Vec::from_iter(entrances.iter().flat_map(|stop| stop.roles.clone()));
-    for claim in inputs.claims.iter().filter(|claim| !claim.role.is_empty()) {
-        ensure!(
-            names.contains(&claim.role),
-            "`{}` of the claim `{}` is no entrance; there are {}",
-            claim.role,
-            claim.name,
-            names.join(", ")
-        );
-    }
+    check_claims(&inputs, &Vec::from_iter(entrances.iter().flat_map(|stop| stop.roles.clone())))?;
     for entrance in &entrances {
         let subject = match system.redirected(&start, &imported, entrance) {
             None => system.subject(&start, entrance, &entrances, &inputs.needs),
@@ -101,6 +92,20 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result
     }
     ensure!(!reviewed.answers.is_empty(), "no workload serves users");
     Ok(Ok(reviewed))
+}
+
+/// Checks that each claim is about one of the entrances with these `names`.
+fn check_claims(inputs: &Inputs, names: &[String]) -> Result<()> {
+    for claim in inputs.claims.iter().filter(|claim| !claim.role.is_empty()) {
+        ensure!(
+            names.contains(&claim.role),
+            "`{}` of the claim `{}` is no entrance; there are {}",
+            claim.role,
+            claim.name,
+            names.join(", ")
+        );
+    }
+    Ok(())
 }
 
 /// Runs the cases of `subject`, and then those with the cures that they suggest. Also returns whether a run met a bug.
