@@ -65,7 +65,10 @@ struct Count {
 
 /// Counts the lines of a run's logs.
 #[derive(Clone, Debug, Default)]
-pub struct Lines {
+pub struct Lines(Seen);
+
+#[derive(Clone, Debug, Default)]
+struct Seen {
     patterns: BTreeMap<NodeIndex, BTreeMap<String, Count>>,
     /// The nodes that are in the middle of a traceback.
     tracing: BTreeSet<NodeIndex>,
@@ -80,7 +83,7 @@ impl Lines {
         }
         // Only the last line of a traceback says what happened.
         if line.ends_with("Traceback (most recent call last):") {
-            self.tracing.insert(node);
+            self.0.tracing.insert(node);
             return;
         }
         if line.ends_with("another exception occurred:")
@@ -88,9 +91,9 @@ impl Lines {
         {
             return;
         }
-        let is_exception = self.tracing.remove(&node);
+        let is_exception = self.0.tracing.remove(&node);
         let (patterns, pattern) =
-            (self.patterns.entry(node).or_default(), pattern(gist(line).as_deref().unwrap_or(line)));
+            (self.0.patterns.entry(node).or_default(), pattern(gist(line).as_deref().unwrap_or(line)));
         if let Some(known) = patterns.get_mut(&pattern) {
             (known.count, known.last_ns) = (known.count + 1, at_ns);
         } else if patterns.len() < PATTERNS_MOST && !pattern.is_empty() {
@@ -104,7 +107,7 @@ impl Lines {
     /// among them the most frequent.
     pub fn ranked(&self, nodes: &[NodePlan], are_wanted: impl Fn(u64, u64) -> bool) -> Vec<Repeated> {
         let mut by_role: BTreeMap<(&String, &String), Count> = BTreeMap::new();
-        for (node, patterns) in &self.patterns {
+        for (node, patterns) in &self.0.patterns {
             let Some(node) = nodes.get(node.0 as usize).filter(|node| !node.is_client()) else { continue };
             for (pattern, one) in patterns {
                 let all =
