@@ -8,7 +8,8 @@ mod breach;
 mod judge;
 mod orders;
 
-pub use breach::{Breach, Damage, signed};
+pub use crate::damage::Damage;
+pub use breach::{Breach, signed};
 pub use judge::Judge;
 
 use crate::outcomes::{Class, Comparison};

@@ -59,6 +59,7 @@
 //! Laws use no clock, I/O or randomness.
 
 mod bounds;
+mod damage;
 pub mod effects;
 mod general;
 mod ids;

@@ -9,7 +9,7 @@ mod oracle;
 #[cfg(test)]
 mod tests;
 
-use crate::effects::Damage;
+use crate::damage::Damage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

@@ -4,9 +4,10 @@ use super::difference::{Difference, Value};
 use super::grade::Masked;
 use super::mask::{Mask, VOLATILE};
 use super::{
-    Answer, Change, Class, Comparison, Disturbance, Entry, Outcome, Part, Trial, Verdict, accepting,
+    Answer, Change, Class, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial, Verdict,
+    accepting,
 };
-use crate::effects::Damage;
+use crate::damage::Damage;
 
 /// The part that stands for the answers in a line of the rules file.
 const ANSWERS: &str = "answers";
@@ -54,6 +55,12 @@ impl Trial {
                 _ => !self.is_success(request),
             }
         })
+    }
+
+    /// Whether all acknowledged requests were sent in `reference`.
+    fn has_successes(&self, reference: &Reference) -> bool {
+        let mut answers = reference.repeats[0].answers.iter().enumerate();
+        answers.all(|(request, answer)| answer.is_some() || !self.is_success(request))
     }
 
     /// The observed answers that say that the server has failed, though it doesn't without faults.
@@ -151,12 +158,12 @@ impl Comparison {
     /// The mildest of the verdicts by each reference. If it `heeds_answers`, those that fit them come first.
     fn nearest(&self, trial: &Trial, masked: &Masked<'_>, heeds_answers: bool) -> Option<Verdict> {
         let heeds_answers = heeds_answers && !matches!(self.disturbance, Disturbance::Repeat { .. });
-        let by = |only_fitting: bool| {
+        let by = |counts: &dyn Fn(&Reference, bool) -> bool| {
             let all = trial
                 .references
                 .iter()
                 .zip(&masked.references)
-                .filter(move |(_, (_, fits))| *fits || !only_fitting);
+                .filter(|(reference, (_, fits))| counts(reference, *fits));
             let verdicts = all.map(|(reference, (repeats, _))| {
                 self.by_reference(trial, masked, masked.graded(repeats), &reference.order)
             });
@@ -164,10 +171,14 @@ impl Comparison {
                 found.as_ref().map(|(verdict, count)| (std::cmp::Reverse(verdict.class), *count))
             })
         };
-        let fitting = by(heeds_answers).map(|found| found.map(|(verdict, _)| verdict));
+        let fitting = by(&|_, fits| fits || !heeds_answers).map(|found| found.map(|(verdict, _)| verdict));
         let is_minor =
             |verdict: &Option<Verdict>| verdict.as_ref().is_none_or(|verdict| verdict.class == Class::Note);
-        let any = || by(false).flatten().map(|(verdict, _)| verdict);
+        // An order without an acknowledged request explains nothing.
+        let any = || {
+            let found = by(&|reference, _| trial.has_successes(reference)).or_else(|| by(&|_, _| true));
+            found.flatten().map(|(verdict, _)| verdict)
+        };
         match (fitting, &self.disturbance) {
             (Some(verdict), Disturbance::Race) if is_minor(&verdict) && trial.errors().next().is_some() => {
                 let evidence =

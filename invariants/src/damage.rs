@@ -1,0 +1,71 @@
+//! The kinds of damage that a request can suffer.
+
+use serde::{Deserialize, Serialize};
+
+/// A kind of damage, the worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Damage {
+    /// An acknowledged request has had no effect.
+    Lost,
+    /// A request has had some of its effects.
+    HalfDone,
+    /// An effect happened more than once.
+    DoneTwice,
+    /// A request has had all its effects, though its answer says that it had none.
+    RefusedButDone,
+    /// Concurrent requests end as no order of them would.
+    Race,
+    /// Replicas answer the same read differently.
+    ReplicasDisagree,
+    /// The stores have a change that reads don't show.
+    Stale,
+    /// Replicas that start together each do what is meant to be done once.
+    StartedTwice,
+    /// A failed call is repeated often, without backoff.
+    RetryStorm,
+    /// A valid request fails although nothing is down.
+    Fails,
+    /// A request has had its effects, but with other values than without the fault.
+    OtherValues,
+    /// The application has stored that it gave a request up.
+    GivenUp,
+}
+
+impl Damage {
+    /// Its name in shapes and keys.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Lost => "lost",
+            Self::HalfDone => "half-done",
+            Self::DoneTwice => "done-twice",
+            Self::RefusedButDone => "refused-but-done",
+            Self::Race => "race",
+            Self::ReplicasDisagree => "replicas-disagree",
+            Self::Stale => "stale",
+            Self::StartedTwice => "started-twice",
+            Self::RetryStorm => "retry-storm",
+            Self::Fails => "fails",
+            Self::OtherValues => "other-values",
+            Self::GivenUp => "given-up",
+        }
+    }
+
+    /// What it does to `operation`, as a sentence.
+    pub fn sentence(self, operation: &str) -> String {
+        match self {
+            Self::Lost => format!("{operation} is acknowledged, and then lost"),
+            Self::HalfDone => format!("{operation} stays half done"),
+            Self::DoneTwice => format!("{operation} is done twice"),
+            Self::RefusedButDone => format!("{operation} is refused, and still done"),
+            Self::Race => format!("concurrent {operation} end as no order of them would"),
+            Self::ReplicasDisagree => format!("replicas disagree after {operation}"),
+            Self::Stale => format!("reads stay stale after {operation}"),
+            Self::StartedTwice => "replicas that start together each write the initial data".to_owned(),
+            Self::RetryStorm => format!("{operation} retries without backoff (retry storm)"),
+            Self::Fails => format!("{operation} fails"),
+            Self::OtherValues => format!("{operation} is done with other values"),
+            Self::GivenUp => format!("{operation} is given up, and leaves a record of that"),
+        }
+    }
+}
