@@ -2,7 +2,6 @@
 
 use super::ONE;
 use crate::damage::Damage;
-use serde::{Deserialize, Serialize};
 use sim::history::Id;
 
 /// One violation of the law.
