@@ -184,7 +184,7 @@ mod tests {
         for line in ["Traceback (most recent call last):", "  File \"a.py\"", "redis.Gone: bye"].repeat(3) {
             lines.add(NodeIndex(0), 1, line);
         }
-        let counts = Vec::from_iter(lines.patterns[&NodeIndex(0)].values());
+        let counts = Vec::from_iter(lines.0.patterns[&NodeIndex(0)].values());
         assert!(
             matches!(counts[..], [Count { first, is_exception: true, count: 3, .. }] if first == "redis.Gone: bye")
         );
