@@ -333,7 +333,14 @@ impl Judge {
                 || promises_data && law.name == invariants::store::LAW.name;
             LawReport { law, finding, expected, named, judgement }
         };
-        self.watch.finish().into_iter().map(judge).collect()
+        let mut reports = Vec::from_iter(self.watch.finish().into_iter().map(judge));
+        // Experiments send their own requests, and judge the recovery too.
+        let has_experiments = plan.settings.contains_key(invariants::outcomes::EXPERIMENTS)
+            && reports
+                .iter()
+                .any(|report| report.law.name == invariants::effects::LAW.name && !report.is_idle());
+        reports.retain(|report| !(has_experiments && report.serves_nobody()));
+        reports
     }
 }
 

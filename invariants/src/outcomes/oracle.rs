@@ -199,7 +199,7 @@ impl Comparison {
                         .to_owned();
                 match any() {
                     Some(mut verdict) if verdict.class < Class::Note => {
-                        verdict.evidence.insert(0, "no order of the requests gives these answers".to_owned());
+                        verdict.evidence.insert(1, "no order of the requests gives these answers".to_owned());
                         Some(verdict)
                     }
                     minor => self.of_answers(Class::Decision, Damage::Race, evidence).or(minor),

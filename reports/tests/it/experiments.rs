@@ -118,11 +118,9 @@ fn requests_race_where_there_is_enough_for_only_one_and_the_run_replays_without_
         survive(folder.path(), "overdraft", &[&format!("{SPEND}:at-once"), &format!("{SPEND}:large")], &[]);
     assert_has(&survey, 1, &["1 survived, 1 failed", "tokens is -92 instead of 4"]);
     let run = survey.1.split(" report ").nth(1).unwrap().lines().next().unwrap().trim_matches('\'');
-    assert_has(
-        &hogwash(folder.path(), "overdraft", &["replay", run]),
-        1,
-        &["VIOLATED", "tokens is -92 instead of 4"],
-    );
+    let replay = hogwash(folder.path(), "overdraft", &["replay", run]);
+    assert_has(&replay, 1, &["VIOLATED", "db.wallets"]);
+    assert!(!replay.1.contains("no request was sent"), "{}", replay.1);
     let (_, events) = hogwash(folder.path(), "overdraft", &["events", run, "--message-format=json"]);
     assert!(events.contains("db.wallets") && !events.contains("correct-horse"));
 }
