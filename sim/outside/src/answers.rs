@@ -1,13 +1,17 @@
 //! What the HTTP stand-in answers: from an OpenAPI description, from a HAR file, or a default.
 
-use crate::{lock, openapi};
+use crate::{examples, lock};
 use base64::Engine as _;
 use decode::{HttpRequest, pattern};
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 pub(crate) const JSON: &str = "application/json";
+/// The size limit of a file with answers.
+const MAX_BYTES: usize = 256 << 20;
+/// How many dead ends a warning names.
+const MAX_NAMED: usize = 5;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
@@ -28,14 +32,16 @@ pub(crate) struct Route {
 
 /// The answers of a file. By default, none.
 #[derive(Debug, Default)]
-pub struct Answers(Vec<Route>);
+pub struct Answers {
+    routes: Vec<Route>,
+    dead_ends: BTreeSet<openapi::DeadEnd>,
+}
 
 impl Answers {
     /// Reads an OpenAPI description or a HAR file of the host. An empty `path` gives no answers.
     ///
     /// # Errors
     /// What is wrong with the file, and what to change.
-    #[expect(clippy::disallowed_methods, reason = "the file is an input of the run, like a program")]
     pub fn read(path: &str) -> Result<Arc<Self>, String> {
         /// Every start of a process asks, and descriptions can have megabytes.
         type Parsed = BTreeMap<String, (Vec<u8>, Arc<Answers>)>;
@@ -43,38 +49,46 @@ impl Answers {
         if path.is_empty() {
             return Ok(Arc::default());
         }
-        let bytes =
-            std::fs::read(path).map_err(|error| format!("the file in `answers` can't be read: {error}"))?;
+        let bytes = load(path).map_err(|error| format!("the file in `answers` can't be read: {error}"))?;
         let mut parsed = lock(&PARSED);
         if let Some((_, answers)) = parsed.get(path).filter(|(known, _)| *known == bytes) {
             return Ok(answers.clone());
         }
-        let answers = Arc::new(Self::parse(&bytes)?);
+        let read = |path: &str| load(path).ok().map(|bytes| sim::encoding::lines(&bytes));
+        let answers = Arc::new(Self::parse(&sim::encoding::lines(&bytes), path, &read)?);
         parsed.insert(path.to_owned(), (bytes, answers.clone()));
         Ok(answers)
     }
 
-    fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-        let document: Value = serde_json::from_slice(bytes)
-            .or_else(|_| yaml_serde::from_slice(bytes))
-            .map_err(|error| format!("the file in `answers` is neither JSON nor YAML: {error}"))?;
+    fn parse(text: &str, path: &str, read: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
+        let document = openapi::parse(text).and_then(|document| openapi::join(document, path, read));
+        let document = document.map_err(|error| format!("in `answers`, {error}"))?;
         let routes = match document["log"]["entries"].as_array() {
             Some(entries) => entries.iter().filter_map(recorded).collect(),
-            None => openapi::routes(&document),
+            None => examples::routes(&document),
         };
-        if routes.is_empty() {
+        let answers = Self { routes, dead_ends: openapi::dead_ends(&document) };
+        if answers.routes.is_empty() {
             let cure = "name an OpenAPI description with `paths`, or a HAR file with `log.entries`";
-            return Err(format!("the file in `answers` has no answers: {cure}"));
+            let why = answers.dead_ends.first().map_or(cure.to_owned(), |end| format!("its {end}"));
+            return Err(format!("the file in `answers` has no answers: {why}"));
         }
-        Ok(Self(routes))
+        Ok(answers)
+    }
+
+    /// Names the references of the description that lead nowhere, if there are any.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let mut named = Vec::from_iter(self.dead_ends.iter().take(MAX_NAMED).map(|end| format!("the {end}")));
+        let others = self.dead_ends.len() - named.len();
+        named.extend((others > 0).then(|| format!("so do {others} more")));
+        (!named.is_empty()).then(|| format!("`answers` is incomplete: {}", named.join("; ")))
     }
 
     /// The answer to `request`. What it creates gets an ID made from `number`.
     pub(crate) fn to(&self, request: &HttpRequest, number: u64) -> Answer {
         let id = format!("out_{number:012}");
         // The first of the best.
-        let fitting = self.0.iter().rev().filter_map(|route| Some((route.fit(request)?, route)));
+        let fitting = self.routes.iter().rev().filter_map(|route| Some((route.fit(request)?, route)));
         let Some((_, route)) = fitting.max_by_key(|(fit, _)| *fit) else {
             let mut fields: Map<_, _> = serde_json::from_slice(&request.body).unwrap_or_default();
             let own = [("id", id.into()), ("status", "ok".into()), ("ok", Value::Bool(true))];
@@ -142,9 +156,19 @@ fn recorded(entry: &Value) -> Option<Route> {
     Some(Route { method, host, path: pattern(path), answer: Answer { status, media_type, body } })
 }
 
+#[expect(clippy::disallowed_methods, reason = "the file is an input of the run, like a program")]
+fn load(path: &str) -> std::io::Result<Vec<u8>> {
+    openapi::load(std::fs::File::open(path)?, MAX_BYTES)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse(text: &str) -> Result<Answers, String> {
+        let other = "get: { responses: { 200: { example: { from: other } } } }";
+        Answers::parse(text, "api/main.yaml", &|path| (path == "api/other.yaml").then(|| other.to_owned()))
+    }
 
     fn ask(answers: &Answers, method: &str, target: &str, body: &str) -> String {
         let request = HttpRequest {
@@ -184,7 +208,7 @@ components:
         - properties: { id: { type: integer }, state: { enum: [paid, failed] } }
         - properties: { parent: { $ref: '#/components/schemas/Charge' }, tags: { type: array, items: { example: a } } }
 ";
-        let answers = Answers::parse(description.as_bytes()).unwrap();
+        let answers = parse(description).unwrap();
         assert_eq!(
             ask(&answers, "POST", "/v1/charges?a=1", ""),
             r#"202 {"id":7,"parent":null,"state":"paid","tags":["a"]}"#
@@ -192,6 +216,18 @@ components:
         assert_eq!(ask(&answers, "GET", "/charges/17", ""), "200 [1]");
         assert_eq!(ask(&answers, "GET", "/charges/latest", ""), r#"200 {"old":true}"#);
         assert!(ask(&answers, "PUT", "/charges/17", "").contains(r#""status":"ok""#));
+    }
+
+    #[test]
+    fn a_description_may_have_several_files_and_a_missing_one_is_named() {
+        let answers = parse("paths: { /a: { $ref: other.yaml }, /b: { $ref: gone.yaml } }").unwrap();
+        assert_eq!(ask(&answers, "GET", "/a", ""), r#"200 {"from":"other"}"#);
+        assert_eq!(
+            answers.warning().unwrap(),
+            "`answers` is incomplete: the `$ref` to gone.yaml leads nowhere"
+        );
+        let error = parse("paths: { /b: { $ref: gone.yaml } }").unwrap_err();
+        assert!(error.ends_with("its `$ref` to gone.yaml leads nowhere"), "{error}");
     }
 
     #[test]
@@ -204,17 +240,14 @@ components:
         };
         let har =
             serde_json::json!({ "log": { "entries": [entry(0, ""), entry(500, ""), entry(200, "aGk=")] } });
-        assert_eq!(
-            ask(&Answers::parse(har.to_string().as_bytes()).unwrap(), "GET", "/rates/99", ""),
-            "200 hi"
-        );
+        assert_eq!(ask(&parse(&har.to_string()).unwrap(), "GET", "/rates/99", ""), "200 hi");
     }
 
     #[test]
     fn a_bad_file_gets_a_sentence() {
-        assert!(Answers::parse(b"{ [").unwrap_err().contains("neither JSON nor YAML"));
+        assert!(parse("{ [").unwrap_err().contains("neither JSON nor YAML"));
         for text in ["", "[]", "paths: 3", "log: { entries: [1] }", "paths: { /a: { get: 1 } }"] {
-            assert!(Answers::parse(text.as_bytes()).unwrap_err().contains("has no answers"), "{text}");
+            assert!(parse(text).unwrap_err().contains("has no answers"), "{text}");
         }
     }
 }

@@ -6,8 +6,8 @@
 
 mod answers;
 mod authority;
+mod examples;
 mod http;
-mod openapi;
 mod relay;
 mod smtp;
 mod tls;
@@ -70,6 +70,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Runs the stand-ins as the process of this node.
 pub async fn serve(process: Process, answers: Arc<Answers>) {
+    if let Some(text) = answers.warning() {
+        sim::node::record(sim::history::Fact::Note { text });
+    }
     let shared = Arc::new(Shared { process, answers, services: Mutex::default() });
     for (port, service, security) in PORTS {
         let shared = shared.clone();

@@ -1,7 +1,7 @@
 //! Asks the application for its OpenAPI description.
 
 use crate::http::{Request, Transport, target_of};
-use crate::{Api, Error, Operation, openapi, words};
+use crate::{Api, Error, Operation, description, words};
 use serde_json::Value;
 
 /// Where frameworks serve their descriptions.
@@ -127,7 +127,7 @@ async fn fetch(transport: &impl Transport, path: &str) -> Result<Value, String> 
         let embedded = text
             .split_once("\"swaggerDoc\":")
             .and_then(|(_, rest)| serde_json::Deserializer::from_str(rest).into_iter().next()?.ok());
-        let document = embedded.or_else(|| openapi::parse(text.trim_start_matches('\u{feff}')).ok());
+        let document = embedded.or_else(|| description::parse(&text).ok());
         let is_description =
             |document: &Value| !document["openapi"].is_null() || !document["swagger"].is_null();
         match (document.filter(is_description), shown(&text, request.path())) {

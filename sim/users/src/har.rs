@@ -2,13 +2,14 @@
 
 use crate::http::{Request, Response, target_of};
 use crate::operation::{form, part};
-use crate::schema::items;
 use crate::{Api, Error};
 use base64::Engine;
+use openapi::items;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-const MAX_BYTES: usize = 256 << 20;
+/// The size limit of a HAR file.
+pub const MAX_BYTES: usize = 256 << 20;
 
 impl Api {
     /// Reads a HAR file. Only the host that got most writes counts.

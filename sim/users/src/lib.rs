@@ -4,8 +4,8 @@
 //! application and keeps what works. After that, [`Api::request`] and [`Api::views`] are pure functions. The crate has
 //! no I/O, clock or randomness of its own.
 
-mod bundle;
 mod complaint;
+mod description;
 mod discover;
 mod enter;
 mod explore;
@@ -15,7 +15,6 @@ mod http;
 mod ids;
 mod link;
 mod login;
-mod openapi;
 mod operation;
 mod own;
 mod pattern;
@@ -34,9 +33,11 @@ mod vary;
 mod views;
 mod words;
 
+pub use description::MAX_DESCRIPTION_BYTES;
 pub use explore::{EXPLORE_REQUESTS, Explored};
 pub use http::{Request, Response, Transport};
 pub use login::Account;
+pub use openapi::load;
 pub use operation::Operation;
 pub use session::Session;
 pub use timers::Timer;
@@ -132,6 +133,12 @@ impl std::fmt::Display for Error {
 }
 
 impl std::error::Error for Error {}
+
+impl From<openapi::SyntaxError> for Error {
+    fn from(error: openapi::SyntaxError) -> Self {
+        Self(error.to_string())
+    }
+}
 
 impl Api {
     /// Whether its description has a state such as `failed` or `declined`.

@@ -218,30 +218,54 @@ fn name_actions(operations: &mut [Operation], answers: &[Option<String>]) {
     }
 }
 
-/// The index of the next of `waiting` to link: one whose makers aren't waiting, or else the one that misses fewest.
-pub(crate) fn next(waiting: &[Operation]) -> Option<usize> {
-    let mut makers: BTreeMap<&str, usize> = BTreeMap::new();
-    for operation in waiting.iter().filter(|operation| !operation.is_action) {
-        *makers.entry(&operation.makes).or_default() +=
-            usize::from(operation.is_write || !operation.path.contains('{'));
+/// The operations in the order in which to link them: next is one whose makers aren't waiting, or else the one that misses fewest.
+fn in_order(operations: Vec<Operation>) -> Vec<Operation> {
+    let is_maker =
+        |operation: &Operation| !operation.is_action && (operation.is_write || !operation.path.contains('{'));
+    // For each kind, how many of its makers wait, and the operation of each reference to it.
+    let mut awaited: BTreeMap<&str, (usize, Vec<usize>)> = BTreeMap::new();
+    for operation in operations.iter().filter(|operation| is_maker(operation)) {
+        awaited.entry(&operation.makes).or_default().0 += 1;
     }
-    let rank = |operation: &Operation| {
-        let is_awaited =
-            |reference: &&Reference| makers.get(reference.kind.as_str()).is_some_and(|count| *count > 0);
-        let missing = operation.references().filter(is_awaited).count();
+    let mut missing = vec![0; operations.len()];
+    for (index, operation) in operations.iter().enumerate() {
+        for reference in operation.references() {
+            if let Some((_, dependents)) = awaited.get_mut(reference.kind.as_str()) {
+                dependents.push(index);
+                missing[index] += 1;
+            }
+        }
+    }
+    let rank = |index: usize, missing: usize| {
+        let operation = &operations[index];
         let method =
             ["POST", "PUT", "PATCH", "GET", "DELETE"].iter().position(|method| *method == operation.method);
         // Top-level lists come first, to show what exists from the start.
         let is_later = operation.is_write || !operation.parts.is_empty();
-        (
-            is_later,
-            missing > 0,
-            missing > 0 && (operation.makes.is_empty() || operation.is_action),
-            missing,
-            method,
-        )
+        let is_leaf = operation.makes.is_empty() || operation.is_action;
+        (is_later, missing > 0, missing > 0 && is_leaf, missing, method, index)
     };
-    (0..waiting.len()).min_by_key(|index| rank(&waiting[*index]))
+    let mut waiting: BTreeSet<_> =
+        missing.iter().enumerate().map(|(index, count)| rank(index, *count)).collect();
+    let mut order = Vec::new();
+    while let Some((.., index)) = waiting.pop_first() {
+        order.push(index);
+        let operation = &operations[index];
+        let made = awaited.get_mut(operation.makes.as_str()).filter(|_| is_maker(operation));
+        let Some((makers, dependents)) = made else { continue };
+        *makers -= 1;
+        if *makers > 0 {
+            continue;
+        }
+        for &other in dependents.iter() {
+            if waiting.remove(&rank(other, missing[other])) {
+                missing[other] -= 1;
+                waiting.insert(rank(other, missing[other]));
+            }
+        }
+    }
+    let mut operations: Vec<_> = operations.into_iter().map(Some).collect();
+    order.into_iter().filter_map(|index| operations[index].take()).collect()
 }
 
 /// Sets the parents of `operation` from among `ready`. The error is a kind that none of them makes.
@@ -315,11 +339,10 @@ impl Api {
     /// Adds operations in an order in which parents come first.
     pub(crate) fn add_linked(
         &mut self,
-        mut waiting: Vec<Operation>,
+        operations: Vec<Operation>,
         link: impl Fn(&mut Operation, &[Operation]) -> Result<(), String>,
     ) {
-        while let Some(index) = next(&waiting) {
-            let mut operation = waiting.remove(index);
+        for mut operation in in_order(operations) {
             match link(&mut operation, &self.operations) {
                 Ok(()) => self.operations.push(operation),
                 Err(reason) => self.left_out.push((operation.name, reason)),

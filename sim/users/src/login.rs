@@ -5,7 +5,7 @@ use crate::operation::{Operation, Place};
 use crate::secrets::Key;
 use crate::shape::{Field, Shape};
 use crate::text::{Format, Wording};
-use crate::{is_default, schema, vary, words};
+use crate::{is_default, vary, words};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -313,7 +313,7 @@ fn keep_credentials(step: &mut Operation) {
 /// The token in a login's answer.
 pub(crate) fn token(response: &Response) -> Option<String> {
     fn collect<'a>(value: &'a Value, depth: usize, found: &mut Vec<(usize, usize, &'a str)>) {
-        for (name, value) in schema::entries(value).filter(|_| depth < 4) {
+        for (name, value) in openapi::entries(value).filter(|_| depth < 4) {
             let joined = words::joined(name);
             let other = (joined.ends_with("token") && !words::has(name, &["refresh", "csrf", "xsrf"]))
                 .then_some(TOKENS.len());

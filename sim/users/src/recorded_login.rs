@@ -7,7 +7,7 @@ use crate::own::{self, Identity};
 use crate::secrets::{self, Key};
 use crate::shape::{Field, Shape};
 use crate::text::{Format, Wording};
-use crate::{Session, sample, schema, vary, words};
+use crate::{Session, sample, vary, words};
 use base64::Engine;
 
 #[derive(Default)]
@@ -74,9 +74,9 @@ impl Watcher {
         }
         let (mut step, user) = self.step(operation, is_signup || !is_login);
         let fields = request.fields();
-        let nested = schema::entries(&fields).flat_map(|(_, inner)| schema::entries(inner));
+        let nested = openapi::entries(&fields).flat_map(|(_, inner)| openapi::entries(inner));
         let sent: Vec<_> =
-            schema::entries(&fields).chain(nested).filter(|(_, value)| value.is_string()).collect();
+            openapi::entries(&fields).chain(nested).filter(|(_, value)| value.is_string()).collect();
         if let Some((_, password)) = sent.iter().find(|(name, _)| words::is_password(name)) {
             self.login.recorded = Some((user, plain(password)));
         }

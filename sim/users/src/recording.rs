@@ -1,7 +1,7 @@
 //! Groups recorded requests into operations, and traces IDs and tokens from answers into later requests.
 
+use crate::description::MAX_OPERATIONS;
 use crate::http::{Request, Response, decoded, path_of, plain, segments};
-use crate::openapi::MAX_OPERATIONS;
 use crate::operation::{Operation, Place};
 use crate::recorded_login::Watcher;
 use crate::shape::{Field, Reference, Shape, Source};

@@ -4,7 +4,7 @@ use crate::http::{Request, plain};
 use crate::operation::Place;
 use crate::shape::{Field, Range, Shape};
 use crate::text::{self, Format, Wording};
-use crate::{schema, secrets, words};
+use crate::{secrets, words};
 use serde_json::Value;
 
 const MAX_ITEMS: usize = 50;
@@ -86,7 +86,7 @@ fn is_secret(name: &str) -> bool {
 fn field(name: &str, value: &Value, is_marked: bool) -> Field {
     let shape = match value {
         Value::Object(_) => {
-            let kept = schema::entries(value).filter(|(name, _)| !is_secret(name));
+            let kept = openapi::entries(value).filter(|(name, _)| !is_secret(name));
             return Field::new(
                 name,
                 Shape::Object(kept.map(|(name, value)| field(name, value, is_marked)).collect()),

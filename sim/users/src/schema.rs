@@ -3,6 +3,7 @@
 use crate::shape::{Field, Range, Shape};
 use crate::text::{self, Format, Wording};
 use crate::{pattern, words};
+use openapi::{entries, items, target};
 use serde_json::{Map, Value};
 
 const MAX_DEPTH: usize = 12;
@@ -70,25 +71,6 @@ impl<'a> Merged<'a> {
             [self.get("example"), &self.get("examples")[0], self.get("x-example"), self.get("default")];
         given.into_iter().find(|value| !value.is_null() && *value != "")
     }
-}
-
-/// What a `$ref` within the document points to.
-fn target<'a>(document: &'a Value, reference: &str) -> Option<&'a Value> {
-    document.pointer(&crate::http::decoded(reference.strip_prefix('#')?))
-}
-
-/// Follows the `$ref` of a parameter, body or answer.
-pub(crate) fn follow<'a>(document: &'a Value, value: &'a Value) -> &'a Value {
-    let step = |value: &&'a Value| target(document, value["$ref"].as_str()?);
-    std::iter::successors(Some(value), step).take(MAX_DEPTH).last().unwrap_or(value)
-}
-
-pub(crate) fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
-pub(crate) fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flatten()
 }
 
 impl<'a> Reader<'a> {

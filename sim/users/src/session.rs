@@ -91,8 +91,8 @@ impl Session {
             }
         } else if text.len() < 4096 {
             let json = response.json();
-            let token = crate::schema::entries(&json)
-                .find(|(name, _)| words::has(name, &["csrf", "xsrf", "csrftoken"]));
+            let token =
+                openapi::entries(&json).find(|(name, _)| words::has(name, &["csrf", "xsrf", "csrftoken"]));
             self.csrf = token.and_then(|(_, value)| value.as_str()).map(String::from).or(self.csrf.take());
         }
     }

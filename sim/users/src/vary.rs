@@ -179,7 +179,7 @@ fn spread_examples(field: &mut Field) {
                 field.is_omitted = field.is_optional && example.get(&field.name).is_none();
             }
             let is_new = |name: &str| fields.iter().all(|field| field.name != name);
-            let new: Vec<Field> = schema::entries(&example)
+            let new: Vec<Field> = openapi::entries(&example)
                 .filter(|(name, _)| is_new(name))
                 .map(|(name, value)| Field::new(name, Shape::fixed(value)))
                 .collect();

@@ -257,6 +257,65 @@ fn a_description_may_be_split_into_files_and_merge_keys() {
 }
 
 #[test]
+fn each_reference_that_leads_nowhere_is_named() {
+    let text = "
+openapi: 3.1.0
+paths:
+  /orders: {post: {}}
+  /payments: {$ref: paths/payments.yaml}
+  /refunds: {$ref: 'https://specs.example/refunds.yaml'}
+  /notes: {post: {requestBody: {$ref: note.yaml}}, put: {$ref: '#/put'}}
+  /tags: {parameters: [{$ref: '#/tag'}], post: {}}
+  /pins: {post: {requestBody: {content: {application/json: {schema: {$ref: 'types.yaml#/Pin'}}}}}}";
+    let api = Api::from_file("main.yaml", text, &|path| (path == "types.yaml").then(|| "{}".into())).unwrap();
+    let left_out = explore(&api, &Plain(|_: &Request| answer(201, &json!({})))).left_out;
+    let expected = [
+        ("/payments", "paths/payments.yaml"),
+        ("/refunds", "https://specs.example/refunds.yaml"),
+        ("POST /notes", "note.yaml"),
+        ("PUT /notes", "#/put"),
+        ("POST /pins", "types.yaml#/Pin"),
+        ("POST /tags", "#/tag"),
+    ];
+    assert_eq!(left_out.len(), expected.len(), "{left_out:?}");
+    for (name, reference) in expected {
+        let start = format!("its `$ref` to {reference} leads nowhere");
+        assert!(left_out.iter().any(|(one, why)| one == name && why.starts_with(&start)), "{left_out:?}");
+    }
+    let error = Api::from_file("a.yaml", "{openapi: 3.1.0, paths: {$ref: b.yaml}}", &|_| None).unwrap_err();
+    assert!(error.to_string().contains("its `$ref` to b.yaml leads nowhere"), "{error}");
+}
+
+#[test]
+fn bounds_beyond_64_bits_are_read() {
+    let count = "{type: integer, minimum: -9223372036854776000, maximum: 18446744073709552000}";
+    let schema = format!("{{required: [count], properties: {{count: {count}}}}}");
+    let text = format!(
+        "openapi: 3.0.3\npaths: {{/orders: {{post: {{requestBody: {{content: {{application/json: {{schema: {schema}}}}}}}}}}}}}"
+    );
+    let api = Api::from_file("a.yaml", &text, &|_| None).unwrap();
+    assert_eq!(body(&api.request(0, &inputs("mk000001", &[]))), json!({"count": 1000}));
+}
+
+#[test]
+fn in_the_largest_description_each_operation_follows_its_parent() {
+    let noun = |number: u32| -> String {
+        [1, 26, 676].iter().filter_map(|unit| char::from_u32(97 + number / unit % 26)).chain(['q']).collect()
+    };
+    let mut paths = serde_json::Map::new();
+    for number in 0..500 {
+        paths.insert(format!("/{}s", noun(number)), json!({"post": {}}));
+        paths.insert(format!("/{}s/{{id}}", noun(number)), json!({"get": {}, "put": {}, "delete": {}}));
+    }
+    let text = json!({"openapi": "3.0.0", "paths": paths}).to_string();
+    let api = Api::from_file("a.json", &text, &|_| None).unwrap();
+    assert_eq!(api.operations.len(), 2000);
+    for name in (0..500).map(noun) {
+        assert_eq!(parents(&api, &format!("PUT /{name}s/{{id}}")), [format!("POST /{name}s")]);
+    }
+}
+
+#[test]
 fn a_description_is_found_through_the_page_that_shows_it() {
     let app = Plain(|request: &Request| match request.target.as_str() {
         "/docs" => hogwash_users::Response {

@@ -1,17 +1,19 @@
-//! Reads OpenAPI 2.0, 3.0 and 3.1.
+//! Makes templates of requests from an OpenAPI description.
 
 use crate::http::path_of;
 use crate::login::{Login, Scheme};
 use crate::operation::{Operation, Place};
-use crate::schema::{self, Reader, entries, follow, items};
+use crate::schema::{self, Reader};
 use crate::shape::{Field, Reference, Shape, Source};
 use crate::text::{Format, Wording};
 use crate::{Api, Error, link, safety, vary, words};
+use openapi::{DeadEnd, entries, follow, items, resolve};
 use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 
-const MAX_BYTES: usize = 32 << 20;
+/// The size limit of each file of a description.
+pub const MAX_DESCRIPTION_BYTES: usize = 32 << 20;
 pub(crate) const MAX_OPERATIONS: usize = 2000;
-const METHODS: [&str; 5] = ["post", "put", "patch", "get", "delete"];
 const FORM: &str = "application/x-www-form-urlencoded";
 
 impl Api {
@@ -34,12 +36,13 @@ impl Api {
         if path.to_lowercase().ends_with(".har") || start == "{\"log\":" {
             return Self::from_har(text);
         }
-        Self::from_document(&crate::bundle::bundle(parse(text)?, path, read)?)
+        Self::from_document(&openapi::join(parse(text)?, path, read)?)
     }
 
     pub(crate) fn from_document(document: &Value) -> Result<Self, Error> {
         let described = described(document)?;
         let mut api = Self { has_failure_states: has_failure_states(document), ..Self::default() };
+        api.left_out.extend(unreadable_paths(document));
         let (mut operations, mut kept) = (Vec::new(), Vec::new());
         for entry in described {
             match entry.operation() {
@@ -77,41 +80,24 @@ fn has_failure_states(value: &Value) -> bool {
 }
 
 pub(crate) fn parse(text: &str) -> Result<Value, Error> {
-    if text.len() > MAX_BYTES {
+    if text.len() > MAX_DESCRIPTION_BYTES {
         return Err(Error(format!(
             "the OpenAPI description is larger than {} MB: remove paths that needn't be tested",
-            MAX_BYTES >> 20
+            MAX_DESCRIPTION_BYTES >> 20
         )));
     }
-    let parsed = match serde_json::from_str(text) {
-        Ok(document) => Ok(document),
-        Err(error) if text.trim_start().starts_with("{\"") || text.trim_start().starts_with("{\n") => {
-            yaml(text).map_err(|_| error.to_string())
-        }
-        Err(_) => yaml(text),
-    };
-    parsed.map_err(|error| Error(format!("the OpenAPI description is neither JSON nor YAML: {error}")))
+    Ok(openapi::parse(text)?)
 }
 
-fn yaml(text: &str) -> Result<Value, String> {
-    let mut document = yaml_serde::from_str(text).map_err(|error| error.to_string())?;
-    merge_keys(&mut document);
-    Ok(document)
+/// Why a request can't be made.
+fn unreadable(end: DeadEnd) -> String {
+    format!("its {end}: add what it names, or bundle all files into one")
 }
 
-/// Applies YAML's `<<`.
-fn merge_keys(value: &mut Value) {
-    match value {
-        Value::Array(items) => items.iter_mut().for_each(merge_keys),
-        Value::Object(fields) => {
-            fields.values_mut().for_each(merge_keys);
-            let merged = fields.remove("<<").unwrap_or_default();
-            for (key, value) in entries(&merged).chain(items(&merged).iter().flat_map(entries)) {
-                fields.entry(key).or_insert_with(|| value.clone());
-            }
-        }
-        _ => {}
-    }
+/// The paths whose operations are unknown, each with the reason.
+fn unreadable_paths(document: &Value) -> impl Iterator<Item = (String, String)> {
+    openapi::paths(document)
+        .filter_map(|(path, item)| Some((path.clone(), unreadable(resolve(document, item).err()?))))
 }
 
 /// One operation of the document.
@@ -133,21 +119,21 @@ fn described(document: &Value) -> Result<Vec<Described<'_>>, Error> {
             .into(),
         ));
     }
-    let mut found = Vec::new();
-    for (path, item) in
-        entries(follow(document, &document["paths"])).filter(|(path, _)| !path.starts_with("x-"))
-    {
-        let item = follow(document, item);
-        let methods = METHODS.into_iter().filter(|method| item[method].is_object());
-        let entry =
-            |method| Described { document, path, method, item, entry: follow(document, &item[method]) };
-        found.extend(methods.map(entry));
-    }
+    let found: Vec<_> = openapi::operations(document)
+        .filter(|operation| !["head", "options"].contains(&operation.method))
+        .map(|openapi::Operation { path, method, item, entry }| Described {
+            document,
+            path,
+            method,
+            item,
+            entry,
+        })
+        .collect();
     match found.len() {
-        0 => Err(Error(
-            "the OpenAPI description has no operation under `paths`: add one, or the files that it refers to"
-                .into(),
-        )),
+        0 => {
+            let why = openapi::dead_ends(document).pop_first().map_or("add one".to_owned(), unreadable);
+            Err(Error(format!("the OpenAPI description has no operation under `paths`: {why}")))
+        }
         count if count > MAX_OPERATIONS => Err(Error(format!(
             "the OpenAPI description has {count} operations, and at most {MAX_OPERATIONS} are read: remove paths that needn't be tested"
         ))),
@@ -162,7 +148,8 @@ impl<'a> Described<'a> {
         let mut operation = Operation::new(&self.method.to_uppercase(), &self.base(&path), &path);
         let mut reader = Reader::new(self.document);
         let mut form = Vec::new();
-        for parameter in self.parameters() {
+        resolve(self.document, self.entry).map_err(unreadable)?;
+        for parameter in self.parameters().map_err(unreadable)? {
             let name = parameter["name"].as_str().unwrap_or_default();
             if parameter["in"] == "body" {
                 let media =
@@ -199,16 +186,17 @@ impl<'a> Described<'a> {
             let media = if is_multipart { "multipart/form-data" } else { FORM };
             operation.parts.push((Place::Body(media.into()), Field::new("", Shape::Object(form))));
         }
-        operation.parts.extend(self.body(&mut reader).filter(|_| self.method != "get"));
+        if self.method != "get" {
+            let body = resolve(self.document, &self.entry["requestBody"]).map_err(unreadable)?;
+            operation.parts.extend(self.body(&body["content"], &mut reader));
+        }
         complete_path(&mut operation);
         let answers = || self.successes().flat_map(|answer| entries(&answer["content"]));
         if answers().any(|(media, _)| media == "text/event-stream") && !operation.is_write {
             return Err("its answer is a stream that doesn't end".into());
         }
         match reader.broken {
-            Some(reference) => Err(format!(
-                "its `$ref` to {reference} leads nowhere: add what it names, or bundle all files into one"
-            )),
+            Some(reference) => Err(unreadable(DeadEnd::new(self.document, reference))),
             None => Ok(operation),
         }
     }
@@ -231,18 +219,15 @@ impl<'a> Described<'a> {
     }
 
     /// The operation's own parameters override those of its path. Those in the path come first, in its order.
-    fn parameters(&self) -> Vec<&'a Value> {
-        let mut found: Vec<&Value> = Vec::new();
+    fn parameters(&self) -> Result<Vec<&'a Value>, DeadEnd> {
+        let (mut found, mut known) = (Vec::new(), BTreeSet::new());
         for parameter in items(&self.entry["parameters"]).iter().chain(items(&self.item["parameters"])) {
-            let parameter = follow(self.document, parameter);
-            if found
-                .iter()
-                .all(|other| (&other["name"], &other["in"]) != (&parameter["name"], &parameter["in"]))
-            {
+            let parameter = resolve(self.document, parameter)?;
+            if known.insert((parameter["name"].as_str(), parameter["in"].as_str())) {
                 found.push(parameter);
             }
         }
-        found
+        Ok(found)
     }
 
     fn consumes(&self) -> impl Iterator<Item = &'a str> {
@@ -251,8 +236,7 @@ impl<'a> Described<'a> {
             .filter_map(Value::as_str)
     }
 
-    fn body(&self, reader: &mut Reader<'a>) -> Option<(Place, Field)> {
-        let content = &follow(self.document, &self.entry["requestBody"])["content"];
+    fn body(&self, content: &'a Value, reader: &mut Reader<'a>) -> Option<(Place, Field)> {
         let mut bodies: Vec<(&str, Field)> = Vec::new();
         for (media, entry) in entries(content).take(8) {
             let media = if media.contains('*') && entry["schema"]["format"] != "binary" {
@@ -332,20 +316,20 @@ fn complete_path(operation: &mut Operation) {
 
 /// A link of the description overrides what names suggest.
 fn apply_links(described: &[Described<'_>], operations: &mut [Operation]) {
+    let (mut by_pointer, mut by_id) = (BTreeMap::new(), BTreeMap::new());
+    for (index, one) in described.iter().enumerate().rev() {
+        by_pointer.insert(format!("#/paths/{}/{}", one.path.replace('/', "~1"), one.method), index);
+        by_id.extend(one.entry["operationId"].as_str().map(|id| (id, index)));
+    }
     for (maker, source) in described.iter().enumerate().filter(|(_, source)| source.method == "post") {
         for (_, link) in source.successes().flat_map(|answer| entries(&answer["links"])) {
             let link = follow(source.document, link);
-            let is_target = |other: &Described<'_>| match link["operationRef"].as_str() {
-                Some(pointer) => {
-                    crate::http::decoded(pointer)
-                        == format!("#/paths/{}/{}", other.path.replace('/', "~1"), other.method)
-                }
-                None => !link["operationId"].is_null() && other.entry["operationId"] == link["operationId"],
+            let target = match link["operationRef"].as_str() {
+                Some(pointer) => by_pointer.get(&crate::http::decoded(pointer)),
+                None => link["operationId"].as_str().and_then(|id| by_id.get(id)),
             };
             let kind = operations[maker].makes.clone();
-            let Some(target) =
-                described.iter().position(is_target).filter(|target| *target != maker && !kind.is_empty())
-            else {
+            let Some(&target) = target.filter(|target| **target != maker && !kind.is_empty()) else {
                 continue;
             };
             for (name, expression) in entries(&link["parameters"]) {

@@ -1,47 +1,35 @@
 //! The successful response of each operation in an OpenAPI description (2.0, 3.0 or 3.1).
 
 use crate::answers::{Answer, JSON, Route, split_url};
+use openapi::{entries, follow, items};
 use serde_json::{Map, Value};
 
-const METHODS: [&str; 7] = ["get", "put", "post", "delete", "patch", "head", "options"];
 /// Schemas visited for one sample, after which references are no longer followed.
 const BUDGET: usize = 500;
 const MAX_REFERENCES: usize = 8;
 
-fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flatten()
-}
-
 pub(crate) fn routes(document: &Value) -> Vec<Route> {
     let server = document["servers"][0]["url"].as_str().or(document["host"].as_str());
     let (host, _) = split_url(server.unwrap_or_default());
-    let operations =
-        entries(&document["paths"]).flat_map(|(path, item)| METHODS.map(|method| (path, item, method)));
-    operations
-        .filter_map(|(path, item, method)| {
-            let answer = answer(document, &resolve(document, item)[method]["responses"])?;
-            Some(Route { method: method.to_uppercase(), host: host.to_owned(), path: path.clone(), answer })
-        })
-        .collect()
-}
-
-/// What `value` refers to within the document, or else itself.
-fn resolve<'a>(document: &'a Value, value: &'a Value) -> &'a Value {
-    let target = |value: &&Value| document.pointer(value["$ref"].as_str()?.strip_prefix('#')?);
-    std::iter::successors(Some(value), target).take(MAX_REFERENCES).last().unwrap_or(value)
+    let route = |operation: openapi::Operation<'_>| {
+        let answer = answer(document, follow(document, &operation.entry["responses"]))?;
+        let (method, path) = (operation.method.to_uppercase(), operation.path.to_owned());
+        Some(Route { method, host: host.to_owned(), path, answer })
+    };
+    openapi::operations(document).filter_map(route).collect()
 }
 
 fn answer(document: &Value, responses: &Value) -> Option<Answer> {
     let success = entries(responses).filter(|(code, _)| code.starts_with('2')).min_by_key(|(code, _)| *code);
     let (code, response) = success.or_else(|| entries(responses).find(|(code, _)| *code == "default"))?;
-    let response = resolve(document, response);
+    let response = follow(document, response);
     let contents = || entries(&response["content"]);
     let content = contents().find(|(kind, _)| kind.contains("json")).or_else(|| contents().next());
     // Version 2.0 has the schema in the response itself.
     let (media_type, content) = content.map_or((JSON, response), |(kind, content)| (kind, content));
     let named = entries(&content["examples"]).next().map(|(name, example)| match name.contains('/') {
         true => example,
-        false => &resolve(document, example)["value"],
+        false => &follow(document, example)["value"],
     });
     let mut sampler = Sampler { document, open: Vec::new(), visited: 0 };
     let example = content.get("example").or(named).cloned();
@@ -82,13 +70,13 @@ impl<'a> Sampler<'a> {
                 return Value::Null;
             }
             self.open.push(reference);
-            let sample = self.sample(resolve(self.document, schema));
+            let sample = self.sample(follow(self.document, schema));
             self.open.pop();
             return sample;
         }
         let choices = ["oneOf", "anyOf"].into_iter().filter_map(|key| schema[key].get(0));
         let mut fields = Map::new();
-        for part in schema["allOf"].as_array().into_iter().flatten().chain(choices) {
+        for part in items(&schema["allOf"]).iter().chain(choices) {
             match self.sample(part) {
                 Value::Object(more) => fields.extend(more),
                 Value::Null => {}
