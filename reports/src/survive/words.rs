@@ -147,10 +147,12 @@ pub(super) fn traffic(plan: &Plan, start: &Start) -> Vec<String> {
     let mut lines = Vec::from_iter(start.requests.as_ref().map(|requests| format!("users send {requests}")));
     let width = start.effects.iter().map(|(operation, _)| operation.chars().count()).max().unwrap_or(0);
     lines.extend(start.effects.iter().map(|(operation, effects)| format!("{operation:width$}  {effects}")));
-    if !setting(plan, "workload.pages").is_empty() {
-        lines.push(
-            "users only read, since no way to write and read back was found: `http-create` and `http-read` name one".to_owned(),
-        );
+    if !setting(plan, "workload.pages").is_empty() && start.effects.is_empty() {
+        let how = match survive::cluster::is_cluster(plan) {
+            true => "the annotations `hogwash/workload.http-create` and `http-read` name one",
+            false => "name a smoke test, as in `x-hogwash: { traffic: ./smoke-test.sh }`",
+        };
+        lines.push(format!("users only read, so no write is judged: {how}"));
     }
     let roles = roles::all(plan).into_iter().filter(|role| !role.is_once).map(|role| role.name);
     let (used, unused): (Vec<String>, Vec<String>) = roles.partition(|role| start.usage.roles.contains(role));

@@ -13,7 +13,6 @@ mod kubernetes;
 mod model;
 mod notes;
 mod outside;
-mod routes;
 mod secrets;
 mod select;
 mod service;

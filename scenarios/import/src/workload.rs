@@ -2,7 +2,6 @@
 
 use super::Project;
 use super::files::{matching, read_text};
-use super::routes::Routes;
 use super::service::Service;
 use super::write::quoted;
 use programs::known_products::{Login, PRODUCTS, Product, Protocol, UrlOption};
@@ -39,23 +38,14 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     let named =
         given("target").and_then(|target| project.services.iter().find(|service| service.role() == target));
     if let Some(front) = named.or_else(|| front(project)) {
-        key("client", quoted("web"), "");
+        let how =
+            "Users visit pages. To judge writes, name a command that uses the application in `traffic`.";
+        key("client", quoted("web"), if given("traffic").is_none() { how } else { "" });
         key("target", quoted(&front.role()), "");
         key("port", front.ports.first().copied().unwrap_or(80).to_string(), "");
         let others = Vec::from_iter(front.other_ports().map(|port| port.to_string()));
         if !others.is_empty() && given("port").is_none() && project.cluster.is_none() {
             key("other-ports", quoted(&others.join(" ")), "");
-        }
-        let own = project.services.iter().filter(|service| {
-            service.known().is_none() && (front.known().is_some() || service.name == front.name)
-        });
-        let mut routes = Routes::of(&own.flat_map(Service::sources).collect::<Vec<_>>());
-        configurations(front).iter().for_each(|text| routes.add_locations(text));
-        if given("client").is_none_or(|client| client == "web") {
-            let how = "Clients use what an OpenAPI description offers, or else try out these guesses from the sources.\n\
-                       `http-create`, `http-read` and `http-login` say it by hand.";
-            key("paths", quoted(&routes.paths().join(" ")), how);
-            key("fields", quoted(&routes.fields().join(" ")), "");
         }
         if given("traffic").or(given("prepare")).is_some() {
             key("folder", quoted("."), "");

@@ -21,7 +21,7 @@ use programs::cluster::Setup;
 use programs::effects::Aim;
 use programs::images::{Origin, origins};
 use serde::{Deserialize, Serialize};
-use sim::history::{Fact, FailureKind};
+use sim::history::Fact;
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,8 +29,6 @@ use std::sync::atomic::AtomicBool;
 
 /// How long a system may take to serve.
 const START_NS: u64 = 90 * SECOND_NS;
-/// The settings with guesses that clients try out, the boldest first.
-const GUESSES: [&str; 2] = ["workload.fields", "workload.paths"];
 
 /// A system that serves.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -38,7 +36,7 @@ const GUESSES: [&str; 2] = ["workload.fields", "workload.paths"];
 pub struct Start {
     /// When it is ready for users.
     pub ready_ns: u64,
-    /// The requests that users send, if clients found them by trial.
+    /// The pages that users visit, if clients found them by trial.
     pub requests: Option<String>,
     /// Each operation that writes and what it leads to, if users have learned the application.
     pub effects: Vec<(String, String)>,
@@ -175,8 +173,7 @@ impl System<'_> {
     }
 
     fn serve(&mut self, on: &dyn Fn(Phase)) -> Result<Result<Start, Failure>> {
-        let (mut warnings, mut waits) = (Vec::new(), Vec::new());
-        let mut without_waits = self.plan.settings.clone();
+        let mut waits = Vec::new();
         loop {
             let mut plan = self.plan.clone();
             let of_cluster =
@@ -197,11 +194,7 @@ impl System<'_> {
             let loses = seen.data.iter().any(|(_, data)| data.lost > 0);
             if let Some(ready_ns) = watching.ready_ns().filter(|_| !loses) {
                 // Later runs start in a slightly different order.
-                let mut start = Start {
-                    ready_ns: ready_ns + SECOND_NS,
-                    warnings: [waits, warnings].concat(),
-                    ..Start::default()
-                };
+                let mut start = Start { ready_ns: ready_ns + SECOND_NS, warnings: waits, ..Start::default() };
                 if let Err(reasons) = self.adopt(&watching, &mut start) {
                     return Ok(Err(Failure::new(reasons, &plan, &watching, run)));
                 }
@@ -216,20 +209,7 @@ impl System<'_> {
                     continue;
                 }
             }
-            let guess = GUESSES.iter().find(|key| !setting(&plan, key).is_empty());
-            let Some(guess) = guess.filter(|_| may_be_misled(&watching, &seen) && !self.is_stopped()) else {
-                return Ok(Err(Failure::new(reasons(&watching, &seen), &plan, &watching, run)));
-            };
-            warnings = Vec::from_iter(seen.endings.iter().find(|ending| !ending.is_success).map(|ending| {
-                format!(
-                    "{} ended when clients tried out what it accepts, so they do less: {}",
-                    ending.node, ending.why
-                )
-            }));
-            // Waits didn't help, and may be needless without the guess.
-            without_waits.remove(*guess);
-            self.plan.settings.clone_from(&without_waits);
-            waits.clear();
+            return Ok(Err(Failure::new(reasons(&watching, &seen), &plan, &watching, run)));
         }
     }
 
@@ -293,15 +273,6 @@ impl System<'_> {
 /// The requests that clients found by trial.
 fn requests(watching: &Watching) -> Option<String> {
     watching.find(|fact| if let Fact::Uses { requests } = fact { Some(requests.clone()) } else { None })
-}
-
-/// Whether a wrong guess may have ended a program, or misled clients.
-fn may_be_misled(watching: &Watching, seen: &Seen) -> bool {
-    let is_answer = |kind: &FailureKind| {
-        !matches!(kind, FailureKind::Refused | FailureKind::Status(502) | FailureKind::Timeout)
-    };
-    (seen.data.iter().any(|(_, data)| data.lost > 0) || seen.failed.keys().any(is_answer))
-        && (requests(watching).is_some() || !seen.endings.is_empty())
 }
 
 /// Why a system doesn't serve.

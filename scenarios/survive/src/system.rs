@@ -90,7 +90,7 @@ pub fn prepared(mut plan: Plan) -> Plan {
             plan.settings.entry(key.to_owned()).or_insert_with(|| value.to_owned());
         }
     }
-    // Without `http-create`, users would ignore this write and guess their requests.
+    // Without `http-create`, users would ignore this write and only visit pages.
     let write = setting(&plan, "workload.http-write").to_owned();
     if setting(&plan, "workload.client") == "web" && write.contains("{key}") {
         plan.settings.entry("workload.http-create".to_owned()).or_insert(write);

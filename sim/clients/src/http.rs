@@ -2,7 +2,7 @@
 
 use super::settings::{Endpoint, Http, Settings};
 use super::wire::{Wire, strange};
-use super::{About, Speak, Trouble, Why, api, session, value};
+use super::{About, Speak, Trouble, Why, json, session, value};
 use sim::history::FailureKind;
 use sim::time::Instant;
 use std::cell::RefCell;
@@ -86,7 +86,7 @@ impl Speak for Connection {
         let found = match answer.status {
             404 | 410 => None,
             _ if self.settings.reads_list() => {
-                let is_it = |entry: &String| api::id(entry, &self.settings.id).as_ref() == Some(&id);
+                let is_it = |entry: &String| json::id(entry, &self.settings.id).as_ref() == Some(&id);
                 answer
                     .entries()?
                     .into_iter()
@@ -144,7 +144,7 @@ impl Speak for Connection {
         let location = answer.location.clone();
         let body = answer.done()?;
         if self.settings.gives_ids() {
-            let mut id = api::id(&body, &self.settings.id).or_else(|| api::last_segment(&location));
+            let mut id = json::id(&body, &self.settings.id).or_else(|| json::last_segment(&location));
             if self.settings.reads_list() && (id.is_none() || !body.contains(value)) {
                 id = self
                     .id_in_list(value)
@@ -187,7 +187,7 @@ impl Connection {
         Ok(entries
             .iter()
             .find(|entry| entry.contains(value))
-            .and_then(|entry| api::id(entry, &self.settings.id)))
+            .and_then(|entry| json::id(entry, &self.settings.id)))
     }
 
     /// Reads something, since the service has nothing under a key yet. Any answer will do but a server's error.
@@ -240,7 +240,7 @@ impl Connection {
         let done = answer.done();
         // The service may have lost its users.
         session::with(|session| session.is_registered = done.is_ok());
-        let token = api::token(&done?, &self.settings.token);
+        let token = json::token(&done?, &self.settings.token);
         if let Some(page) = page {
             // A new session may have a new CSRF token.
             self.follow(&format!("GET {page}"), "").await?;
@@ -455,7 +455,7 @@ fn kind(body: &str) -> &'static str {
 
 impl Answer {
     /// Whether the request is only for users that are logged in. Pages redirect others to their login.
-    pub(super) fn is_for_users(&self) -> bool {
+    fn is_for_users(&self) -> bool {
         let path = self.location.split(['?', '#']).next().unwrap_or_default().to_ascii_lowercase();
         // As `/accounts/login/` and `/wp-login.php`, but not `/devices/login-history`.
         let is_page =
@@ -467,7 +467,7 @@ impl Answer {
     /// The entries of the list in a successful response.
     fn entries(self) -> Result<Vec<String>, Trouble> {
         let body = self.done()?;
-        api::entries(&body).ok_or_else(|| Trouble::unknown(strange("whole list", &body)))
+        json::entries(&body).ok_or_else(|| Trouble::unknown(strange("whole list", &body)))
     }
 
     /// The body of a successful response.

@@ -10,11 +10,10 @@
 
 mod agent;
 mod amqp;
-mod api;
 mod etcd;
 mod fit;
-mod guess;
 mod http;
+mod json;
 mod leader;
 mod lines;
 mod memcached;

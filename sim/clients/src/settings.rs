@@ -24,7 +24,7 @@ const WRITE: &str = "PUT /kv/{key}";
 pub const SETTINGS: &[Setting] = &[
     Setting::choice(
         PROTOCOL,
-        "the protocol in which clients read and write keys, or send messages (`amqp`, `nats`, `redis-streams`); `web` finds out from an OpenAPI description what a service offers, and visits pages without one; `app` uses all its operations, and judges their effects",
+        "the protocol in which clients read and write keys, or send messages (`amqp`, `nats`, `redis-streams`); `web` visits pages, or writes as `http-create` says; `app` uses all its operations, and judges their effects",
         Protocol::WORDS,
     ),
     text(
@@ -122,18 +122,18 @@ pub const SETTINGS: &[Setting] = &[
         "where the answer to the login has a token, such as `access_token`; empty: its usual names. It is sent as a bearer token, or \
          where `http-headers` says `{token}`. Cookies are always kept",
     ),
-    text("workload.openapi", "", "the path of the OpenAPI description for `web`; empty: the usual ones"),
-    text("workload.paths", "", "paths that the service may have, separated by spaces, which `web` tries out"),
     text(
-        "workload.fields",
+        "workload.openapi",
         "",
-        "names of fields that its JSON may have, separated by spaces; without any, `web` only visits the paths",
+        "the path at which the application serves its OpenAPI description; empty: the usual ones",
     ),
     text(
-        "workload.pages",
+        "workload.paths",
         "",
-        "the paths that `web` visits, separated by spaces; with them or `http-create`, it tries nothing out",
+        "pages that `web` tries once, separated by spaces; it reports those that fail, and visits those that work; empty: `/`",
     ),
+    text("workload.fields", "", "has no effect, and is accepted so that older scenarios run"),
+    text("workload.pages", "", "the pages that `web` visits, separated by spaces, without trying `paths`"),
     text(
         "workload.poison",
         "",
@@ -247,11 +247,8 @@ pub(super) struct Settings {
     pub(super) value_bytes: usize,
     pub(super) converge: Duration,
     pub(super) http: Http,
-    /// The path of an OpenAPI description.
-    pub(super) openapi: String,
-    /// Paths and names of fields that the service may have.
+    /// The pages to try.
     pub(super) paths: Vec<String>,
-    pub(super) fields: Vec<String>,
     /// The paths to visit.
     pub(super) pages: Vec<String>,
     /// Whether some services don't run.
@@ -271,7 +268,7 @@ pub(super) struct Endpoint {
 }
 
 /// The end of a request for a list, of which clients read the entry with this id.
-pub(super) const IN_LIST: &str = "#{id}";
+const IN_LIST: &str = "#{id}";
 
 /// The HTTP clients' requests.
 #[derive(Clone, Debug, Default)]
@@ -451,9 +448,7 @@ impl Settings {
             store: String::new(),
             is_beside: false,
             is_in_turn: deployment.setting("workload.order") == "in-turn",
-            openapi: text("workload.openapi"),
             paths: words("workload.paths"),
-            fields: words("workload.fields"),
             pages: words("workload.pages"),
             has_absent: !deployment.setting("workload.absent").is_empty(),
             targets: endpoints(deployment, &targets, port),

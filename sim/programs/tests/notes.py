@@ -1,4 +1,4 @@
-"""Keeps notes for users that are logged in, and describes itself: a server for the tests of the client `web`."""
+"""Keeps notes for users that are logged in: a server for the tests of the client `web`."""
 
 import json
 import os
@@ -7,23 +7,6 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 FILE = "notes.json"
 ONE_BY_ONE = threading.Lock()
-TEXT = {"type": "string"}
-
-
-def body(**fields):
-    schema = {"type": "object", "required": list(fields), "properties": fields}
-    return {"requestBody": {"content": {"application/json": {"schema": schema}}}}
-
-
-DESCRIPTION = {
-    "openapi": "3.1.0",
-    "paths": {
-        "/register": {"post": body(username=TEXT, password=TEXT)},
-        "/login": {"post": body(username=TEXT, password=TEXT)},
-        "/notes": {"post": body(title=TEXT, stars={"type": "integer"}), "get": {}},
-        "/notes/{id}": {"get": {}, "put": body(title=TEXT, stars={"type": "integer"})},
-    },
-}
 
 
 def load():
@@ -52,8 +35,6 @@ class Server(BaseHTTPRequestHandler):
     def handle_one(self):
         sent = json.loads(self.rfile.read(int(self.headers.get("content-length", 0))) or "null")
         data, (_, place, *number) = load(), self.path.split("/")
-        if place == "openapi.json":
-            return self.answer(200, DESCRIPTION)
         if place == "register":
             data["users"][sent["username"]] = sent["password"]
         elif place == "login":

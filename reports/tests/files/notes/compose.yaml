@@ -23,7 +23,12 @@ services:
     secrets: [key]
 
 x-hogwash:
-  paths: /notes /auth/register /auth/login
+  http-register: POST /auth/register
+  http-login: POST /auth/login
+  http-create: POST /notes
+  http-read: GET /notes/{id}
+  http-write: PUT /notes/{id}
+  http-body: '{"title": "{value}"}'
   keys: 5
 
 secrets:

@@ -219,10 +219,9 @@ fn an_api_may_lack_updates_and_its_broken_home_page_is_a_finding() {
         std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
         survive(".", folder.path(), &[], &["--only", "hang:api"])
     };
-    let by_hand =
-        ask(r#"http-create: POST /jobs, http-body: '{"name": "{value}"}', http-read: 'GET /jobs/{id}'"#);
-    by_hand.has(0, &[]);
-    ask("paths: / /jobs, fields: name").has(1, &["home-page"]);
+    let writes = r#"http-create: POST /jobs, http-body: '{"name": "{value}"}', http-read: 'GET /jobs/{id}'"#;
+    ask(writes).has(0, &[]);
+    ask(&format!("{writes}, paths: / /jobs, fields: name")).has(1, &["home-page"]);
 }
 
 #[test]
