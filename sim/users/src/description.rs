@@ -13,35 +13,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The size limit of each file of a description.
 pub const MAX_DESCRIPTION_BYTES: usize = 32 << 20;
-pub(crate) const MAX_OPERATIONS: usize = 2000;
+const MAX_OPERATIONS: usize = 2000;
 const FORM: &str = "application/x-www-form-urlencoded";
 
 impl Api {
     /// Reads an OpenAPI description: version 2.0, 3.0 or 3.1, in JSON or YAML.
     ///
+    /// `read` gives the text of a file that it refers to, by a path that starts like `path`.
+    ///
     /// # Errors
     /// If the text isn't such a description, is too large, or has no operation.
-    pub fn from_openapi(text: &str) -> Result<Self, Error> {
-        Self::from_document(&parse(text)?)
-    }
-
-    /// Reads a team's file: an OpenAPI description, which may refer to other files, or a HAR file.
-    ///
-    /// `read` gives the text of another file, by a path that starts like `path`.
-    ///
-    /// # Errors
-    /// As for [`Api::from_openapi`] and [`Api::from_har`].
     pub fn from_file(path: &str, text: &str, read: &dyn Fn(&str) -> Option<String>) -> Result<Self, Error> {
-        let start: String = text.chars().filter(|letter| !letter.is_whitespace()).take(7).collect();
-        if path.to_lowercase().ends_with(".har") || start == "{\"log\":" {
-            return Self::from_har(text);
-        }
         Self::from_document(&openapi::join(parse(text)?, path, read)?)
     }
 
     pub(crate) fn from_document(document: &Value) -> Result<Self, Error> {
         let described = described(document)?;
-        let mut api = Self { has_failure_states: has_failure_states(document), ..Self::default() };
+        let mut api = Self::default();
         api.left_out.extend(unreadable_paths(document));
         let (mut operations, mut kept) = (Vec::new(), Vec::new());
         for entry in described {
@@ -66,17 +54,9 @@ impl Api {
             api.left_out.extend(reason.map(|reason| (operation.name.clone(), reason.into())));
             reason.is_none()
         });
-        api.add_linked(operations, vary::prepare);
+        api.add_linked(operations);
         Ok(api)
     }
-}
-
-fn has_failure_states(value: &Value) -> bool {
-    let is_failure = |state: &Value| {
-        state.as_str().is_some_and(|state| words::has(state, &["failed", "declined", "rejected"]))
-    };
-    items(&value["enum"]).iter().any(is_failure)
-        || entries(value).map(|(_, inner)| inner).chain(items(value)).any(has_failure_states)
 }
 
 pub(crate) fn parse(text: &str) -> Result<Value, Error> {

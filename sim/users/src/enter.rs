@@ -2,11 +2,11 @@
 
 use crate::http::{Request, Response, Transport};
 use crate::login::{BASIC, Login, Scheme, is_key_signup, is_setup, is_signup, token};
-use crate::operation::{Operation, Place};
+use crate::operation::Operation;
 use crate::own::{self, Identity};
 use crate::shape::Shape;
 use crate::text::{self, Format, PASSWORD};
-use crate::{Account, Api, Error, Inputs, Numbers, Session, Text, complaint, secrets, words};
+use crate::{Account, Api, Error, Inputs, Numbers, Session, Text, complaint, words};
 use base64::Engine;
 
 const DEFAULT_USER: &str = "hogwash";
@@ -29,8 +29,7 @@ struct Visitor<'a, T> {
 impl Api {
     /// Whether [`Api::log_in`] may work for an account that doesn't exist yet.
     pub fn can_register(&self) -> bool {
-        self.login.needs.is_empty()
-            && self.login.registers.iter().any(|step| is_signup(step) || !is_setup(step))
+        self.login.registers.iter().any(|step| is_signup(step) || !is_setup(step))
     }
 
     /// The name of the operation that logs out, its unsigned request, and a read that needs a login.
@@ -52,13 +51,8 @@ impl Api {
     /// # Errors
     /// If the application has a login and refuses it.
     pub async fn log_in(&self, transport: &impl Transport, account: &Account) -> Result<Session, Error> {
-        if let missing @ [_, ..] = &self.missing_secrets(account)[..] {
-            return Err(Error(format!("can't log in without the recorded {}", missing.join(" and "))));
-        }
         let login = &self.login;
-        let is_needed =
-            login.registers.is_empty() || login.needs.iter().any(|name| name == secrets::PASSWORD);
-        let recorded = login.recorded.as_ref().filter(|_| is_needed);
+        let recorded = login.recorded.as_ref().filter(|_| login.registers.is_empty());
         let user = Some(account.user.as_str())
             .filter(|user| !user.is_empty())
             .or(recorded.map(|(user, _)| user.as_str()));
@@ -71,14 +65,6 @@ impl Api {
             user: user.unwrap_or(DEFAULT_USER),
             password: password.unwrap_or(PASSWORD),
         };
-        for key in &login.keys {
-            let pair = (key.name.clone(), key.value.clone());
-            match key.place {
-                Place::Header => visitor.session.headers.push(pair),
-                Place::Query => visitor.session.query = Some(pair),
-                Place::Path | Place::Body(_) => {}
-            }
-        }
         visitor.session.headers.extend(account.headers.iter().cloned());
         visitor.read_pages().await;
         let is_credential =
@@ -86,8 +72,10 @@ impl Api {
         if account.password.is_some() || !account.headers.iter().any(|(name, _)| is_credential(name)) {
             visitor.enter(password.is_some()).await.map_err(|failure| {
                 // Errors often repeat what was sent.
-                let hidden = login.keys.iter().map(|key| key.value.as_str()).chain(password);
-                let failure = hidden.filter(|secret| secret.len() > 3).fold(failure, |text, secret| text.replace(secret, "…"));
+                let failure = match password.filter(|secret| secret.len() > 3) {
+                    Some(secret) => failure.replace(secret, "…"),
+                    None => failure,
+                };
                 Error(format!("can't log in, since {failure}: give the user and password of an account that exists, or a header with an API key"))
             })?;
             visitor.read_pages().await;
@@ -214,11 +202,8 @@ impl<T: Transport> Visitor<'_, T> {
         let mut step = step.clone();
         let has_user_field = step.fields().iter().any(|field| field.is_leaf() && words::is_user(&field.name));
         step.visit(|field| {
-            let is_its_key =
-                |key: &&secrets::Key| matches!(key.place, Place::Body(_)) && key.name == field.name;
-            let key = self.login.keys.iter().find(is_its_key).map(|key| key.value.clone());
-            if let Some(value) = key.or_else(|| (field.name == BASIC).then(|| self.basic(user))) {
-                field.shape = Shape::fixed(&value.into());
+            if field.name == BASIC {
+                field.shape = Shape::fixed(&self.basic(user).into());
             }
             let Shape::Text(wording) = &field.shape else { return };
             let value = match () {

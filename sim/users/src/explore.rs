@@ -2,7 +2,7 @@
 
 use crate::explorer::{Explorer, Failure};
 use crate::http::Transport;
-use crate::{Account, Api, Error, Operation, Session, login, own, secrets, timers, vary};
+use crate::{Account, Api, Error, Operation, Session, login, own, timers, vary};
 
 /// How many requests exploring may take by default. A wait for background work counts as five.
 pub const EXPLORE_REQUESTS: usize = 2000;
@@ -66,13 +66,8 @@ impl Api {
         account: &Account,
         unix_seconds: u64,
     ) -> Result<Explored, Error> {
-        let mut api = Self {
-            login: self.login.clone(),
-            limit: self.limit,
-            has_failure_states: self.has_failure_states,
-            ..Self::default()
-        };
-        let (session, login_error) = match api.find_session(transport, account).await {
+        let mut api = Self { login: self.login.clone(), limit: self.limit, ..Self::default() };
+        let (session, login_error) = match api.log_in(transport, account).await {
             Ok(session) => (session, None),
             Err(error) if account.password.is_some() => return Err(error),
             Err(error) => {
@@ -93,7 +88,7 @@ impl Api {
         }
         let mut timed = timers::variants(&api.operations);
         timed.iter_mut().for_each(vary::prune);
-        api.trim(account, self.prelude);
+        api.trim();
         let mut left_out: Vec<_> =
             failed.into_iter().map(|(operation, failure)| (operation.name, reason(&failure))).collect();
         left_out.extend(self.left_out.iter().cloned());
@@ -104,36 +99,11 @@ impl Api {
         Ok(Explored { api, session, left_out, timed })
     }
 
-    /// Logs in. If no new account can be registered, takes the recorded one.
-    async fn find_session(
-        &mut self,
-        transport: &impl Transport,
-        account: &Account,
-    ) -> Result<Session, Error> {
-        let own = self.log_in(transport, account).await;
-        let login = &mut self.login;
-        if own.is_ok() || account.password.is_some() || login.recorded.is_none() || login.registers.is_empty()
-        {
-            return own;
-        }
-        login.needs.push(secrets::PASSWORD.into());
-        self.log_in(transport, account).await.or(own)
-    }
-
-    /// Drops what only served to explore. `prelude` is that of the recording.
-    fn trim(&mut self, account: &Account, prelude: usize) {
-        let login = &mut self.login;
-        let has_fixed_id = self.operations.iter().any(|operation| operation.uses_recorded_thing);
+    /// Drops what only served to explore.
+    fn trim(&mut self) {
         self.operations.iter_mut().for_each(vary::prune);
         let fields: Vec<_> = self.operations.iter().flat_map(Operation::fields).collect();
-        login.me.take_if(|_| !fields.iter().any(|field| own::is_own(field)));
-        login.needs.retain(|name| match name.as_str() {
-            secrets::PASSWORD => account.password.is_none(),
-            name => account.headers.iter().all(|(given, _)| !given.eq_ignore_ascii_case(name)),
-        });
-        if !login.needs.is_empty() || has_fixed_id {
-            self.prelude = prelude;
-        }
+        self.login.me.take_if(|_| !fields.iter().any(|field| own::is_own(field)));
         self.limit = None;
     }
 

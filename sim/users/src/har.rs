@@ -1,8 +1,8 @@
 //! Reads HTTP Archive (HAR) files, as browsers and proxies export them.
 
+use crate::Error;
 use crate::http::{Request, Response, target_of};
 use crate::operation::{form, part};
-use crate::{Api, Error};
 use base64::Engine;
 use openapi::items;
 use serde_json::Value;
@@ -10,16 +10,6 @@ use std::collections::BTreeMap;
 
 /// The size limit of a HAR file.
 pub const MAX_BYTES: usize = 256 << 20;
-
-impl Api {
-    /// Reads a HAR file. Only the host that got most writes counts.
-    ///
-    /// # Errors
-    /// If the text isn't a HAR file, is too large, or has no successful write.
-    pub fn from_har(text: &str) -> Result<Self, Error> {
-        Self::from_exchanges(&exchanges(text)?)
-    }
-}
 
 /// The requests of a HAR file with their answers, in order. Only the host that got most writes counts.
 ///

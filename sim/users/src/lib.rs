@@ -1,6 +1,6 @@
 //! Uses a whole HTTP application: logs in, fills in valid values, and passes IDs from answers on to later requests.
 //!
-//! An [`Api`] comes from an OpenAPI description or from recorded traffic. [`Api::explore`] tries it on the running
+//! An [`Api`] comes from an OpenAPI description. [`Api::explore`] tries it on the running
 //! application and keeps what works. After that, [`Api::request`] and [`Api::views`] are pure functions. The crate has
 //! no I/O, clock or randomness of its own.
 
@@ -19,12 +19,8 @@ mod operation;
 mod own;
 mod pattern;
 mod prerequisite;
-mod recorded_login;
-mod recording;
 mod safety;
-mod sample;
 mod schema;
-mod secrets;
 mod session;
 mod shape;
 mod text;
@@ -55,12 +51,6 @@ pub struct Api {
     /// Operations that are never sent, each with the reason.
     #[serde(default, skip_serializing_if = "is_default")]
     left_out: Vec<(String, String)>,
-    /// How many requests of its recording it took to show all operations, if these use things that the recording made.
-    #[serde(default, skip_serializing_if = "is_default")]
-    prelude: usize,
-    /// Whether its description lets a thing end as failed.
-    #[serde(default, skip_serializing_if = "is_default")]
-    has_failure_states: bool,
     /// Replaces [`EXPLORE_REQUESTS`].
     #[serde(skip)]
     limit: Option<usize>,
@@ -101,13 +91,7 @@ pub struct Inputs<'a> {
 pub enum Text {
     /// Nothing.
     Plain,
-    /// Unusual but valid text, numbered from 0 up to [`ODD_TEXTS`]: non-ASCII, special characters, and maximal length
-    /// with short and with long characters.
-    Odd(usize),
 }
-
-/// The number of variants of [`Text::Odd`].
-pub const ODD_TEXTS: usize = 4;
 
 /// How large free numbers are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,8 +102,6 @@ pub enum Numbers {
     Scarce,
     /// Far more than usual, for a [supply](Api::supplies).
     Plenty,
-    /// All amounts are as close to this as is valid.
-    Near(u32),
 }
 
 /// One sentence that says what failed and what to change.
@@ -141,11 +123,6 @@ impl From<openapi::SyntaxError> for Error {
 }
 
 impl Api {
-    /// Whether its description has a state such as `failed` or `declined`.
-    pub fn has_failure_states(&self) -> bool {
-        self.has_failure_states
-    }
-
     /// The unsigned request of the operation with this index.
     ///
     /// # Panics

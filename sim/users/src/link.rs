@@ -337,13 +337,9 @@ pub(crate) fn depth(operations: &[Operation], parents: &[usize]) -> usize {
 
 impl Api {
     /// Adds operations in an order in which parents come first.
-    pub(crate) fn add_linked(
-        &mut self,
-        operations: Vec<Operation>,
-        link: impl Fn(&mut Operation, &[Operation]) -> Result<(), String>,
-    ) {
+    pub(crate) fn add_linked(&mut self, operations: Vec<Operation>) {
         for mut operation in in_order(operations) {
-            match link(&mut operation, &self.operations) {
+            match vary::prepare(&mut operation, &self.operations) {
                 Ok(()) => self.operations.push(operation),
                 Err(reason) => self.left_out.push((operation.name, reason)),
             }

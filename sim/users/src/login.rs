@@ -2,7 +2,6 @@
 
 use crate::http::{Response, plain};
 use crate::operation::{Operation, Place};
-use crate::secrets::Key;
 use crate::shape::{Field, Shape};
 use crate::text::{Format, Wording};
 use crate::{is_default, vary, words};
@@ -67,14 +66,9 @@ pub(crate) struct Login {
     /// The target of a read that shows the user's own name and ID.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) me: Option<String>,
-    /// The names of the recording's secrets that it needs.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(crate) needs: Vec<String>,
     /// The user and password of a recording, for when the account names none. Only old plans have them.
     #[serde(skip_serializing)]
     pub(crate) recorded: Option<(String, String)>,
-    #[serde(skip)]
-    pub(crate) keys: Vec<Key>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

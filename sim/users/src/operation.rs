@@ -2,7 +2,7 @@
 
 use crate::http::{Request, Response, encoded, plain};
 use crate::shape::{Field, Reference, Shape};
-use crate::{Inputs, Numbers, Timer, ids, is_default, text, words};
+use crate::{Inputs, Timer, ids, is_default, text, words};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -50,13 +50,10 @@ pub struct Operation {
     /// Whether it is a read that listed nothing when it was tried.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) is_empty_list: bool,
-    /// The name of a read that showed its text in the recording.
+    /// The name of a read that showed its text in a recording. Only plans of older versions have it.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) listed_by: String,
-    /// Whether it names a thing by a constant, which the recording may have made.
-    #[serde(skip)]
-    pub(crate) uses_recorded_thing: bool,
-    /// Whether the recorded answer was a redirect.
+    /// Whether the recorded answer was a redirect. Only plans of older versions have it.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) redirects: bool,
 }
@@ -87,41 +84,6 @@ impl Operation {
     /// Whether it sends a password, as a registration does.
     pub fn has_password(&self) -> bool {
         crate::login::has_password(self)
-    }
-
-    /// Whether it is a PATCH with several fields in JSON.
-    pub fn is_partial_update(&self) -> bool {
-        let has_several = |(place, body): &(Place, Field)| matches!((place, &body.shape), (Place::Body(media), Shape::Object(fields)) if media.contains("json") && fields.len() > 1);
-        self.method == "PATCH" && self.parts.iter().any(has_several)
-    }
-
-    /// Whether it sends a list whose items name things, as an order of products does.
-    pub fn lists_things(&self) -> bool {
-        self.fields().into_iter().filter(|field| matches!(field.shape, Shape::List(..))).any(|list| {
-            let mut inner = Vec::new();
-            list.collect(&mut inner);
-            inner.iter().any(|field| field.reference.is_some())
-        })
-    }
-
-    /// Whether it is an update that names the version which it replaces.
-    pub fn replaces_version(&self) -> bool {
-        let is_version =
-            |field: &&Field| words::ends_with(&field.name, &["version", "revision", "rev", "etag", "match"]);
-        ["PUT", "PATCH"].contains(&self.method.as_str()) && self.fields().iter().any(is_version)
-    }
-
-    /// Whether it sends an amount that can vary.
-    pub fn has_amount(&self) -> bool {
-        self.fields().into_iter().any(|field| {
-            let is_free = matches!(&field.shape, Shape::Number(range) if !range.is_timer);
-            is_free && field.reference.is_none() && words::is_amount(&field.name)
-        })
-    }
-
-    /// Whether it names two things of one kind, as a transfer does.
-    pub fn has_two_sides(&self) -> bool {
-        matches!(self.parents[..], [one, other] if one == other)
     }
 
     /// Its path without the base path, with `{name}` for each parameter.
@@ -195,10 +157,7 @@ impl Filler<'_> {
         match &field.shape {
             Shape::Choice(values) => values.first().and_then(|json| json.parse().ok()).unwrap_or_default(),
             Shape::Text(wording) => wording.text(&field.name, inputs).into(),
-            Shape::Number(range) => range.value(match inputs.numbers {
-                Numbers::Near(_) if !words::is_amount(&field.name) => Numbers::Usual,
-                numbers => numbers,
-            }),
+            Shape::Number(range) => range.value(inputs.numbers),
             Shape::Serial => (1_000_000 + text::hash(inputs.mark) % 2_000_000_000).into(),
             Shape::Key => inputs.key.into(),
             Shape::File(_) => inputs.mark.into(),

@@ -42,16 +42,6 @@ impl Identity {
         }
     }
 
-    /// The placeholder of a recorded value. `noun` says what its place in the request is about.
-    pub(crate) fn placeholder(&self, value: &str, noun: &str) -> Option<&'static str> {
-        let (placeholder, _) = self.0.iter().find(|(_, own)| plain(own) == value)?;
-        let is_distinct = match *placeholder {
-            ID => value.len() > 5,
-            _ => value.len() > 2 && !["admin", "user", "test", "api", "demo"].contains(&value),
-        };
-        (is_distinct || USERS.contains(&noun)).then_some(placeholder)
-    }
-
     pub(crate) fn fill(&self, request: &mut Request) {
         let is_json = request.header("content-type").is_some_and(|media| media.contains("json"));
         for (placeholder, value) in &self.0 {

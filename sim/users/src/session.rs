@@ -43,10 +43,6 @@ impl Session {
         self.headers.iter().for_each(|(name, value)| request.set_header(name, value));
     }
 
-    pub(crate) fn has_csrf(&self) -> bool {
-        self.hidden.is_some() || self.csrf.is_some() || self.cookies.keys().any(|name| words::is_csrf(name))
-    }
-
     fn add_csrf(&self, request: &mut Request) {
         let cookie =
             self.cookies.iter().find(|(name, _)| words::is_csrf(name)).map(|(_, value)| decoded(value));

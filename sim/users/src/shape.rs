@@ -41,7 +41,7 @@ pub(crate) enum Shape {
     /// An upload with this extension.
     File(String),
     List(Box<Field>, usize),
-    /// A recorded list, whose items may differ.
+    /// A recorded list, whose items may differ. Only plans of older versions have it.
     Tuple(Vec<Field>),
     Object(Vec<Field>),
 }
@@ -166,7 +166,6 @@ impl Range {
             Numbers::Plenty if self.usual > 1.0 => self.usual.max(PLENTY),
             Numbers::Usual | Numbers::Plenty => self.usual,
             Numbers::Scarce => 1.0,
-            Numbers::Near(amount) => amount.into(),
         };
         let number = if least > most {
             min.midpoint(max)

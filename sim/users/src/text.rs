@@ -1,15 +1,11 @@
 //! Valid text that carries a request's mark.
 
-use crate::{Inputs, ODD_TEXTS, Text, is_default, pattern, timers, words};
+use crate::{Inputs, is_default, pattern, timers, words};
 use base64::Engine;
 use serde::{Deserialize, Serialize};
 
 /// The password of the accounts that hogwash registers.
 pub(crate) const PASSWORD: &str = "Tr0ugh-Swill9!";
-const NON_ASCII: &str = " Zoë 日本 🐷";
-const SPECIAL: &str = " '\"\\%s{}<b>&\n;x";
-/// The length of the longest text where the description sets no limit. It fits a `varchar(255)`.
-const LONG: usize = 200;
 /// No text is longer, whatever the description allows or demands.
 pub(crate) const LONGEST: usize = 10_000;
 const DAY: u64 = 86_400;
@@ -45,7 +41,7 @@ pub(crate) enum Format {
     Base64,
     Date,
     DateTime,
-    /// Without a time zone.
+    /// Without a time zone. Only plans of older versions have it.
     LocalDateTime,
     Pattern(String),
 }
@@ -113,8 +109,7 @@ impl Wording {
     pub(crate) fn text(&self, name: &str, inputs: &Inputs<'_>) -> String {
         let mark = inputs.mark;
         match &self.format {
-            Format::Free => self.free(inputs),
-            Format::Word => self.framed("", mark, ""),
+            Format::Free | Format::Word => self.framed("", mark, ""),
             Format::Email => self.framed("", mark, "@example.com"),
             Format::Url => self.framed("https://example.com/", mark, ""),
             Format::Host => self.framed("", mark, ".example.com"),
@@ -144,26 +139,6 @@ impl Wording {
         let kept: String = middle.chars().skip(middle.chars().count().saturating_sub(room)).collect();
         let width = self.min.min(LONGEST).saturating_sub(frame);
         format!("{before}{kept:x<width$}{after}")
-    }
-
-    fn free(&self, inputs: &Inputs<'_>) -> String {
-        let Text::Odd(variant) = inputs.text else { return self.framed("", inputs.mark, "") };
-        let longest = self.max.unwrap_or(LONG).min(LONGEST);
-        let room = longest.saturating_sub(inputs.mark.len());
-        let tail = match variant % ODD_TEXTS {
-            0 => NON_ASCII.to_owned(),
-            1 => SPECIAL.to_owned(),
-            2 => format!(" {}", "w".repeat(room.saturating_sub(1))),
-            // A cut after an even number of bytes splits one of these.
-            _ => format!(" {}", "🐷".repeat(room / 2)),
-        };
-        // JavaScript and Java count UTF-16 units.
-        let mut used = 0;
-        let fitting = tail.chars().take_while(|letter| {
-            used += letter.len_utf16();
-            used <= room
-        });
-        self.framed("", format!("{}{}", inputs.mark, fitting.collect::<String>()).trim_end(), "")
     }
 }
 

@@ -390,7 +390,6 @@ pub(crate) fn adopt_ranks(operation: &mut Operation, ready: &[Operation]) {
 /// Drops what only served to find a variant.
 pub(crate) fn prune(operation: &mut Operation) {
     operation.parts.retain(|(_, field)| !field.is_omitted);
-    operation.uses_recorded_thing = false;
     operation.visit(|field| {
         (field.example, field.is_optional) = (None, false);
         match &mut field.shape {

@@ -1,7 +1,7 @@
 //! Applications with an OpenAPI description.
 
 use crate::fake::{
-    Library, NOW, Plain, TOKEN, answer, block_on, body, header, index, inputs, make, parents, send,
+    Library, NOW, Plain, TOKEN, answer, block_on, body, described, header, index, inputs, make, parents, send,
 };
 use hogwash_users::{Account, Api, Explored, Inputs, Numbers, Request, Thing, Transport};
 use serde_json::json;
@@ -37,7 +37,7 @@ components:
 "##;
 
 fn library() -> Api {
-    Api::from_openapi(LIBRARY).expect("the description is valid")
+    described(LIBRARY).expect("the description is valid")
 }
 
 fn explore(api: &Api, app: &impl Transport) -> Explored {
@@ -113,7 +113,7 @@ fn numbers_shrink_with_depth_and_views_show_the_thing_and_its_parent() {
 
 #[test]
 fn parents_are_distinct_leaves() {
-    let api = Api::from_openapi(
+    let api = described(
         r#"{"swagger": "2.0", "paths": {
         "/farms": {"post": {}}, "/farms/{f}/pens": {"post": {}}, "/farms/{f}/pens/{p}": {"get": {}, "delete": {}},
         "/moves": {"post": {"parameters": [{"in": "formData", "name": "from_pen_id", "type": "integer", "required": true},
@@ -152,7 +152,7 @@ fn what_nothing_creates_is_taken_from_its_list_and_never_replaced() {
         path if path == "/rooms/12" || path.starts_with("/signs/m") => answer(200, &json!({})),
         _ => answer(404, &json!({})),
     });
-    let explored = explore(&Api::from_openapi(text).unwrap(), &app);
+    let explored = explore(&described(text).unwrap(), &app);
     assert_eq!(parents(&explored.api, "POST /rooms/{id}"), ["GET /rooms"]);
     assert_eq!(
         make(&app, &explored, index(&explored.api, "PUT /signs/{name}")).request.target,
@@ -212,7 +212,7 @@ fn bad_descriptions_are_refused() {
         (&format!("a0: &a0 x\n{laughs}"), "neither JSON nor YAML"),
     ];
     for (text, expected) in cases {
-        let error = Api::from_openapi(text).unwrap_err().to_string();
+        let error = described(text).unwrap_err().to_string();
         assert!(error.contains(expected) && !error.contains('\n'), "{error}");
     }
 }
@@ -224,7 +224,7 @@ fn a_wrong_base_path_is_corrected_and_a_search_is_a_read() {
     let app = Plain(|request: &Request| {
         answer(if request.target.starts_with("/api/notes") { 200 } else { 404 }, &json!([]))
     });
-    let explored = explore(&Api::from_openapi(text).unwrap(), &app);
+    let explored = explore(&described(text).unwrap(), &app);
     assert_eq!(make(&app, &explored, index(&explored.api, "POST /notes")).request.target, "/api/notes");
     assert!(!explored.api.operations[index(&explored.api, "POST /notes/search")].is_write);
 }
@@ -234,7 +234,7 @@ fn a_busy_application_is_asked_again() {
     let is_busy = std::cell::Cell::new(true);
     let app = Plain(|_: &Request| answer(if is_busy.take() { 503 } else { 201 }, &json!({})));
     assert_eq!(
-        explore(&Api::from_openapi("{openapi: 3.0.0, paths: {/notes: {post: {}}}}").unwrap(), &app).left_out,
+        explore(&described("{openapi: 3.0.0, paths: {/notes: {post: {}}}}").unwrap(), &app).left_out,
         []
     );
 }

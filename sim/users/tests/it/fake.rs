@@ -1,6 +1,6 @@
 //! A lending library: shelves hold copies, loans take some, and a loan is returned only after it was picked up.
 
-use hogwash_users::{Api, Explored, Inputs, Numbers, Request, Response, Text, Thing, Transport};
+use hogwash_users::{Api, Error, Explored, Inputs, Numbers, Request, Response, Text, Thing, Transport};
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::task::{Context, Poll, Waker};
@@ -13,6 +13,10 @@ pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
         Poll::Ready(value) => value,
         Poll::Pending => panic!("nothing here waits"),
     }
+}
+
+pub(crate) fn described(text: &str) -> Result<Api, Error> {
+    Api::from_file("openapi.yaml", text, &|_| None)
 }
 
 pub(crate) fn answer(status: u16, body: &Value) -> Response {

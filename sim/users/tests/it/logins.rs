@@ -1,6 +1,6 @@
 //! Ways to log in, and what stays secret.
 
-use crate::fake::{NOW, Plain, answer, block_on, body, header, index, make};
+use crate::fake::{NOW, Plain, answer, block_on, body, described, header, index, inputs, make};
 use hogwash_users::{Account, Api, Explored, Request, Response};
 use serde_json::{Value, json};
 
@@ -10,22 +10,6 @@ fn explore(api: &Api, app: impl Fn(&Request) -> Response) -> Result<Explored, St
 
 fn names(explored: &Explored) -> Vec<&str> {
     explored.api.operations.iter().map(|operation| operation.name.as_str()).collect()
-}
-
-/// A JSON request with one header as `curl -d` sends it, and its answer.
-fn exchange(
-    target: &str,
-    (name, value): (&str, &str),
-    sent: &Value,
-    answered: &Value,
-) -> (Request, Response) {
-    let headers = vec![
-        (name.into(), value.into()),
-        ("content-type".into(), "application/x-www-form-urlencoded".into()),
-    ];
-    let request =
-        Request { method: "POST".into(), target: target.into(), headers, body: sent.to_string().into() };
-    (request, answer(200, answered))
 }
 
 fn stored(api: &Api) -> (String, Api) {
@@ -49,7 +33,7 @@ fn basic_authentication_is_traded_for_a_token() {
         }
         _ => answer(401, &json!({})),
     };
-    assert!(names(&explore(&Api::from_openapi(&text).unwrap(), app).unwrap()).contains(&"POST /notes"));
+    assert!(names(&explore(&described(&text).unwrap(), app).unwrap()).contains(&"POST /notes"));
 }
 
 #[test]
@@ -61,7 +45,7 @@ fn a_registration_without_a_password_gives_an_api_key() {
         ("/notes", "fresh-key") => answer(201, &json!({})),
         _ => answer(401, &json!({})),
     };
-    assert!(names(&explore(&Api::from_openapi(text).unwrap(), app).unwrap()).contains(&"POST /notes"));
+    assert!(names(&explore(&described(text).unwrap(), app).unwrap()).contains(&"POST /notes"));
 }
 
 #[test]
@@ -72,14 +56,13 @@ fn an_optional_reference_is_sent_by_an_operation_of_its_own() {
         let is_valid = [Value::Null, json!(17)].contains(&body(request)["coupon_id"]);
         answer(if is_valid { 201 } else { 404 }, &json!({"id": 17}))
     };
-    let explored = explore(&Api::from_openapi(text).unwrap(), app).unwrap();
+    let explored = explore(&described(text).unwrap(), app).unwrap();
     assert_eq!(names(&explored), ["POST /coupons", "POST /orders", "POST /orders with coupon_id"]);
 }
 
 #[test]
 fn to_register_alone_is_no_use_of_the_application() {
-    let api = Api::from_openapi(&format!("{{openapi: 3.0.0, paths: {{{SIGNUP}, /notes: {{post: {{}}}}}}}}"))
-        .unwrap();
+    let api = described(&format!("{{openapi: 3.0.0, paths: {{{SIGNUP}, /notes: {{post: {{}}}}}}}}")).unwrap();
     let app = |request: &Request| answer(if request.target == "/users" { 201 } else { 401 }, &json!({}));
     assert!(
         explore(&api, app)
@@ -98,7 +81,7 @@ fn bodies_that_are_not_described_are_found() {
         "/notes" if body(request)["note"]["title"].is_null() => answer(500, &json!({})),
         _ => answer(200, &json!({"id": 4})),
     };
-    let explored = explore(&Api::from_openapi(text).unwrap(), app).unwrap();
+    let explored = explore(&described(text).unwrap(), app).unwrap();
     let update = make(&Plain(app), &explored, index(&explored.api, "PUT /notes/{id}"));
     assert_eq!(body(&update.request)["note"]["title"], "mk000001");
 }
@@ -115,91 +98,79 @@ fn a_path_can_name_the_user_but_the_account_is_never_deleted() {
         )
     };
     assert_eq!(
-        names(&explore(&Api::from_openapi(text).unwrap(), app).unwrap()),
+        names(&explore(&described(text).unwrap(), app).unwrap()),
         ["GET /me", "POST /users/{id}/notes"]
     );
 }
 
 #[test]
-fn a_recorded_user_is_replaced_by_the_one_who_registers() {
-    let (account, plain) = (json!({"username": "susan", "password": "her-secret"}), ("accept", "*/*"));
-    let visit = [
-        exchange("/signup", plain, &account, &json!({})),
-        exchange("/login", plain, &account, &json!({"token": "stale-token"})),
-        exchange("/susan/members", plain, &json!({"name": "a friend"}), &json!({})),
-        exchange("/walls/susan", plain, &json!({"text": "good morning"}), &json!({})),
-    ];
-    let app = |request: &Request| {
-        answer(if request.target.contains("susan") { 404 } else { 200 }, &json!({"token": "new"}))
-    };
-    let explored = explore(&Api::from_exchanges(&visit).unwrap(), app).unwrap();
-    assert_eq!(
-        (names(&explored), explored.api.prelude()),
-        (vec!["POST /{user}/members", "POST /walls/{user}"], 0)
-    );
-}
-
-#[test]
-fn the_secrets_of_a_recording_are_needed_again_and_never_stored() {
-    let (key, login) = (
-        ("x-api-key", "the-key"),
-        json!({"username": "ann", "password": "anns-secret", "client_secret": "12-34"}),
-    );
-    let visit = [
-        exchange("/login", key, &login, &json!({"token": "stale-token"})),
-        exchange(
-            "/notes?sid=stale-token",
-            key,
-            &json!({"text": "good morning", "pin": "987654"}),
-            &json!({}),
-        ),
-        exchange("/verify/stale-token", key, &json!({}), &json!({})),
-    ];
-    let app = |request: &Request| match request.target.as_str() {
-        _ if header(request, "x-api-key") != "the-key" => answer(401, &json!({})),
-        "/login" if body(request) == login => answer(200, &json!({"token": "new-token"})),
-        target => answer(if target.ends_with("sid=new-token") { 201 } else { 401 }, &json!({})),
-    };
-    let recording = Api::from_exchanges(&visit).unwrap();
-    let (text, api) = stored(&explore(&recording, app).unwrap().api);
-    assert!(
-        ["anns-secret", "12-34", "the-key", "stale-token", "987654"]
-            .iter()
-            .all(|secret| !text.contains(secret)),
-        "{text}"
-    );
-    let account = Account::default();
-    assert_eq!(
-        (api.missing_secrets(&account), api.prelude()),
-        (vec!["password", "client_secret", "x-api-key"], 2)
-    );
-    assert!(block_on(api.log_in(&Plain(app), &account)).is_err());
-    let api = api.with_secrets_of(&recording);
-    assert_eq!(Vec::from_iter(api.secrets()), ["anns-secret", "12-34", "the-key"]);
-    let session = block_on(api.log_in(&Plain(app), &account)).unwrap();
-    make(&Plain(app), &Explored { api, session, left_out: Vec::new(), timed: Vec::new() }, 0);
-}
-
-#[test]
 fn an_error_does_not_repeat_the_password() {
-    let (plain, login) = (("accept", "*/*"), json!({"username": "ann", "password": "anns-secret"}));
-    let visit =
-        [exchange("/login", plain, &login, &json!({})), exchange("/notes", plain, &json!({}), &json!({}))];
-    let error =
-        explore(&Api::from_exchanges(&visit).unwrap(), |request| answer(401, &body(request))).unwrap_err();
+    let login = SIGNUP.replace("/users", "/login");
+    let api = described(&format!("{{openapi: 3.0.0, paths: {{{login}, /notes: {{post: {{}}}}}}}}")).unwrap();
+    let account = Account { user: "ann".into(), password: Some("anns-secret".into()), ..Account::default() };
+    let app = Plain(|request: &Request| answer(401, &body(request)));
+    let error = block_on(api.explore(&app, &account, NOW)).unwrap_err().to_string();
     assert!(error.contains("POST /login answered 401") && !error.contains("anns-secret"), "{error}");
 }
 
-#[test]
-fn one_request_may_make_the_account_and_log_in() {
-    let (plain, token) = (("accept", "*/*"), json!({"token": "the-token"}));
-    let visit = [
-        exchange("/create", plain, &json!({"id": "ski-trip", "password": "sesame"}), &token),
-        exchange("/ski-trip/bills", plain, &json!({"what": "some cheese"}), &json!({})),
-    ];
-    let app = |request: &Request| match (request.target.as_str(), header(request, "authorization")) {
-        ("/create", _) | ("/hogwash/bills", "Bearer the-token") => answer(200, &token),
-        _ => answer(404, &json!({})),
+/// Forms with a session cookie, and a CSRF token that changes with the login.
+fn guest_book(request: &Request) -> Response {
+    let sent = String::from_utf8_lossy(&request.body);
+    let is_known = header(request, "cookie") == "sid=live";
+    let page = |token: &str| Response {
+        status: 200,
+        headers: Vec::new(),
+        body: format!("<form><input name=\"csrf_token\" value='{token}'>").into(),
     };
-    assert_eq!(names(&explore(&Api::from_exchanges(&visit).unwrap(), app).unwrap()), ["POST /{user}/bills"]);
+    let redirect = |headers: &[(&str, &str)]| Response {
+        status: 302,
+        headers: headers.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect(),
+        body: Vec::new(),
+    };
+    match (request.method.as_str(), request.target.as_str()) {
+        ("GET", "/csrf") => page(if is_known { "after" } else { "before" }),
+        ("POST", "/login") if sent == "password=given&username=ann&csrf_token=before" => {
+            redirect(&[("location", "/"), ("set-cookie", "sid=live; HttpOnly")])
+        }
+        _ if !is_known => redirect(&[("location", "/login?next=/")]),
+        ("POST", "/greetings") if sent.ends_with("&csrf_token=after") => {
+            redirect(&[("location", "/greetings/77")])
+        }
+        ("GET", "/greetings/77") => answer(200, &json!({})),
+        _ => answer(400, &json!({})),
+    }
+}
+
+#[test]
+fn forms_are_sent_with_the_cookie_and_the_token_of_the_session() {
+    let form = |fields: &[&str]| {
+        let content = json!({"application/x-www-form-urlencoded": {"schema": {"required": fields}}});
+        json!({"post": {"requestBody": {"content": content}}})
+    };
+    let paths = json!({
+        "/csrf": {"get": {}},
+        "/login": form(&["username", "password"]),
+        "/greetings": form(&["words"]),
+        "/greetings/{id}": {"get": {}},
+    });
+    let api = described(&json!({"openapi": "3.0.0", "paths": paths}).to_string()).unwrap();
+    let account = Account { user: "ann".into(), password: Some("given".into()), ..Account::default() };
+    let app = Plain(guest_book);
+    let explored = block_on(api.explore(&app, &account, NOW)).unwrap();
+    let greeting = make(&app, &explored, index(&explored.api, "POST /greetings"));
+    assert_eq!(greeting.request.body, b"words=mk000001");
+    assert_eq!(explored.api.views(&greeting)[0].request.target, "/greetings/77");
+}
+
+#[test]
+fn an_api_that_an_older_version_made_of_a_recording_still_makes_requests() {
+    let items = json!([{"shape": {"choice": ["7"]}}, {"shape": {"text": {}}}]);
+    let operation = json!({
+        "name": "POST /notes", "is_write": true, "method": "POST", "path": "/notes", "redirects": true,
+        "parts": [[{"body": "application/json"}, {"shape": {"tuple": items}}]],
+    });
+    let old = json!({"operations": [operation], "login": {"needs": ["password"]}, "prelude": 2, "has_failure_states": true});
+    let api: Api = serde_json::from_value(old).unwrap();
+    assert_eq!(body(&api.request(0, &inputs("mk000001", &[]))), json!([7, "mk000001"]));
+    assert!(!api.operations[0].accepts(&answer(200, &json!({}))), "a form that is shown again was refused");
 }

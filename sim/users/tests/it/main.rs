@@ -2,7 +2,7 @@
 
 mod described;
 mod fake;
+mod har;
 mod logins;
-mod recorded;
 mod refusals;
 mod values;

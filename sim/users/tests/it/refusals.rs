@@ -1,13 +1,12 @@
 //! Operations that are refused at first.
 
-use crate::fake::{NOW, Plain, answer, block_on, body, index, inputs, make, parents};
-use hogwash_users::{Account, Api, Explored, Inputs, Numbers, Request, Response};
+use crate::fake::{NOW, Plain, answer, block_on, body, described, index, inputs, make, parents};
+use hogwash_users::{Account, Explored, Inputs, Numbers, Request, Response};
 use serde_json::{Value, json};
 use std::cell::Cell;
 
 fn explore(paths: &Value, app: impl Fn(&Request) -> Response) -> Explored {
-    let api =
-        Api::from_openapi(&json!({"openapi": "3.0.0", "paths": paths}).to_string()).expect("it is valid");
+    let api = described(&json!({"openapi": "3.0.0", "paths": paths}).to_string()).expect("it is valid");
     block_on(api.explore(&Plain(app), &Account::default(), NOW)).expect("a write works")
 }
 
@@ -137,7 +136,7 @@ fn timers_are_long_and_a_variant_has_a_short_one() {
 #[test]
 fn exploring_ends_at_its_limit_and_names_the_rest() {
     let paths: Value = (100..400).map(|number| (format!("/things{number}"), json!({"post": {}}))).collect();
-    let mut api = Api::from_openapi(&json!({"openapi": "3.0.0", "paths": paths}).to_string()).unwrap();
+    let mut api = described(&json!({"openapi": "3.0.0", "paths": paths}).to_string()).unwrap();
     api.limit_exploring(50);
     let sent = Cell::new(0);
     let app = Plain(|_: &Request| {

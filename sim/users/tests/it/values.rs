@@ -1,19 +1,19 @@
 //! Generated values satisfy their schema.
 
-use crate::fake::{body, inputs};
-use hogwash_users::{Api, Inputs, Numbers, ODD_TEXTS, Text};
+use crate::fake::{body, described, inputs};
+use hogwash_users::{Inputs, Numbers};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 use serde_json::{Value, json};
 
 const MARK: &str = "mk0a1b2c";
 
-fn generate(schema: &Value, text: Text, numbers: Numbers) -> Value {
+fn generate(schema: &Value, numbers: Numbers) -> Value {
     let wrapped = json!({"type": "object", "required": ["it"], "properties": {"it": {"$ref": "#/it"}}});
     let operation = json!({"requestBody": {"content": {"application/json": {"schema": wrapped}}}});
     let description = json!({"openapi": "3.1.0", "it": schema, "paths": {"/things": {"post": operation}}});
-    let api = Api::from_openapi(&description.to_string()).expect("the description is valid");
-    body(&api.request(0, &Inputs { text, numbers, ..inputs(MARK, &[]) }))["it"].take()
+    let api = described(&description.to_string()).expect("the description is valid");
+    body(&api.request(0, &Inputs { numbers, ..inputs(MARK, &[]) }))["it"].take()
 }
 
 fn schemas() -> impl Strategy<Value = Value> {
@@ -72,20 +72,19 @@ proptest! {
     #![proptest_config(Config { cases: 500, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn values_satisfy_the_schema(schema in schemas(), odd in 0..=ODD_TEXTS, is_scarce: bool) {
-        let text = if odd == ODD_TEXTS { Text::Plain } else { Text::Odd(odd) };
-        let value = generate(&schema, text, if is_scarce { Numbers::Scarce } else { Numbers::Usual });
+    fn values_satisfy_the_schema(schema in schemas(), is_scarce: bool) {
+        let value = generate(&schema, if is_scarce { Numbers::Scarce } else { Numbers::Usual });
         prop_assert!(is_valid(&value, &schema), "{value} for {schema}");
     }
 }
 
-fn text(schema: &Value, text: Text) -> String {
-    generate(schema, text, Numbers::Usual).as_str().unwrap_or_default().into()
+fn text(schema: &Value) -> String {
+    generate(schema, Numbers::Usual).as_str().unwrap_or_default().into()
 }
 
 #[test]
 fn text_holds_the_mark_where_its_rules_allow() {
-    let plain = |schema: Value| text(&schema, Text::Plain);
+    let plain = |schema: Value| text(&schema);
     assert_eq!(plain(json!({"format": "email"})), "mk0a1b2c@example.com");
     assert_eq!(plain(json!({"format": "date-time"})), "2027-02-14T12:00:00Z");
     assert_eq!(plain(json!({"pattern": "^(?!-)[a-z0-9]+(-[a-z0-9]+)*$"})), MARK);
@@ -103,26 +102,17 @@ fn text_holds_the_mark_where_its_rules_allow() {
         })
         .collect();
     assert_eq!(classes, "AAA-0000");
-    let odd: Vec<String> =
-        (0..ODD_TEXTS).map(|odd| text(&json!({"maxLength": 50}), Text::Odd(odd))).collect();
-    assert!(odd.iter().all(|text| text.starts_with(MARK)));
-    assert!(odd[0].contains('🐷') && odd[1].contains('\\') && odd[2].len() == 50, "{odd:?}");
 }
 
 #[test]
 fn cyclic_and_huge_schemas_give_small_values() {
     let own = json!({"$ref": "#/it"});
     let tree = json!({"required": ["up", "down"], "properties": {"up": own, "down": {"type": "array", "items": own}}});
-    assert_eq!(generate(&tree, Text::Plain, Numbers::Usual), json!({"down": []}));
-    generate(&json!({"allOf": [own, own, own]}), Text::Plain, Numbers::Usual);
+    assert_eq!(generate(&tree, Numbers::Usual), json!({"down": []}));
+    generate(&json!({"allOf": [own, own, own]}), Numbers::Usual);
     let many = |items: Value| json!({"type": "array", "minItems": 1e9, "items": items});
     assert!(
-        generate(&many(many(many(json!({"type": "integer"})))), Text::Plain, Numbers::Usual)
-            .to_string()
-            .len()
-            < 100_000
+        generate(&many(many(many(json!({"type": "integer"})))), Numbers::Usual).to_string().len() < 100_000
     );
-    assert!(
-        text(&json!({"minLength": 1e12, "pattern": "((a{999}){999}){999}"}), Text::Plain).len() <= 10_000
-    );
+    assert!(text(&json!({"minLength": 1e12, "pattern": "((a{999}){999}){999}"})).len() <= 10_000);
 }
