@@ -1,8 +1,8 @@
 //! `effects`: each request to an application has had its effects exactly once.
 //!
-//! Users record the [rules](sim::history::Fact::Rule) that a run without faults has taught, and then rounds: requests, and what has
-//! changed once the system is quiet. A [`Judge`] compares the two. The users ask it too, to know whether they must wait longer.
-//! An experiment with recorded requests records its outcome and references instead, for the [oracle](crate::outcomes).
+//! An experiment records its outcome and references, for the [oracle](crate::outcomes). A steady load has no reference, so its users
+//! record [rules](sim::history::Fact::Rule), and then rounds: requests, and what has changed once the system is quiet. A [`Judge`]
+//! compares the two, as it does for a team's own rules and for all histories of 0.6.
 
 mod breach;
 mod judge;
@@ -23,7 +23,7 @@ pub const ONE: i64 = 1000;
 /// The place in a [trace](Fact::Trace) that says that the application has given up an acknowledged request. It must then have no effect.
 pub const FAILURE_RECORD: &str = "a record of its failure";
 
-/// The setting with the IDs of the faults that users aim at single requests, one a line.
+/// The setting with the IDs of the experiments to make, one a line.
 pub const AIMS: &str = "workload.aims";
 /// Its value for as many as fit, in the seed's order.
 pub const ALL_AIMS: &str = "all";

@@ -74,6 +74,7 @@ pub mod outcomes;
 mod own;
 mod reason;
 mod run_error;
+mod storm;
 mod table;
 pub mod tolerances;
 mod verdict;

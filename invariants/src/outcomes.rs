@@ -6,6 +6,7 @@ mod difference;
 mod grade;
 mod mask;
 mod oracle;
+mod service;
 #[cfg(test)]
 mod tests;
 
@@ -13,8 +14,6 @@ use crate::damage::Damage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The setting with the IDs of the experiments to make with recorded requests, one a line.
-pub const EXPERIMENTS: &str = "workload.experiments";
 /// The first word of a line of the rules file that accepts a difference.
 pub const ACCEPT: &str = "accept";
 
@@ -119,12 +118,57 @@ pub enum Disturbance {
         of_refusals: BTreeSet<String>,
         /// The answer to a new request long after the fault, if that fails or lacks effects.
         lasting: Option<Answer>,
+        /// The times of the call that it hit and of its repeats while the fault lasted, if that is a call to a service.
+        tries_ns: Vec<u64>,
+    },
+    /// Something came before or beside them that must not matter.
+    Circumstance {
+        /// What it was.
+        what: Circumstance,
+        /// What had changed when the request had its answer.
+        earlier: Vec<Entry>,
     },
     /// One was sent twice, and must act once.
     Repeat {
         /// Whether it has an idempotency key, which makes that a promise.
         has_key: bool,
     },
+}
+
+/// What must not matter to a request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Circumstance {
+    /// This role has restarted, and is back.
+    Restart(String),
+    /// This role is asked to stop while it serves the request.
+    Stop(String),
+    /// Earlier requests were refused, lost their connections, or made calls.
+    Requests,
+    /// What it changes was read before.
+    Reads,
+    /// It is read back at another replica.
+    Replica,
+    /// Many come at once.
+    Burst,
+    /// Its text is unusual.
+    Text,
+    /// All replicas start at once. Each table is an entry with its number of rows.
+    Start,
+}
+
+impl Disturbance {
+    /// What had changed before the application could react; `None` if there is nothing to react to.
+    fn earlier(&self) -> Option<&[Entry]> {
+        match self {
+            Self::Fault { earlier, .. } | Self::Circumstance { earlier, .. } => Some(earlier),
+            Self::Race | Self::Repeat { .. } => None,
+        }
+    }
+
+    fn circumstance(&self) -> Option<&Circumstance> {
+        if let Self::Circumstance { what, .. } = self { Some(what) } else { None }
+    }
 }
 
 /// All that the oracle needs to judge one experiment.
@@ -154,7 +198,8 @@ pub struct Comparison {
 pub enum Class {
     /// State that later work builds on is as no order of the requests leaves it.
     WrongResult,
-    /// An outgoing call is doubled, lost or changed. A second charge looks like a second webhook, so it fails until the team accepts it.
+    /// An outgoing call is doubled, lost or changed, or a read stays wrong without any fault. A second charge looks like a second
+    /// webhook, so it fails until the team accepts it.
     Call,
     /// Only the team can say whether it matters.
     Decision,

@@ -91,7 +91,7 @@ fn hosting(
         programs::Hosting::new(stack, Vec::new())
             .with_images(images.clone())
             .with_starts(starts)
-            .with_judge(judge::client),
+            .with_judge(::survive::JUDGE),
     );
     program::Program { stack, served, common, images }
 }

@@ -27,7 +27,7 @@ pub(crate) fn with(plan: &Plan, ids: &[String]) -> Option<Plan> {
     (!ids.is_empty()).then_some(plan)
 }
 
-/// The aims of a run, each with the time of its first round.
+/// The aims of a run, each with a time at which it had begun.
 #[derive(Clone, Default)]
 pub(crate) struct Tried(Arc<Mutex<Vec<(u64, String)>>>);
 
@@ -41,10 +41,11 @@ impl Tried {
 
 impl Observer for Tried {
     fn observe(&mut self, event: &Event) {
-        let Fact::Round { aim, .. } = &event.fact else { return };
+        let (Fact::Round { aim, .. } | Fact::Compare { experiment: aim, .. }) = &event.fact else { return };
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !aim.is_empty() && all.iter().all(|(_, id)| id != aim) {
-            all.push((event.at_ns, aim.clone()));
+            // An experiment shows only at its end, and so does its violation.
+            all.push((event.at_ns.saturating_sub(1), aim.clone()));
         }
     }
 

@@ -335,7 +335,7 @@ impl Judge {
         };
         let mut reports = Vec::from_iter(self.watch.finish().into_iter().map(judge));
         // Experiments send their own requests, and judge the recovery too.
-        let has_experiments = plan.settings.contains_key(invariants::outcomes::EXPERIMENTS)
+        let has_experiments = crate::aims::are_set(plan)
             && reports
                 .iter()
                 .any(|report| report.law.name == invariants::effects::LAW.name && !report.is_idle());

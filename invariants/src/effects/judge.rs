@@ -2,12 +2,9 @@
 
 use super::orders::{Orders, Race};
 use super::{Breach, Damage, FAILURE_RECORD, signed};
-use crate::tolerances::{STORM_PAUSE_NS, STORM_PAUSE_WHILE_WAITING_NS};
+use crate::storm;
 use sim::history::{Fact, FailureKind, Id, Limit, Manner};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The number of tries of one call, without growing pauses, that makes a retry storm.
-const STORM_TRIES: usize = 8;
 
 /// Statuses below 500 that leave the outcome open: a timeout, a failed dependency, and a connection that a proxy closed.
 const OPEN_STATUSES: [u32; 3] = [408, 424, 499];
@@ -481,16 +478,7 @@ impl Round {
     fn storm(&self) -> Option<Breach> {
         let ((call, tries), (id, request)) = (self.tries.as_ref()?, self.requests.first_key_value()?);
         // Only a read has no effects that a worker could be retrying.
-        let pause_ns =
-            if request.operation.starts_with("GET ") { STORM_PAUSE_WHILE_WAITING_NS } else { STORM_PAUSE_NS };
-        let is_storm = |tries: &[u64]| {
-            let between = |from: usize, to: usize| tries[to].saturating_sub(tries[from]);
-            // With a backoff, the last three pauses are far longer than the first three.
-            between(0, STORM_TRIES - 1) < pause_ns * (STORM_TRIES as u64 - 1)
-                && between(STORM_TRIES - 4, STORM_TRIES - 1) < 3 * between(0, 3).max(STORM_PAUSE_NS / 25)
-        };
-        let first = tries.windows(STORM_TRIES).next().filter(|tries| is_storm(tries))?;
-        let length = sim::text::length(tries.last()?.saturating_sub(first[0]));
+        let length = sim::text::length(storm::length_ns(tries, request.operation.starts_with("GET "))?);
         let evidence = format!("one request causes {} tries of {call} within {length}", tries.len());
         Some(self.breach(Damage::RetryStorm, &request.operation, Some(*id), vec![evidence]))
     }

@@ -2,7 +2,7 @@
 
 use super::difference::{self, Difference, Value};
 use super::mask::{Parts, VOLATILE};
-use super::{Change, Class, Comparison, Disturbance, Entry, Part};
+use super::{Change, Circumstance, Class, Comparison, Disturbance, Entry, Part};
 use std::collections::BTreeSet;
 
 /// A trial after masking.
@@ -51,6 +51,7 @@ impl Masked<'_> {
                     self.after_fault(one, &all).max(Class::Decision)
                 }
                 Disturbance::Fault { .. } => self.after_fault(one, &all),
+                Disturbance::Circumstance { what, .. } => self.under(what, one, &all),
                 Disturbance::Repeat { has_key } => self.after_repeat(one, *has_key),
             };
             graded.extend(all.iter().map(|one| (class(one), one.clone())));
@@ -92,6 +93,37 @@ impl Masked<'_> {
             Part::Table(_) | Part::Read(_) => Class::Note,
         };
         if has_key { class } else { class.max(Class::Decision) }
+    }
+
+    /// `all` are the differences of its part.
+    fn under(&self, circumstance: &Circumstance, difference: &Difference, all: &[Difference]) -> Class {
+        let (part, values) = (&difference.entry().part, difference.values());
+        let number = |value: &Option<String>| value.as_deref().and_then(|text| text.parse::<u64>().ok());
+        let is_stuck = |value: &Value| {
+            let mut earlier = values_at(&self.earlier, part, &value.path);
+            !value.is_volatile()
+                && value.found.as_deref().is_some_and(|found| earlier.any(|old| old == found))
+        };
+        match (circumstance, part, difference) {
+            (Circumstance::Start, ..)
+                if values.iter().any(|one| number(&one.found) > number(&one.expected)) =>
+            {
+                Class::WrongResult
+            }
+            (Circumstance::Start, ..) => Class::Note,
+            (Circumstance::Burst, ..) => self.in_race(difference),
+            (Circumstance::Reads | Circumstance::Replica, Part::Read(_), _) => Class::Call,
+            // Any value may follow from the text, so only work that isn't done counts.
+            (Circumstance::Text, Part::Table(_), Difference::Changed(..)) if values.iter().any(is_stuck) => {
+                Class::WrongResult
+            }
+            (
+                Circumstance::Text,
+                _,
+                Difference::Changed(..) | Difference::Extra(_) | Difference::Doubled(_),
+            ) => Class::Note,
+            _ => self.after_fault(difference, all),
+        }
     }
 
     /// `all` are the differences of its part.

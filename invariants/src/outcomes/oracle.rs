@@ -4,8 +4,8 @@ use super::difference::{Difference, Value};
 use super::grade::Masked;
 use super::mask::{Mask, VOLATILE};
 use super::{
-    Answer, Change, Class, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial, Verdict,
-    accepting,
+    Answer, Change, Circumstance, Class, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial,
+    Verdict, accepting,
 };
 use crate::damage::Damage;
 
@@ -64,7 +64,7 @@ impl Trial {
     }
 
     /// The observed answers that say that the server has failed, though it doesn't without faults.
-    fn errors(&self) -> impl Iterator<Item = &Answer> {
+    pub(super) fn errors(&self) -> impl Iterator<Item = &Answer> {
         let answers = self
             .observed
             .answers
@@ -82,25 +82,16 @@ impl Trial {
 impl Comparison {
     /// How the outcome differs from all references; `None` if it equals one.
     pub fn verdict(&self) -> Option<Verdict> {
-        [self.of_effects(), self.of_recovery()].into_iter().flatten().min_by_key(|verdict| verdict.class)
-    }
-
-    /// Whether the application stays broken after the fault.
-    fn of_recovery(&self) -> Option<Verdict> {
-        let Disturbance::Fault { lasting: Some(answer), .. } = &self.disturbance else { return None };
-        let (class, what) = match answer.status {
-            None | Some(500..) => (Class::WrongResult, format!("still gets {}", answer.words())),
-            Some(400..) => return None,
-            Some(_) => (Class::Decision, "still lacks some of its effects".to_owned()),
-        };
-        self.of_answers(class, Damage::Fails, format!("long after the fault, a new request {what}"))
+        [self.of_effects(), self.of_recovery(), self.of_failures(), self.of_retries()]
+            .into_iter()
+            .flatten()
+            .min_by_key(|verdict| verdict.class)
     }
 
     fn of_effects(&self) -> Option<Verdict> {
-        let (earlier, retry) = match &self.disturbance {
-            Disturbance::Fault { earlier, retry, .. } => (&earlier[..], retry.as_ref()),
-            _ => (&[][..], None),
-        };
+        let earlier = self.disturbance.earlier().unwrap_or_default();
+        let retry =
+            if let Disturbance::Fault { retry, .. } = &self.disturbance { retry.as_ref() } else { None };
         let mask =
             Mask::of(self.trial.references.iter().chain(retry.iter().flat_map(|retry| &retry.references)));
         let masked = self.masked(&self.trial, &mask, earlier);
@@ -217,8 +208,10 @@ impl Comparison {
         order: &str,
     ) -> Option<(Verdict, usize)> {
         graded.sort_by_key(|(class, _)| *class);
-        let has_given_up = matches!(self.disturbance, Disturbance::Fault { .. })
-            && masked.has_given_up()
+        let has_given_up = matches!(
+            self.disturbance,
+            Disturbance::Fault { .. } | Disturbance::Circumstance { what: Circumstance::Text, .. }
+        ) && masked.has_given_up()
             && !graded
                 .iter()
                 .any(|(class, one)| *class < Class::Note && matches!(one, Difference::Doubled(_)));
@@ -263,10 +256,13 @@ impl Comparison {
             |one: &Difference| matches!(one, Difference::Changed(Entry { part: Part::Call(_), .. }, _));
         match self.disturbance {
             Disturbance::Repeat { .. } => Damage::DoneTwice,
+            Disturbance::Circumstance { what: Circumstance::Start, .. } => Damage::StartedTwice,
+            Disturbance::Circumstance { what: Circumstance::Replica, .. } => Damage::ReplicasDisagree,
+            Disturbance::Circumstance { what: Circumstance::Reads, .. } => Damage::Stale,
             _ if weighty().all(|one| is_read(&one.entry().part)) && weighty().next().is_some() => {
                 Damage::Stale
             }
-            Disturbance::Race => Damage::Race,
+            Disturbance::Race | Disturbance::Circumstance { what: Circumstance::Burst, .. } => Damage::Race,
             _ if trial.is_success(0) && masked.observed.keys().all(is_read) => Damage::Lost,
             _ if weighty().any(is_doubled) => Damage::DoneTwice,
             _ if weighty().next().is_some_and(is_changed_call) => Damage::OtherValues,
@@ -274,7 +270,7 @@ impl Comparison {
         }
     }
 
-    fn of_answers(&self, class: Class, damage: Damage, evidence: String) -> Option<Verdict> {
+    pub(super) fn of_answers(&self, class: Class, damage: Damage, evidence: String) -> Option<Verdict> {
         let accepting = vec![accepting(damage.word(), ANSWERS, &self.operation)];
         (!self.is_accepted(damage, ANSWERS)).then_some(Verdict {
             class,

@@ -121,6 +121,7 @@ fn order(status: u16, entries: &[Entry], retry: Option<(u16, &[Entry])>) -> Comp
         retry,
         of_refusals: BTreeSet::new(),
         lasting: None,
+        tries_ns: Vec::new(),
     };
     comparison(fault, outcome(&[status], entries), vec![reference(&[201], &whole), reference(&[1], &[])])
 }
@@ -199,14 +200,14 @@ proptest! {
     #[test]
     fn an_outcome_that_equals_a_reference_holds(one in entries(), other in entries(), is_race: bool) {
         let references = vec![reference(&[200], &one), reference(&[200], &other)];
-        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier: Vec::new(), retry: None, of_refusals: BTreeSet::new(), lasting: None } };
+        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier: Vec::new(), retry: None, of_refusals: BTreeSet::new(), lasting: None, tries_ns: Vec::new() } };
         let observed = outcome(&[200], &Vec::from_iter(other.into_iter().rev()));
         prop_assert_eq!(comparison(disturbance, observed, references).verdict(), None);
     }
 
     #[test]
     fn no_name_decides_a_verdict(found in entries(), usual in entries(), earlier in entries(), is_race: bool) {
-        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier, retry: None, of_refusals: BTreeSet::new(), lasting: None } };
+        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier, retry: None, of_refusals: BTreeSet::new(), lasting: None, tries_ns: Vec::new() } };
         let original = comparison(disturbance, outcome(&[200], &found), vec![reference(&[200], &usual)]);
         let names = [("orders", "pilk"), ("jobs", "kweb"), ("audit", "bux"), ("state", "token"), ("paid", "failed")];
         let json = names.iter().fold(serde_json::to_string(&original).unwrap(), |json, (old, new)| json.replace(old, new));

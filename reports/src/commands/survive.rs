@@ -206,6 +206,7 @@ fn open<'a>(
             .and_then(|limit_ns| Instant::now().checked_add(Duration::from_nanos(limit_ns))),
         budget: program.budget(),
         unstored: OnceLock::new(),
+        studied: Default::default(),
     };
     let opened = Opened { system, described };
     if let Some(why) = &opened.described.missing_application {
@@ -294,10 +295,10 @@ fn ask_all(
     journal: Journal,
     before: Option<&[Answer]>,
 ) -> Result<Result<Whole, Exit>> {
-    if opened.system.has_recording() {
+    if opened.system.may_record() {
         say(program, "recording the requests without faults …");
     }
-    let mut study =
+    let study =
         opened.system.study().map_err(of_start).inspect_err(|_| say_notes(program, &opened.notes()))?;
     let first = study.as_ref().and_then(|study| experiments::ask(program, arguments, opened, study, before));
     let is_over =
@@ -307,15 +308,8 @@ fn ask_all(
         let started = (!first.is_all && !is_left).then(|| opened.start(program, &journal));
         let obstacle = match started.filter(|_| !opened.is_stopped()) {
             Some(Ok(Ok(start))) => {
-                return ask_rest(
-                    program,
-                    arguments,
-                    &opened.system,
-                    (start, study, Some(first)),
-                    journal,
-                    before,
-                )
-                .map(Ok);
+                return ask_rest(program, arguments, &opened.system, (start, Some(first)), journal, before)
+                    .map(Ok);
             }
             Some(Ok(Err(failure))) => failure.reasons.first().cloned(),
             Some(Err(error)) => Some(error.root_cause().to_string()),
@@ -331,11 +325,7 @@ fn ask_all(
         Some(Err(failure)) => return Ok(Err(opened.not_served(program, &failure))),
         _ => return Ok(Err(Exit::Interrupted)),
     };
-    if study.is_none() {
-        // The start may have found the port, or an order in which programs must start.
-        study = opened.system.study()?;
-    }
-    ask_rest(program, arguments, &opened.system, (start, study, None), journal, before).map(Ok)
+    ask_rest(program, arguments, &opened.system, (start, None), journal, before).map(Ok)
 }
 
 /// Asks a system that has started all that the `first` part of the survey hasn't.
@@ -343,12 +333,12 @@ fn ask_rest(
     program: &Program,
     arguments: &SurviveArgs,
     system: &System<'_>,
-    (start, study, first): (Start, Option<judge::Study>, Option<experiments::First>),
+    (start, first): (Start, Option<experiments::First>),
     journal: Journal,
     before: Option<&[Answer]>,
 ) -> Result<Whole> {
-    let shown = study.iter().filter(|_| first.is_some()).map(|study| study.notes.len()).sum();
-    let start = study.iter().fold(start, Start::with);
+    let is_new =
+        |warning: &&String| first.as_ref().is_none_or(|first| !first.start.warnings.contains(warning));
     write_rules(arguments, &start)?;
     let all = questions::questions(&system.plan, &system.idle, &start);
     let known = all.len();
@@ -358,7 +348,7 @@ fn ask_rest(
         "no question has these words; `--list --all` shows those that need no run"
     );
     let asked = share(&all, arguments.shard.unwrap_or_default());
-    start.warnings.iter().skip(shown).for_each(|warning| say(program, &format!("warning: {warning}")));
+    start.warnings.iter().filter(is_new).for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
     let journal = answers::resumed(program, arguments, &start, journal);
     let (earlier, first) = first.map(|first| (first.got.answers, first.journal)).unzip();
@@ -554,8 +544,7 @@ pub(super) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -
 /// The questions that `words` name. An ID or a whole sentence means itself, not longer ones with the same words.
 fn named<'a>(questions: &'a [Question], words: &str) -> Vec<&'a Question> {
     let exact = questions.iter().find(|question| question.id == words || question.name == words);
-    let exact = exact
-        .or_else(|| questions.iter().find(|question| question.aliases.iter().any(|alias| alias == words)));
+    let exact = exact.or_else(|| questions.iter().find(|question| judge::is_alias(&question.aliases, words)));
     exact.map_or_else(
         || questions.iter().filter(|question| question.name.contains(words)).collect(),
         |one| vec![one],

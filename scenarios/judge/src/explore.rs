@@ -1,21 +1,29 @@
 //! Makes experiments in a running system, one after the other.
 
+mod circumstances;
 mod faults;
+mod fresh;
+mod generators;
 mod list;
+mod promises;
 mod races;
 mod repeats;
 mod rivals;
 mod scene;
+mod steady;
+mod strikes;
+mod study;
 
+use crate::lesson::Lesson;
 use crate::observe::Application;
 use crate::observe::operations::Operations;
-use crate::observe::recording::Exchange;
-use crate::{Failure, Shell, Study, settings};
+use crate::rules::{self, Rules};
+use crate::{Failure, Shell, is_alias, settings};
 use invariants::effects::ALL_AIMS;
-use invariants::outcomes::{Comparison, Part};
+use invariants::outcomes::Comparison;
 use list::{Kind, Listed};
-use scene::{Actor, Order, Scene};
 use sim::history::Fact;
+use sim::net::tap::Stream;
 use sim::stack::{Deployment, Task};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +48,15 @@ enum Obstacle {
 pub(crate) struct Lab {
     application: Application,
     operations: Operations,
+    /// Without a load in the run that learns it.
+    lesson: Lesson,
+    /// The number of rows by table after this run's start.
+    start: BTreeMap<String, usize>,
     accepted: BTreeSet<String>,
+    /// The team's own.
+    rules: Rules,
+    /// The connections that stay without an answer until their experiment is judged.
+    silent: RefCell<Vec<Stream>>,
     /// How long after a fault an effect may be missing.
     within: Duration,
     /// An index into [`PAUSES`].
@@ -52,98 +68,69 @@ pub(crate) struct Lab {
 }
 
 impl Lab {
+    /// Without a `lesson`, this is the run that learns it.
     pub(crate) async fn open(
         deployment: Arc<Deployment>,
+        lesson: Option<Lesson>,
         ready: Task,
         shell: &Shell,
     ) -> Result<Self, Failure> {
         let accepted = settings::accepted(&deployment).map_err(Failure::Unusable)?;
+        let text = settings::rules_text(&deployment).map_err(Failure::Unusable)?;
+        let rules =
+            rules::read(&sim::node::with_mask(|mask| mask.reveal(&text))).map_err(Failure::Unusable)?;
         let within = settings::within(&deployment);
         let mut application = Application::new(deployment);
+        if lesson.is_none() {
+            application.start_in_turn().await;
+        }
         ready.await;
-        let recording = application.record(shell).await?;
+        let recording =
+            application.record(shell, lesson.as_ref().and_then(|lesson| lesson.api.clone())).await?;
+        let start = recording.start.clone();
+        let lesson = lesson.unwrap_or_else(|| Lesson {
+            api: recording.api.clone(),
+            start: start.clone(),
+            ..Lesson::default()
+        });
         let operations = Operations::new(recording, &mut application);
-        let (pause, is_harmed, probed) = Default::default();
-        Ok(Self { application, operations, accepted, within, pause, is_harmed, probed })
-    }
-
-    /// Lists the experiments with those operations that work again once the stores are restored.
-    pub(crate) async fn study(&self) -> Study {
-        let Operations { all, exchanges, names, notes, .. } = &self.operations;
-        let mut study = Study { notes: notes.clone(), ..Study::default() };
-        study.links.extend(self.application.wire.borrow().pairs.iter().cloned());
-        if self.application.store_roles.is_empty() {
-            study.notes.push(
-                "no experiment is made with the recorded requests: that takes PostgreSQL, MySQL or Redis"
-                    .to_owned(),
-            );
-            return study;
-        }
-        let mut lost = BTreeSet::new();
-        for (index, operation) in all.iter().enumerate() {
-            let exchange = operation.exchanges[0];
-            match self.insist(async || self.replay(exchange).await).await {
-                Ok(()) if operation.is_write => {
-                    study.operations.push((operation.name.clone(), exchanges[exchange].summary()))
-                }
-                Ok(()) => {}
-                Err(obstacle) => {
-                    study.notes.push(format!(
-                        "no experiment is made with {}: {}",
-                        operation.name,
-                        obstacle.words()
-                    ));
-                    lost.insert(index);
-                }
-            }
-        }
-        let writes = exchanges
-            .iter()
-            .zip(names)
-            .filter(|(one, _)| one.request.method != "GET" && one.response.status < 400);
-        let (seen, unseen): (Vec<(&Exchange, &String)>, Vec<_>) =
-            writes.partition(|(exchange, _)| !exchange.entries.is_empty());
-        let unseen = BTreeSet::from_iter(
-            unseen
-                .into_iter()
-                .map(|(_, name)| name)
-                .filter(|name| seen.iter().all(|(_, other)| other != name)),
-        );
-        study
-            .operations
-            .extend(unseen.into_iter().map(|name| (name.clone(), "no effect that can be seen".to_owned())));
-        let is_kept = |one: &Listed| {
-            !lost.contains(&one.operation) && one.kind.other().is_none_or(|other| !lost.contains(&other))
-        };
-        study.experiments.extend(list::all(self).into_iter().filter(is_kept).map(|listed| listed.experiment));
-        study
-    }
-
-    /// Checks that a request does again what it did in the recording.
-    async fn replay(&self, exchange: usize) -> Result<(), Obstacle> {
-        let recorded = &self.operations.exchanges[exchange];
-        let mut scene =
-            Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]).without_reads();
-        let outcome = scene.serial(&Order::of(&[0])).await?;
-        let is_repeated = |part: &Part| outcome.entries.iter().any(|entry| entry.part == *part);
-        match recorded.entries.is_empty() || recorded.entries.iter().any(|entry| is_repeated(&entry.part)) {
-            true => Ok(()),
-            false => Err(Obstacle::Spent(scene::elsewhere("it changes nothing"))),
-        }
+        let (silent, pause, is_harmed, probed) = Default::default();
+        Ok(Self {
+            application,
+            operations,
+            lesson,
+            start,
+            accepted,
+            rules,
+            silent,
+            within,
+            pause,
+            is_harmed,
+            probed,
+        })
     }
 
     /// Makes the experiments that `ids` names, until the system no longer works or the load is over.
     pub(crate) async fn make_all(&self, ids: &str) {
         let all = list::all(self);
-        let ids: Vec<&str> = match ids {
-            ALL_AIMS => all.iter().map(|listed| listed.experiment.id.as_str()).collect(),
-            _ => ids.lines().map(str::trim).filter(|id| !id.is_empty()).collect(),
-        };
-        for (position, id) in ids.into_iter().enumerate() {
+        let mut named = Vec::from_iter(ids.lines().map(str::trim).filter(|id| !id.is_empty()));
+        if ids == ALL_AIMS {
+            let mut rng = sim::node::stream("aims");
+            named = all.iter().map(|listed| listed.experiment.id.as_str()).collect();
+            named.sort_by_cached_key(|_| rng.next_u64());
+        }
+        for (position, id) in named.into_iter().enumerate() {
             if self.is_harmed.get() || sim::fault::are_over() {
                 return;
             }
-            let result = match all.iter().find(|listed| listed.experiment.id == id) {
+            let listed = all.iter().find(|listed| listed.experiment.id == id);
+            let result = match listed
+                .or_else(|| all.iter().find(|listed| is_alias(&listed.experiment.aliases, id)))
+            {
+                Some(Listed { kind: Kind::Rules, operation, .. }) => {
+                    self.keeps_promises(id, &self.operations.all[*operation]);
+                    continue;
+                }
                 Some(listed) => self.insist(async || self.make(listed).await).await,
                 None => Err(Obstacle::Void("this run's recording has no such step or operation".to_owned())),
             };
@@ -164,8 +151,9 @@ impl Lab {
     }
 
     async fn make(&self, Listed { operation, kind, .. }: &Listed) -> Result<Comparison, Obstacle> {
-        let operation = &self.operations.all[*operation];
-        let mut worst = races::Worst::default();
+        let (operation, mut worst) = (&self.operations.all[*operation], races::Worst::default());
+        let first = operation.exchanges[0];
+        self.application.front.pinned.take();
         let ended = match kind {
             Kind::AtOnce => self.at_once(&mut worst, operation).await,
             Kind::OtherValues => self.with_other_values(&mut worst, operation).await,
@@ -173,8 +161,18 @@ impl Lab {
             Kind::Scarce => self.at_the_limit(&mut worst, operation).await,
             Kind::With(other) => self.with(&mut worst, operation, &self.operations.all[*other]).await,
             Kind::During(other) => self.during(&mut worst, operation, &self.operations.all[*other]).await,
-            Kind::Twice => return self.twice(operation.exchanges[0]).await,
-            Kind::Fault(exchange, at, fault) => return self.with_fault(*exchange, *at, *fault).await,
+            Kind::Twice => return self.twice(first).await,
+            Kind::Again => return self.again(first).await,
+            Kind::Fault(exchange, at, fault) => return self.with_fault(*exchange, Some(*at), *fault).await,
+            Kind::Keyless(fault) => return self.with_fault(first, None, *fault).await,
+            Kind::After(prelude) => return self.after_prelude(first, prelude).await,
+            Kind::Replicas => return self.at_each_replica(first).await,
+            Kind::Warm(later) => return self.when_warm(first, later).await,
+            Kind::Text(kind) => return self.with_text(first, *kind).await,
+            Kind::PartlyRefused(exchange) => return self.partly_refused(*exchange).await,
+            Kind::Burst => return self.burst(first).await,
+            Kind::Start => return Ok(self.started_at_once()),
+            Kind::Rules => return Err(Obstacle::Void("rules are checked against the recording".to_owned())),
         };
         worst.finish(ended)
     }

@@ -1,31 +1,41 @@
 //! Judges an application by experiments with its recorded requests. It knows no names.
 //!
 //! ```text
-//! command or HAR file --> recording --observe--> steps, snapshots --explore--> outcomes, references --> the oracle
+//! command, HAR file or OpenAPI --> recording --observe--> steps, snapshots --explore--> outcomes, references --> the oracle
 //! ```
 //!
 //! Each run sends the team's requests once, and keeps the contents of the stores before each. An experiment puts one of these
 //! snapshots back under the running system, and sends requests as they were: overlapping, twice, or with a fault at one step. The
 //! history gets what came of it and of the serial orders, and [the oracle](invariants::outcomes) compares them.
+//!
+//! For faults that come by the clock, some of the requests are repeated as a steady load.
 #![cfg(not(live))]
 
 mod explore;
 mod fields;
+mod lesson;
+mod load;
 mod observe;
 mod requests;
+mod rules;
 mod settings;
 mod stores;
 
 use explore::Lab;
-use invariants::outcomes::EXPERIMENTS;
+use invariants::effects::AIMS;
+use lesson::Lesson;
+pub use load::PAUSE;
 use serde::{Deserialize, Serialize};
 use sim::history::Fact;
 use sim::plan::{Plan, Workload};
 use sim::stack::{Client, Deployment, Task};
+use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
-/// The value of [`EXPERIMENTS`] for a run that only records its [`Study`].
-const LIST: &str = "list";
+/// The setting with the [`Lesson`], and its value in the run that records a [`Study`].
+const LEARNED: &str = "workload.learned";
+const NOW: &str = "now";
 /// The longest that a run may take in simulated time. It ends when its experiments are made.
 const RUN_NS: u64 = 6 * 3_600_000_000_000;
 
@@ -41,16 +51,38 @@ pub struct Study {
     pub experiments: Vec<Experiment>,
     /// The roles that call each other for a request.
     pub links: Vec<(String, String)>,
+    /// Those that do for a request of the steady load.
+    pub loaded: Vec<(String, String)>,
     /// What isn't judged, and why.
     pub notes: Vec<String>,
+    /// What each operation leads to, as a file that a team can keep.
+    pub rules: String,
+    /// Whether `GET /` gets status 500.
+    pub is_home_broken: bool,
+    /// The queues whose workers stop to take jobs without faults, with the number of jobs that wait.
+    pub piles: BTreeMap<String, usize>,
+    lesson: Lesson,
+}
+
+impl Study {
+    /// Gives `plan` what later runs need to know.
+    pub fn teach(&self, plan: &mut Plan) {
+        plan.settings
+            .insert(LEARNED.to_owned(), serde_json::to_string(&self.lesson).expect("its keys are texts"));
+    }
+
+    /// Whether a steady load of its requests has effects that can be judged.
+    pub fn has_load(&self) -> bool {
+        self.lesson.steady.writes.iter().any(|write| write.is_judged())
+    }
 }
 
 /// Some schedules or one fault, for one or two operations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Experiment {
-    /// Its name in [`EXPERIMENTS`] and in baselines.
+    /// Its name in [`AIMS`] and in baselines.
     pub id: String,
-    /// The IDs of the released questions that it replaces.
+    /// The IDs of the released questions that it replaces. One that ends in a colon stands for all that begin so.
     pub aliases: Vec<String>,
     /// The experiment as a sentence.
     pub question: String,
@@ -60,66 +92,140 @@ pub struct Experiment {
     pub is_rare: bool,
 }
 
+/// Whether one of `aliases` stands for the released question `id`.
+pub fn is_alias(aliases: &[String], id: &str) -> bool {
+    aliases.iter().any(|alias| alias == id || alias.ends_with(':') && id.starts_with(alias))
+}
+
 /// Why there is no recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Failure {
+    /// Nothing says which requests the application takes.
+    NoDescription,
     /// The system doesn't work, even without faults.
     Down(String),
     /// The team's command or file doesn't work.
     Unusable(String),
+    /// The application accepts no login or no write of its description.
+    Refused(String),
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::NoDescription => {
+                "the service serves no OpenAPI description: name a file in `workload.description`"
+            }
+            Self::Down(why) | Self::Unusable(why) | Self::Refused(why) => why,
+        })
+    }
+}
+
+fn setting<'a>(plan: &'a Plan, name: &str) -> &'a str {
+    plan.settings.get(name).map_or("", |value| value.trim())
 }
 
 /// Whether `plan` names a command or a file with requests.
 pub fn has_recording(plan: &Plan) -> bool {
-    let setting = |name| plan.settings.get(name).map_or("", |value| value.trim());
-    !setting(settings::TRAFFIC).is_empty() || settings::is_archive(setting(settings::DESCRIPTION))
+    !setting(plan, settings::TRAFFIC).is_empty() || settings::is_archive(setting(plan, settings::DESCRIPTION))
 }
 
-/// The run that makes the experiments with these IDs. Without any, it records a `Result<Study, Failure>` as [`Fact::Lesson`].
-pub fn plan(system: &Plan, ids: &[&str]) -> Plan {
+/// A run of `system` without faults by the clock, which its users end.
+fn scripted(system: &Plan, (name, value): (&str, String)) -> Plan {
     let workload = Workload { clients: 1, rate_per_s: 0.0, ..Workload::default() };
     let mut plan =
         Plan { duration_ns: RUN_NS, drain_ns: 1_000_000_000, workload, faults: Vec::new(), ..system.clone() };
-    plan.settings.retain(|name, _| {
-        !["workload.learned", invariants::effects::AIMS].contains(&name.as_str())
-            && !name.ends_with("-during")
-    });
-    let ids = if ids.is_empty() { LIST.to_owned() } else { ids.join("\n") };
-    plan.settings.extend([
-        (EXPERIMENTS.to_owned(), ids),
-        (clients::PROTOCOL.to_owned(), clients::query::CLIENT.to_owned()),
-    ]);
+    plan.settings.retain(|name, _| name != AIMS && !name.ends_with("-during"));
+    plan.settings.insert(name.to_owned(), value);
+    plan.settings.insert(clients::PROTOCOL.to_owned(), clients::query::CLIENT.to_owned());
     plan
 }
 
-/// Runs one client. The first does all the work once the programs are `ready`, and then ends the load.
-pub fn client(client: Client, ready: Task, shell: Shell) -> Task {
+/// The run that makes the experiments with these IDs.
+pub fn experiments(system: &Plan, ids: &[&str]) -> Plan {
+    scripted(system, (AIMS, ids.join("\n")))
+}
+
+/// The run that records a `Result<Study, Failure>` as [`Fact::Lesson`]. It is the same for all seeds.
+pub fn studying(system: &Plan) -> Plan {
+    let plan = scripted(system, (LEARNED, NOW.to_owned()));
+    let mut plan = Plan { variant: None, seed: 0, expect: Default::default(), ..plan };
+    plan.nodes
+        .iter_mut()
+        .for_each(|node| (node.clock_offset_ns, node.clock_drift_parts_per_million) = (0, 0.0));
+    plan
+}
+
+/// The run that must come before that of `plan`, unless this has a lesson of this version, or is that run.
+pub fn learning(plan: &Plan) -> Option<Plan> {
+    let learned = setting(plan, LEARNED);
+    (learned != NOW && serde_json::from_str::<Lesson>(learned).is_err()).then(|| studying(plan))
+}
+
+/// Checks the team's files.
+///
+/// # Errors
+/// The file that can't be used, and why.
+pub fn check(deployment: &Deployment) -> Result<(), String> {
+    let lesson = serde_json::from_str::<Lesson>(deployment.setting(LEARNED)).unwrap_or_default();
+    match settings::source(deployment) {
+        settings::Source::Archive => drop(settings::archive(deployment)?),
+        settings::Source::Description if lesson.api.is_none() => drop(settings::description(deployment)?),
+        settings::Source::Command(_) | settings::Source::Description => {}
+    }
+    settings::rules(deployment).map(drop)
+}
+
+/// Runs one client. The first does the work of all, once the programs are `ready`. `study` is what a [run before](learning) has recorded.
+pub fn client(client: Client, study: Option<Result<String, String>>, ready: Task, shell: Shell) -> Task {
+    let Client { index, deployment, operations } = client;
     Box::pin(async move {
-        let has_work = client.index == 0 && !clients::query::targets(&client.deployment).is_empty();
+        load::schedule(operations);
+        let has_work = index == 0 && !clients::query::targets(&deployment).is_empty();
         if let Some(node) = sim::control::current().filter(|_| has_work) {
             // Its state belongs to this thread.
-            let _ = sim::control::spawn(node, work(client.deployment, ready, shell)).await;
-            sim::control::end_load();
+            let working = sim::control::spawn(node, async move {
+                if let Err(why) = work(deployment, study, ready, &shell).await {
+                    sim::node::record(Fact::RunError {
+                        reason: format!("users can't use the application: {why}"),
+                    });
+                    sim::control::end_load();
+                }
+            });
+            let _ = working.await;
         }
     })
 }
 
-async fn work(deployment: Arc<Deployment>, ready: Task, shell: Shell) {
-    let lab = Lab::open(deployment.clone(), ready, &shell).await;
-    match (lab, deployment.setting(EXPERIMENTS).trim()) {
-        (lab, LIST) => {
-            let study = match lab {
-                Ok(lab) => Ok(lab.study().await),
-                Err(failure) => Err(failure),
-            };
-            sim::node::record(Fact::Lesson { json: serde_json::to_string(&study).expect("it has no maps") });
+async fn work(
+    deployment: Arc<Deployment>,
+    study: Option<Result<String, String>>,
+    ready: Task,
+    shell: &Shell,
+) -> Result<(), Failure> {
+    let damaged = |error| Failure::Unusable(format!("`{LEARNED}` is damaged: {error}"));
+    let lesson: Option<Lesson> = match (study, deployment.setting(LEARNED).trim()) {
+        (Some(study), _) => {
+            let json = study.map_err(Failure::Unusable)?;
+            Some(serde_json::from_str::<Result<Study, Failure>>(&json).map_err(damaged)??.lesson)
         }
-        (Ok(lab), ids) => lab.make_all(ids).await,
-        (Err(Failure::Down(why) | Failure::Unusable(why)), _) => {
-            sim::node::record(Fact::RunError {
-                reason: format!("the application's requests can't be recorded: {why}"),
+        (None, NOW) => None,
+        (None, json) => Some(serde_json::from_str(json).map_err(damaged)?),
+    };
+    match (lesson, deployment.setting(AIMS).trim()) {
+        (None, _) => {
+            let study =
+                async { Lab::open(deployment.clone(), None, ready, shell).await?.study().await }.await;
+            sim::node::record(Fact::Lesson {
+                json: serde_json::to_string(&study).expect("its keys are texts"),
             });
         }
+        (Some(lesson), "") => return load::run(deployment.clone(), lesson, ready, shell).await,
+        (Some(lesson), ids) => {
+            Lab::open(deployment.clone(), Some(lesson), ready, shell).await?.make_all(ids).await
+        }
     }
+    sim::control::end_load();
+    Ok(())
 }

@@ -1,19 +1,23 @@
 //! The running application: sends it requests, and sees their steps and all that they change.
 
+pub(crate) mod brisk;
 mod command;
-mod front;
-mod idle;
+pub(crate) mod front;
+pub(crate) mod idle;
 pub(crate) mod operations;
 pub(crate) mod recording;
 pub(crate) mod step;
+mod twins;
+mod walk;
 pub(crate) mod wire;
 
 use crate::fields;
 use crate::stores::{self, Exempt, Snapshot, Stores};
 use decode::{HttpRequest, HttpResponse};
-use front::Front;
+use front::{Address, Front};
 use futures_util::future::{Either, select};
 use invariants::outcomes::{Change, Entry, Part};
+use sim::history::NodeIndex;
 use sim::net::tap;
 use sim::stack::Deployment;
 use sim::time::{sleep, timeout};
@@ -54,7 +58,7 @@ pub(crate) async fn persist<T, E>(
 
 pub(crate) struct Application {
     pub(crate) deployment: Arc<Deployment>,
-    front: Front,
+    pub(crate) front: Front,
     pub(crate) wire: Rc<RefCell<Wire>>,
     /// Taken out while they are used.
     stores: Cell<Stores>,
@@ -72,6 +76,31 @@ impl Application {
         tap::listen(move |written| heard.borrow_mut().hear(written));
         let (stores, store_roles, exempt, poll) = Default::default();
         Self { front: Front::new(&deployment), deployment, wire, stores, store_roles, exempt, poll }
+    }
+
+    /// The nodes of `role`, and of its twins.
+    pub(crate) fn nodes(&self, role: &str) -> Vec<NodeIndex> {
+        let wire = self.wire.borrow();
+        (0..)
+            .zip(&wire.nodes)
+            .filter(|(_, node)| node.role == role)
+            .map(|(index, _)| NodeIndex(index))
+            .collect()
+    }
+
+    /// `role` and its twins.
+    pub(crate) fn twins(&self, role: &str) -> BTreeSet<String> {
+        self.nodes(role).into_iter().map(|node| self.deployment.nodes[node.0 as usize].role.clone()).collect()
+    }
+
+    /// The replicas of `server`, or else of the front. A single one is reached as users reach it, which is `None`.
+    pub(crate) fn replicas(&self, server: Option<&(String, u16)>) -> Vec<Option<Address>> {
+        let own = |(role, port): &(String, u16)| {
+            let address = |node: NodeIndex| (self.deployment.nodes[node.0 as usize].name.clone(), *port);
+            self.nodes(role).into_iter().map(address).collect()
+        };
+        let all = server.map_or_else(|| self.front.addresses.clone(), own);
+        if all.len() > 1 { all.into_iter().map(Some).collect() } else { vec![None] }
     }
 
     /// Sends `request` on a connection of its own. The error says why there is no answer.
@@ -169,12 +198,18 @@ impl Application {
         let has_store = |role: &String| {
             self.store_roles.iter().any(|store| wire.pairs.contains(&(role.clone(), store.clone())))
         };
-        let mut identities = BTreeSet::new();
-        let calls = wire.outgoing.iter().filter(|outgoing| !has_store(&outgoing.to));
-        entries.extend(
-            calls.filter(|call| identity(call).is_none_or(|identity| identities.insert(identity))).map(entry),
-        );
+        entries.extend(self.calls(|to| !has_store(to)));
         entries
+    }
+
+    /// The calls in the log whose receiver `is_wanted`. A repeat that it can recognise counts once.
+    pub(crate) fn calls(&self, is_wanted: impl Fn(&String) -> bool) -> Vec<Entry> {
+        let (wire, mut identities) = (self.wire.borrow(), BTreeSet::new());
+        let calls = wire.outgoing.iter().filter(|outgoing| is_wanted(&outgoing.to));
+        calls
+            .filter(|call| identity(call).is_none_or(|identity| identities.insert(identity)))
+            .map(entry)
+            .collect()
     }
 }
 

@@ -23,6 +23,27 @@ pub(crate) fn name(request: &HttpRequest) -> String {
     format!("{} {}", request.method, path(request))
 }
 
+/// Its method, and its path without what looks generated. That is the same in each run.
+pub(crate) fn kind(request: &HttpRequest) -> String {
+    format!("{} {}", request.method, decode::pattern(path(request)))
+}
+
+/// Whether `response` has `text`, in any case.
+pub(crate) fn shows(response: &HttpResponse, text: &str) -> bool {
+    String::from_utf8_lossy(&response.body).to_lowercase().contains(&text.to_lowercase())
+}
+
+/// The values in the JSON of `response`.
+pub(crate) fn given(response: &HttpResponse) -> Vec<String> {
+    let mut leaves = Vec::new();
+    vary::leaves(&serde_json::from_slice(&response.body).unwrap_or_default(), "", &mut leaves);
+    leaves.into_iter().map(|(_, value)| value).collect()
+}
+
+pub(crate) fn has_password(request: &HttpRequest) -> bool {
+    password_fields(&String::from_utf8_lossy(&request.body)).next().is_some()
+}
+
 /// An answer's status and first words.
 pub(crate) fn brief(response: &HttpResponse) -> String {
     let text = String::from_utf8_lossy(&response.body);

@@ -1,10 +1,12 @@
 //! What the plan says about the team's requests and rules.
 
+use crate::rules::{self, Rules};
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::{ACCEPT, accepting};
 use sim::stack::Deployment;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use users::{Account, Api};
 
 pub(crate) const TRAFFIC: &str = "workload.traffic";
 pub(crate) const PREPARE: &str = "workload.prepare";
@@ -12,6 +14,59 @@ pub(crate) const DESCRIPTION: &str = "workload.description";
 const RULES: &str = "workload.rules";
 /// The media types of what browsers load beside the application's answers.
 const ASSETS: [&str; 5] = ["image/", "font/", "text/css", "text/javascript", "application/javascript"];
+
+/// Where the requests come from.
+pub(crate) enum Source<'a> {
+    Command(&'a str),
+    Archive,
+    /// An OpenAPI description: a file, or the one that the application serves.
+    Description,
+}
+
+pub(crate) fn source(deployment: &Deployment) -> Source<'_> {
+    match command(deployment, TRAFFIC) {
+        Some(line) => Source::Command(line),
+        None if is_archive(deployment.setting(DESCRIPTION)) => Source::Archive,
+        None => Source::Description,
+    }
+}
+
+/// The operations of the team's OpenAPI file, if it has one.
+pub(crate) fn description(deployment: &Deployment) -> Result<Option<Api>, String> {
+    let read = |path: &str| {
+        Api::from_file(path, &text_of(path)?, &|other| text_of(other).ok())
+            .map_err(|error| format!("`{path}`: {error}"))
+    };
+    Some(deployment.setting(DESCRIPTION)).filter(|path| !path.is_empty()).map(read).transpose()
+}
+
+/// The account that the team has named for the operations of a description.
+pub(crate) fn account(deployment: &Deployment) -> Account {
+    let header = |line: &str| {
+        line.split_once(':').map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()))
+    };
+    let headers = deployment.setting("workload.http-headers").lines().filter_map(header).collect();
+    match deployment.setting("workload.password") {
+        "" => Account { headers, ..Account::default() },
+        password => Account {
+            user: deployment.setting("workload.user").to_owned(),
+            password: Some(password.to_owned()),
+            headers,
+        },
+    }
+}
+
+/// The text of the team's rules file; empty without one.
+pub(crate) fn rules_text(deployment: &Deployment) -> Result<String, String> {
+    match deployment.setting(RULES) {
+        "" => Ok(String::new()),
+        path => text_of(path),
+    }
+}
+
+pub(crate) fn rules(deployment: &Deployment) -> Result<Rules, String> {
+    rules::read(&rules_text(deployment)?).map_err(|why| format!("`{}`, {why}", deployment.setting(RULES)))
+}
 
 pub(crate) fn command<'a>(deployment: &'a Deployment, setting: &str) -> Option<&'a str> {
     Some(deployment.setting(setting)).filter(|line| !line.trim().is_empty())
@@ -40,11 +95,6 @@ fn text_of(path: &str) -> Result<String, String> {
 /// The exchanges of the team's HAR file, without static assets.
 pub(crate) fn archive(deployment: &Deployment) -> Result<Vec<(HttpRequest, HttpResponse)>, String> {
     let path = deployment.setting(DESCRIPTION);
-    if !is_archive(path) {
-        return Err(format!(
-            "experiments need recorded requests: set `{TRAFFIC}`, or name a HAR file in `{DESCRIPTION}`"
-        ));
-    }
     let exchanges = users::har::exchanges(&text_of(path)?).map_err(|error| format!("`{path}`: {error}"))?;
     let exchange = |(request, response): (users::Request, users::Response)| {
         let users::Request { method, target, mut headers, body } = request;
@@ -63,10 +113,7 @@ pub(crate) fn archive(deployment: &Deployment) -> Result<Vec<(HttpRequest, HttpR
 
 /// The lines of the rules file that accept differences.
 pub(crate) fn accepted(deployment: &Deployment) -> Result<BTreeSet<String>, String> {
-    match deployment.setting(RULES) {
-        "" => Ok(BTreeSet::new()),
-        path => Ok(accepted_in(&text_of(path)?)),
-    }
+    Ok(accepted_in(&rules_text(deployment)?))
 }
 
 /// A rule that leaves a count open, such as `at least +1 POST /charges to bank`, accepts differences too.

@@ -124,3 +124,22 @@ fn unequal<'a>(tables: [Option<&'a Rc<Table>>; 2]) -> [Vec<&'a Row>; 2] {
     };
     [only(tables[0], tables[1]), only(tables[1], tables[0])]
 }
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    /// A snapshot with one table. Each row is written as `column=value …`.
+    pub(crate) fn table(name: &str, rows: &[&str]) -> Snapshot {
+        let row = |(key, row): (usize, &&str)| {
+            let fields = row.split(' ').filter_map(|field| field.split_once('='));
+            let fields = fields.map(|(column, value)| (column.to_owned(), Some(value.to_owned()))).collect();
+            (key.to_string(), Row { raw: String::new(), fields })
+        };
+        [(
+            name.to_owned(),
+            Rc::new(Table { rows: rows.iter().enumerate().map(row).collect(), ..Table::default() }),
+        )]
+        .into()
+    }
+}

@@ -35,6 +35,10 @@ mod timetable;
 pub mod trial;
 pub mod usage;
 
+/// The judge of applications, for [`programs::Hosting::with_judge`].
+pub const JUDGE: programs::effects::Judge =
+    programs::effects::Judge { check: judge::check, learning: judge::learning, client: judge::client };
+
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// The value of a setting in `plan`; empty if it has none.

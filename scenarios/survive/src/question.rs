@@ -2,7 +2,6 @@
 
 use super::SECOND_NS;
 use super::roles::{Link, Role};
-use programs::effects::Aim;
 use serde::{Deserialize, Serialize};
 use sim::fault::{Inject, Member};
 
@@ -38,8 +37,6 @@ macro_rules! kinds {
 
 kinds! {
     /// Recorded requests overlap, are repeated, or meet a fault at one step. Its ID is that of its experiment.
-    Experiment "experiment" Other,
-    /// Unusual requests, or a fault at one step of one request. Its ID is that of its aim.
     Aimed "aimed" Other,
     /// A host of a cluster is without power.
     HostLost "host-lost" EndsProcesses,
@@ -214,8 +211,6 @@ pub struct Question {
     /// Set if it takes away only what users should be served without.
     pub(crate) spare: Option<Spare>,
     pub(crate) harms: Vec<Harm>,
-    /// What users try in place of a steady load.
-    pub(crate) aim: Option<Aim>,
     /// What it asks of a cluster.
     pub(crate) concern: Option<crate::cluster::Concern>,
     /// Settings of its run.
@@ -265,7 +260,6 @@ impl Question {
             is_skipped: false,
             spare: None,
             harms: Vec::new(),
-            aim: None,
             concern: None,
             settings: Vec::new(),
             load: 1,
@@ -274,27 +268,15 @@ impl Question {
         }
     }
 
-    pub(crate) fn aimed(aim: &Aim) -> Self {
-        Self { aim: Some(aim.clone()), ..Self::of_request(Kind::Aimed, &aim.id, &aim.question, &aim.roles) }
-    }
-
     pub(crate) fn of_experiment(
         judge::Experiment { id, aliases, question, roles, is_rare }: &judge::Experiment,
     ) -> Self {
-        Self {
-            aliases: aliases.clone(),
-            is_rare: *is_rare,
-            ..Self::of_request(Kind::Experiment, id, question, roles)
-        }
-    }
-
-    /// `roles` are the one that its fault hits, and the one that this calls then.
-    fn of_request(kind: Kind, id: &str, name: &str, roles: &[String]) -> Self {
-        let (roles, link) = match roles {
+        let (roles, link) = match &roles[..] {
             [from, to] => (vec![from.clone()], Some(Link::new(from, to))),
             roles => (roles.to_vec(), None),
         };
-        Self { id: id.to_owned(), roles, link, ..Self::new(kind, &[], name.to_owned()) }
+        let question = Self::new(Kind::Aimed, &[], question.clone());
+        Self { id: id.clone(), aliases: aliases.clone(), is_rare: *is_rare, roles, link, ..question }
     }
 
     pub(crate) fn of_role(kind: Kind, role: &Role, name: String) -> Self {

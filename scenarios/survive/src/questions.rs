@@ -79,7 +79,7 @@ pub fn questions(plan: &Plan, idle: &BTreeSet<String>, start: &Start) -> Vec<Que
     }
     .questions();
     all.iter_mut().for_each(|question| mark_untested(plan, start, question));
-    experiments(start).into_iter().chain(start.aims.iter().map(Question::aimed)).chain(all).collect()
+    experiments(start).into_iter().chain(all).collect()
 }
 
 /// Those of them that are experiments with recorded requests.

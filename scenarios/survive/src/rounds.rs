@@ -16,15 +16,9 @@ pub(crate) struct Round {
     pub(crate) from_ns: u64,
     /// When it was judged.
     pub(crate) to_ns: Option<u64>,
-    pub(crate) is_struck: bool,
-    /// Whether the run had an error before it was judged.
-    pub(crate) follows_error: bool,
-    /// Number of requests, of the failed ones, and of the acknowledged ones with effects to look for.
+    /// Number of requests, and of the acknowledged ones with effects to look for.
     pub(crate) requests: usize,
-    pub(crate) failed: usize,
     pub(crate) judged: u64,
-    /// Whether the application has given up an acknowledged request.
-    pub(crate) has_given_up: bool,
     /// Why it can't be judged.
     pub(crate) obstacle: Option<String>,
     pub(crate) broken: Vec<Broken>,
@@ -36,7 +30,6 @@ pub(crate) struct Rounds {
     pub(crate) all: Vec<Round>,
     /// The operations of the latest round's requests.
     operations: Vec<String>,
-    has_error: bool,
     /// Why users never began.
     pub(crate) obstacle: Option<String>,
 }
@@ -54,14 +47,10 @@ impl Rounds {
                 self.operations.push(operation.clone());
                 round.requests += 1;
             }
-            (Fact::RunError { .. }, _) => self.has_error = true,
-            (Fact::GiveUp { .. }, Some(round)) => round.failed += 1,
-            (Fact::Strike { .. }, Some(round)) => round.is_struck = true,
             (Fact::Quiet { obstacle }, None) => self.obstacle = Some(obstacle.clone()),
             (Fact::Quiet { obstacle }, Some(round)) => {
-                (round.to_ns, round.follows_error) = (Some(event.at_ns), self.has_error);
+                round.to_ns = Some(event.at_ns);
                 if obstacle.is_empty() {
-                    round.has_given_up = self.judge.has_given_up();
                     (round.judged, round.broken) =
                         (self.judge.judged(), broken(self.judge.breaches(), &self.operations));
                 } else {

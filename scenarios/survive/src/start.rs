@@ -2,7 +2,6 @@
 
 mod fallback;
 mod health;
-mod learn;
 mod pages;
 mod ports;
 mod study;
@@ -15,10 +14,8 @@ use super::system::System;
 use super::usage::Usage;
 use super::{SECOND_NS, setting};
 use anyhow::Result;
-use learn::Learning;
 use pages::Pages;
 use programs::cluster::Setup;
-use programs::effects::Aim;
 use programs::images::{Origin, origins};
 use serde::{Deserialize, Serialize};
 use sim::history::{Fact, FailureKind};
@@ -26,6 +23,9 @@ use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use study::Learning;
+
+pub use study::Studied;
 
 /// How long a system may take to serve.
 const START_NS: u64 = 90 * SECOND_NS;
@@ -44,9 +44,6 @@ pub struct Start {
     pub effects: Vec<(String, String)>,
     /// The same as a file that a team can keep.
     pub rules: Option<String>,
-    /// What users can try with single requests.
-    #[serde(skip)]
-    pub(crate) aims: Vec<Aim>,
     /// What can be tried with recorded requests.
     #[serde(skip)]
     pub(crate) experiments: Vec<judge::Experiment>,
@@ -102,6 +99,7 @@ pub enum Phase {
 }
 
 /// A system that doesn't serve.
+#[derive(Clone)]
 pub struct Failure {
     /// Why, the likeliest cause first.
     pub reasons: Vec<String>,
@@ -159,18 +157,13 @@ impl System<'_> {
         if let Learning::Failed(failure) = learning {
             return Ok(Err(failure));
         }
-        if matches!(learning, Learning::Done(_)) {
+        if matches!(&learning, Learning::Done(study) if self.adopt_users(study)) {
             on(Phase::Learned);
         }
         Ok(self.serve(on)?.map(|mut start| {
             waits.retain(|warning| !start.warnings.contains(warning));
             start.warnings.splice(..0, waits);
-            match learning {
-                Learning::Done(learned) => start.know(&learned),
-                Learning::Skipped(reasons) => start.warnings.extend(reasons),
-                Learning::Down | Learning::Failed(_) => {}
-            }
-            start
+            if let Learning::Done(study) = &learning { start.with(study) } else { start }
         }))
     }
 

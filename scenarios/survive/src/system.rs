@@ -72,6 +72,8 @@ pub struct System<'a> {
     pub budget: Budget,
     /// Why a run couldn't be stored, such as a full disk.
     pub unstored: OnceLock<String>,
+    /// What its requests have shown.
+    pub studied: crate::start::Studied,
 }
 
 /// `plan` without its faults, and with clients that can answer questions.

@@ -96,7 +96,7 @@ pub(crate) fn plan(base: &Plan, questions: &[&Question], ready_ns: u64, wait_ns:
         at_ns = to_ns + GAP_NS;
         if stores::has_app_users(base) && number + 1 < questions.len() {
             // They judge in a pause, before the next fault can hide the harm.
-            let resumed_ns = to_ns + u64::try_from(programs::effects::PAUSE.as_nanos()).unwrap_or_default();
+            let resumed_ns = to_ns + u64::try_from(judge::PAUSE.as_nanos()).unwrap_or_default();
             steps.extend([(to_ns, 0.0), (resumed_ns, rate)]);
             at_ns = resumed_ns + 2 * SECOND_NS;
         }

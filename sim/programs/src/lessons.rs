@@ -1,7 +1,7 @@
 //! What the users of an application know about it: it is in the plan, or learned in a run before.
 
+use crate::effects::{self, Judge, Lesson};
 use crate::{Alone, End, Hosting, Line, Program};
-use effects::{Learned, Lesson, Unlearned};
 use sim::history::{Event, Fact, Observer};
 use sim::plan::Plan;
 use sim::secrets::Mask;
@@ -20,26 +20,6 @@ static KEPT: Mutex<Vec<(Plan, Lesson)>> = Mutex::new(Vec::new());
 /// Whether the users of `deployment` are those of an application.
 pub(crate) fn has_users(deployment: &Deployment) -> bool {
     deployment.setting(clients::PROTOCOL) == effects::CLIENT
-}
-
-/// Whether they make experiments with recorded requests, for which they learn nothing beforehand.
-pub(crate) fn has_experiments(deployment: &Deployment) -> bool {
-    has_users(deployment) && !deployment.setting(effects::EXPERIMENTS).trim().is_empty()
-}
-
-/// What they know; `None` without such users, and in the run in which they learn.
-pub(crate) fn of(
-    plan: &Plan,
-    deployment: &Deployment,
-    folders: &[PathBuf],
-    stop: Option<&Arc<AtomicBool>>,
-) -> Option<Lesson> {
-    match deployment.setting(effects::LEARNED) {
-        _ if !has_users(deployment) || has_experiments(deployment) => None,
-        effects::NOW => None,
-        "" => Some(learned(effects::learning(plan), folders, stop)),
-        json => Some(Learned::read(json).map_err(Unlearned::Unusable)),
-    }
 }
 
 /// Runs a team's own commands on the clients' node.
@@ -73,12 +53,19 @@ pub(crate) fn shell(deployment: Arc<Deployment>) -> effects::Shell {
     })
 }
 
-fn learned(plan: Plan, folders: &[PathBuf], stop: Option<&Arc<AtomicBool>>) -> Lesson {
+/// What the users learn in the run of `plan`.
+pub(crate) fn learned(
+    plan: Plan,
+    judge: Judge,
+    folders: &[PathBuf],
+    stop: Option<&Arc<AtomicBool>>,
+) -> Lesson {
     let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some((_, lesson)) = kept.iter().find(|(known, _)| *known == plan) {
         return lesson.clone();
     }
-    let (stack, heard) = (Arc::new(Hosting::new(Alone, folders.to_vec())), Arc::new(Mutex::new(None)));
+    let (stack, heard) =
+        (Arc::new(Hosting::new(Alone, folders.to_vec()).with_judge(judge)), Arc::new(Mutex::new(None)));
     let limits = Limits { stop: stop.cloned(), ..Limits::default() };
     world::run_within(
         &plan,
@@ -87,22 +74,20 @@ fn learned(plan: Plan, folders: &[PathBuf], stop: Option<&Arc<AtomicBool>>) -> L
         vec![Box::new(Pupil(heard.clone(), Mask::of(&plan.secrets)))],
         limits,
     )
-    .map_err(|error| Unlearned::Unusable(format!("all its servers must be programs: {error}")))?;
+    .map_err(|error| format!("all its servers must be programs: {error}"))?;
     let lesson = heard.lock().unwrap_or_else(PoisonError::into_inner).take();
-    let lesson: Lesson =
-        lesson.ok_or_else(|| Unlearned::Down("the run without faults didn't end".to_owned()))?;
+    let lesson = Ok(lesson.ok_or("the run without faults didn't end")?);
     kept.truncate(KEPT_MAX - 1);
     kept.insert(0, (plan, lesson.clone()));
     lesson
 }
 
-struct Pupil(Arc<Mutex<Option<Lesson>>>, Mask);
+struct Pupil(Arc<Mutex<Option<String>>>, Mask);
 
 impl Observer for Pupil {
     fn observe(&mut self, event: &Event) {
         if let Fact::Lesson { json } = &event.fact {
-            *self.0.lock().unwrap_or_else(PoisonError::into_inner) =
-                serde_json::from_str(&self.1.reveal(json)).ok();
+            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(self.1.reveal(json));
         }
     }
 }

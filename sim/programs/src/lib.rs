@@ -7,6 +7,8 @@ mod command;
 #[cfg(not(live))]
 pub mod costs;
 #[cfg(not(live))]
+pub mod effects;
+#[cfg(not(live))]
 mod facts;
 #[cfg(not(live))]
 mod health;
@@ -38,14 +40,12 @@ pub use clients;
 pub use cluster;
 #[cfg(not(live))]
 pub use command::words;
-#[cfg(not(live))]
-pub use effects;
 pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supported, supports_images};
 #[cfg(not(live))]
 pub use linux::{FileSystem, inspect};
 #[cfg(not(live))]
 pub use probe::LIVENESS;
 #[cfg(not(live))]
-pub use stack::{Alone, Hosting, Judge};
+pub use stack::{Alone, Hosting};
 #[cfg(not(live))]
 pub use starts::StartCache;

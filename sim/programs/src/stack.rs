@@ -7,6 +7,7 @@ mod program;
 mod stand_in;
 
 use crate::command::Target;
+use crate::effects::{self, Judge};
 use crate::facts;
 use crate::keys::PROGRAM;
 use crate::starts::{Extent, Preparation, StartCache, Starts};
@@ -58,9 +59,6 @@ pub struct Hosting<S> {
     starts: Option<StartCache>,
 }
 
-/// A client that makes experiments with an application. It gets the wait for all programs, and a shell on its node.
-pub type Judge = fn(Client, Task, effects::Shell) -> Task;
-
 impl<S: Stack> Hosting<S> {
     /// Adds programs to `own`. They are searched in `folders` before the machine's `PATH`.
     pub fn new(own: S, folders: Vec<PathBuf>) -> Self {
@@ -83,7 +81,7 @@ impl<S: Stack> Hosting<S> {
         Self { sources: Some(sources), ..self }
     }
 
-    /// Lets it run plans with `workload.experiments`.
+    /// Lets it run plans with `client = "app"`.
     #[must_use]
     pub fn with_judge(self, judge: Judge) -> Self {
         Self { judge: Some(judge), ..self }
@@ -146,11 +144,9 @@ impl<S: Stack> Stack for Hosting<S> {
         self.own.check(deployment)?;
         kube::setup(deployment)?;
         if lessons::has_users(deployment) {
-            effects::check(deployment)?;
-        }
-        if lessons::has_experiments(deployment) && self.judge.is_none() {
-            let reason = format!("`{}` needs a stack that is made `with_judge`", effects::EXPERIMENTS);
-            return Err(CannotRun { program: "the users".to_owned(), reason });
+            let cannot = |reason| CannotRun { program: "the users".to_owned(), reason };
+            let lacking = || cannot("they need a stack that is made `with_judge`".to_owned());
+            (self.judge.ok_or_else(lacking)?.check)(deployment).map_err(cannot)?;
         }
         deployment
             .nodes
@@ -168,7 +164,9 @@ impl<S: Stack> Stack for Hosting<S> {
         // A stack's own preparation comes first: programs can start without theirs.
         self.own.prepare(plan, deployment, stop).or_else(|| {
             sim::stack::program_roles(&plan.settings).next()?;
-            let lesson = lessons::of(plan, deployment, &self.folders, stop);
+            let judge = self.judge.filter(|_| lessons::has_users(deployment));
+            let learning = judge.and_then(|judge| Some((judge, (judge.learning)(plan)?)));
+            let lesson = learning.map(|(judge, plan)| lessons::learned(plan, judge, &self.folders, stop));
             Some(Arc::new(Preparation {
                 starts: Starts::of(plan, deployment, program, self.starts.as_ref(), stop),
                 lesson,
@@ -227,16 +225,12 @@ impl<S: Stack> Stack for Hosting<S> {
         if !brings_clients(&client.deployment) {
             return self.own.client(client);
         }
-        if lessons::has_users(&client.deployment) {
+        if let Some(judge) = self.judge.filter(|_| lessons::has_users(&client.deployment)) {
             let deployment = client.deployment.clone();
             let lesson = deployment.prepared::<Preparation>().and_then(|prepared| prepared.lesson.clone());
             let shell = lessons::shell(deployment.clone());
-            let judge = self.judge.filter(|_| lessons::has_experiments(&deployment));
             let ready: Task = Box::pin(async move { life::all_ready(&deployment).await });
-            return match judge {
-                Some(judge) => judge(client, ready, shell),
-                None => effects::client(client, lesson, ready, shell),
-            };
+            return (judge.client)(client, lesson, ready, shell);
         }
         Box::pin(async move {
             life::all_ready(&client.deployment).await;

@@ -41,7 +41,7 @@ pub(crate) enum Extent {
 pub(crate) struct Preparation {
     pub(crate) starts: Starts,
     /// What the users of an application know.
-    pub(crate) lesson: Option<effects::Lesson>,
+    pub(crate) lesson: Option<crate::effects::Lesson>,
 }
 
 /// The rehearsed starts of a run, by node.

@@ -64,6 +64,7 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result
                     stop,
                     idle: BTreeSet::new(),
                     unstored: Default::default(),
+                    studied: Default::default(),
                     ..system
                 };
                 let mut start = match other.start(&|_| {})? {

@@ -12,7 +12,7 @@ use survive::questions;
 use survive::start::Start;
 
 pub(super) struct First {
-    start: Start,
+    pub(super) start: Start,
     questions: Vec<Question>,
     /// The number of further ones that `--all` asks.
     rare: usize,
@@ -42,7 +42,7 @@ pub(super) fn ask(
     start.effects.iter().for_each(|(operation, effects)| say(program, &format!("{operation}: {effects}")));
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("making {} with these requests …", counted(questions.len(), "experiment")));
-    let journal = answers::journal(program, arguments, &judge::plan(&system.plan, &[]));
+    let journal = answers::journal(program, arguments, &judge::experiments(&system.plan, &[]));
     let journal = answers::resumed(program, arguments, &start, journal);
     let got = answers::ask(program, system, &questions, &start, &journal, &[]);
     Some(First { rare: known - questions.len(), start, questions, got, journal, is_all })

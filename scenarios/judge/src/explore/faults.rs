@@ -2,106 +2,86 @@
 
 use super::races::aim;
 use super::scene::{Actor, Order, Scene, is_right};
+use super::strikes::{AWAY, Fault, LEASE, OUTAGE};
 use super::{Lab, Obstacle};
 use crate::observe::step::{Address, Step};
-use crate::observe::wire::{Held, Moment};
 use crate::observe::{now, persist};
 use crate::requests;
 use futures_util::future::join;
-use invariants::outcomes::{Answer, Comparison, Disturbance, Entry, Outcome};
+use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, Entry, Outcome};
 use sim::control;
-use sim::history::{Fact, NodeIndex};
+use sim::history::Fact;
 use sim::net::tap;
 use sim::time::sleep;
 use std::cell::RefCell;
 use std::time::Duration;
 
-/// How long a crashed process is away.
-const AWAY: Duration = Duration::from_secs(2);
-/// How long a callee fails: longer than the retries of drivers.
-const OUTAGE: Duration = Duration::from_secs(6);
-/// How late a late answer is: beyond the usual timeouts of 30 s.
-const LATE: Duration = Duration::from_secs(35);
-/// The longest lease that a pause outlasts, and that a job is awaited for after a fault.
-const LEASE: Duration = Duration::from_secs(70);
-/// How long an answer takes at most, and less than a store waits until it writes in the background.
-const ARRIVAL: Duration = Duration::from_millis(3);
-const POLL: Duration = Duration::from_millis(500);
-const UNAVAILABLE: &[u8] =
-    b"HTTP/1.1 503 Service Unavailable\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fault {
-    CrashBefore,
-    CrashAfter,
-    Unreachable,
-    AnswerLost,
-    Slow,
-    Unavailable,
-    /// The caller is paused until another node has taken over its job.
-    Pause,
-    /// The callee loses power just after its answer.
-    PowerLoss,
-    /// The call waits while the job that its request has queued already runs.
-    Late,
-}
-
-impl Fault {
-    pub(super) fn word(self) -> &'static str {
-        match self {
-            Self::CrashBefore => "crash-before",
-            Self::CrashAfter => "crash-after",
-            Self::Unreachable => "unreachable",
-            Self::AnswerLost => "answer-lost",
-            Self::Slow => "slow",
-            Self::Unavailable => "unavailable",
-            Self::Pause => "pause",
-            Self::PowerLoss => "power-loss",
-            Self::Late => "late",
-        }
-    }
-
-    pub(super) fn describe(self, Step { from, to, words, .. }: &Step) -> String {
-        match self {
-            Self::CrashBefore => format!("{from} crashes before its {words} to {to}"),
-            Self::CrashAfter => format!("{from} crashes after its {words} to {to}"),
-            Self::Unreachable => format!("{from} can't reach {to} for its {words}"),
-            Self::AnswerLost => format!("the answer of {to} to {words} of {from} is lost"),
-            Self::Slow => format!("{to} answers {words} of {from} late"),
-            Self::Unavailable => format!("{to} answers {words} of {from} with 503"),
-            Self::Pause => format!("{from} is paused beyond its lease after its {words} to {to}"),
-            Self::PowerLoss => format!("{to} loses power just after {words} of {from}"),
-            Self::Late => format!("{words} of {from} reaches {to} late, while others read and write"),
-        }
-    }
-
-    fn moment(self) -> Moment {
-        match self {
-            Self::CrashBefore | Self::Unreachable | Self::Unavailable | Self::Late => Moment::Call,
-            Self::CrashAfter | Self::AnswerLost | Self::Slow | Self::Pause | Self::PowerLoss => {
-                Moment::Answer
-            }
-        }
-    }
-}
+/// The most tries of a call that are recorded.
+const TRIES_MAX: usize = 200;
 
 impl Lab {
-    pub(super) async fn with_fault(
-        &self,
-        exchange: usize,
-        at: usize,
-        fault: Fault,
-    ) -> Result<Comparison, Obstacle> {
-        let recorded = &self.operations.exchanges[exchange];
-        let (path, application) = (&recorded.path, &self.application);
-        let mut scene = Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]);
+    /// The scene of one request, with the references of sending it and of not sending it.
+    pub(super) async fn alone(&self, actor: Actor) -> Result<Scene<'_>, Obstacle> {
+        let mut scene = Scene::new(self, self.exchange(actor.exchange).before.clone(), vec![actor]);
         for order in [&[0][..], &[], &[0]] {
             scene.refer(&Order::of(order), None).await?;
         }
+        Ok(scene)
+    }
+
+    /// Hits the step with the index `at`. Without one, the request loses its idempotency key, and its last write is hit: a
+    /// driver or a proxy may repeat that, and only the key would hide it.
+    pub(super) async fn with_fault(
+        &self,
+        exchange: usize,
+        at: Option<usize>,
+        fault: Fault,
+    ) -> Result<Comparison, Obstacle> {
+        let mut actor = Actor::recorded(self, exchange);
+        if let Some(key) = requests::key_header(&actor.request).filter(|_| at.is_none()) {
+            actor.request.headers.remove(key);
+        }
+        let scene = self.alone(actor).await?;
+        let path = if at.is_some() { &self.exchange(exchange).path } else { &scene.paths[0] }.clone();
+        let missed = || Obstacle::Void("the request doesn't come to that step".to_owned());
+        let at = at
+            .or_else(|| path.iter().rposition(|step| step.is_lasting && !step.is_background))
+            .ok_or_else(missed)?;
+        let (answer, earlier) = self.hit(&scene, &path, at, fault).await?.ok_or_else(missed)?;
+        let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
+        let step = format!("{}: {}", self.operations.names[exchange], path[at].words);
+        if fault == Fault::Stop && !path[at].is_background {
+            let what = Circumstance::Stop(path[at].from.clone());
+            drop(self.application.until_up(self.within).await);
+            return Ok(Comparison {
+                story: vec![story],
+                step,
+                ..self.judge_under(scene, what, answer, earlier).await?
+            });
+        }
+        let tries_ns = self.tries(&path, at);
+        let mut comparison = self.judge_alone(scene, answer, earlier, story, step).await?;
+        if let Disturbance::Fault { tries_ns: own, .. } = &mut comparison.disturbance {
+            *own = tries_ns;
+        }
+        Ok(comparison)
+    }
+
+    /// Sends the request of `scene` with the fault. Returns its answer and what had changed at the fault, if it comes to that step.
+    async fn hit(
+        &self,
+        scene: &Scene<'_>,
+        path: &[Step],
+        at: usize,
+        fault: Fault,
+    ) -> Result<Option<(Answer, Vec<Entry>)>, Obstacle> {
+        let application = &self.application;
         scene.begin().await?;
-        if fault == Fault::PowerLoss {
+        match fault {
             // The loss of the restored rows would be taken for that of the request's.
-            sleep(AWAY).await;
+            Fault::PowerLoss | Fault::CalleeCrashes => sleep(AWAY).await,
+            Fault::ClockAhead => self.step_clocks(&path[at].from, 1),
+            _ => {}
         }
         let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
         aim(self, Address::of(path, at), fault.moment(), false);
@@ -121,14 +101,25 @@ impl Lab {
             Some(earlier)
         };
         let (answer, earlier) = join(sending, striking).await;
+        if earlier.is_none() && fault == Fault::ClockAhead {
+            self.restart_on_time(&path[at].from, None).await;
+        }
         // A program that ends at a broken connection, and that nothing restarts, is started by hand.
         running.into_iter().for_each(control::start);
         scene.settle().await;
-        let earlier =
-            earlier.ok_or_else(|| Obstacle::Void("the request doesn't come to that step".to_owned()))??;
-        let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
-        let step = format!("{}: {}", self.operations.names[exchange], path[at].words);
-        self.judge_alone(scene, answer, earlier, story, step).await
+        Ok(earlier.transpose()?.map(|earlier| (answer, earlier)))
+    }
+
+    /// The times at which the log has the call of step `at`, during an outage. Several calls of one kind would look like retries.
+    fn tries(&self, path: &[Step], at: usize) -> Vec<u64> {
+        let is_same = |step: &&Step| step.key == path[at].key;
+        let is_single = path[at].is_http() && path.iter().filter(is_same).count() == 1;
+        let wire = self.application.wire.borrow();
+        let mut times_ns =
+            Vec::from_iter(wire.steps.iter().filter(is_same).map(|step| step.at_ns).take(TRIES_MAX));
+        let first_ns = times_ns.first().copied().unwrap_or(0);
+        times_ns.retain(|at_ns| is_single && Duration::from_nanos(at_ns - first_ns) < OUTAGE);
+        times_ns
     }
 
     /// Waits for the effects of the one request of `scene`, and sends it again if it had no success. `earlier` is what had changed
@@ -149,6 +140,7 @@ impl Lab {
                 retry,
                 of_refusals: RefCell::clone(&of_refusals).into_inner(),
                 lasting: None,
+                tries_ns: Vec::new(),
             };
             scene.comparison(fault, scene.trial(first, |requests| requests < 2))
         };
@@ -158,6 +150,7 @@ impl Lab {
         let first = scene
             .outcome(answers, self.within, is_success, |first| is_right(&compared(&scene, first, None)))
             .await?;
+        self.silent.take().into_iter().for_each(tap::reset);
         // What happens every few minutes happens in a reference too, if that takes as long.
         let took = if self.application.logged() > steps { now() - begun } else { Duration::ZERO };
         let mut retried = None;
@@ -240,103 +233,4 @@ impl Lab {
         let patience = if scene.has_jobs() { LEASE / if is_begun { 4 } else { 1 } } else { Duration::ZERO };
         scene.outcome(vec![Some(answer)], patience, false, is_right).await
     }
-
-    fn nodes(&self) -> impl Iterator<Item = NodeIndex> {
-        (0..)
-            .zip(self.application.deployment.nodes.iter())
-            .filter(|(_, node)| !node.is_client())
-            .map(|(index, _)| NodeIndex(index))
-    }
-
-    /// Calls `treat` with all that is held in the time of an outage.
-    async fn during_outage(&self, mut treat: impl FnMut(Held)) {
-        let end = now() + OUTAGE;
-        while let Some(held) = self.application.held(end.saturating_sub(now())).await {
-            treat(held);
-        }
-        self.application.open_trap().into_iter().for_each(treat);
-    }
-
-    /// Ends when the fault is over, and a job that it hit has had its time to be done again.
-    async fn strike(
-        &self,
-        path: &[Step],
-        at: usize,
-        fault: Fault,
-        held @ Held { stream, caller, callee }: Held,
-    ) {
-        let (step, wire, logged) = (&path[at], &self.application.wire, self.application.logged());
-        let key = step.key.clone();
-        let trap_all = || {
-            wire.borrow_mut().trap =
-                Some(Box::new(move |step, moment| step.key == key && moment == fault.moment()))
-        };
-        let last = path.iter().rfind(|step| step.is_lasting).filter(|_| step.is_background);
-        let finished = async || {
-            let is_over = || {
-                last.is_none_or(|last| wire.borrow().steps[logged..].iter().any(|step| step.key == last.key))
-            };
-            let end = now() + LEASE;
-            while now() < end && !is_over() {
-                sleep(POLL).await;
-            }
-        };
-        match fault {
-            Fault::CrashBefore | Fault::CrashAfter => {
-                control::crash(caller);
-                tap::reset(stream);
-                sleep(AWAY).await;
-                control::bring_up(caller);
-            }
-            Fault::Unreachable => {
-                tap::reset(stream);
-                match step.is_http() {
-                    true => trap_all(),
-                    false => wire.borrow_mut().cut = Some((step.from.clone(), step.to.clone())),
-                }
-                self.during_outage(|held| tap::reset(held.stream)).await;
-            }
-            Fault::AnswerLost => tap::reset(stream),
-            Fault::Slow => {
-                let mut late = vec![stream];
-                trap_all();
-                self.during_outage(|held| late.push(held.stream)).await;
-                sleep(LATE - OUTAGE).await;
-                late.into_iter().for_each(tap::release);
-            }
-            Fault::Unavailable => {
-                refuse(held);
-                trap_all();
-                self.during_outage(refuse).await;
-            }
-            Fault::Pause => {
-                control::pause(caller);
-                tap::release(stream);
-                finished().await;
-                self.application.until_quiet(POLL).await;
-                control::resume(caller);
-            }
-            Fault::Late => {
-                self.application.unpark();
-                self.application.until_quiet(self.application.poll + POLL / 2).await;
-                tap::release(stream);
-            }
-            Fault::PowerLoss => {
-                tap::release(stream);
-                sleep(ARRIVAL).await;
-                control::crash(callee);
-                control::lose_unsynced(callee);
-                sleep(AWAY).await;
-                control::bring_up(callee);
-            }
-        }
-        // All effects may be there while the job is still due to be done again.
-        finished().await;
-    }
-}
-
-/// Answers in the name of the callee, which never gets the call.
-fn refuse(Held { stream, .. }: Held) {
-    tap::answer(stream, UNAVAILABLE.into());
-    control::after(POLL, move || tap::reset(stream));
 }

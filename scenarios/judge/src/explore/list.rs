@@ -1,19 +1,26 @@
 //! Lists the experiments for a recording, the likeliest to show a bug first.
 
+mod steps;
+
 use super::Lab;
-use super::faults::Fault;
+use super::circumstances::Prelude;
+use super::generators::{BURST, TEXTS, later_amounts};
 use super::races::hold_points;
-use super::rivals::rows;
+use super::rivals::{rows, texts};
+use super::strikes::Fault;
 use crate::Experiment;
 use crate::observe::operations::{Access, Operation};
 use crate::observe::recording::Exchange;
-use crate::observe::step::{Address, Kind as StepKind, Step};
+use crate::observe::step::{Kind as StepKind, Step};
 use crate::requests::{self, vary};
 use invariants::outcomes::Change;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// From this rank on, an experiment is made only on request.
 const RARE: usize = 9;
+/// The most operations that get a burst without `--all`.
+const BURSTS_MAX: usize = 3;
 
 #[derive(Clone, Debug)]
 pub(super) enum Kind {
@@ -28,6 +35,20 @@ pub(super) enum Kind {
     Twice,
     /// At the step with the second index, of the exchange with the first.
     Fault(usize, usize, Fault),
+    /// At its last write, without its idempotency key.
+    Keyless(Fault),
+    Again,
+    After(Prelude),
+    Replicas,
+    /// These exchanges come before and after it.
+    Warm(Vec<usize>),
+    Text(usize),
+    /// With the exchange of this index.
+    PartlyRefused(usize),
+    Burst,
+    Start,
+    /// The team's own.
+    Rules,
 }
 
 impl Kind {
@@ -50,16 +71,31 @@ struct Lister<'a> {
     index: usize,
     operation: &'a Operation,
     all: Vec<Listed>,
+    /// What has been asked of the operations with longer paths, and stands for all: a role, a link or a store.
+    once: &'a RefCell<BTreeSet<String>>,
 }
 
 /// Each operation gets its first experiments before any gets many.
 pub(super) fn all(lab: &Lab) -> Vec<Listed> {
-    let (mut all, mut asked) = (Vec::new(), BTreeSet::new());
-    for (index, operation) in lab.operations.all.iter().enumerate() {
-        let mut lister = Lister { lab, index, operation, all: Vec::new() };
+    let (mut all, mut asked, once) = (Vec::new(), BTreeSet::new(), RefCell::default());
+    let mut operations = Vec::from_iter(lab.operations.all.iter().enumerate());
+    // The more lasting steps a request has, the more can go wrong.
+    operations.sort_by_key(|(_, operation)| {
+        let exchange = lab.exchange(operation.exchanges[0]);
+        (
+            !exchange.label.timer.is_zero(),
+            std::cmp::Reverse(exchange.path.iter().filter(|step| step.is_lasting).count()),
+        )
+    });
+    for (index, operation) in operations {
+        let mut lister = Lister { lab, index, operation, all: Vec::new(), once: &once };
         lister.of_itself();
         (0..lab.operations.all.len()).for_each(|other| lister.of_pair(other));
         lister.of_steps(&mut asked);
+        if operation.is_write {
+            lister.of_circumstances();
+            lister.of_values();
+        }
         all.append(&mut lister.all);
     }
     all.sort_by_key(|listed| listed.rank);
@@ -114,7 +150,8 @@ impl<'a> Lister<'a> {
         let old = |ids: &[&str]| Vec::from_iter(ids.iter().map(|id| format!("{name}:{id}")));
         // A request that never reads what it writes can't tell whether another came first.
         let later = if access.reads.is_disjoint(&access.writes) { 6 } else { 0 };
-        self.add(Kind::AtOnce, later, "at-once", "equal requests come at once").aliases = old(&["same-key"]);
+        self.add(Kind::AtOnce, later, "at-once", "equal requests come at once").aliases =
+            old(&["same-key", "stalled"]);
         let has_values = vary::values(request).iter().any(|(place, _)| matches!(place, vary::Place::Body(_)));
         if has_values || self.operation.exchanges.len() > 1 {
             self.add(
@@ -123,7 +160,7 @@ impl<'a> Lister<'a> {
                 "other-values",
                 "two come at once, with different values",
             )
-            .aliases = old(&["halves", "crossed"]);
+            .aliases = old(&["halves", "crossed", "apart:"]);
         }
         self.add(
             Kind::AtOnceLater,
@@ -132,7 +169,7 @@ impl<'a> Lister<'a> {
             "equal requests come at once, after an earlier one",
         );
         self.add(Kind::Scarce, later + 4, "scarce", "equal requests come at once, with enough for one")
-            .aliases = old(&["large"]);
+            .aliases = old(&["large", "other-users", "last-credit"]);
         if requests::key_header(request).is_some() || request.method == "DELETE" {
             self.add(Kind::Twice, 4, "twice", "it is sent again").aliases = old(&["repeated"]);
         }
@@ -150,7 +187,11 @@ impl<'a> Lister<'a> {
                 2,
                 &format!("during:{}", other.name),
                 &format!("{} comes while its job runs", other.name),
-            );
+            )
+            .aliases = match index == self.index {
+                true => vec![format!("{}:overtaken:", own.name), format!("{}:slow-worker", own.name)],
+                false => vec![format!("{}:when-due:{}", own.name, other.name)],
+            };
         }
         let reads_of = |one: &Access, other: &Access| !one.reads.is_disjoint(&other.writes);
         let (i_read, they_read) = (reads_of(&mine, &theirs), reads_of(&theirs, &mine));
@@ -172,103 +213,120 @@ impl<'a> Lister<'a> {
             _ => RARE,
         };
         let rank = rank + usize::from(!shares_row);
-        let alias = format!("{}:with:{}", other.name, own.name);
+        let both = |kind| {
+            [format!("{}:{kind}:{}", other.name, own.name), format!("{}:{kind}:{}", own.name, other.name)]
+        };
+        let aliases = ["with", "after", "late-read"].map(both).concat();
         self.add(
             Kind::With(index),
             rank,
             &format!("with:{}", other.name),
             &format!("{} comes for the same thing at once", other.name),
         )
-        .aliases = vec![alias];
+        .aliases = aliases;
     }
 
-    /// `asked` has the steps that got their faults with another operation, each between its neighbours.
-    fn of_steps(&mut self, asked: &mut BTreeSet<[Option<&'a String>; 3]>) {
-        let (operations, nodes) = (&self.lab.operations, &self.lab.application.deployment.nodes);
-        let exempt = &self.lab.application.exempt;
-        let is_hit = |step: &Step| step.is_http() || step.is_lasting && !operations.is_routine(step);
-        let count =
-            |index: &usize| operations.exchanges[*index].path.iter().filter(|step| is_hit(step)).count();
-        let exchange = self.operation.exchanges.iter().copied().max_by_key(count).unwrap_or_default();
-        let path = &operations.exchanges[exchange].path;
-        let hit = Vec::from_iter((0..path.len()).filter(|at| is_hit(&path[*at])));
-        for (position, at) in hit.iter().copied().enumerate() {
-            let step @ Step { from, to, words, .. } = &path[at];
-            let again = match hit[..position]
-                .iter()
-                .filter(|other| {
-                    (&path[**other].from, &path[**other].to, &path[**other].words) == (from, to, words)
-                })
-                .count()
-            {
-                0 => String::new(),
-                _ if Address::of(path, at).earlier > 1 => continue,
-                earlier => format!(" ({})", earlier + 1),
-            };
-            let key = |position: Option<usize>| Some(&path[*hit.get(position?)?].key);
-            let is_shared =
-                !asked.insert([position.checked_sub(1), Some(position), Some(position + 1)].map(key));
-            // A queue library takes many steps in its own keys. The first after other work stands for the rest.
-            let is_of_library = |at: &usize| {
-                let (step, targets) = (&path[*at], path[*at].targets(&operations.catalogue));
-                let is_judged = |name: &String| {
-                    operations.catalogue[name].caveat.is_none() && !exempt.tables.contains_key(name)
-                };
-                step.is_background
-                    && matches!(step.kind, StepKind::Message | StepKind::Take)
-                    && !targets.iter().any(is_judged)
-            };
-            let is_shared = is_shared
-                || is_of_library(&at)
-                    && hit[..position].last().is_some_and(is_of_library)
-                    && step.kind != StepKind::Take;
-            let is_partial = hit[..position].iter().any(|earlier| path[*earlier].is_lasting);
-            let is_last = hit[position + 1..].iter().all(|later| path[*later].from != *from);
-            let has_replica = nodes.iter().filter(|node| node.role == *from).count() > 1;
-            let is_overtaken = is_partial
-                && step.is_lasting
-                && !step.is_background
-                && operations.exchanges[exchange].has_job();
-            for (fault, rank) in faults(step, is_partial, is_last, has_replica)
-                .into_iter()
-                .chain(is_overtaken.then_some((Fault::Late, 1)))
-            {
-                let (id, question) =
-                    (format!("{}:{from}>{to}:{words}{again}", fault.word()), fault.describe(step) + &again);
-                let added = self.add(
-                    Kind::Fault(exchange, at, fault),
-                    if is_shared { RARE } else { rank },
-                    &id,
-                    &question,
+    /// Whether no other operation has got the experiment `id`.
+    fn is_first(&self, id: &str) -> bool {
+        self.once.borrow_mut().insert(id.to_owned())
+    }
+
+    /// What must not matter to a request.
+    fn of_circumstances(&mut self) {
+        let (lab, first) = (self.lab, self.operation.exchanges[0]);
+        let (exchange, reads) = (lab.exchange(first), lab.reads_after(first));
+        let has_replicas = lab.application.replicas(exchange.server.as_ref()).len() > 1;
+        let rank = if has_replicas && !reads.is_empty() { 4 } else { RARE };
+        let is_logout = reads.iter().any(|read| lab.exchange(*read).response.status == 401);
+        self.add(Kind::Replicas, rank, "plain", "it is read back at each replica")
+            .aliases
+            .extend(is_logout.then(|| "logout".to_owned()));
+        if lab.rules.get(&self.operation.name).is_some_and(|rules| !rules.is_empty()) {
+            self.add(Kind::Rules, 0, "rules", "it has the effects of its rules");
+        }
+        let (makers, updates) =
+            (lab.makers(&[first]), exchange.entries.iter().any(|entry| entry.change != Change::Added));
+        if updates && !makers.is_empty() {
+            let is_update = ["PUT", "PATCH"].contains(&exchange.request.method.as_str());
+            if !reads.is_empty() {
+                self.add(
+                    Kind::Warm(reads),
+                    if is_update { 4 } else { 7 },
+                    "after-reads",
+                    "its things were read before",
                 );
-                added.roles = vec![from.clone(), to.clone()];
+            }
+            let own = &self.operation.name;
+            for user in
+                lab.operations.all.iter().filter(|user| is_update && user.is_write && user.name != *own)
+            {
+                let uses = |index: &usize| {
+                    makers.iter().any(|maker| lab.makes_for(*maker, *index))
+                        && !lab.operations.accesses[*index]
+                            .reads
+                            .is_disjoint(&lab.operations.accesses[first].writes)
+                        && lab.exchange(*index).request.method == "POST"
+                };
+                if let Some(later) = user.exchanges.iter().copied().find(uses) {
+                    let (id, question) =
+                        (format!("before:{}", user.name), format!("{} follows at each replica", user.name));
+                    self.add(Kind::Warm(vec![later]), if has_replicas { 6 } else { 8 }, &id, &question);
+                }
             }
         }
+        let has_call = |step: &Step| matches!(step.kind, StepKind::HttpWrite | StepKind::Mail);
+        if exchange.path.iter().any(has_call) {
+            self.add(Kind::Again, 5, "again", "the same user sends another for the same things");
+        }
+        // A request that begins no transaction of its own is the one that an open one swallows.
+        let is_in_sql = |step: &Step| step.is_sql && step.is_lasting && !step.is_background;
+        if let Some(step) =
+            exchange.path.iter().find(|step| is_in_sql(step)).filter(|_| !lab.refusable().is_empty())
+        {
+            let rank = if self.is_first(&format!("after-refusals:{}", step.is_commit())) { 6 } else { RARE };
+            self.add(
+                Kind::After(Prelude::Refusals),
+                rank,
+                "after-refusals",
+                "it comes after refused requests",
+            );
+        }
     }
-}
 
-/// The faults that make a difference at `step`, each with its rank. It `is_partial` if an earlier step has had a lasting effect.
-fn faults(step: &Step, is_partial: bool, is_last: bool, has_replica: bool) -> Vec<(Fault, usize)> {
-    let is_between = is_partial || step.is_background;
-    let mut faults = match step.kind {
-        StepKind::HttpRead => {
-            return vec![(Fault::Unreachable, 5), (Fault::Slow, 7), (Fault::Unavailable, 7)];
+    /// Unusual values, and many requests.
+    fn of_values(&mut self) {
+        let (lab, first) = (self.lab, self.operation.exchanges[0]);
+        let exchange = lab.exchange(first);
+        // Without a job or a call, unusual text shows at once whether it is taken.
+        let is_passed_on = exchange.path.iter().any(|step| step.is_background || step.is_http());
+        for kind in (0..TEXTS).filter(|_| !texts(exchange).is_empty() && exchange.label.timer.is_zero()) {
+            let (id, question) = (format!("odd-text:{kind}"), format!("it has unusual text ({})", kind + 1));
+            self.add(Kind::Text(kind), if is_passed_on { [3, 7, 8, 4][kind] } else { RARE }, &id, &question);
         }
-        StepKind::Take => return vec![(Fault::CrashAfter, 1), (Fault::AnswerLost, 4)],
-        StepKind::HttpWrite => {
-            vec![(Fault::AnswerLost, 1), (Fault::Unreachable, 3), (Fault::Slow, 5), (Fault::Unavailable, 5)]
+        if let Some(index) =
+            self.operation.exchanges.iter().find(|index| !later_amounts(lab.exchange(**index)).is_empty())
+        {
+            self.add(
+                Kind::PartlyRefused(*index),
+                4,
+                "partly-refused",
+                "there isn't enough of its second item",
+            );
         }
-        StepKind::Sql | StepKind::Message | StepKind::Mail => {
-            vec![
-                (Fault::Unreachable, if is_between { 2 } else { 6 }),
-                (Fault::AnswerLost, if is_last { 6 } else { 5 }),
-            ]
+        if let Some(step) = exchange.path.first().filter(|_| exchange.request.method == "POST") {
+            let is_early = (0..BURSTS_MAX).any(|number| self.is_first(&format!("burst:{number}")));
+            let question = format!("{BURST} requests come at once");
+            self.add(Kind::Burst, if is_early { 6 } else { RARE }, "burst", &question).roles =
+                vec![step.from.clone()];
         }
-    };
-    // Before its first lasting step, a crash leaves nothing. After any but its last, it is the crash before the next.
-    faults.push((Fault::CrashBefore, if is_between { 1 } else { RARE }));
-    faults.extend(is_last.then_some((Fault::CrashAfter, if step.is_background { 5 } else { RARE })));
-    faults.extend((step.is_background && !is_last && has_replica).then_some((Fault::Pause, 5)));
-    faults.extend((step.is_sql && !step.is_background && is_last).then_some((Fault::PowerLoss, 8)));
-    faults
+        let has_replicas = {
+            let nodes = lab.application.wire.borrow().nodes.clone();
+            nodes.iter().any(|node| !node.is_client() && lab.application.nodes(&node.role).len() > 1)
+        };
+        if has_replicas && lab.lesson.start.values().any(|rows| *rows > 0) && self.is_first("start") {
+            let start = self.add(Kind::Start, 0, "", "");
+            (start.id, start.question) =
+                ("start".to_owned(), "all replicas start at the same time".to_owned());
+        }
+    }
 }

@@ -29,6 +29,8 @@ const REPAIR: Duration = Duration::from_secs(30);
 enum Schedule {
     /// This actor waits before the step with this index of its path.
     Hold(usize, Vec<Step>, usize),
+    /// The same at its commit, while the job of the other runs too. A worker that remembers where it was then skips its row.
+    Overtaken(usize, Vec<Step>, usize),
     /// The actors take their steps in turns. That also reaches those that share a connection, or that deadlock.
     Turns,
 }
@@ -107,7 +109,13 @@ impl Worst {
         let mut further =
             Vec::from_iter(sides.iter().map(|order| Order::of(&order[..1])).chain([Order::of(&[])]));
         further.extend(sides.iter().filter(|_| scene.has_jobs()).map(|order| Order::deferring(order)));
-        let schedules = schedules.into_iter().map(|(_, schedule)| schedule).chain([Schedule::Turns]);
+        let has_two_jobs = !scene.are_equal() && (0..2).all(|actor| scene.recorded(actor).has_job());
+        let commit =
+            scene.paths[0].iter().rposition(|step| step.is_commit() && step.is_sql && !step.is_background);
+        let overtaken =
+            commit.filter(|_| has_two_jobs).map(|at| Schedule::Overtaken(0, scene.paths[0].clone(), at));
+        let schedules =
+            schedules.into_iter().map(|(_, schedule)| schedule).chain([Schedule::Turns]).chain(overtaken);
         self.try_all(&mut scene, schedules, &further).await
     }
 
@@ -225,8 +233,11 @@ async fn observe(
 ) -> Result<Option<Comparison>, Obstacle> {
     scene.begin().await?;
     let (answers, step, mut story) = match schedule {
-        Schedule::Hold(held, path, at) => {
-            let Some((answers, is_blocked)) = hold(scene, *held, path, *at).await else { return Ok(None) };
+        Schedule::Hold(held, path, at) | Schedule::Overtaken(held, path, at) => {
+            let lets_job_run = matches!(schedule, Schedule::Overtaken(..));
+            let Some((answers, is_blocked)) = hold(scene, *held, (path, *at), lets_job_run).await else {
+                return Ok(None);
+            };
             // An actor that had to wait may be the one that goes on with what it read before.
             let step = (!is_blocked).then(|| format!("{}: {}", scene.name(*held), path[*at].words));
             (answers, step.unwrap_or_default(), vec![story(*held, path, *at, is_blocked)])
@@ -257,7 +268,12 @@ async fn observe(
 }
 
 /// The answers, and whether the other actor had to wait for the held one.
-async fn hold(scene: &Scene<'_>, held: usize, path: &[Step], at: usize) -> Option<([Answer; 2], bool)> {
+async fn hold(
+    scene: &Scene<'_>,
+    held: usize,
+    (path, at): (&[Step], usize),
+    lets_job_run: bool,
+) -> Option<([Answer; 2], bool)> {
     let (application, is_job, is_answered) =
         (&scene.lab.application, path[at].is_background, Cell::new(false));
     aim(scene.lab, Address::of(path, at), Moment::Call, !is_job);
@@ -286,7 +302,10 @@ async fn hold(scene: &Scene<'_>, held: usize, path: &[Step], at: usize) -> Optio
         let blocked = pin!(timeout(BLOCKED[1], application.until_quiet(BLOCKED[0])));
         Some(match select(pin!(scene.send(1 - held)), blocked).await {
             Either::Left((response, _)) => {
-                if is_job && scene.recorded(1).has_job() {
+                if lets_job_run {
+                    application.unpark();
+                }
+                if lets_job_run || is_job && scene.recorded(1).has_job() {
                     application.until_quiet(application.poll + BLOCKED[0]).await;
                 }
                 release();

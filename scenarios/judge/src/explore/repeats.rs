@@ -1,12 +1,48 @@
-//! The same request again, as after a lost answer or a repeated delivery.
+//! The same request again, as after a lost answer or a repeated delivery, and another one like it.
 
+use super::rivals::is_new_row;
 use super::scene::{Actor, Order, Scene, is_right};
 use super::{Lab, Obstacle};
-use crate::requests;
-use invariants::outcomes::{Comparison, Disturbance};
+use crate::requests::{self, vary};
+use invariants::outcomes::{Circumstance, Comparison, Disturbance, Outcome, Reference, Trial};
 use std::time::Duration;
 
 impl Lab {
+    /// Sends another request for the same things. Their calls mustn't share an idempotency key, or the receiver drops the second.
+    pub(super) async fn again(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+        self.probe(exchange).await?;
+        let (recorded, application) = (self.exchange(exchange), &self.application);
+        let second =
+            Actor { exchange, request: vary::varied(&recorded.request, &self.known_texts(exchange), 1) };
+        let scene = Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange), second])
+            .without_reads();
+        scene.begin().await?;
+        let (mut answers, mut rows, mut calls) = (Vec::new(), Vec::new(), Vec::new());
+        let mut keyed = Vec::new();
+        for actor in 0..2 {
+            answers.push(Some(requests::answer(scene.send(actor).await.as_ref())));
+            scene.settle().await;
+            rows.push(scene.changes().await?.iter().filter(|entry| is_new_row(entry)).count());
+            application.wire.borrow_mut().outgoing.retain(|outgoing| outgoing.call.key.is_some());
+            calls.push(application.calls(|_| true));
+            keyed.append(&mut application.wire.borrow_mut().outgoing);
+        }
+        application.wire.borrow_mut().outgoing = keyed;
+        // One that adds nothing and makes the same calls is a repeat, which its receiver should drop.
+        if answers[0] != answers[1] || rows[1] <= rows[0] && calls[0] == calls[1] {
+            return Err(Obstacle::Void("the second request is refused, or only a repeat".to_owned()));
+        }
+        let order = "a receiver that has forgotten the keys of the first".to_owned();
+        let references = vec![Reference {
+            order,
+            repeats: vec![Outcome { answers: answers.clone(), entries: calls.concat() }],
+        }];
+        let trial = Trial { observed: Outcome { answers, entries: application.calls(|_| true) }, references };
+        let disturbance = Disturbance::Circumstance { what: Circumstance::Requests, earlier: Vec::new() };
+        let story = vec!["the same user sends another request for the same things".to_owned()];
+        Ok(Comparison { story, ..scene.comparison(disturbance, trial) })
+    }
+
     /// Sends a request again that must act only once.
     pub(super) async fn twice(&self, exchange: usize) -> Result<Comparison, Obstacle> {
         let mut scene = Scene::new(

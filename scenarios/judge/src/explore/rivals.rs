@@ -5,11 +5,11 @@ use super::scene::{Actor, Order, Scene};
 use super::{Lab, Obstacle};
 use crate::observe::operations::Operation;
 use crate::observe::recording::Exchange;
-use crate::requests::Trace;
 use crate::requests::vary::{self, Place};
+use crate::requests::{self, Trace};
 use crate::stores::Snapshot;
 use decode::HttpRequest;
-use invariants::outcomes::Change;
+use invariants::outcomes::{Change, Entry, Part};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -18,7 +18,7 @@ const INSTANCES_MAX: usize = 3;
 const SCENES_MAX: usize = 3;
 const PLACES_MAX: usize = 6;
 /// How often a request is repeated, or an amount doubled, in search of a limit.
-const TRIES_MAX: u8 = 12;
+const TRIES_MAX: u32 = 12;
 /// From this length on, a value that is the key of a row names that row. A shorter one does if the request changes the row.
 const DISTINCT: usize = 8;
 
@@ -26,7 +26,7 @@ const DISTINCT: usize = 8;
 #[derive(Clone, Default)]
 pub(super) struct Probed {
     /// The places at which the application accepts another value.
-    free: Vec<Place>,
+    pub(super) free: Vec<Place>,
     /// The parts that change even if it refuses one.
     pub(super) of_refusals: BTreeSet<String>,
 }
@@ -35,7 +35,7 @@ pub(super) struct Probed {
 pub(super) struct Subject<'a> {
     pub(super) table: &'a str,
     pub(super) key: String,
-    place: Place,
+    pub(super) place: Place,
 }
 
 pub(super) fn subjects(exchange: &Exchange) -> Vec<Subject<'_>> {
@@ -54,6 +54,17 @@ pub(super) fn subjects(exchange: &Exchange) -> Vec<Subject<'_>> {
         all.extend(tables.map(|(table, _)| Subject { table, key: key.clone(), place: place.clone() }));
     }
     all
+}
+
+/// The places of its body with text that names no row.
+pub(super) fn texts(exchange: &Exchange) -> Vec<Place> {
+    let named = subjects(exchange);
+    let is_free = |(place, value): &(Place, String)| {
+        matches!(place, Place::Body(_))
+            && vary::is_text(value)
+            && named.iter().all(|subject| subject.place != *place)
+    };
+    vary::values(&exchange.request).into_iter().filter(is_free).map(|(place, _)| place).collect()
 }
 
 /// The request of `exchange` for the rows that `other` names in the same tables: by its own user, and by that of `other`.
@@ -79,6 +90,17 @@ fn swapped(exchange: &Exchange) -> Option<HttpRequest> {
     Some(vary::with(&vary::with(&exchange.request, &one.place, &other.key), &other.place, &one.key))
 }
 
+pub(super) fn is_new_row(entry: &Entry) -> bool {
+    entry.change == Change::Added && matches!(entry.part, Part::Table(_))
+}
+
+/// Whether `entry` is a new key whose last word is `id`.
+fn has_key_of(entry: &Entry, id: &str) -> bool {
+    let mut keys = entry.fields.iter().filter(|(path, _)| path == "(key)").flat_map(|(_, key)| key);
+    entry.change == Change::Added
+        && keys.any(|key| key.rsplit(|sign: char| !sign.is_alphanumeric()).next() == Some(id))
+}
+
 /// The rows that an exchange names, changes or removes.
 pub(super) fn rows(exchange: &Exchange) -> Vec<(&str, String)> {
     let changed = exchange.entries.iter().filter_map(|entry| match &entry.change {
@@ -89,7 +111,7 @@ pub(super) fn rows(exchange: &Exchange) -> Vec<(&str, String)> {
 }
 
 impl Lab {
-    fn exchange(&self, index: usize) -> &Exchange {
+    pub(super) fn exchange(&self, index: usize) -> &Exchange {
         &self.operations.exchanges[index]
     }
 
@@ -105,7 +127,7 @@ impl Lab {
     }
 
     /// The state after `request`, a variant of `exchange`, if it works in `state`.
-    async fn after(
+    pub(super) async fn after(
         &self,
         state: &Rc<Snapshot>,
         exchange: usize,
@@ -122,26 +144,30 @@ impl Lab {
         }
     }
 
+    /// Whether the exchange `maker` has made something that the request of `user` names.
+    pub(super) fn makes_for(&self, maker: usize, user: usize) -> bool {
+        let made = self.exchange(maker);
+        let is_new = |key: &String| {
+            made.after.iter().any(|(name, table)| {
+                table.rows.contains_key(key)
+                    && made.before.get(name).is_none_or(|old| !old.rows.contains_key(key))
+            })
+        };
+        let (body, told) = (String::from_utf8_lossy(&made.response.body), requests::given(&made.response));
+        let is_given = |value: &String| match value.len() {
+            DISTINCT.. => body.contains(value.as_str()),
+            // A key of Redis has its ID at its end.
+            _ => told.contains(value) && made.entries.iter().any(|entry| has_key_of(entry, value)),
+        };
+        let mut named = vary::values(&self.exchange(user).request).into_iter().map(|(_, value)| value);
+        !made.entries.is_empty() && named.any(|value| is_new(&value) || is_given(&value))
+    }
+
     /// The scene of two recorded requests, if the `first` had waited until the `second` has what it names. `None` if it has that anyway.
     async fn postponed(&self, first: usize, second: usize) -> Result<Option<Scene<'_>>, Obstacle> {
         let mut needed = vec![second];
         for between in (first + 1..second).rev() {
-            let made = self.exchange(between);
-            let is_new = |key: &String| {
-                made.after.iter().any(|(name, table)| {
-                    table.rows.contains_key(key)
-                        && made.before.get(name).is_none_or(|old| !old.rows.contains_key(key))
-                })
-            };
-            let is_given = |value: &String| {
-                value.len() >= DISTINCT
-                    && String::from_utf8_lossy(&made.response.body).contains(value.as_str())
-            };
-            let named = needed
-                .iter()
-                .flat_map(|index| vary::values(&self.exchange(*index).request))
-                .map(|(_, value)| value);
-            if !made.entries.is_empty() && named.into_iter().any(|value| is_new(&value) || is_given(&value)) {
+            if needed.iter().any(|index| self.makes_for(between, *index)) {
                 needed.push(between);
             }
         }
@@ -197,6 +223,12 @@ impl Lab {
         }
         self.probed.borrow_mut().insert(index, probed.clone());
         Ok(probed)
+    }
+
+    /// The places with free text in a request that has been [probed](Self::probe).
+    pub(super) fn known_texts(&self, index: usize) -> Vec<Place> {
+        let free = self.probed.borrow().get(&index).map(|probed| probed.free.clone()).unwrap_or_default();
+        texts(self.exchange(index)).into_iter().filter(|place| free.contains(place)).collect()
     }
 
     /// Its request with another value at all free places, and at each alone.
@@ -269,7 +301,18 @@ impl Lab {
         worst: &mut Worst,
         operation: &Operation,
     ) -> Result<(), Obstacle> {
-        let index = operation.exchanges[operation.exchanges.len() - 1];
+        for index in self.instances(operation).take(2) {
+            if !worst.is_final() {
+                self.at_its_limit(worst, index).await?;
+            }
+        }
+        worst
+            .is_tried()
+            .then_some(())
+            .ok_or_else(|| Obstacle::Void("it is never refused for a limit".to_owned()))
+    }
+
+    async fn at_its_limit(&self, worst: &mut Worst, index: usize) -> Result<(), Obstacle> {
         let (Exchange { request, before, after, .. }, free) =
             (self.exchange(index), self.probe(index).await?.free);
         let amounts = vary::values(request).into_iter().filter(|(place, _)| free.contains(place));
@@ -280,17 +323,21 @@ impl Lab {
         let mut states = [before.clone(), after.clone()];
         for turn in 1..=TRIES_MAX {
             let Some(state) = self.after(&states[1], index, nth(turn)).await? else {
-                if turn > 1 {
-                    worst.race(self.scene(&states[0], [(index, nth(turn)), (index, nth(turn - 1))])).await?;
+                // A lock on its user may be all that keeps two apart.
+                let earlier =
+                    self.operations.exchanges[..index].iter().rev().filter(|one| one.response.status < 400);
+                let mut by_others = earlier.map(|earlier| vary::by_user_of(&nth(turn), &earlier.request));
+                let by_other = by_others.find(|theirs| *theirs != nth(turn));
+                for rival in [nth(turn)].into_iter().chain(by_other) {
+                    worst.race(self.scene(&states[0], [(index, rival), (index, nth(turn - 1))])).await?;
                 }
                 break;
             };
             states = [states[1].clone(), state];
         }
         for (place, value) in amounts.into_iter().take(2) {
-            let amount =
-                |turn: u8| (value.parse::<f64>().unwrap_or(1.0) * 2_f64.powi(turn.into())).to_string();
-            let large = |turn: u8, number| vary::with(&nth(number), &place, &amount(turn));
+            let amount = |turn: u32| (value.parse::<f64>().unwrap_or(1.0) * f64::from(1 << turn)).to_string();
+            let large = |turn, number| vary::with(&nth(number), &place, &amount(turn));
             for turn in 1..=TRIES_MAX {
                 if self.after(before, index, large(turn, 0)).await?.is_none() {
                     worst
@@ -300,10 +347,7 @@ impl Lab {
                 }
             }
         }
-        worst
-            .is_tried()
-            .then_some(())
-            .ok_or_else(|| Obstacle::Void("it is never refused for a limit".to_owned()))
+        Ok(())
     }
 
     /// Races two operations in the state of either, also with one aimed at the rows of the other.

@@ -78,6 +78,13 @@ pub(super) fn letter(actor: usize) -> &'static str {
     ["A", "B"][actor]
 }
 
+/// What the request `name` shows.
+pub(super) fn shown(name: &str, response: Option<&HttpResponse>) -> Entry {
+    let mut fields = response.map(|response| fields::of_body(&response.body)).unwrap_or_default();
+    fields.push(("(status)".to_owned(), response.map(|response| response.status.to_string())));
+    Entry { part: Part::Read(name.to_owned()), change: Change::Added, fields, before: Vec::new() }
+}
+
 /// Why a request that behaves like this can't be repeated.
 pub(super) fn elsewhere(behaviour: &str) -> String {
     format!(
@@ -121,7 +128,11 @@ impl<'a> Scene<'a> {
     }
 
     pub(super) fn without_reads(self) -> Self {
-        Self { reads: Vec::new(), ..self }
+        self.with_reads(Vec::new())
+    }
+
+    pub(super) fn with_reads(self, reads: Vec<usize>) -> Self {
+        Self { reads, ..self }
     }
 
     pub(super) fn traced(self) -> Self {
@@ -211,12 +222,14 @@ impl<'a> Scene<'a> {
     pub(super) async fn read(&self) -> Vec<Entry> {
         let mut entries = Vec::new();
         for read in &self.reads {
-            let answer = self.lab.application.send(&self.lab.operations.exchanges[*read].request).await.ok();
-            let mut fields =
-                answer.as_ref().map(|response| fields::of_body(&response.body)).unwrap_or_default();
-            fields.push(("(status)".to_owned(), answer.map(|response| response.status.to_string())));
-            let part = Part::Read(self.lab.operations.names[*read].clone());
-            entries.push(Entry { part, change: Change::Added, fields, before: Vec::new() });
+            let request = &self.lab.operations.exchanges[*read].request;
+            let traced = self
+                .trace
+                .as_ref()
+                .filter(|_| self.actors.len() == 1)
+                .map(|trace| trace.borrow().apply(request));
+            let answer = self.lab.application.send(traced.as_ref().unwrap_or(request)).await.ok();
+            entries.push(shown(&self.lab.operations.names[*read], answer.as_ref()));
         }
         entries
     }

@@ -5,7 +5,7 @@ use decode::{Decoder, HttpRequest, HttpResponse, Message, Reply, Side};
 use sim::net::TcpStream;
 use sim::stack::Deployment;
 use sim::time::timeout;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::io;
 use std::time::Duration;
 
@@ -14,24 +14,45 @@ const TIMEOUT: Duration = Duration::from_secs(45);
 /// Headers about how a message was carried. Without `accept-encoding`, answers can be read.
 const CARRIAGE: [&str; 4] = ["content-length", "transfer-encoding", "expect", "accept-encoding"];
 
-pub(super) struct Front {
-    /// Nodes and ports; never empty.
-    pub(super) addresses: Vec<(String, u16)>,
+/// A node and a port.
+pub(crate) type Address = (String, u16);
+
+pub(crate) struct Front {
+    /// Never empty.
+    pub(super) addresses: Vec<Address>,
+    /// While it is set, all requests go there.
+    pub(crate) pinned: RefCell<Option<Address>>,
     turn: Cell<usize>,
 }
 
 impl Front {
     pub(super) fn new(deployment: &Deployment) -> Self {
-        Self { addresses: clients::query::targets(deployment), turn: Cell::new(0) }
+        Self {
+            addresses: clients::query::targets(deployment),
+            pinned: RefCell::default(),
+            turn: Cell::new(0),
+        }
     }
 
     /// The answer of the next address, and its bytes.
     pub(super) async fn exchange(&self, request: &HttpRequest) -> Result<(HttpResponse, Vec<u8>), String> {
-        let (node, port) = &self.addresses[self.turn.replace(self.turn.get() + 1) % self.addresses.len()];
-        let answer = timeout(TIMEOUT, exchange(node, *port, bytes(request, *port))).await;
-        answer
-            .map_err(|_| format!("it has none after {} s", TIMEOUT.as_secs()))?
-            .map_err(|error| error.to_string())
+        self.ask(request, TIMEOUT).await.map_err(|error| error.to_string())
+    }
+
+    pub(crate) async fn ask(
+        &self,
+        request: &HttpRequest,
+        within: Duration,
+    ) -> io::Result<(HttpResponse, Vec<u8>)> {
+        let next = || self.addresses[self.turn.replace(self.turn.get() + 1) % self.addresses.len()].clone();
+        let (node, port) = self.pinned.borrow().clone().unwrap_or_else(next);
+        let length = sim::text::length(u64::try_from(within.as_nanos()).unwrap_or(u64::MAX));
+        let late = |_| io::Error::new(io::ErrorKind::TimedOut, format!("no answer within {length}"));
+        timeout(within, exchange(&node, port, bytes(request, self.addresses[0].1))).await.map_err(late)?
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.addresses.len()
     }
 }
 
@@ -41,7 +62,8 @@ fn bytes(request @ HttpRequest { method, target, headers, body }: &HttpRequest, 
     let kept = headers.iter().filter(|(name, _)| !CARRIAGE.contains(&name.as_str()));
     head.extend(kept.map(|(name, value)| format!("{name}: {value}\r\n")));
     head.extend((!body.is_empty() || method != "GET").then(|| format!("content-length: {}\r\n", body.len())));
-    [head.as_bytes(), USER_HEADER.as_bytes(), b": user\r\n\r\n", body].concat()
+    head += &format!("{USER_HEADER}: {}\r\n\r\n", crate::requests::path(request));
+    [head.as_bytes(), body].concat()
 }
 
 async fn exchange(node: &str, port: u16, request: Vec<u8>) -> io::Result<(HttpResponse, Vec<u8>)> {
@@ -58,8 +80,13 @@ async fn exchange(node: &str, port: u16, request: Vec<u8>) -> io::Result<(HttpRe
         };
         match messages.into_iter().next() {
             Some(Message::Reply(Reply { http: Some(response), .. })) => return Ok((response, raw)),
-            Some(_) => return Err(io::Error::other("the answer isn't HTTP")),
-            None if received.is_none() => return Err(io::Error::other("the connection was closed")),
+            Some(_) => return Err(io::Error::new(io::ErrorKind::InvalidData, "the answer isn't HTTP")),
+            None if received.is_none() => {
+                return Err(io::Error::new(
+                    io::ErrorKind::UnexpectedEof,
+                    "the connection was closed without an answer",
+                ));
+            }
             None => {}
         }
     }

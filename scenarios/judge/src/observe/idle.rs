@@ -1,7 +1,7 @@
 //! Watches the system without requests, to tell their work from polls, heartbeats and health checks.
 
 use super::step::Kind;
-use super::{Application, persist};
+use super::{Application, now};
 use crate::stores::{self, Snapshot, Stores};
 use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry};
@@ -10,7 +10,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long a system may take to serve.
-const START: Duration = Duration::from_secs(120);
+pub(crate) const START: Duration = Duration::from_secs(120);
+/// How long the first requests wait for an answer, and the pause between them.
+const HOME_MAX: Duration = Duration::from_secs(10);
+const RETRY: Duration = Duration::from_millis(500);
 /// The time from the first answer until the start is over.
 const WARM_UP: Duration = Duration::from_secs(8);
 /// One of the two watches. What happens in both is a habit.
@@ -19,18 +22,42 @@ const WATCH: Duration = Duration::from_secs(11);
 const POLL_MAX_NS: u64 = 6_000_000_000;
 
 impl Application {
+    /// Waits until it serves, for `within` at most. Returns the status of `GET /`.
+    pub(crate) async fn until_up(&self, within: Duration) -> Result<u16, String> {
+        let home = HttpRequest { method: "GET".to_owned(), target: "/".to_owned(), ..HttpRequest::default() };
+        let end = now() + within;
+        loop {
+            let why = match self.front.ask(&home, HOME_MAX).await {
+                // A proxy says these while nothing is behind it.
+                Ok((response, _)) if !(502..=504).contains(&response.status) => return Ok(response.status),
+                Ok((response, _)) => format!("`GET /` gets status {}", response.status),
+                Err(why) => format!("`GET /` gets no answer: {why}"),
+            };
+            if now() > end {
+                return Err(why);
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    /// Lets one replica of each role start before the others.
+    pub(crate) async fn start_in_turn(&self) {
+        let roles = BTreeSet::from_iter(
+            self.wire.borrow().nodes.iter().filter(|node| !node.is_client()).map(|node| node.role.clone()),
+        );
+        let later = Vec::from_iter(roles.iter().flat_map(|role| self.nodes(role).into_iter().skip(1)));
+        if !later.is_empty() {
+            later.iter().copied().for_each(sim::control::pause);
+            // A proxy may wait for all replicas.
+            drop(self.until_up(START / 6).await);
+            sleep(WARM_UP / 2).await;
+            later.into_iter().for_each(sim::control::resume);
+        }
+    }
+
     /// Waits until it serves, and opens its stores. Returns why some can't be read.
     pub(super) async fn start(&mut self) -> Result<Vec<String>, String> {
-        let home = HttpRequest { method: "GET".to_owned(), target: "/".to_owned(), ..HttpRequest::default() };
-        let serves = async || match self.send(&home).await {
-            // A proxy says these while nothing is behind it.
-            Ok(response) if (502..=504).contains(&response.status) => {
-                Err(format!("`GET /` gets status {}", response.status))
-            }
-            Ok(_) => Ok(()),
-            Err(why) => Err(format!("`GET /` gets no answer: {why}")),
-        };
-        persist(START, serves).await?;
+        self.until_up(START).await?;
         sleep(WARM_UP).await;
         let (stores, reasons) = Stores::open(&self.deployment).await;
         self.store_roles = stores.roles();

@@ -87,7 +87,7 @@ impl Exchange {
 impl Operations {
     /// Also tells `application` what not to judge.
     pub(crate) fn new(
-        Recording { mut exchanges, mut notes }: Recording,
+        Recording { mut exchanges, mut notes, api, .. }: Recording,
         application: &mut Application,
     ) -> Self {
         let snapshots = exchanges.iter().flat_map(|exchange| [&exchange.before, &exchange.after]);
@@ -95,7 +95,8 @@ impl Operations {
         let names = names(&exchanges);
         let queues = application.queues(&catalogue);
         exempt(application, &exchanges, &names, &queues);
-        notes.extend(failures(&exchanges, &names));
+        // A walk tries things out, and exploring has said what never works.
+        notes.extend(api.is_none().then(|| failures(&exchanges, &names)).into_iter().flatten());
         notes.extend(unjudged(application, &exchanges, &catalogue));
         for exchange in &mut exchanges {
             exchange.entries.retain_mut(|entry| application.exempt.trim(entry));
@@ -144,10 +145,14 @@ impl Operations {
         for (index, exchange) in self.exchanges.iter().enumerate().filter(|(_, exchange)| is_used(exchange)) {
             let is_own = |operation: &&mut Operation| {
                 operation.name == self.names[index]
-                    && self.is_same_action(&self.exchanges[operation.exchanges[0]], exchange)
+                    && (exchange.label.name.is_some()
+                        || self.is_same_action(&self.exchanges[operation.exchanges[0]], exchange))
             };
             match all.iter_mut().find(is_own) {
-                Some(operation) => operation.exchanges.push(index),
+                Some(operation) => {
+                    operation.exchanges.push(index);
+                    operation.is_write |= !exchange.entries.is_empty();
+                }
                 None => all.push(Operation {
                     name: self.names[index].clone(),
                     exchanges: vec![index],
@@ -242,7 +247,7 @@ fn names(exchanges: &[Exchange]) -> Vec<String> {
         let path = requests::path(&exchange.request).split('/').map(segment);
         format!("{} {}", exchange.request.method, Vec::from_iter(path).join("/"))
     };
-    exchanges.iter().map(name).collect()
+    exchanges.iter().map(|exchange| exchange.label.name.clone().unwrap_or_else(|| name(exchange))).collect()
 }
 
 fn exempt(

@@ -2,18 +2,21 @@
 //!
 //! Each run makes it anew, so an experiment sends a request as it was, with the IDs and tokens that are valid in that state.
 
+use super::brisk::Brisk;
 use super::command::{Asked, Localhost, Running};
 use super::step::Step;
 use super::wire::habit;
 use super::{Application, now};
 use crate::requests::{self, Trace};
+use crate::settings::Source;
 use crate::stores::Snapshot;
 use crate::{Failure, Shell, settings};
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::Entry;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
+use users::Api;
 
 /// The most requests of a recording. Every run sends them all.
 const EXCHANGES_MAX: usize = 400;
@@ -31,27 +34,78 @@ pub(crate) struct Exchange {
     pub(crate) entries: Vec<Entry>,
     /// The longest time without a step, from its answer to its last one.
     pub(crate) longest_pause: Duration,
+    pub(crate) label: Label,
+    /// The role and port behind a proxy that have served it.
+    pub(crate) server: Option<(String, u16)>,
 }
 
+/// What a description says about a request.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Label {
+    /// Its operation.
+    pub(crate) name: Option<String>,
+    /// The time after which something may happen by itself.
+    pub(crate) timer: Duration,
+}
+
+#[derive(Default)]
 pub(crate) struct Recording {
     pub(crate) exchanges: Vec<Exchange>,
     /// What failed or is left out, and why.
     pub(crate) notes: Vec<String>,
+    /// The operations of the description that it is a walk through.
+    pub(crate) api: Option<Api>,
+    /// The number of rows by table, before any request.
+    pub(crate) start: BTreeMap<String, usize>,
 }
 
-struct Recorder<'a> {
-    application: &'a Application,
+pub(super) struct Recorder<'a> {
+    pub(super) application: &'a Application,
     state: Rc<Snapshot>,
-    recording: Recording,
+    pub(super) recording: Recording,
+    /// That of the next request.
+    pub(super) label: Label,
+    /// Set if the requests only prepare a steady load.
+    pub(super) brisk: Option<Brisk<'a>>,
 }
 
 impl Application {
-    /// Waits for the start, and sends the team's requests.
-    pub(crate) async fn record(&mut self, shell: &Shell) -> Result<Recording, Failure> {
+    /// Waits for the start, and sends the team's requests. `api` has those operations of a description that are known to work.
+    pub(crate) async fn record(&mut self, shell: &Shell, api: Option<Api>) -> Result<Recording, Failure> {
         let notes = self.start().await.map_err(Failure::Down)?;
-        let own = self.front.addresses.iter().map(|(_, port)| *port);
-        let ports = BTreeSet::from_iter(settings::published(&self.deployment).chain(own));
-        let mut localhost = Localhost::listen(&ports).await.map_err(Failure::Unusable)?;
+        let tables = self.snapshot(true).await.map_err(Failure::Down)?;
+        let start = tables.iter().map(|(name, table)| (name.clone(), table.rows.len())).collect();
+        let mut recording = Recording { notes, api, start, ..Recording::default() };
+        let localhost = self.prepare(shell).await?;
+        if settings::command(&self.deployment, settings::PREPARE).is_some() {
+            self.until_quiet(QUIET[2]).await;
+        }
+        let is_unexplored =
+            matches!(settings::source(&self.deployment), Source::Description) && recording.api.is_none();
+        let described = if is_unexplored { Some(self.description().await?) } else { None };
+        self.watch_idle(&BTreeSet::new()).await.map_err(Failure::Down)?;
+        if let Some(described) = described {
+            recording.api = Some(self.explore(described, &mut recording.notes).await?);
+        }
+        let state = self.snapshot(true).await.map_err(Failure::Down)?.into();
+        let recording =
+            Recorder { state, ..Recorder::new(self, recording, None) }.play(shell, localhost).await?;
+        let work =
+            recording.exchanges.iter().flat_map(|exchange| &exchange.path).filter(|step| !step.is_background);
+        self.watch_idle(&work.map(habit).collect()).await.map_err(Failure::Down)?;
+        Ok(recording)
+    }
+
+    /// The ports of `localhost` at which the team's commands reach it.
+    fn ports(&self) -> BTreeSet<u16> {
+        settings::published(&self.deployment)
+            .chain(self.front.addresses.iter().map(|(_, port)| *port))
+            .collect()
+    }
+
+    /// Listens at `localhost`, and runs the team's command that seeds data.
+    pub(super) async fn prepare(&self, shell: &Shell) -> Result<Localhost, Failure> {
+        let mut localhost = Localhost::listen(&self.ports()).await.map_err(Failure::Unusable)?;
         if let Some(line) = settings::command(&self.deployment, settings::PREPARE) {
             let mut command = Running::new(shell(line.to_owned()));
             let fails = |why| Failure::Unusable(format!("`{line}` fails: {why}"));
@@ -59,27 +113,32 @@ impl Application {
                 requests::conceal(&request, &[]);
                 drop(self.exchange(&request).await.map(|answered| answer.send(answered)));
             }
-            self.until_quiet(QUIET[2]).await;
         }
-        self.watch_idle(&BTreeSet::new()).await.map_err(Failure::Down)?;
-        let state = self.snapshot(true).await.map_err(Failure::Down)?.into();
-        let mut recorder =
-            Recorder { application: self, state, recording: Recording { exchanges: Vec::new(), notes } };
-        match settings::command(&self.deployment, settings::TRAFFIC) {
-            Some(line) => {
-                recorder.of_command(line, Running::new(shell(line.to_owned())), localhost, &ports).await?
-            }
-            None => recorder.of_file(settings::archive(&self.deployment).map_err(Failure::Unusable)?).await?,
-        }
-        let recording = recorder.recording;
-        let work =
-            recording.exchanges.iter().flat_map(|exchange| &exchange.path).filter(|step| !step.is_background);
-        self.watch_idle(&work.map(habit).collect()).await.map_err(Failure::Down)?;
-        Ok(recording)
+        Ok(localhost)
     }
 }
 
-impl Recorder<'_> {
+impl<'a> Recorder<'a> {
+    pub(super) fn new(application: &'a Application, recording: Recording, brisk: Option<Brisk<'a>>) -> Self {
+        Self { application, state: Rc::default(), recording, label: Label::default(), brisk }
+    }
+
+    /// Sends the requests of the team's source.
+    pub(super) async fn play(mut self, shell: &Shell, localhost: Localhost) -> Result<Recording, Failure> {
+        let application = self.application;
+        match settings::source(&application.deployment) {
+            Source::Command(line) => {
+                self.of_command(line, Running::new(shell(line.to_owned())), localhost, &application.ports())
+                    .await?
+            }
+            Source::Archive => {
+                self.of_file(settings::archive(&application.deployment).map_err(Failure::Unusable)?).await?
+            }
+            Source::Description => self.of_walk().await?,
+        }
+        Ok(self.recording)
+    }
+
     async fn of_command(
         &mut self,
         line: &str,
@@ -137,16 +196,16 @@ impl Recorder<'_> {
         Ok(())
     }
 
-    fn has_room(&mut self) -> bool {
+    pub(super) fn has_room(&mut self) -> bool {
         let has_room = self.recording.exchanges.len() < EXCHANGES_MAX;
         self.recording
             .notes
             .extend((!has_room).then(|| format!("only the first {EXCHANGES_MAX} requests are used")));
-        has_room
+        has_room && self.brisk.as_ref().is_none_or(|brisk| !brisk.is_over)
     }
 
     /// Sends `request`, hands its answer over, and waits for the end of its work.
-    async fn add(
+    pub(super) async fn add(
         &mut self,
         request: HttpRequest,
         hand_over: impl FnOnce((HttpResponse, Vec<u8>)),
@@ -156,7 +215,13 @@ impl Recorder<'_> {
             &request,
             &Vec::from_iter(self.recording.exchanges.iter().map(|earlier| &earlier.response)),
         );
+        if self.brisk.is_some() {
+            self.add_briskly(request, hand_over).await;
+            return Ok(());
+        }
+        let label = std::mem::take(&mut self.label);
         application.wire.borrow_mut().clear();
+        application.wire.borrow_mut().server = None;
         application.park(BTreeSet::new());
         let answer = application.exchange(&request).await;
         let (answered, answered_at) = (application.logged(), now());
@@ -171,6 +236,8 @@ impl Recorder<'_> {
                 return Ok(());
             }
         };
+        let server = application.wire.borrow().server.clone();
+        sim::time::sleep(label.timer).await;
         application.until_quiet(QUIET[0]).await;
         let has = |is: fn(&Step) -> bool| application.path(0, answered).iter().any(is);
         let may_write = request.method != "GET" || has(|step| step.is_write);
@@ -200,6 +267,8 @@ impl Recorder<'_> {
             path,
             entries,
             longest_pause,
+            label,
+            server,
         });
         Ok(())
     }

@@ -76,12 +76,15 @@ struct Open {
 
 #[derive(Default)]
 pub(crate) struct Wire {
-    nodes: Vec<NodePlan>,
+    /// With one role for [twins](super::twins).
+    pub(crate) nodes: Vec<NodePlan>,
     /// The role that stands in for outside services.
     outside: Option<String>,
     links: BTreeMap<Stream, Link>,
     /// The roles that others connect to. All others fetch their work.
     called: BTreeSet<String>,
+    /// The role and port to which a proxy has last passed a request on, with its path unchanged.
+    pub(crate) server: Option<(String, u16)>,
     /// All pairs of roles with a step.
     pub(crate) pairs: BTreeSet<(String, String)>,
     /// Links that can't be decoded, and why.
@@ -108,7 +111,7 @@ impl Wire {
     pub(crate) fn new(deployment: &Deployment) -> Self {
         let mut roles = deployment.nodes.iter().map(|node| node.role.clone());
         let outside = roles.find(|role| deployment.program(role, "outside") == Some("true"));
-        Self { nodes: deployment.nodes.to_vec(), outside, ..Self::default() }
+        Self { nodes: super::twins::nodes(deployment), outside, ..Self::default() }
     }
 
     fn role(&self, node: NodeIndex) -> &str {
@@ -132,6 +135,13 @@ impl Wire {
                 self.idle.polls.entry(habit(step)).or_insert_with(|| (step.clone(), BTreeMap::new()));
             }
         }
+    }
+
+    /// The connections on which a poll waits for the role `to`.
+    pub(crate) fn waiting_polls(&self, to: &str) -> Vec<Stream> {
+        let is_poll = |open: &Open| open.step.kind == Kind::Take && open.step.to == to;
+        let waiting = self.links.iter().filter(|(_, link)| link.open.values().any(is_poll));
+        waiting.map(|(stream, _)| *stream).collect()
     }
 
     pub(crate) fn hear(&mut self, written: Written<'_>) -> Passage {
@@ -198,10 +208,15 @@ impl Wire {
     }
 
     fn call(&mut self, link: &mut Link, call: Call, written: &Written<'_>) -> Passage {
-        let is_passed_on = call.http.as_ref().is_some_and(|request| request.header(USER_HEADER).is_some());
+        let passed_on = call.http.as_ref().and_then(|request| Some((request, request.header(USER_HEADER)?)));
+        if let Some((request, path)) = passed_on {
+            let role = self.role(written.callee).to_owned();
+            self.pairs.insert((self.role(link.caller).to_owned(), role.clone()));
+            self.server = (crate::requests::path(request) == path).then_some((role, written.port));
+            return Passage::Pass;
+        }
         let mut step = Step::of(&call, self.role(link.caller), self.role(written.callee), written.at_ns);
         match call.verb {
-            _ if is_passed_on => return Passage::Pass,
             Verb::Write if call.in_transaction => drop(link.written.insert(call.number, step.words.clone())),
             Verb::Commit if !link.written.is_empty() => {
                 step.commits(std::mem::take(&mut link.written).into_values())

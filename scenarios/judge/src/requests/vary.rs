@@ -1,14 +1,19 @@
 //! The same request with other values. No name says what a value means: the application accepts a variant, or doesn't.
 
 use decode::HttpRequest;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// The most letters of a value that names an action.
 const WORD_MAX: usize = 40;
 
+/// The fewest letters of a text that stands nowhere else by chance.
+const MARK_MIN: usize = 6;
+
 /// Where a value stands in a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) enum Place {
     /// Of the path, without a suffix such as `.json`.
     Segment(usize),
@@ -94,7 +99,7 @@ fn form_with(form: &[u8], name: &str, value: &str) -> String {
 }
 
 /// The `turn`th other value of the same form, from 1: a higher number, the other flag, or a text with other last letters.
-pub(crate) fn other(value: &str, turn: u8) -> String {
+pub(crate) fn other(value: &str, turn: u32) -> String {
     if let Ok(flag) = value.parse::<bool>() {
         return (!flag).to_string();
     }
@@ -108,15 +113,30 @@ pub(crate) fn other(value: &str, turn: u8) -> String {
         // Hexadecimal stays hexadecimal.
         let classes = [b'0'..=b'9', b'a'..=b'f', b'g'..=b'z', b'A'..=b'F', b'G'..=b'Z'];
         let Some(class) = classes.into_iter().find(|class| class.contains(byte)) else { continue };
-        let size = class.end() - class.start() + 1;
-        *byte = class.start() + (*byte - class.start() + carry % size) % size;
+        let size = u32::from(class.end() - class.start() + 1);
+        *byte = class.start() + ((u32::from(*byte - class.start()) + carry % size) % size) as u8;
         carry /= size;
     }
     String::from_utf8(bytes).unwrap_or_else(|_| value.to_owned())
 }
 
+/// Whether `value` is free text, and no number, flag or date.
+pub(crate) fn is_text(value: &str) -> bool {
+    let is_date =
+        value.split_once('-').is_some_and(|(year, _)| year.len() == 4 && year.parse::<u16>().is_ok());
+    !is_date && value.parse::<f64>().is_err() && value.parse::<bool>().is_err() && other(value, 1) != value
+}
+
+/// The text at `places` by which `request` can be recognised in a store or an answer. Others may be escaped there.
+pub(crate) fn mark(request: &HttpRequest, places: &[Place]) -> Option<String> {
+    let is_plain =
+        |text: &String| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" -_.@".contains(&byte));
+    let texts = values(request).into_iter().filter(|(place, _)| places.contains(place)).map(|(_, text)| text);
+    texts.filter(is_plain).find(|text| (MARK_MIN..=WORD_MAX).contains(&text.len()))
+}
+
 /// `request` as another one of its user: with the `turn`th other value at `places`, and another idempotency key.
-pub(crate) fn varied(request: &HttpRequest, places: &[Place], turn: u8) -> HttpRequest {
+pub(crate) fn varied(request: &HttpRequest, places: &[Place], turn: u32) -> HttpRequest {
     let chosen = values(request).into_iter().filter(|(place, _)| places.contains(place));
     let mut varied =
         chosen.fold(request.clone(), |varied, (place, value)| with(&varied, &place, &other(&value, turn)));
@@ -168,7 +188,7 @@ pub(crate) fn halves(request: &HttpRequest) -> Option<[HttpRequest; 2]> {
     let half = |is_first: bool| {
         let members = object.iter().enumerate().filter(|(index, _)| (*index == 0) == is_first);
         let body = Value::from_iter(members.map(|(_, (name, value))| (name.clone(), value.clone())));
-        HttpRequest { body: body.to_string().into(), ..varied(request, &[], u8::from(is_first)) }
+        HttpRequest { body: body.to_string().into(), ..varied(request, &[], u32::from(is_first)) }
     };
     (object.len() > 1).then(|| [half(true), half(false)])
 }

@@ -3,10 +3,10 @@
 use crate::answer::{Answer, Broken, Outcome};
 use crate::logs::short;
 use crate::question::Question;
-use crate::rounds;
+use crate::rounds::{self, Round};
 use crate::seen::Watching;
 use invariants::effects::{Damage, LAW};
-use invariants::outcomes::{Class, Comparison, Verdict};
+use invariants::outcomes::{Circumstance, Class, Comparison, Disturbance, Verdict};
 use sim::history::Fact;
 
 /// What a run shows of `question`.
@@ -26,7 +26,26 @@ pub(super) fn answer(question: &Question, watching: &Watching) -> Answer {
         }
         _ => None,
     });
-    found.unwrap_or_else(|| Answer { causes: vec!["its run didn't get to it".to_owned()], ..unasked })
+    // A team's own rules are judged as a round.
+    let round = watching.rounds.all.iter().find(|round| round.aim == question.id && round.to_ns.is_some());
+    let by_rules = || round.map(|round| ruled(round, unasked.clone()));
+    found
+        .or_else(by_rules)
+        .unwrap_or_else(|| Answer { causes: vec!["its run didn't get to it".to_owned()], ..unasked })
+}
+
+fn ruled(round: &Round, unasked: Answer) -> Answer {
+    let told = |broken: &Broken| [vec![broken.headline.clone()], broken.evidence.clone()].concat();
+    Answer {
+        outcome: if round.broken.is_empty() { Outcome::Survived } else { Outcome::Failed },
+        causes: round.broken.iter().flat_map(told).collect(),
+        effects: round.broken.is_empty().then_some(round.judged),
+        broken: round.broken.clone(),
+        back_ns: Some(0),
+        is_back_in_time: true,
+        requests: round.requests,
+        ..unasked
+    }
 }
 
 fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
@@ -55,12 +74,28 @@ fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
 }
 
 fn broken(
-    Comparison { operation, step, story, .. }: &Comparison,
+    Comparison { operation, step, story, disturbance, .. }: &Comparison,
     Verdict { class, damage, evidence, accepting }: Verdict,
 ) -> Broken {
-    let mut headline = match (damage, class) {
-        (Damage::Fails, Class::Decision) => format!("{operation} can fail if requests overlap"),
-        _ => damage.sentence(operation),
+    let what = if let Disturbance::Circumstance { what, .. } = disturbance { Some(what) } else { None };
+    // A failure that any operation would have is one finding, about its role.
+    let (subject, mut headline) = match (damage, what) {
+        (Damage::Fails, Some(Circumstance::Restart(role))) => {
+            (role, format!("the first request after a restart of {role} fails, though {role} is back"))
+        }
+        (Damage::Fails, Some(Circumstance::Stop(role))) => {
+            (role, format!("each deployment drops requests: {role} doesn't finish them after SIGTERM"))
+        }
+        (Damage::Fails, Some(Circumstance::Burst)) => {
+            (operation, format!("{operation} hangs or fails if many come at once"))
+        }
+        (Damage::Fails, Some(Circumstance::Text)) => {
+            (operation, format!("{operation} fails for unusual text"))
+        }
+        (Damage::Fails, None) if *disturbance == Disturbance::Race => {
+            (operation, format!("{operation} can fail if requests overlap"))
+        }
+        _ => (operation, damage.sentence(operation)),
     };
     headline[..1].make_ascii_uppercase();
     let needs_decision = class != Class::WrongResult;
@@ -70,11 +105,12 @@ fn broken(
         .map(|line| format!("if that is fine, add to the rules file: {line}"));
     Broken {
         law: LAW.name.to_owned(),
-        cause: rounds::cause(damage, operation),
+        cause: rounds::cause(damage, subject),
         headline,
         damage: Some((damage, operation.clone())),
         step: step.clone(),
-        is_outage: damage == Damage::Fails && !needs_decision,
+        is_outage: matches!(damage, Damage::Fails | Damage::RetryStorm) && !needs_decision,
+        is_transient: subject != operation,
         needs_decision,
         is_tolerated: class == Class::Decision,
         evidence: story.iter().cloned().chain(evidence).chain(advice).collect(),

@@ -2,43 +2,32 @@
 
 use super::Job;
 use crate::question::{Kind, Question};
-use programs::effects::Aim;
 use std::collections::VecDeque;
 
 /// Number of questions in the first run and in the last ones. It doubles: short runs answer soon, and long ones save starts.
 const SHARED: (usize, usize) = (4, 8);
-const AIMED: (usize, usize) = (12, 32);
-const EXPERIMENTS: (usize, usize) = (16, 48);
+const AIMED: (usize, usize) = (16, 48);
 /// The place of the last run.
 const END: usize = 1 << 16;
 
-/// The runs for the questions with the indexes `open`. Each sort of question has its likeliest first, and all sorts advance
-/// together. So a time limit leaves none out, and no long run of a single question keeps one core busy at the end.
+/// The runs for the questions with the indexes `open`. Experiments find most, so they come first. Questions with a
+/// run of their own are spread among the others, so that no long run keeps one core busy at the end.
 pub(super) fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
-    let (mut struck, mut unusual, mut shared, mut alone) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    let mut recorded = Vec::new();
+    let (mut aimed, mut shared, mut alone) = (Vec::new(), Vec::new(), Vec::new());
     for index in open {
         match &questions[index] {
-            Question { kind: Kind::Experiment, .. } => recorded.push(index),
-            Question { aim: Some(aim), .. } if aim.has_fault => struck.push(index),
-            Question { aim: Some(_), .. } => unusual.push(index),
+            Question { kind: Kind::Aimed, .. } => aimed.push(index),
             Question { is_last: true, .. } => alone.push(Job::Alone(index, None)),
             _ => shared.push(index),
         }
     }
-    struck.sort_by_key(|index| questions[*index].aim.as_ref().map(Aim::rank));
     let mut placed = Vec::new();
-    for (sort, first) in [
-        (growing(&struck, AIMED).map(Job::Aimed).collect(), 0),
-        (growing(&unusual, AIMED).map(Job::Aimed).collect(), 0),
-        (growing(&shared, SHARED).map(Job::Shared).collect(), 0),
-        (alone, 1),
-    ] {
+    for (sort, first) in [(growing(&shared, SHARED).map(Job::Shared).collect(), 0), (alone, 1)] {
         let places = sort.len() + 2 * first;
         placed.extend((first..).zip(sort).map(|(place, job)| (place * END / places, job)));
     }
     placed.sort_by_key(|(place, _)| *place);
-    growing(&recorded, EXPERIMENTS).map(Job::Aimed).chain(placed.into_iter().map(|(_, job)| job)).collect()
+    growing(&aimed, AIMED).map(Job::Aimed).chain(placed.into_iter().map(|(_, job)| job)).collect()
 }
 
 /// The questions of each run, by their indexes: those that may harm later ones have the highest.
@@ -58,7 +47,7 @@ mod tests {
     #[test]
     fn runs_grow_and_keep_the_order() {
         let all = Vec::from_iter(0..80);
-        assert_eq!(Vec::from_iter(growing(&all, AIMED).map(|run| run.len())), [12, 24, 32, 12]);
+        assert_eq!(Vec::from_iter(growing(&all, AIMED).map(|run| run.len())), [16, 32, 32]);
         assert_eq!(Vec::from_iter(growing(&all, AIMED).flatten()), all);
         assert_eq!(growing(&[], AIMED).count(), 0);
         assert_eq!(Vec::from_iter(growing(&[9, 2, 0, 1], (2, 2))), [[2, 9], [0, 1]]);

@@ -252,7 +252,7 @@ fn broken(cause: String, what: &str, evidence: Vec<String>) -> Broken {
 }
 
 /// The finding for a queue in which jobs wait for good.
-pub(super) fn pile(queue: &str, waiting: u64) -> Broken {
+pub(super) fn pile(queue: &str, waiting: usize) -> Broken {
     let evidence = format!("{waiting} wait there, and no program has asked for one for a quarter of an hour");
     piling(queue, vec![evidence])
 }

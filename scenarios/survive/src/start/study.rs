@@ -1,60 +1,136 @@
-//! The run that records a team's own requests, and lists the experiments with them.
+//! The run that records an application's requests, lists the experiments with them, and learns a steady load.
 
-use super::Start;
+use super::{Failure, Start, health, reasons};
 use crate::roles::Link;
 use crate::seen::Watching;
 use crate::system::System;
 use crate::{costs, setting, stores};
 use anyhow::{Result, bail};
-use judge::{Failure, Study};
+use judge::Study;
+use programs::effects;
 use sim::history::Fact;
-use std::sync::Arc;
+use sim::plan::Plan;
+use std::sync::{Arc, Mutex, PoisonError};
+
+const CLIENT: &str = "workload.client";
+/// The most requests per second. Experiments do the fine work, so the load only has to show outages and keep workers busy.
+const RATE_MAX: f64 = 6.0;
+
+/// What that run has led to.
+#[derive(Clone)]
+pub(super) enum Learning {
+    Done(Box<Study>),
+    /// Nothing says which requests the application takes.
+    Skipped,
+    /// The system didn't start.
+    Down,
+    Failed(Failure),
+}
+
+/// The last such run, so that it isn't made twice.
+#[derive(Default)]
+pub struct Studied(Mutex<Option<(Plan, Learning)>>);
 
 impl System<'_> {
-    /// Whether users send HTTP, and a command or a HAR file has their requests.
-    pub fn has_recording(&self) -> bool {
+    /// Whether users send HTTP, and the scenario doesn't say which requests.
+    pub fn may_record(&self) -> bool {
         let is_by_hand =
             ["workload.http-create", "workload.pages"].iter().any(|key| !setting(&self.plan, key).is_empty());
-        let is_web = setting(&self.plan, "workload.client") == "web" && !is_by_hand;
-        judge::has_recording(&self.plan) && (is_web || stores::has_app_users(&self.plan))
+        stores::has_app_users(&self.plan) || setting(&self.plan, CLIENT) == "web" && !is_by_hand
     }
 
-    /// What the recording shows; `None` without one, or if the system doesn't serve, for which a [start](Self::start) finds the cause.
-    pub fn study(&self) -> Result<Option<Study>> {
-        if !self.has_recording() {
+    /// What the recording shows, which becomes part of the plan. `None` without one, or if the system doesn't serve, for which a
+    /// [start](Self::start) finds the cause.
+    pub fn study(&mut self) -> Result<Option<Study>> {
+        // The start of a cluster may replace its programs.
+        if crate::cluster::is_cluster(&self.plan) && !judge::has_recording(&self.plan) {
             return Ok(None);
         }
-        let plan = judge::plan(&costs::without(&self.plan), &[]);
-        let (watching, _) =
-            self.run(&plan, Watching::for_script(&plan, &self.idle), &Arc::default(), true)?;
+        Ok(if let Learning::Done(study) = self.learn()? { Some(*study) } else { None })
+    }
+
+    pub(super) fn learn(&mut self) -> Result<Learning> {
+        if !self.may_record() {
+            return Ok(Learning::Skipped);
+        }
+        let mut plan = judge::studying(&costs::without(&self.plan));
+        plan.settings.remove(super::ports::OTHERS);
+        let mut last = self.studied.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let learning = match last.take() {
+            Some((known, learning)) if known == plan => learning,
+            _ => self.learn_in(&plan)?,
+        };
+        *last = Some((plan, learning.clone()));
+        if let Learning::Done(study) = &learning {
+            study.teach(&mut self.plan);
+        }
+        Ok(learning)
+    }
+
+    fn learn_in(&self, plan: &Plan) -> Result<Learning> {
+        let (watching, report) =
+            self.run(plan, Watching::for_script(plan, &self.idle), &Arc::default(), true)?;
         let study = watching.find(|fact| match fact {
-            Fact::Lesson { json } => serde_json::from_str::<Result<Study, Failure>>(json).ok(),
+            Fact::Lesson { json } => serde_json::from_str::<Result<Study, judge::Failure>>(json).ok(),
             _ => None,
         });
-        match study {
-            Some(Ok(study)) => Ok(Some(study)),
-            Some(Err(Failure::Unusable(why))) => bail!(why),
-            Some(Err(Failure::Down(_))) | None => Ok(None),
+        let (is_asked, run) = (stores::has_app_users(&self.plan), report.stored.map(|stored| stored.name()));
+        let failed = |reasons| Learning::Failed(Failure::new(reasons, plan, &watching, run));
+        Ok(match study {
+            Some(Ok(study)) => Learning::Done(study.into()),
+            Some(Err(judge::Failure::NoDescription)) if !is_asked => Learning::Skipped,
+            Some(Err(judge::Failure::Down(why))) if is_asked => {
+                failed([vec![why], reasons(&watching, &watching.all())].concat())
+            }
+            Some(Err(judge::Failure::Down(_))) => Learning::Down,
+            Some(Err(judge::Failure::Unusable(why))) => bail!(why),
+            Some(Err(why)) => failed(vec![why.to_string()]),
+            None => failed(vec![
+                watching
+                    .all()
+                    .error
+                    .unwrap_or_else(|| "the run in which users learn the application didn't end".to_owned()),
+            ]),
+        })
+    }
+
+    /// Lets users repeat the requests of `study` as their steady load, if that can be judged. Returns whether they do.
+    pub(super) fn adopt_users(&mut self, study: &Study) -> bool {
+        let plan = &mut self.plan;
+        if !study.has_load() && !stores::has_app_users(plan) {
+            return false;
         }
+        // These users write no keys of their own.
+        plan.settings.retain(|name, _| {
+            !["workload.keys", "workload.paths", "workload.fields"].contains(&name.as_str())
+        });
+        plan.settings.insert(CLIENT.to_owned(), effects::CLIENT.to_owned());
+        (plan.workload.clients, plan.workload.rate_per_s) = (1, plan.workload.rate_per_s.min(RATE_MAX));
+        let within_ns = sim::duration_text::parse(setting(plan, effects::WITHIN.name))
+            .or_else(|_| sim::duration_text::parse(effects::WITHIN.default));
+        plan.drain_ns = plan.drain_ns.max(within_ns.unwrap_or_default().saturating_mul(3));
+        true
     }
 }
 
 impl Start {
-    /// Takes over the experiments of `study`, in place of the aimed questions that ask the same.
+    /// Takes over what `study` shows.
     #[must_use]
     pub fn with(mut self, study: &Study) -> Self {
-        if !study.experiments.is_empty() {
-            self.aims.retain(|aim| !aim.is_replaced());
-            self.effects.clone_from(&study.operations);
-            self.experiments.clone_from(&study.experiments);
-            self.rules.get_or_insert_with(|| "# A line for each difference that you accept.\n".to_owned());
-            for (from, to) in &study.links {
-                self.usage.roles.extend([from.clone(), to.clone()]);
-                self.usage.links.insert(Link::new(from, to));
-                self.links.insert(Link::new(from, to));
-            }
-        }
+        self.broken.extend(
+            study.is_home_broken.then(|| health::broken_home(vec!["`GET /` gives status 500".to_owned()])),
+        );
+        self.broken.extend(study.piles.iter().map(|(queue, waiting)| health::pile(queue, *waiting)));
+        self.effects.clone_from(&study.operations);
+        self.experiments.clone_from(&study.experiments);
+        self.rules = Some(study.rules.clone());
         self.warnings.splice(..0, study.notes.iter().cloned());
+        // Only the requests of a steady load can test a question about a role or a link.
+        self.links.extend(study.links.iter().map(|(from, to)| Link::new(from, to)));
+        for (from, to) in &study.loaded {
+            self.usage.roles.extend([from.clone(), to.clone()]);
+            self.usage.links.insert(Link::new(from, to));
+        }
         self
     }
 }

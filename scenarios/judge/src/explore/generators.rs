@@ -1,0 +1,234 @@
+//! What no scheduler can invent: unusual but valid values, bursts, and the start of all replicas at once.
+
+use super::scene::{Actor, Order, Scene, delayed, is_right};
+use super::{Lab, Obstacle};
+use crate::observe::recording::Exchange;
+use crate::requests;
+use crate::requests::vary::{self, Place};
+use decode::HttpRequest;
+use futures_util::future::join_all;
+use invariants::outcomes::{
+    Change, Circumstance, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The number of requests in a burst: more than two usual pools have connections.
+pub(super) const BURST: usize = 24;
+/// How long each call of a burst takes, so that all requests overlap.
+const CALL: Duration = Duration::from_millis(10);
+/// The kinds of unusual text.
+pub(super) const TEXTS: usize = 4;
+/// The lengths of long texts. The first that the application accepts is used.
+const LENGTHS: [usize; 8] = [4000, 1000, 500, 255, 200, 120, 100, 60];
+/// How often an amount is multiplied by four, in search of a refusal.
+const RAISES_MAX: u32 = 12;
+
+/// Texts of one kind in place of `usual`, the hardest first. An address keeps its domain.
+fn unusual(usual: &str, kind: usize) -> Vec<String> {
+    let (start, domain) = usual.split_at(usual.find('@').unwrap_or(usual.len()));
+    // After one byte, each even cut falls into a letter of two.
+    let long =
+        |letter: &str| LENGTHS.map(|length| format!("a{}", letter.repeat(length - 1 - domain.len().min(50))));
+    let starts = match kind {
+        0 => vec![format!("{start} é€中😀"), format!("{start} é€中"), "é€中".to_owned()],
+        1 => vec![format!("{start} '\"\\%_<b>&;{{0}}"), format!("{start}'+%_")],
+        2 => long("x").into(),
+        _ => long("é").into(),
+    };
+    starts.into_iter().map(|start| start + domain).collect()
+}
+
+/// The amounts in the later items of its lists.
+pub(super) fn later_amounts(exchange: &Exchange) -> Vec<(Place, f64)> {
+    let amount = |(place, value): (Place, String)| {
+        let is_later = matches!(&place, Place::Body(pointer) if pointer.contains("/1/"));
+        Some((place, value.parse().ok().filter(|amount| is_later && *amount > 0.0)?))
+    };
+    vary::values(&exchange.request).into_iter().filter_map(amount).collect()
+}
+
+impl Lab {
+    /// Unusual text may be refused, but what is accepted must be done.
+    pub(super) async fn with_text(&self, exchange: usize, kind: usize) -> Result<Comparison, Obstacle> {
+        self.probe(exchange).await?;
+        let (recorded, places) = (self.exchange(exchange), self.known_texts(exchange));
+        let texts = Vec::from_iter(
+            vary::values(&recorded.request).into_iter().filter(|(place, _)| places.contains(place)),
+        );
+        let mut scene = self.alone(Actor::recorded(self, exchange)).await?;
+        // What follows from a text is volatile once the references have different ones.
+        let longer = |request: HttpRequest, (place, text): &(Place, String)| {
+            vary::with(&request, place, &format!("b{text}"))
+        };
+        for request in
+            [texts.iter().fold(recorded.request.clone(), longer), vary::varied(&recorded.request, &places, 1)]
+        {
+            scene.actors[0].request = request;
+            if scene.refer(&Order::of(&[0]), None).await.is_ok() {
+                break;
+            }
+        }
+        let mut request = recorded.request.clone();
+        for (place, text) in &texts {
+            for text in unusual(text, kind) {
+                scene.actors[0].request = vary::with(&request, place, &text);
+                scene.begin().await?;
+                // Its job is taken back by the next restore, if it hasn't begun.
+                scene.park();
+                if scene.send(0).await.is_some_and(|response| !(400..500).contains(&response.status)) {
+                    request = scene.actors[0].request.clone();
+                    break;
+                }
+            }
+        }
+        scene.actors[0].request = recorded.request.clone();
+        scene.settle().await;
+        if request == recorded.request {
+            return Err(Obstacle::Void("it accepts no such text".to_owned()));
+        }
+        scene.begin().await?;
+        scene.park();
+        let answer = requests::answer(self.application.send(&request).await.ok().as_ref());
+        let earlier = scene.changes().await?;
+        scene.settle().await;
+        let body = String::from_iter(String::from_utf8_lossy(&request.body).chars().take(80));
+        let story = vec![format!("the request begins with {body}, and gets {}", answer.words())];
+        Ok(Comparison { story, ..self.judge_under(scene, Circumstance::Text, answer, earlier).await? })
+    }
+
+    /// A request that is refused for its second item must leave nothing of its first.
+    pub(super) async fn partly_refused(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+        let (recorded, of_refusals) = (self.exchange(exchange), self.probe(exchange).await?.of_refusals);
+        let scene = self.alone(Actor::recorded(self, exchange)).await?;
+        let mut found = Err(Obstacle::Void("it is never refused for its second item".to_owned()));
+        for (place, amount) in later_amounts(recorded) {
+            for raise in 1..=RAISES_MAX {
+                scene.begin().await?;
+                let raised = (amount * f64::from(1 << (2 * raise))).to_string();
+                let response = self.application.send(&vary::with(&recorded.request, &place, &raised)).await;
+                let answer = requests::answer(response.ok().as_ref());
+                scene.settle().await;
+                if matches!(answer.status, Some(400..500)) {
+                    let story = vec![format!(
+                        "with {raised} in its second item, the request gets {}",
+                        answer.words()
+                    )];
+                    let observed = scene.outcome(vec![Some(answer)], Duration::ZERO, false, |_| true).await?;
+                    let (earlier, of_refusals) = (observed.entries.clone(), of_refusals.clone());
+                    let fault = Disturbance::Fault {
+                        earlier,
+                        retry: None,
+                        of_refusals,
+                        lasting: None,
+                        tries_ns: Vec::new(),
+                    };
+                    found =
+                        Ok(Comparison { story, ..scene.comparison(fault, scene.trial(&observed, |_| true)) });
+                    break;
+                }
+            }
+            if found.as_ref().is_ok_and(|comparison| !is_right(comparison)) {
+                break;
+            }
+        }
+        found
+    }
+
+    /// Many requests at once must end as they do one after the other.
+    pub(super) async fn burst(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+        self.probe(exchange).await?;
+        let (recorded, places) = (self.exchange(exchange), self.known_texts(exchange));
+        let actors = (0..)
+            .take(BURST)
+            .map(|turn| Actor { exchange, request: vary::varied(&recorded.request, &places, turn) });
+        let mut scene = Scene::new(self, recorded.before.clone(), actors.collect()).without_reads();
+        // What depends on the order differs between these repeats, and isn't judged.
+        let (mut order, mut repeats) = (Vec::from_iter(0..BURST), Vec::new());
+        for _ in 0..2 {
+            let outcome = scene.serial(&Order::deferring(&order)).await?;
+            if outcome.answers.iter().flatten().any(|answer| answer.status != Some(recorded.response.status))
+            {
+                return Err(Obstacle::Void(format!("it doesn't work {BURST} times")));
+            }
+            repeats.push(outcome);
+            order.reverse();
+            sim::time::sleep(super::strikes::AWAY).await;
+        }
+        scene.begin().await?;
+        let responses = delayed(self, |_| CALL, join_all((0..BURST).map(|actor| scene.send(actor)))).await;
+        let answers =
+            Vec::from_iter(responses.iter().map(|response| Some(requests::answer(response.as_ref()))));
+        scene.settle().await;
+        let is_served =
+            answers.iter().flatten().all(|answer| answer.status == Some(recorded.response.status));
+        let compared = |observed: &Outcome| {
+            let references =
+                vec![Reference { order: "one after the other".to_owned(), repeats: repeats.clone() }];
+            // There is no reference for each choice of failed requests, so only their answers are judged then.
+            let entries = if is_served { observed } else { &repeats[0] }.entries.clone();
+            let trial =
+                Trial { observed: Outcome { entries, answers: observed.answers.clone() }, references };
+            scene.comparison(
+                Disturbance::Circumstance { what: Circumstance::Burst, earlier: Vec::new() },
+                trial,
+            )
+        };
+        let within = if is_served && scene.has_jobs() { self.within } else { Duration::ZERO };
+        let observed = scene.outcome(answers, within, false, |outcome| is_right(&compared(outcome))).await?;
+        if !is_served
+            && observed
+                .answers
+                .iter()
+                .flatten()
+                .all(|answer| answer.status.is_some_and(|status| status < 500))
+        {
+            return Err(Obstacle::Void("some are refused if they come at once".to_owned()));
+        }
+        // Requests that have timed out may still be at work.
+        self.is_harmed.set(!is_served);
+        Ok(Comparison { story: vec![format!("{BURST} such requests come at once")], ..compared(&observed) })
+    }
+
+    /// Compares this run's start with the one at which a replica of each role came first.
+    pub(super) fn started_at_once(&self) -> Comparison {
+        let outcome = |rows: &BTreeMap<String, usize>| {
+            let is_judged = |table: &&String| {
+                self.lesson.start.contains_key(*table)
+                    && !self.application.exempt.tables.contains_key(*table)
+                    && self.operations.catalogue.get(*table).is_some_and(|table| table.caveat.is_none())
+            };
+            let entry = |table: &String| {
+                let fields = vec![("the number of rows".to_owned(), Some(rows[table].to_string()))];
+                Entry { part: Part::Read(table.clone()), change: Change::Added, fields, before: Vec::new() }
+            };
+            Outcome { answers: Vec::new(), entries: rows.keys().filter(is_judged).map(entry).collect() }
+        };
+        let order = "a start at which one replica comes first".to_owned();
+        let references = vec![Reference { order, repeats: vec![outcome(&self.lesson.start)] }];
+        Comparison {
+            operation: "the start".to_owned(),
+            step: String::new(),
+            story: Vec::new(),
+            disturbance: Disturbance::Circumstance { what: Circumstance::Start, earlier: Vec::new() },
+            trial: Trial { observed: outcome(&self.start), references },
+            inputs: BTreeSet::new(),
+            queues: BTreeSet::new(),
+            accepted: self.accepted.clone(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_long_text_has_a_letter_across_each_even_cut_and_an_address_keeps_its_domain() {
+        let long = &super::unusual("tea", 3)[0];
+        assert!([50, 64, 100, 256, 1000].iter().all(|cut| !long.is_char_boundary(*cut)));
+        assert!(
+            (0..super::TEXTS)
+                .flat_map(|kind| super::unusual("ann@a.example", kind))
+                .all(|text| text.ends_with("@a.example"))
+        );
+    }
+}

@@ -1,0 +1,258 @@
+//! Finds the requests of the recording that can be sent again and again, and the rules by which a steady load of them is judged.
+
+use super::rivals::{is_new_row, texts};
+use super::scene::{Actor, Order, Scene};
+use super::{Lab, Obstacle};
+use crate::lesson::{Spot, Steady, Write};
+use crate::observe::recording::Exchange;
+use crate::observe::wire::Moment;
+use crate::requests::vary::{self, Place};
+use crate::requests::{self, Trace};
+use crate::rules::Rule;
+use crate::rules::infer::{self, Repeat};
+use crate::stores::Snapshot;
+use decode::HttpResponse;
+use invariants::outcomes::{Change, Part};
+use sim::net::tap;
+use sim::time::sleep;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// The most operations that a load writes by.
+const WRITES_MAX: usize = 6;
+/// The most states between the steps of a job that are looked at.
+const STAGES_MAX: usize = 12;
+/// The pauses before each turn of all writes. They differ, so that no time seems to grow by a fixed amount.
+const PAUSES: [Duration; 3] = [Duration::ZERO, Duration::from_millis(1100), Duration::from_millis(2300)];
+
+/// An exchange, and the places at which its repeats get other texts.
+type Repeatable = (usize, Vec<Place>);
+
+impl Lab {
+    pub(super) async fn steady(&self) -> Steady {
+        let (exchanges, names) = (&self.operations.exchanges, &self.operations.names);
+        let mut seen = BTreeSet::new();
+        let mut firsts = Vec::from_iter(
+            (0..exchanges.len())
+                .filter(|index| is_lasting(&exchanges[*index]) && seen.insert(&names[*index])),
+        );
+        let usual = firsts.last().copied();
+        firsts.sort_by_key(|index| Reverse((exchanges[*index].has_job(), exchanges[*index].entries.len())));
+        let (mut last, mut all) = (usual, self.repeatable(&firsts, usual).await);
+        // A later request may have closed what the main one needs.
+        if let Some(main) = firsts
+            .first()
+            .copied()
+            .filter(|main| Some(*main) != usual && all.iter().all(|(own, _)| own != main))
+        {
+            let earlier = self.repeatable(&firsts, Some(main)).await;
+            if all.is_empty() || earlier.iter().any(|(own, _)| *own == main) {
+                (last, all) = (Some(main), earlier);
+            }
+        }
+        let with_jobs =
+            exchanges.iter().filter(|exchange| exchange.has_job() && exchange.label.timer.is_zero());
+        let mut steady = Steady {
+            last: last.and_then(|last| Spot::of(&exchanges[..=last])),
+            settling: with_jobs
+                .map(|one| one.longest_pause + self.application.poll + PAUSES[1])
+                .max()
+                .unwrap_or_default(),
+            stores: self.application.store_roles.clone(),
+            reads: exchanges
+                .iter()
+                .filter(|one| one.is_read())
+                .map(|one| requests::kind(&one.request))
+                .collect(),
+            ..Steady::default()
+        };
+        if let Some(last) = last {
+            // Without rules, the load still shows outages.
+            drop(self.learn(&mut steady, &exchanges[last].after, all).await);
+        }
+        steady
+    }
+
+    /// Those of the `candidates` up to `last` that work twice more after it.
+    async fn repeatable(&self, candidates: &[usize], last: Option<usize>) -> Vec<Repeatable> {
+        let (Some(last), mut all) = (last, Vec::new()) else { return Vec::new() };
+        // Logins are no load, and hashing their passwords is costly.
+        let is_wanted =
+            |index: &usize| *index <= last && !requests::has_password(&self.exchange(*index).request);
+        for index in candidates.iter().copied().filter(is_wanted) {
+            let mut places = texts(self.exchange(index));
+            if all.len() == WRITES_MAX {
+                break;
+            } else if !self.repeats(last, index, &places).await {
+                let is_probed = !places.is_empty() && self.probe(index).await.is_ok();
+                let free = self.known_texts(index);
+                if !is_probed || free == places || !self.repeats(last, index, &free).await {
+                    continue;
+                }
+                places = free;
+            }
+            all.push((index, places));
+        }
+        all.sort_by_key(|(index, _)| *index);
+        all
+    }
+
+    /// Whether the request of `index` works after `last`, and changes something the second time too.
+    async fn repeats(&self, last: usize, index: usize, places: &[Place]) -> bool {
+        let (recorded, mut state) = (self.exchange(index), self.exchange(last).after.clone());
+        for turn in [101, 102] {
+            let actor = Actor { exchange: index, request: vary::varied(&recorded.request, places, turn) };
+            let Ok(outcome) =
+                Scene::new(self, state, vec![actor]).without_reads().serial(&Order::of(&[0])).await
+            else {
+                return false;
+            };
+            let is_idle = outcome.entries.is_empty() && (places.is_empty() || !recorded.entries.is_empty());
+            match self.application.snapshot(false).await {
+                Ok(now) if !is_idle => state = now.into(),
+                _ => return false,
+            }
+        }
+        true
+    }
+
+    /// Sends `all` in turns, forwards and backwards, so that one that overwrites the work of another has no fixed effect.
+    async fn learn(
+        &self,
+        steady: &mut Steady,
+        state: &Rc<Snapshot>,
+        all: Vec<Repeatable>,
+    ) -> Result<(), Obstacle> {
+        self.application.restore(state).await.map_err(Obstacle::Spent)?;
+        self.application.wire.borrow_mut().clear();
+        let mut repeats = Vec::from_iter(all.iter().map(|_| Vec::new()));
+        let (mut order, mut turn) = (Vec::from_iter(0..all.len()), 200);
+        for (number, pause) in PAUSES.into_iter().enumerate() {
+            sleep(pause).await;
+            for position in order.iter().copied() {
+                turn += 1;
+                repeats[position].extend(self.repeat(&all[position], turn, number == 0).await?);
+            }
+            order.reverse();
+        }
+        let kept = all.into_iter().zip(repeats).filter(|(_, repeats)| repeats.len() == PAUSES.len());
+        let (all, repeats): (Vec<Repeatable>, Vec<Vec<(Repeat, HttpResponse)>>) = kept.unzip();
+        let (repeats, responses): (Vec<Vec<Repeat>>, Vec<Vec<HttpResponse>>) =
+            repeats.into_iter().map(|repeats| repeats.into_iter().unzip()).unzip();
+        let names = Vec::from_iter(all.iter().map(|(index, _)| &self.operations.names[*index]));
+        let given = Vec::from_iter(names.iter().map(|name| self.rules.get(*name)));
+        let learned = infer::rules(&repeats, &given, &self.operations.queues);
+        steady.states = infer::states(&repeats, &learned);
+        for (position, ((index, places), mut rules)) in all.into_iter().zip(learned).enumerate() {
+            rules.iter_mut().for_each(|rule| rule.relax(names[position], &self.accepted));
+            let is_stored = rules.iter().any(|rule| matches!(rule, Rule::Reaches(_)));
+            let view = if is_stored {
+                None
+            } else {
+                self.view(index, &repeats[position][0], &responses[position][0]).await
+            };
+            let spot = Spot::of(&self.operations.exchanges[..=index]);
+            steady.writes.extend(spot.map(|spot| Write {
+                name: names[position].clone(),
+                spot,
+                places,
+                rules,
+                view,
+            }));
+        }
+        Ok(())
+    }
+
+    /// `None` if it is refused. If it `watches`, it also looks between the steps of the job.
+    async fn repeat(
+        &self,
+        (index, places): &Repeatable,
+        turn: u32,
+        watches: bool,
+    ) -> Result<Option<(Repeat, HttpResponse)>, Obstacle> {
+        let (application, recorded) = (&self.application, self.exchange(*index));
+        let snapshot = async || application.snapshot(false).await.map_err(Obstacle::Spent);
+        let (request, earlier) =
+            (vary::varied(&recorded.request, places, turn), application.calls(|_| true).len());
+        let (mark, before) = (vary::mark(&request, places), snapshot().await?);
+        let scene = Scene::new(self, recorded.before.clone(), vec![Actor { exchange: *index, request }]);
+        scene.park();
+        let response = scene.send(0).await.filter(|response| response.status < 400);
+        let mut stages = vec![snapshot().await?];
+        if watches && recorded.has_job() {
+            application.wire.borrow_mut().trap =
+                Some(Box::new(|step, moment| moment == Moment::Call && step.is_lasting));
+            application.unpark();
+            while let Some(held) = application.held(scene.quiet()).await {
+                stages.push(snapshot().await?);
+                tap::release(held.stream);
+                if stages.len() > STAGES_MAX {
+                    break;
+                }
+            }
+            application.open_trap().into_iter().for_each(|held| tap::release(held.stream));
+        }
+        scene.settle().await;
+        let after = snapshot().await?;
+        let mut entries = application.entries(&before, &after);
+        entries.retain(|entry| matches!(entry.part, Part::Table(_)));
+        let is_judged = |part: &Part| recorded.entries.iter().any(|entry| entry.part == *part);
+        entries.extend(
+            application.calls(|_| true).into_iter().skip(earlier).filter(|call| is_judged(&call.part)),
+        );
+        Ok(response.map(|response| (Repeat { before, stages, after, entries, mark }, response)))
+    }
+
+    /// The kind of a read that still shows the text of the `first` repeat of an exchange, which got `response`.
+    async fn view(&self, index: usize, first: &Repeat, response: &HttpResponse) -> Option<String> {
+        let (mark, mut trace, mut kinds) = (first.mark.as_ref()?, Trace::default(), BTreeSet::new());
+        trace.learn(&self.exchange(index).request, &self.exchange(index).response, response);
+        let reads = self.reads_after(index).into_iter().map(|read| &self.exchange(read).request);
+        for read in reads.filter(|read| kinds.insert(requests::kind(read))) {
+            if self
+                .application
+                .send(&trace.apply(read))
+                .await
+                .is_ok_and(|shown| requests::shows(&shown, mark))
+            {
+                return Some(requests::kind(read));
+            }
+        }
+        None
+    }
+
+    /// What each operation leads to, as a file that a team can keep.
+    pub(super) fn rules_file(&self, steady: &Steady) -> String {
+        let mut text =
+            "# What each request must lead to. Strike what isn't promised, and add what is.\n".to_owned();
+        for operation in self.operations.all.iter().filter(|operation| operation.is_write) {
+            let Exchange { before, after, entries, .. } = self.exchange(operation.exchanges[0]);
+            let learned = steady.writes.iter().find(|write| write.name == operation.name);
+            let mut all =
+                learned.map_or_else(|| infer::of_one(before, after, entries), |write| write.rules.clone());
+            // The file is checked against this request.
+            all.retain(|rule| match rule {
+                Rule::Moves { count, limit, amount } => {
+                    *limit != sim::history::Limit::Any && count.between(before, after, entries) == *amount
+                }
+                _ => true,
+            });
+            text += &format!("\n[{}]\n", operation.name);
+            text.extend(all.iter().map(|rule| format!("{rule}\n")));
+        }
+        text
+    }
+}
+
+/// Whether an exchange is a write that takes nothing away, and after which nothing happens by itself.
+fn is_lasting(exchange: &Exchange) -> bool {
+    let Exchange { request, response, entries, label, .. } = exchange;
+    let removes = entries.iter().any(|entry| matches!(entry.change, Change::Removed(_)))
+        && !entries.iter().any(is_new_row);
+    !["GET", "DELETE"].contains(&request.method.as_str())
+        && response.status < 400
+        && label.timer.is_zero()
+        && !removes
+}

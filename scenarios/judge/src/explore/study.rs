@@ -1,0 +1,143 @@
+//! What the run without faults shows: the operations, the experiments with them, and a steady load.
+
+use super::list::{self, Listed};
+use super::scene::{self, Actor, Order, Scene};
+use super::{Lab, Obstacle};
+use crate::lesson::{Lesson, Steady};
+use crate::observe::idle::START;
+use crate::observe::now;
+use crate::observe::operations::Operations;
+use crate::{Failure, Study};
+use invariants::outcomes::Part;
+use sim::time::sleep;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The commands of Redis that wait for a job in a list.
+const TAKES: [&str; 5] = ["BLPOP", "BRPOP", "BRPOPLPUSH", "BLMOVE", "BLMPOP"];
+/// A worker that takes no job for this long is stuck.
+const LONG_JOB: Duration = Duration::from_secs(15 * 60);
+
+impl Lab {
+    /// Lists the experiments with those operations that work again once the stores are restored.
+    pub(crate) async fn study(&self) -> Result<Study, Failure> {
+        let (Operations { all, exchanges, names, notes, .. }, application) =
+            (&self.operations, &self.application);
+        if let Some(name) = self.rules.keys().find(|name| !names.contains(name)) {
+            return Err(Failure::Unusable(format!(
+                "users don't write by `{name}`: remove its rules, or delete the file to learn all anew"
+            )));
+        }
+        let is_home_broken = application.until_up(START).await == Ok(500);
+        let mut study =
+            Study { notes: notes.clone(), is_home_broken, piles: self.piles().await, ..Study::default() };
+        let pairs = application.wire.borrow().pairs.clone();
+        study.links = self.with_twins(pairs);
+        study.notes.extend(application.store_roles.is_empty().then(|| {
+            "only calls to other services and reads are judged: stored values take PostgreSQL, MySQL or Redis".to_owned()
+        }));
+        let mut lost = BTreeSet::new();
+        for (index, operation) in all.iter().enumerate() {
+            let (name, exchange) = (&operation.name, operation.exchanges[0]);
+            match self.insist(async || self.replay(exchange).await).await {
+                Ok(()) => study
+                    .operations
+                    .extend(operation.is_write.then(|| (name.clone(), exchanges[exchange].summary()))),
+                Err(obstacle) => {
+                    study.notes.push(format!("no experiment is made with {name}: {}", obstacle.words()));
+                    lost.insert(index);
+                }
+            }
+        }
+        let is_kept = |one: &Listed| {
+            !lost.contains(&one.operation) && one.kind.other().is_none_or(|other| !lost.contains(&other))
+        };
+        study.experiments.extend(list::all(self).into_iter().filter(is_kept).map(|listed| listed.experiment));
+        let steady = self.steady().await;
+        study.loaded = self.loaded(&steady);
+        for name in self.unseen() {
+            let view =
+                steady.writes.iter().find(|write| write.name == *name).and_then(|write| write.view.as_ref());
+            let effects = view
+                .map_or("no effect that can be seen".to_owned(), |view| format!("its text shows in {view}"));
+            study.operations.push((name.clone(), effects));
+        }
+        Ok(Study {
+            rules: self.rules_file(&steady),
+            lesson: Lesson { steady, ..self.lesson.clone() },
+            ..study
+        })
+    }
+
+    /// The roles that call each other for the requests of `steady`.
+    fn loaded(&self, steady: &Steady) -> Vec<(String, String)> {
+        let exchanges = &self.operations.exchanges;
+        let writes = steady
+            .writes
+            .iter()
+            .filter(|write| write.is_judged())
+            .filter_map(|write| write.spot.find(exchanges));
+        let steps = writes.flat_map(|index| &exchanges[index].path);
+        self.with_twins(steps.map(|step| (step.from.clone(), step.to.clone())).collect())
+    }
+
+    fn with_twins(&self, pairs: BTreeSet<(String, String)>) -> Vec<(String, String)> {
+        let mut links = Vec::new();
+        for (from, to) in pairs {
+            for from in self.application.twins(&from) {
+                links.extend(self.application.twins(&to).into_iter().map(|to| (from.clone(), to)));
+            }
+        }
+        links
+    }
+
+    /// The writes that succeed, and never change what can be seen.
+    fn unseen(&self) -> BTreeSet<&String> {
+        let Operations { exchanges, names, .. } = &self.operations;
+        let writes = || {
+            exchanges
+                .iter()
+                .zip(names)
+                .filter(|(one, _)| one.request.method != "GET" && one.response.status < 400)
+        };
+        let is_unseen = |name: &&String| writes().all(|(one, own)| own != *name || one.entries.is_empty());
+        writes().map(|(_, name)| name).filter(is_unseen).collect()
+    }
+
+    /// Checks that a request does again what it did in the recording.
+    async fn replay(&self, exchange: usize) -> Result<(), Obstacle> {
+        let recorded = &self.operations.exchanges[exchange];
+        let mut scene =
+            Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]).without_reads();
+        let outcome = scene.serial(&Order::of(&[0])).await?;
+        let is_repeated = |part: &Part| outcome.entries.iter().any(|entry| entry.part == *part);
+        match recorded.entries.is_empty() || recorded.entries.iter().any(|entry| is_repeated(&entry.part)) {
+            true => Ok(()),
+            false => Err(Obstacle::Spent(scene::elsewhere("it changes nothing"))),
+        }
+    }
+
+    /// The lists from which workers have stopped to take jobs, with the number of jobs that wait.
+    async fn piles(&self) -> BTreeMap<String, usize> {
+        let lists =
+            BTreeSet::from_iter(self.application.wire.borrow().idle.polls.values().flat_map(|(step, _)| {
+                let is_take = step.words.split(' ').next().is_some_and(|command| TAKES.contains(&command));
+                step.targets(&self.operations.catalogue).into_iter().filter(move |_| is_take)
+            }));
+        let waiting = async || {
+            let now = self.application.snapshot(false).await.unwrap_or_default();
+            let length =
+                |list: &String| Some(now.get(list)?.rows.values().map(|row| row.fields.len() - 1).sum());
+            BTreeMap::<String, usize>::from_iter(
+                lists.iter().filter_map(|list| Some((list.clone(), length(list)?))),
+            )
+        };
+        let (mut piles, end) = (waiting().await, now() + LONG_JOB);
+        while !piles.is_empty() && now() < end {
+            sleep(LONG_JOB / 60).await;
+            let later = waiting().await;
+            piles.retain(|list, length| later.get(list) >= Some(length));
+        }
+        piles
+    }
+}

@@ -1,0 +1,67 @@
+//! What the run without faults teaches later runs. It becomes part of their plan, so it has no request and no secret.
+
+use crate::requests::vary::Place;
+use crate::rules::{Count, Rule};
+use serde::{Deserialize, Serialize};
+use sim::history::Limit;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use users::Api;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Lesson {
+    /// The operations of the OpenAPI description that work.
+    pub(crate) api: Option<Api>,
+    /// The number of rows by table, after a start at which one replica came first.
+    pub(crate) start: BTreeMap<String, usize>,
+    pub(crate) steady: Steady,
+}
+
+/// How to make a steady load of the recording.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Steady {
+    /// The last write of the recording that comes before the load.
+    pub(crate) last: Option<Spot>,
+    /// The longest that the job of a request takes.
+    pub(crate) settling: Duration,
+    /// The roles whose data is read.
+    pub(crate) stores: BTreeSet<String>,
+    pub(crate) writes: Vec<Write>,
+    /// The [kinds](crate::requests::kind) of the reads that change nothing.
+    pub(crate) reads: BTreeSet<String>,
+    /// For each column in which jobs keep a state, all that it has without faults.
+    pub(crate) states: Vec<(String, String, BTreeSet<String>)>,
+}
+
+/// A request of the recording, in any run: its kind, and how many of that kind have succeeded before.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Spot(pub(crate) String, pub(crate) usize);
+
+/// A request that can be sent again and again.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Write {
+    pub(crate) name: String,
+    pub(crate) spot: Spot,
+    /// Where each repeat gets another text.
+    pub(crate) places: Vec<Place>,
+    pub(crate) rules: Vec<Rule>,
+    /// The kind of a read that shows its text, if no store does.
+    pub(crate) view: Option<String>,
+}
+
+impl Write {
+    pub(crate) fn counts(&self) -> impl Iterator<Item = (&Count, Limit, i64)> {
+        self.rules.iter().filter_map(|rule| match rule {
+            Rule::Moves { count, limit, amount } => Some((count, *limit, *amount)),
+            Rule::Reaches(_) | Rule::Shows { .. } => None,
+        })
+    }
+
+    pub(crate) fn is_judged(&self) -> bool {
+        self.view.is_some()
+            || self.rules.iter().any(|rule| !matches!(rule, Rule::Moves { limit: Limit::Any, .. }))
+    }
+}

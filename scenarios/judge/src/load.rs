@@ -1,0 +1,247 @@
+//! A steady load of the recording's requests, for faults that come by the clock. A round ends in a pause of the load, or with it.
+
+mod poison;
+mod round;
+mod start_over;
+
+use crate::lesson::{Lesson, Steady, Write};
+use crate::observe::brisk::successes;
+use crate::observe::recording::Exchange;
+use crate::observe::{Application, now};
+use crate::requests::{self, Trace, vary};
+use crate::{Failure, Shell};
+use clients::restraint::{Restraint, SHED};
+use decode::{HttpRequest, HttpResponse};
+use invariants::effects::Judge;
+use round::{Round, Sent};
+use sim::history::{Digest, Fact, FailureKind, Id, Then};
+use sim::rng::Stream;
+use sim::stack::{Deployment, Operation, Task};
+use sim::time::sleep;
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A pause of the load from this length on is used to judge.
+pub const PAUSE: Duration = Duration::from_secs(8);
+/// One of this many requests writes.
+const WRITES_ONE_IN: u32 = 3;
+
+thread_local! {
+    /// The times of all clients' requests. Each world has its own thread.
+    static OPERATIONS: RefCell<Vec<Operation>> = const { RefCell::new(Vec::new()) };
+}
+
+struct Load {
+    application: Application,
+    steady: Steady,
+    /// The requests that have come before it.
+    exchanges: Vec<Exchange>,
+    /// Each with the index of its exchange.
+    writes: Vec<(usize, Write)>,
+    reads: Vec<HttpRequest>,
+    restraint: Restraint,
+    timeout: Duration,
+    jitter: RefCell<Stream>,
+    /// The law's judge, which has heard what the history has. It says whether to wait longer.
+    judge: RefCell<Judge>,
+    round: RefCell<Round>,
+    restarts: RefCell<start_over::Restarts>,
+    /// The values that users have got since they last started over.
+    trace: RefCell<Trace>,
+    turns: Cell<u32>,
+    under_way: Cell<usize>,
+}
+
+/// Takes note of the times at which a client would send requests.
+pub(crate) fn schedule(operations: Vec<Operation>) {
+    OPERATIONS.with_borrow_mut(|all| all.extend(operations));
+}
+
+/// Sends a request at each of these times, from when the system serves.
+pub(crate) async fn run(
+    deployment: Arc<Deployment>,
+    lesson: Lesson,
+    ready: Task,
+    shell: &Shell,
+) -> Result<(), Failure> {
+    let application = Application::new(deployment);
+    ready.await;
+    let exchanges = match application.record_briskly(shell, &lesson).await {
+        Err(Failure::Down(obstacle) | Failure::Refused(obstacle)) => {
+            sim::node::record(Fact::Quiet { obstacle });
+            return Ok(());
+        }
+        exchanges => exchanges?,
+    };
+    let load = Rc::new(Load::new(application, lesson.steady, exchanges).await);
+    let (node, mut operations) = (sim::control::current().expect("clients run on a node"), OPERATIONS.take());
+    operations.sort_by_key(|operation| operation.at_ns);
+    // The later the first look, the less of the system's own start falls into the first round.
+    let first = Duration::from_nanos(operations.first().map_or(0, |operation| operation.at_ns));
+    sleep(first.saturating_sub(now() + PAUSE / 4)).await;
+    if let Err(obstacle) = load.begin().await {
+        load.tell(Fact::Quiet { obstacle });
+        return Ok(());
+    }
+    drop(sim::control::spawn(node, poison::send(load.clone())));
+    let begun = now();
+    for (at, id) in operations
+        .into_iter()
+        .map(|one| (Duration::from_nanos(one.at_ns), one.id))
+        .filter(|(at, _)| *at >= begun)
+    {
+        if at > now() + PAUSE - PAUSE / 4 {
+            load.end_round(Some(at)).await;
+        }
+        sleep(at.saturating_sub(now())).await;
+        load.under_way.set(load.under_way.get() + 1);
+        let load = load.clone();
+        sim::control::spawn(node, async move {
+            load.request(id).await;
+            load.under_way.set(load.under_way.get() - 1);
+        });
+    }
+    while !sim::fault::are_over() {
+        sleep(PAUSE / 8).await;
+    }
+    load.end_round(None).await;
+    Ok(())
+}
+
+impl Load {
+    async fn new(application: Application, steady: Steady, exchanges: Vec<Exchange>) -> Self {
+        let found = |write: &Write| Some((write.spot.find(&exchanges)?, write.clone()));
+        let (writes, mut reads) = (Vec::from_iter(steady.writes.iter().filter_map(found)), Vec::new());
+        let latest = steady.reads.iter().filter_map(|kind| successes(&exchanges, kind).next_back());
+        for request in latest.map(|index| &exchanges[index].request) {
+            // What it has read may be gone by now.
+            reads.extend(
+                application.send(request).await.is_ok_and(|one| one.status < 300).then(|| request.clone()),
+            );
+        }
+        if reads.is_empty() && writes.is_empty() {
+            reads.push(HttpRequest {
+                method: "GET".to_owned(),
+                target: "/".to_owned(),
+                ..HttpRequest::default()
+            });
+        }
+        let (restraint, timeout) =
+            (Restraint::of(&application.deployment), application.deployment.duration("workload.timeout"));
+        let (jitter, (judge, round, restarts, trace, turns, under_way)) =
+            (sim::node::stream("retries").into(), Default::default());
+        Self {
+            application,
+            steady,
+            exchanges,
+            writes,
+            reads,
+            restraint,
+            timeout,
+            jitter,
+            judge,
+            round,
+            restarts,
+            trace,
+            turns,
+            under_way,
+        }
+    }
+
+    fn tell(&self, fact: Fact) {
+        self.judge.borrow_mut().hear(&fact);
+        sim::node::record(fact);
+    }
+
+    async fn request(&self, id: Id) {
+        let turn = self.turns.replace(self.turns.get() + 1);
+        let nth = |length: usize, turn: u32| turn as usize % length;
+        self.restraint.earn();
+        self.tell(Fact::Submit { id, attempt: 1 });
+        if self.writes.is_empty() || !self.reads.is_empty() && !turn.is_multiple_of(WRITES_ONE_IN) {
+            self.send(id, &self.reads[nth(self.reads.len(), turn - turn / WRITES_ONE_IN)]).await;
+        } else {
+            let share = if self.reads.is_empty() { 1 } else { WRITES_ONE_IN };
+            self.write(id, nth(self.writes.len(), turn / share), turn).await;
+        }
+    }
+
+    /// Sends the write at `position`, with the texts of `turn`.
+    async fn write(&self, id: Id, position: usize, turn: u32) {
+        let (index, write) = &self.writes[position];
+        // Earlier requests of the recording may have the nearest other texts.
+        let request = vary::varied(&self.exchanges[*index].request, &write.places, turn + 20);
+        self.tell(Fact::Perform { id, operation: write.name.clone() });
+        let response = self.send(id, &request).await;
+        self.round.borrow_mut().sent.push(Sent {
+            id,
+            position,
+            mark: vary::mark(&request, &write.places),
+            response,
+        });
+    }
+
+    /// Sends a request once, with the values that users have now.
+    async fn ask(&self, request: &HttpRequest) -> io::Result<HttpResponse> {
+        let request = self.trace.borrow().apply(request);
+        Ok(self.application.front.ask(&request, self.timeout).await?.0)
+    }
+
+    /// Sends a request whose first attempt is recorded, and returns its answer if it succeeds. As SDKs do, users repeat only reads,
+    /// and writes with an idempotency key.
+    async fn send(&self, id: Id, request: &HttpRequest) -> Option<HttpResponse> {
+        let (restraint, is_write) = (self.restraint, request.method != "GET");
+        let retries =
+            if !is_write || requests::key_header(request).is_some() { restraint.retries } else { 0 };
+        for attempt in 1.. {
+            let answer = match restraint.admit() {
+                Some(_admitted) => self.ask_or_start_over(request).await,
+                // The answer of a gateway that has too many requests under way.
+                None => Ok(Some(HttpResponse { status: 503, body: SHED.into(), ..HttpResponse::default() })),
+            };
+            let (kind, detail) = match answer {
+                Ok(Some(response)) if response.status >= 400 => {
+                    (FailureKind::Status(response.status.into()), requests::brief(&response))
+                }
+                Ok(response) => {
+                    if is_write && response.is_some() {
+                        self.tell(Fact::Acknowledge { id });
+                    }
+                    self.tell(Fact::Receive { id, output: Digest::of(b"") });
+                    return response;
+                }
+                Err(error) => (error.kind().into(), error.to_string()),
+            };
+            if !self.failed(id, attempt, (kind, detail), attempt <= retries && restraint.has_budget()) {
+                break;
+            }
+            restraint.pay();
+            let pause = restraint.pause(attempt, &mut self.jitter.borrow_mut());
+            sleep(pause).await;
+            self.tell(Fact::Submit { id, attempt: attempt + 1 });
+        }
+        None
+    }
+
+    /// Records that an attempt has failed. Returns whether it is retried, which it is only if it `may_retry`.
+    fn failed(&self, id: Id, attempt: u32, (kind, detail): (FailureKind, String), may_retry: bool) -> bool {
+        let status = if let FailureKind::Status(status) = kind { status } else { u32::MAX };
+        // A conflict may be an earlier attempt that is still at work.
+        let is_final = status < 500 && !matches!(status, 408 | 409 | 425 | 429);
+        let then = match () {
+            () if may_retry && !is_final => Then::Retry,
+            () if status < 500 && attempt == 1 => Then::Refuse,
+            () => Then::GiveUp,
+        };
+        self.tell(Fact::Failure { id, kind, then, detail });
+        match then {
+            Then::Retry => return true,
+            Then::Refuse => self.tell(Fact::Refuse { id, status }),
+            Then::GiveUp => self.tell(Fact::GiveUp { id }),
+        }
+        false
+    }
+}

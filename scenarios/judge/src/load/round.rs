@@ -1,0 +1,248 @@
+//! A round: the writes whose effects are judged together, once the system is quiet.
+
+use super::{Load, PAUSE};
+use crate::lesson::Write;
+use crate::observe::idle::START;
+use crate::observe::{now, persist};
+use crate::requests::{self, Trace};
+use crate::rules::infer::is_word;
+use crate::rules::{self, Count, Rule};
+use crate::stores::{Snapshot, Stores};
+use crate::{fields, settings};
+use decode::{HttpRequest, HttpResponse};
+use invariants::effects::Damage;
+use sim::history::{Fact, Id, Limit, Manner};
+use sim::time::{sleep, timeout};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The first and the longest pause between looks.
+const LOOK: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(16)];
+/// How long an application gets to take back what happened twice.
+const TAKING_BACK: Duration = Duration::from_secs(10);
+/// The commands by which programs remove rows or keys.
+const REMOVALS: [&str; 4] = ["DELETE", "DEL", "UNLINK", "TRUNCATE"];
+
+/// A write of a round.
+#[derive(Clone)]
+pub(super) struct Sent {
+    pub(super) id: Id,
+    /// Its index among the writes of the load.
+    pub(super) position: usize,
+    pub(super) mark: Option<String>,
+    /// Set if it was acknowledged.
+    pub(super) response: Option<HttpResponse>,
+}
+
+#[derive(Default)]
+pub(super) struct Round {
+    pub(super) sent: Vec<Sent>,
+    /// Whether it also has requests without rules, which add to its counts.
+    pub(super) has_others: bool,
+    before: Snapshot,
+    /// The number of earlier calls.
+    calls: usize,
+    /// Taken out while they are read, so a look that is cancelled drops them.
+    stores: Option<Stores>,
+    /// The tables from which the application itself has removed rows, in this round or before.
+    pruned: BTreeSet<String>,
+}
+
+impl Load {
+    /// Begins the first round.
+    pub(super) async fn begin(&self) -> Result<(), String> {
+        let state = persist(START, async || self.look().await).await?;
+        self.begin_from(state);
+        Ok(())
+    }
+
+    fn begin_from(&self, before: Snapshot) {
+        let mut wire = self.application.wire.borrow_mut();
+        // A receiver remembers the keys of earlier rounds too.
+        let outgoing = std::mem::take(&mut wire.outgoing);
+        wire.clear();
+        wire.outgoing = outgoing;
+        drop(wire);
+        let mut round = self.round.borrow_mut();
+        (round.sent, round.has_others) = Default::default();
+        (round.before, round.calls) = (before, self.application.calls(|_| true).len());
+        self.tell(Fact::Round { manner: Manner::Struck, aim: String::new() });
+    }
+
+    /// All stores as they are now.
+    async fn look(&self) -> Result<Snapshot, String> {
+        let known = self.round.borrow_mut().stores.take();
+        let mut stores = match known {
+            Some(stores) => stores,
+            None => match Stores::open(&self.application.deployment).await {
+                (stores, _) if stores.roles().is_superset(&self.steady.stores) => stores,
+                (_, reasons) => return Err(reasons.join("; ")),
+            },
+        };
+        let snapshot = stores.read(true).await;
+        self.round.borrow_mut().stores = Some(stores);
+        snapshot
+    }
+
+    /// Ends the round. If the load goes on at `next`, a round that isn't right by then goes on too, since its jobs may only be late.
+    pub(super) async fn end_round(&self, next: Option<Duration>) {
+        while self.under_way.get() > 0 {
+            sleep(PAUSE / 80).await;
+        }
+        let Some(next) = next else {
+            sleep(self.steady.settling).await;
+            self.judge_within(settings::within(&self.application.deployment), true).await;
+            return;
+        };
+        let left = || next.saturating_sub(now() + PAUSE / 8);
+        if !self.round.borrow().sent.is_empty() {
+            sleep(self.steady.settling.min(left() / 2)).await;
+            if let Ok(Some(state)) = timeout(left() + PAUSE / 16, self.judge_within(left(), false)).await {
+                self.begin_from(state);
+            }
+        }
+    }
+
+    /// Ends the round if all is right, or if it still isn't `within` that time and `must_end`. Returns the state then.
+    async fn judge_within(&self, within: Duration, must_end: bool) -> Option<Snapshot> {
+        let (begun, mut pause) = (now(), LOOK[0]);
+        loop {
+            let (waited, observed) = (now() - begun, self.observe().await);
+            let breaches = observed.as_ref().ok().map(|(facts, _)| {
+                let mut judge = self.judge.borrow().clone();
+                facts.iter().for_each(|fact| judge.hear(fact));
+                judge.breaches()
+            });
+            let is_right = breaches.as_ref().is_some_and(Vec::is_empty);
+            let is_settled =
+                breaches.is_some_and(|all| all.iter().all(|breach| breach.damage == Damage::DoneTwice));
+            let is_late = waited >= if is_settled { within.min(TAKING_BACK) } else { within };
+            if is_right || is_late && must_end {
+                let (facts, state, obstacle) = match observed {
+                    Ok((facts, state)) => (facts, Some(state), String::new()),
+                    Err(obstacle) => (Vec::new(), None, obstacle),
+                };
+                facts.into_iter().chain([Fact::Quiet { obstacle }]).for_each(|fact| self.tell(fact));
+                return state;
+            } else if is_late {
+                return None;
+            }
+            sleep(pause.min(within - waited)).await;
+            pause = (pause * 2).min(LOOK[1]);
+        }
+    }
+
+    /// The rules of the round, all that has changed in it, and the state now.
+    async fn observe(&self) -> Result<(Vec<Fact>, Snapshot), String> {
+        let (shown, state) = (self.read_back().await?, self.look().await?);
+        let removals = Vec::from_iter(self.application.wire.borrow().steps.iter().filter_map(|step| {
+            let removes = step.words.split(' ').next().is_some_and(|command| REMOVALS.contains(&command));
+            Some(format!("{}.{}", step.to, step.objects.first().filter(|_| removes)?))
+        }));
+        self.round.borrow_mut().pruned.extend(removals);
+        let (round, mut facts) = (self.round.borrow(), shown);
+        let calls = self.application.calls(|_| true).split_off(round.calls);
+        let has_given_up = self.has_given_up(&state);
+        let has_failure = round.sent.iter().any(|sent| sent.response.is_none());
+        let is_pruned = |table: &String| round.pruned.iter().any(|own| own.eq_ignore_ascii_case(table));
+        let mut counts = BTreeSet::new();
+        for (_, write) in &self.writes {
+            for (count, limit, amount) in write.counts() {
+                let is_open = has_given_up || count.table().is_some_and(is_pruned);
+                // A request that fails may leave a record of that.
+                let may_be_more = round.has_others || has_failure && matches!(count, Count::Rows { .. });
+                let limit = match limit {
+                    _ if is_open => Limit::Any,
+                    _ if may_be_more && (amount <= 0 || matches!(count, Count::Sum { .. })) => Limit::Any,
+                    Limit::Exactly if may_be_more => Limit::AtLeast,
+                    limit => limit,
+                };
+                facts.push(Fact::Rule {
+                    operation: write.name.clone(),
+                    effect: count.to_string(),
+                    limit,
+                    amount,
+                });
+                counts.insert(count);
+            }
+        }
+        let effect = |count: &Count| Fact::Effect {
+            effect: count.to_string(),
+            amount: count.between(&round.before, &state, &calls),
+        };
+        facts.extend(counts.into_iter().map(effect));
+        for Sent { id, position, mark, .. } in round.sent.iter().filter(|sent| sent.response.is_some()) {
+            let tables = self.writes[*position]
+                .1
+                .rules
+                .iter()
+                .filter_map(|rule| if let Rule::Reaches(table) = rule { Some(table) } else { None });
+            // What a job adds is missing if it was given up.
+            for (table, mark) in tables
+                .filter(|table| !is_pruned(table))
+                .zip(std::iter::repeat(mark).map_while(Option::as_ref))
+            {
+                let found = rules::has_text(&state, table, mark);
+                facts.extend((found || !has_given_up).then(|| Fact::Trace {
+                    id: *id,
+                    effect: table.clone(),
+                    found,
+                }));
+            }
+        }
+        Ok((facts, state))
+    }
+
+    /// Whether a row has come into a state in this round that it never has without faults, such as `failed`. Totals don't say what
+    /// the application has taken back then. Experiments judge that.
+    fn has_given_up(&self, state: &Snapshot) -> bool {
+        self.steady.states.iter().any(|(table, column, usual)| {
+            let unusual = |snapshot: &Snapshot| {
+                let rows = snapshot.get(table).into_iter().flat_map(|table| table.rows.values());
+                rows.filter_map(|row| rules::value(row, column))
+                    .filter(|own| is_word(own) && !usual.contains(own))
+                    .count()
+            };
+            unusual(state) != unusual(&self.round.borrow().before)
+        })
+    }
+
+    /// For each acknowledged write whose text no store shows, whether a read does.
+    async fn read_back(&self) -> Result<Vec<Fact>, String> {
+        let (sent, mut facts, mut answers) = (self.round.borrow().sent.clone(), Vec::new(), BTreeMap::new());
+        for Sent { id, position, mark, response } in sent {
+            let (index, Write { view, .. }) = &self.writes[position];
+            let is_view = |request: &&HttpRequest| Some(&requests::kind(request)) == view.as_ref();
+            let read = self.exchanges[*index..].iter().map(|exchange| &exchange.request).find(is_view);
+            let (Some(read), Some(mark), Some(response)) = (read, mark, response) else { continue };
+            let mut trace = Trace::default();
+            trace.learn(&self.exchanges[*index].request, &self.exchanges[*index].response, &response);
+            let (own, effect) = (trace.apply(read), requests::kind(read));
+            if !answers.contains_key(&own.target) {
+                let answer =
+                    self.ask_or_start_over(&own).await.map_err(|error| format!("{effect} fails: {error}"))?;
+                if let Some(failure) = answer.as_ref().filter(|answer| answer.status >= 400) {
+                    return Err(format!("{effect} fails: {}", requests::brief(failure)));
+                }
+                answers.insert(own.target.clone(), answer.unwrap_or_default());
+            }
+            let answer = &answers[&own.target];
+            let found = requests::shows(answer, &mark);
+            facts.extend((found || own != *read || !may_be_page(answer)).then_some(Fact::Trace {
+                id,
+                effect,
+                found,
+            }));
+        }
+        Ok(facts)
+    }
+}
+
+/// Whether an answer may be one page of a longer list.
+fn may_be_page(response: &HttpResponse) -> bool {
+    const PAGE_MIN: usize = 10;
+    let mut counts = BTreeMap::<String, usize>::new();
+    fields::of_body(&response.body).into_iter().for_each(|(path, _)| *counts.entry(path).or_default() += 1);
+    response.status == 200 && fields::parsed(&response.body).is_none()
+        || counts.values().any(|count| *count >= PAGE_MIN)
+}

@@ -1,0 +1,94 @@
+//! A user who is refused starts over: logs in, and makes its things anew. That tells an ended session, a used-up quota or a lost
+//! thing from an outage, without reading a word of the answer.
+
+use super::Load;
+use crate::observe::now;
+use crate::requests::{self, Trace, vary};
+use decode::{HttpRequest, HttpResponse};
+use sim::history::Fact;
+use sim::time::sleep;
+use std::collections::BTreeSet;
+use std::io;
+use std::time::Duration;
+
+/// The least time from one start to the next: after one that has failed, and after one that has worked.
+const APART: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(10)];
+
+#[derive(Default)]
+pub(super) struct Restarts {
+    /// When the last one ended, and whether most of its requests got their usual status.
+    last: Option<(Duration, bool)>,
+    is_under_way: bool,
+    count: u32,
+    /// The kinds of request that are refused although it has worked, and haven't succeeded since.
+    used_up: BTreeSet<String>,
+}
+
+impl Load {
+    /// The answer; `None` for a refusal by a service that works.
+    pub(super) async fn ask_or_start_over(&self, request: &HttpRequest) -> io::Result<Option<HttpResponse>> {
+        let (response, kind) = (self.ask(request).await?, requests::kind(request));
+        if response.status < 400 {
+            self.restarts.borrow_mut().used_up.remove(&kind);
+        }
+        if !is_refusal(&response) {
+            return Ok(Some(response));
+        } else if self.restarts.borrow().used_up.contains(&kind) && response.status != 401 {
+            return Ok(None);
+        } else if !self.start_over().await {
+            return Ok(Some(response));
+        }
+        let again = self.ask(request).await?;
+        if response.status == 401 && again.status < 400 {
+            self.tell(Fact::LoggedOut {});
+        }
+        // A user who can't get in again has an outage.
+        let is_used_up = is_refusal(&again) && again.status != 401;
+        self.restarts.borrow_mut().used_up.extend(is_used_up.then_some(kind));
+        Ok((!is_used_up).then_some(again))
+    }
+
+    /// Sends the requests before the load again, unless that has just been done. Returns whether the service works.
+    async fn start_over(&self) -> bool {
+        while self.restarts.borrow().is_under_way {
+            sleep(APART[0] / 100).await;
+        }
+        let last = self.restarts.borrow().last;
+        if let Some((_, works)) = last.filter(|(ended, works)| now() < *ended + APART[usize::from(*works)]) {
+            return works;
+        }
+        let turn = {
+            let mut restarts = self.restarts.borrow_mut();
+            (restarts.is_under_way, restarts.count) = (true, restarts.count + 1);
+            10_000 * restarts.count
+        };
+        self.round.borrow_mut().has_others = true;
+        let (mut trace, mut usual) = (Trace::default(), 0);
+        for exchange in &self.exchanges {
+            let request = trace.apply(&vary::varied(&exchange.request, &[], turn));
+            match self.application.front.ask(&request, self.timeout).await {
+                Ok((live, _)) if live.status == exchange.response.status => {
+                    trace.learn(&exchange.request, &exchange.response, &live);
+                    usual += 1;
+                }
+                Ok((live, _)) if live.status < 500 => {}
+                _ => {
+                    usual = 0;
+                    break;
+                }
+            }
+        }
+        let works = 2 * usual >= self.exchanges.len();
+        if works {
+            self.trace.replace(trace);
+        }
+        let mut restarts = self.restarts.borrow_mut();
+        (restarts.is_under_way, restarts.last) = (false, Some((now(), works)));
+        works
+    }
+}
+
+/// A timeout or a rate limit is a failure of the service.
+fn is_refusal(response: &HttpResponse) -> bool {
+    (400..500).contains(&response.status) && !matches!(response.status, 408 | 429 | 499)
+}

@@ -1,0 +1,103 @@
+//! Sends the start of the recording without a look at its steps, since a steady load only needs what it makes.
+
+use super::Application;
+use super::idle::START;
+use super::recording::{Exchange, Recorder, Recording};
+use crate::lesson::{Lesson, Spot, Steady};
+use crate::{Failure, Shell, requests};
+use decode::{HttpRequest, HttpResponse};
+use sim::time::sleep;
+use std::time::Duration;
+
+pub(super) struct Brisk<'a> {
+    steady: &'a Steady,
+    /// Whether a write has come after the last one that is needed.
+    pub(super) is_over: bool,
+}
+
+impl Spot {
+    /// That of the last of `exchanges`.
+    pub(crate) fn of(exchanges: &[Exchange]) -> Option<Self> {
+        let (last, earlier) = exchanges.split_last()?;
+        let kind = requests::kind(&last.request);
+        let earlier = successes(earlier, &kind).count();
+        Some(Self(kind, earlier))
+    }
+
+    /// Its index in `exchanges`.
+    pub(crate) fn find(&self, exchanges: &[Exchange]) -> Option<usize> {
+        successes(exchanges, &self.0).nth(self.1)
+    }
+}
+
+/// The indexes of the requests of `kind` that have succeeded.
+pub(crate) fn successes<'a>(
+    exchanges: &'a [Exchange],
+    kind: &'a str,
+) -> impl DoubleEndedIterator<Item = usize> + 'a {
+    let is_one = move |one: &Exchange| one.response.status < 400 && requests::kind(&one.request) == kind;
+    (0..exchanges.len()).filter(move |index| is_one(&exchanges[*index]))
+}
+
+impl Application {
+    /// Waits for the start, and sends the requests that come before the steady load of `lesson`.
+    pub(crate) async fn record_briskly(
+        &self,
+        shell: &Shell,
+        lesson: &Lesson,
+    ) -> Result<Vec<Exchange>, Failure> {
+        self.until_up(START).await.map_err(Failure::Down)?;
+        let localhost = self.prepare(shell).await?;
+        let (recording, brisk) = (
+            Recording { api: lesson.api.clone(), ..Recording::default() },
+            Brisk { steady: &lesson.steady, is_over: false },
+        );
+        let recording = Recorder::new(self, recording, Some(brisk)).play(shell, localhost).await?;
+        sleep(lesson.steady.settling).await;
+        Ok(recording.exchanges)
+    }
+}
+
+impl Recorder<'_> {
+    /// A write that is refused may need the job of an earlier one, so it is sent once more after that.
+    pub(super) async fn add_briskly(
+        &mut self,
+        request: HttpRequest,
+        hand_over: impl FnOnce((HttpResponse, Vec<u8>)),
+    ) {
+        let (Some(brisk), exchanges) = (&mut self.brisk, &mut self.recording.exchanges) else { return };
+        let (is_write, Steady { last, settling, .. }) = (request.method != "GET", brisk.steady);
+        brisk.is_over = is_write && last.as_ref().is_none_or(|last| last.find(exchanges).is_some());
+        if brisk.is_over {
+            return;
+        }
+        let mut answer = self.application.exchange(&request).await;
+        let follows_write = exchanges
+            .iter()
+            .rfind(|one| one.request.method != "GET")
+            .is_some_and(|one| one.response.status < 400);
+        if is_write
+            && follows_write
+            && !settling.is_zero()
+            && answer.as_ref().is_ok_and(|(response, _)| response.status >= 400)
+        {
+            sleep(*settling).await;
+            answer = self.application.exchange(&request).await;
+        }
+        let Ok((response, bytes)) = answer else { return };
+        hand_over((response.clone(), bytes));
+        let (before, after, path, entries) = Default::default();
+        let (label, longest_pause, server) = (std::mem::take(&mut self.label), Duration::ZERO, None);
+        exchanges.push(Exchange {
+            request,
+            response,
+            before,
+            after,
+            path,
+            entries,
+            longest_pause,
+            label,
+            server,
+        });
+    }
+}

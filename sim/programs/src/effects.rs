@@ -1,0 +1,86 @@
+//! The users of an application: their settings, and the judge that stands behind them.
+
+use sim::plan::Plan;
+use sim::stack::{Client, Deployment, Setting, SettingKind, Task};
+
+pub use clients::query::CLIENT;
+
+/// Runs a line of `sh` as a program on the current node. An error has its last words.
+pub type Shell = Box<dyn Fn(String) -> Task<Result<(), String>> + Send>;
+
+/// What a run before has taught, as the JSON of its [fact](sim::history::Fact::Lesson), or why there was no such run.
+pub type Lesson = Result<String, String>;
+
+/// The clients of plans with `client = "app"`. They are passed in, since no program depends on how it is judged.
+#[derive(Clone, Copy)]
+pub struct Judge {
+    /// Checks the team's files.
+    pub check: fn(&Deployment) -> Result<(), String>,
+    /// The run without faults that must come before this one, if any.
+    pub learning: fn(&Plan) -> Option<Plan>,
+    /// Runs one client. It gets the wait for all programs, and a shell on its node.
+    pub client: fn(Client, Option<Lesson>, Task, Shell) -> Task,
+}
+
+/// The setting with the IDs of the experiments to make, one a line.
+pub const AIMS: &str = "workload.aims";
+/// The setting with what a run without faults has taught.
+pub const LEARNED: &str = "workload.learned";
+/// The setting with the file of an OpenAPI description or a HAR file.
+pub const DESCRIPTION: &str = "workload.description";
+/// The setting with the file of a team's rules.
+pub const RULES: &str = "workload.rules";
+
+/// The setting with the folder in which `traffic` and `prepare` run.
+pub const FOLDER: &str = "workload.folder";
+/// The setting with the time that effects may take.
+pub const WITHIN: Setting = Setting {
+    name: "workload.effects-within",
+    why: "for `app`: how long after a fault the effects of a request may be missing",
+    default: "120s",
+    kind: SettingKind::Duration,
+};
+
+/// Settings of `client = "app"`, beside those of all clients.
+pub const SETTINGS: &[Setting] = &[
+    text(
+        DESCRIPTION,
+        "for `app`: an OpenAPI description or a HAR file, relative to the scenario; empty: the description that the service serves",
+    ),
+    text(
+        RULES,
+        "for `app`: a file with rules that replace the learned ones of the operations that they name, as `survive --rules` writes them",
+    ),
+    text(
+        AIMS,
+        "for `app`: experiments to make in place of a steady load, one ID a line; `all`: as many as fit, in the seed's order",
+    ),
+    text(
+        LEARNED,
+        "for `app`: what a run without faults has taught, as `survive` stores it; empty: it is learned before the run",
+    ),
+    WITHIN,
+    Setting {
+        name: "workload.explore-requests",
+        why: "for `app`: how many requests users may send to find out which operations work",
+        default: "2000",
+        kind: SettingKind::Number { least: 1, most: 1_000_000 },
+    },
+    text(
+        "workload.traffic",
+        "for `app`: a line for a shell, such as a test suite or a load script, whose HTTP requests to `localhost` are recorded",
+    ),
+    text(
+        "workload.prepare",
+        "for `app`: a line for a shell that seeds accounts or data through `localhost`, before the users of each run",
+    ),
+    text(FOLDER, "for `app`: the folder in which `traffic` and `prepare` run, relative to the scenario"),
+    text(
+        "workload.published",
+        "for `app`: the ports of `localhost` at which `traffic` and `prepare` reach the service, beside its own",
+    ),
+];
+
+const fn text(name: &'static str, why: &'static str) -> Setting {
+    Setting { name, why, default: "", kind: SettingKind::Text }
+}
