@@ -168,6 +168,23 @@ fn users_reach_an_api_behind_a_proxy_whose_pages_are_left_out() {
     survey.says("users send GET /api/; left out, since they fail without faults: /\n");
 }
 
+#[test]
+fn a_file_beyond_its_limit_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let web = "{ image: python, command: python3 -m http.server -d /usr/share/misc, ports: ['80:8000'] }";
+    for (key, file, limit) in
+        [("description", "a.yaml", 32), ("description", "a.har", 256), ("outside", "b.json", 256)]
+    {
+        let compose = format!("services: {{ web: {web} }}\nx-hogwash: {{ {key}: {file} }}");
+        std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
+        // A hole takes no space.
+        std::fs::File::create(folder.path().join(file)).unwrap().set_len(3 << 30).unwrap();
+        let survey = survive(".", folder.path(), &[], &["--only", "restart:web"]);
+        survey.says(&format!("can't be read: it is larger than {limit} MB"));
+        assert_eq!(survey.code, Some(2), "{}", survey.text);
+    }
+}
+
 /// Asks whether a store `db` beside a server of files keeps probe keys when it loses power.
 fn beside(db: &str) -> Survey {
     let folder = tempfile::tempdir().unwrap();

@@ -88,7 +88,10 @@ pub(crate) fn is_archive(path: &str) -> bool {
 
 #[expect(clippy::disallowed_methods, reason = "the team's file is on the host")]
 fn text_of(path: &str) -> Result<String, String> {
-    let bytes = std::fs::read(path).map_err(|error| format!("`{path}` can't be read: {error}"))?;
+    let max_bytes = if is_archive(path) { users::har::MAX_BYTES } else { users::MAX_DESCRIPTION_BYTES };
+    let bytes = std::fs::File::open(path)
+        .and_then(|file| users::load(file, max_bytes))
+        .map_err(|error| format!("`{path}` can't be read: {error}"))?;
     Ok(sim::encoding::decode(&bytes).0.trim_start_matches('\u{feff}').to_owned())
 }
 

@@ -101,9 +101,7 @@ impl System<'_> {
             return false;
         }
         // These users write no keys of their own.
-        plan.settings.retain(|name, _| {
-            !["workload.keys", "workload.paths", "workload.fields"].contains(&name.as_str())
-        });
+        plan.settings.remove("workload.keys");
         plan.settings.insert(CLIENT.to_owned(), effects::CLIENT.to_owned());
         (plan.workload.clients, plan.workload.rate_per_s) = (1, plan.workload.rate_per_s.min(RATE_MAX));
         let within_ns = sim::duration_text::parse(setting(plan, effects::WITHIN.name))

@@ -5,7 +5,7 @@ use crate::http::Transport;
 use crate::{Account, Api, Error, Operation, Session, login, own, timers, vary};
 
 /// How many requests exploring may take by default. A wait for background work counts as five.
-pub const EXPLORE_REQUESTS: usize = 2000;
+pub(crate) const EXPLORE_REQUESTS: usize = 2000;
 
 /// What works on the running application.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ impl Explored {
 }
 
 impl Api {
-    /// Sets how many requests [`Api::explore`] may take, in place of [`EXPLORE_REQUESTS`].
+    /// Sets how many requests [`Api::explore`] may take.
     pub fn limit_exploring(&mut self, requests: usize) {
         self.limit = Some(requests);
     }

@@ -85,7 +85,7 @@ impl Response {
     }
 
     /// Whether the application asks for a login: 401, or a redirect to its login page.
-    pub fn is_logged_out(&self) -> bool {
+    pub(crate) fn is_logged_out(&self) -> bool {
         self.status == 401 || (300..400).contains(&self.status) && self.leads_to_login()
     }
 

@@ -1,5 +1,6 @@
 //! Variants of an operation's values, for when the application refuses the usual ones.
 
+use crate::link::Makers;
 use crate::operation::{Operation, Place};
 use crate::shape::{Field, Shape};
 use crate::text::{Format, Wording};
@@ -106,8 +107,12 @@ pub(crate) fn choose_id(field: &mut Field) {
 }
 
 /// Links an operation to its parents among `ready`, and sizes its numbers. The error says why it can't be sent.
-pub(crate) fn prepare(operation: &mut Operation, ready: &[Operation]) -> Result<(), String> {
-    relink(operation, ready)?;
+pub(crate) fn prepare(
+    operation: &mut Operation,
+    ready: &[Operation],
+    makers: Makers<'_>,
+) -> Result<(), String> {
+    relink_to(operation, ready, makers)?;
     let amount = AMOUNTS[link::depth(ready, &operation.parents).min(AMOUNTS.len() - 1)];
     // What no operation creates must last for all requests.
     let is_shared =
@@ -127,7 +132,11 @@ pub(crate) fn prepare(operation: &mut Operation, ready: &[Operation]) -> Result<
 
 /// Links an operation. A field that refers to something that nothing makes is omitted, or gets a value of its own.
 pub(crate) fn relink(operation: &mut Operation, ready: &[Operation]) -> Result<(), String> {
-    while let Err(kind) = link::link(operation, ready) {
+    relink_to(operation, ready, &link::search(ready))
+}
+
+fn relink_to(operation: &mut Operation, ready: &[Operation], makers: Makers<'_>) -> Result<(), String> {
+    while let Err(kind) = link::link(operation, ready, makers) {
         let refers = |field: &Field| field.reference.as_ref().is_some_and(|reference| reference.kind == kind);
         let may_create = operation.method == "PUT" && operation.makes.is_empty();
         if let Some(field) = operation.last_parameter().filter(|field| may_create && refers(field)) {
@@ -348,7 +357,7 @@ pub(crate) fn other_ids(usual: &Operation, ready: &[Operation]) -> Vec<Operation
                     field.reference = Some(crate::shape::Reference { kind, role, ..Default::default() });
                 }
             });
-            found.extend(prepare(&mut operation, ready).is_ok().then_some(operation));
+            found.extend(prepare(&mut operation, ready, &link::search(ready)).is_ok().then_some(operation));
         }
     }
     let names: Vec<&String> = usual

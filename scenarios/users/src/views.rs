@@ -5,39 +5,27 @@ use crate::{Api, Inputs, Numbers, Operation, Request, Text, Thing, ids};
 /// A read that shows a thing.
 #[derive(Clone, Debug)]
 pub struct View {
-    /// Such as `GET /things/{id}`. Unique among a thing's views: the same read of a second thing ends in ` (2)`.
-    pub name: String,
     /// The index of the read, which is the same in every list of views.
     pub operation: usize,
     /// Unsigned.
     pub request: Request,
-    /// `None` if it shows what the request made. Otherwise the parent that it shows, whose views have the same request.
-    pub parent: Option<usize>,
-    /// Whether it is a collection that the things of other requests are in too.
-    pub is_list: bool,
 }
 
 impl Api {
-    /// All reads that show a thing or its direct parents. A top-level list is among them only if nothing else shows it.
+    /// All reads that show a thing, and then those of its direct parents. A top-level list is among them only if nothing else shows it.
     pub fn views(&self, thing: &Thing) -> Vec<View> {
         let mut views: Vec<View> = Vec::new();
-        let parents =
-            thing.parents.iter().enumerate().map(|(index, parent)| (Some(index), self.subject_views(parent)));
-        for (parent, found) in parents.chain([(None, self.own_views(thing))]) {
+        let mut add = |found: Vec<View>| {
             for view in found {
                 if views.iter().all(|other| other.request != view.request) {
-                    views.push(View { parent, ..view });
+                    views.push(view);
                 }
             }
-        }
-        views.sort_by_key(|view| view.parent);
-        for index in 0..views.len() {
-            let earlier =
-                views[..index].iter().filter(|view| view.operation == views[index].operation).count();
-            if earlier > 0 {
-                views[index].name += &format!(" ({})", earlier + 1);
-            }
-        }
+            views.len()
+        };
+        let of_parents = add(thing.parents.iter().flat_map(|parent| self.subject_views(parent)).collect());
+        add(self.own_views(thing));
+        views.rotate_left(of_parents);
         views
     }
 
@@ -59,10 +47,10 @@ impl Api {
     fn own_views(&self, thing: &Thing) -> Vec<View> {
         let maker = &self.operations[thing.operation];
         let reads = || self.operations.iter().enumerate().filter(|(_, read)| !read.is_write);
-        let show = |wanted: &dyn Fn(&Operation) -> bool, is_list: bool| -> Vec<View> {
+        let show = |wanted: &dyn Fn(&Operation) -> bool| -> Vec<View> {
             reads()
                 .filter(|(_, read)| wanted(read))
-                .filter_map(|(index, _)| self.view(index, thing, is_list))
+                .filter_map(|(index, _)| self.view(index, thing))
                 .collect()
         };
         let is_new = ids::is_new(&self.operations, thing);
@@ -76,26 +64,25 @@ impl Api {
                 *parent == thing.operation || self.operations[*parent].parents.contains(&thing.operation)
             })
         };
-        let mut views = show(&|read| needs(read) && is_its_own(read), false);
+        let mut views = show(&|read| needs(read) && is_its_own(read));
         if views.is_empty() {
-            views = show(&needs, false);
+            views = show(&needs);
         }
         let lists = |read: &Operation| {
             is_new && (read.makes == maker.makes || read.name == maker.listed_by) && !needs(read)
         };
         if views.is_empty() {
-            let is_shared = thing.parents.iter().all(|parent| !self.operations[parent.operation].is_write);
-            views = show(&|read| lists(read) && read.parents.len() == 1, is_shared);
+            views = show(&|read| lists(read) && read.parents.len() == 1);
         }
         if views.is_empty() {
-            views = show(&|read| read.parents.is_empty() && (lists(read) || read.path == maker.path), true);
+            views = show(&|read| read.parents.is_empty() && (lists(read) || read.path == maker.path));
             views.truncate(1);
         }
         views
     }
 
     /// The read's request for this thing, if the thing and its ancestors have all the IDs that it needs.
-    fn view(&self, index: usize, thing: &Thing, is_list: bool) -> Option<View> {
+    fn view(&self, index: usize, thing: &Thing) -> Option<View> {
         let read = &self.operations[index];
         let parents = std::slice::from_ref(thing);
         let mut references = read.fields().into_iter().filter(|field| field.reference.is_some());
@@ -108,13 +95,7 @@ impl Api {
                 key: "",
                 unix_seconds: 0,
             };
-            View {
-                name: read.name.clone(),
-                operation: index,
-                request: self.request(index, &inputs),
-                parent: None,
-                is_list,
-            }
+            View { operation: index, request: self.request(index, &inputs) }
         })
     }
 }

@@ -268,12 +268,20 @@ fn in_order(operations: Vec<Operation>) -> Vec<Operation> {
     order.into_iter().filter_map(|index| operations[index].take()).collect()
 }
 
+/// The indices of the operations that make a kind.
+pub(crate) type Makers<'a> = &'a dyn Fn(&str) -> Vec<usize>;
+
+/// Finds makers by a search of `ready`.
+pub(crate) fn search(ready: &[Operation]) -> impl Fn(&str) -> Vec<usize> {
+    move |kind| (0..ready.len()).filter(|index| ready[*index].makes == kind).collect()
+}
+
 /// Sets the parents of `operation` from among `ready`. The error is a kind that none of them makes.
-pub(crate) fn link(operation: &mut Operation, ready: &[Operation]) -> Result<(), String> {
+pub(crate) fn link(operation: &mut Operation, ready: &[Operation], makers: Makers<'_>) -> Result<(), String> {
     let mut things: Vec<(String, String, usize)> = Vec::new();
     for Reference { kind, role, .. } in operation.references() {
         if !things.iter().any(|thing| (&thing.0, &thing.1) == (kind, role)) {
-            things.push((kind.clone(), role.clone(), maker(operation, kind, ready).ok_or(kind)?));
+            things.push((kind.clone(), role.clone(), maker(operation, makers(kind), ready).ok_or(kind)?));
         }
     }
     // A thing that another one descends from comes with that one.
@@ -303,8 +311,8 @@ pub(crate) fn link(operation: &mut Operation, ready: &[Operation]) -> Result<(),
     Ok(())
 }
 
-/// The best maker of a kind: a creator before an action before a list, then the closest path.
-fn maker(operation: &Operation, kind: &str, ready: &[Operation]) -> Option<usize> {
+/// The best of `makers`: a creator before an action before a list, then the closest path.
+fn maker(operation: &Operation, makers: Vec<usize>, ready: &[Operation]) -> Option<usize> {
     let rank = |index: &usize| {
         let maker = &ready[*index];
         let same = |(ours, theirs): &(&str, &str)| {
@@ -314,9 +322,7 @@ fn maker(operation: &Operation, kind: &str, ready: &[Operation]) -> Option<usize
         let unshared = segments(&maker.path).count() - shared;
         (!maker.is_write, maker.is_action, unshared > 0, std::cmp::Reverse(shared), unshared)
     };
-    (0..ready.len())
-        .filter(|index| ready[*index].makes == kind && !ready[*index].is_empty_list)
-        .min_by_key(rank)
+    makers.into_iter().filter(|index| !ready[*index].is_empty_list).min_by_key(rank)
 }
 
 /// Whether the operation or one of its ancestors makes this kind.
@@ -338,9 +344,14 @@ pub(crate) fn depth(operations: &[Operation], parents: &[usize]) -> usize {
 impl Api {
     /// Adds operations in an order in which parents come first.
     pub(crate) fn add_linked(&mut self, operations: Vec<Operation>) {
+        let mut by_kind: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for mut operation in in_order(operations) {
-            match vary::prepare(&mut operation, &self.operations) {
-                Ok(()) => self.operations.push(operation),
+            let makers = |kind: &str| by_kind.get(kind).cloned().unwrap_or_default();
+            match vary::prepare(&mut operation, &self.operations, &makers) {
+                Ok(()) => {
+                    by_kind.entry(operation.makes.clone()).or_default().push(self.operations.len());
+                    self.operations.push(operation);
+                }
                 Err(reason) => self.left_out.push((operation.name, reason)),
             }
         }

@@ -12,12 +12,6 @@ fn names(explored: &Explored) -> Vec<&str> {
     explored.api.operations.iter().map(|operation| operation.name.as_str()).collect()
 }
 
-fn stored(api: &Api) -> (String, Api) {
-    let text = serde_json::to_string(api).expect("it has only texts as keys");
-    let api = serde_json::from_str(&text).expect("it was just written");
-    (text, api)
-}
-
 const SIGNUP: &str = "/users: {post: {requestBody: {content: {application/json: {schema: {required: [username, password]}}}}}}";
 
 #[test]

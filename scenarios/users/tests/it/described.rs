@@ -99,15 +99,15 @@ fn numbers_shrink_with_depth_and_views_show_the_thing_and_its_parent() {
         .request(loan.operation, &Inputs { numbers: Numbers::Scarce, ..inputs("mk000002", &loan.parents) });
     assert_eq!(body(&scarce)["copies"], 1);
     let views = api.views(&loan);
-    let names: Vec<_> = views.iter().map(|view| (view.name.as_str(), view.parent)).collect();
-    assert_eq!(names, [("GET /loans/{id}", None), ("GET /racks/{id}", Some(0))]);
+    let names: Vec<_> = views.iter().map(|view| api.operations[view.operation].name.as_str()).collect();
+    assert_eq!(names, ["GET /loans/{id}", "GET /racks/{id}"]);
     assert!(
         String::from_utf8_lossy(&send(&app, &explored, &views[1].request).body).contains(r#""copies":993"#)
     );
     let returned = make(&app, &explored, index(api, "POST /loans/{id}/give-back"));
     assert_eq!(
-        api.views(&returned).iter().map(|view| (view.name.as_str(), view.parent)).collect::<Vec<_>>(),
-        [("GET /loans/{id}", Some(0))]
+        api.views(&returned).iter().map(|view| view.operation).collect::<Vec<_>>(),
+        [index(api, "GET /loans/{id}")]
     );
 }
 
@@ -134,14 +134,8 @@ fn parents_are_distinct_leaves() {
         b"from_pen_id=3&to_pen_id=4"
     );
     let views = api.views(&thing("POST /moves", 1, pens.to_vec()));
-    let views: Vec<_> = views.iter().map(|view| (view.name.as_str(), view.request.target.as_str())).collect();
-    assert_eq!(
-        views,
-        [
-            ("GET /farms/{f}/pens/{p}", "/farms/30/pens/3"),
-            ("GET /farms/{f}/pens/{p} (2)", "/farms/40/pens/4")
-        ]
-    );
+    let views: Vec<_> = views.iter().map(|view| view.request.target.as_str()).collect();
+    assert_eq!(views, ["/farms/30/pens/3", "/farms/40/pens/4"]);
 }
 
 #[test]
@@ -207,6 +201,7 @@ fn bad_descriptions_are_refused() {
     let cases = [
         ("", "neither an `openapi` nor"),
         ("{\"openapi\": ", "neither JSON nor YAML"),
+        ("{\"log\": {\"entries\": []}}", "let its name end in `.har`"),
         ("openapi: 3.0.0\npaths: 7", "has no operation"),
         (&"[".repeat(10_000), "neither JSON nor YAML"),
         (&format!("a0: &a0 x\n{laughs}"), "neither JSON nor YAML"),

@@ -92,9 +92,10 @@ struct Described<'a> {
 fn described(document: &Value) -> Result<Vec<Described<'_>>, Error> {
     if document["openapi"].is_null() && document["swagger"].is_null() {
         return Err(Error(
-            match document["item"].is_array() {
-                true => "this is a Postman collection: name a command that runs it in `traffic`, such as `newman run FILE`",
-                false => "this isn't an OpenAPI description: it has neither an `openapi` nor a `swagger` key",
+            match () {
+                () if document["log"]["entries"].is_array() => "this is a HAR file: let its name end in `.har`",
+                () if document["item"].is_array() => "this is a Postman collection: name a command that runs it in `traffic`, such as `newman run FILE`",
+                () => "this isn't an OpenAPI description: it has neither an `openapi` nor a `swagger` key",
             }
             .into(),
         ));

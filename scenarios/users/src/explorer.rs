@@ -1,9 +1,10 @@
 //! Tries each operation on the running application, and keeps the variant that works.
 
+use crate::explore::EXPLORE_REQUESTS;
 use crate::http::{Request, Response, Transport};
 use crate::{
-    Account, Api, EXPLORE_REQUESTS, Error, Inputs, Numbers, Operation, Session, Text, Thing, complaint, link,
-    login, prerequisite, text, vary,
+    Account, Api, Error, Inputs, Numbers, Operation, Session, Text, Thing, complaint, link, login,
+    prerequisite, text, vary,
 };
 use std::collections::{BTreeMap, VecDeque};
 

@@ -30,7 +30,7 @@ mod views;
 mod words;
 
 pub use description::MAX_DESCRIPTION_BYTES;
-pub use explore::{EXPLORE_REQUESTS, Explored};
+pub use explore::Explored;
 pub use http::{Request, Response, Transport};
 pub use login::Account;
 pub use openapi::load;
@@ -51,7 +51,7 @@ pub struct Api {
     /// Operations that are never sent, each with the reason.
     #[serde(default, skip_serializing_if = "is_default")]
     left_out: Vec<(String, String)>,
-    /// Replaces [`EXPLORE_REQUESTS`].
+    /// Replaces the default limit of exploring.
     #[serde(skip)]
     limit: Option<usize>,
 }
