@@ -133,7 +133,7 @@ pub enum Disturbance {
 pub struct Comparison {
     /// The operation, or both of a race.
     pub operation: String,
-    /// The operation and step that was held or hit. Findings at one step have one cause.
+    /// The step that was held or hit, whichever operation takes it. Findings at one step have one cause.
     pub step: String,
     /// What happened in which order, for people.
     pub story: Vec<String>,

@@ -1,11 +1,13 @@
 //! Makes experiments in a running system, one after the other.
 
+mod conflicts;
 mod faults;
 mod list;
 mod races;
 mod repeats;
 mod rivals;
 mod scene;
+mod screen;
 
 use crate::observe::Application;
 use crate::observe::operations::Operations;
@@ -49,6 +51,8 @@ pub(crate) struct Lab {
     is_harmed: Cell<bool>,
     /// By exchange.
     probed: RefCell<BTreeMap<usize, rivals::Probed>>,
+    /// Set in a run whose failures are confirmed by another.
+    screen: Option<screen::Screen>,
 }
 
 impl Lab {
@@ -64,7 +68,7 @@ impl Lab {
         let recording = application.record(shell).await?;
         let operations = Operations::new(recording, &mut application);
         let (pause, is_harmed, probed) = Default::default();
-        Ok(Self { application, operations, accepted, within, pause, is_harmed, probed })
+        Ok(Self { application, operations, accepted, within, pause, is_harmed, probed, screen: None })
     }
 
     /// Lists the experiments with those operations that work again once the stores are restored.

@@ -26,6 +26,8 @@ use std::sync::Arc;
 
 /// The value of [`EXPERIMENTS`] for a run that only records its [`Study`].
 const LIST: &str = "list";
+/// The first line of [`EXPERIMENTS`] for a run that only [screens](screening).
+const SCREEN: &str = "screen";
 /// The longest that a run may take in simulated time. It ends when its experiments are made.
 const RUN_NS: u64 = 6 * 3_600_000_000_000;
 
@@ -93,6 +95,11 @@ pub fn plan(system: &Plan, ids: &[&str]) -> Plan {
     plan
 }
 
+/// Like [`plan`], but it spares restarts and reads where they seldom matter. What fails in it must be confirmed.
+pub fn screening(system: &Plan, ids: &[&str]) -> Plan {
+    plan(system, &[&[SCREEN], ids].concat())
+}
+
 /// Runs one client. The first does all the work once the programs are `ready`, and then ends the load.
 pub fn client(client: Client, ready: Task, shell: Shell) -> Task {
     Box::pin(async move {
@@ -115,7 +122,10 @@ async fn work(deployment: Arc<Deployment>, ready: Task, shell: Shell) {
             };
             sim::node::record(Fact::Lesson { json: serde_json::to_string(&study).expect("it has no maps") });
         }
-        (Ok(lab), ids) => lab.make_all(ids).await,
+        (Ok(lab), ids) => match ids.split_once('\n') {
+            Some((SCREEN, ids)) => lab.screening().make_all(ids).await,
+            _ => lab.make_all(ids).await,
+        },
         (Err(Failure::Down(why) | Failure::Unusable(why)), _) => {
             sim::node::record(Fact::RunError {
                 reason: format!("the application's requests can't be recorded: {why}"),

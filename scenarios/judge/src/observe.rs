@@ -6,6 +6,7 @@ mod idle;
 pub(crate) mod operations;
 pub(crate) mod recording;
 pub(crate) mod step;
+mod timers;
 pub(crate) mod wire;
 
 use crate::fields;
@@ -62,6 +63,8 @@ pub(crate) struct Application {
     pub(crate) exempt: Exempt,
     /// How long a job may wait for a poll.
     pub(crate) poll: Duration,
+    /// Set once the recording is made.
+    usual: Option<timers::Usual>,
 }
 
 impl Application {
@@ -71,7 +74,16 @@ impl Application {
         let heard = wire.clone();
         tap::listen(move |written| heard.borrow_mut().hear(written));
         let (stores, store_roles, exempt, poll) = Default::default();
-        Self { front: Front::new(&deployment), deployment, wire, stores, store_roles, exempt, poll }
+        Self {
+            front: Front::new(&deployment),
+            deployment,
+            wire,
+            stores,
+            store_roles,
+            exempt,
+            poll,
+            usual: None,
+        }
     }
 
     /// Sends `request` on a connection of its own. The error says why there is no answer.
@@ -81,13 +93,16 @@ impl Application {
 
     /// The answer, and its bytes.
     async fn exchange(&self, request: &HttpRequest) -> Result<(HttpResponse, Vec<u8>), String> {
-        match select(pin!(self.front.exchange(request)), pin!(sleep(PARKED_MAX))).await {
+        self.wire.borrow_mut().open_requests += 1;
+        let answer = match select(pin!(self.front.exchange(request)), pin!(sleep(PARKED_MAX))).await {
             Either::Left((answer, _)) => answer,
             Either::Right(((), exchange)) => {
                 self.unpark();
                 exchange.await
             }
-        }
+        };
+        self.wire.borrow_mut().open_requests -= 1;
+        answer
     }
 
     /// Lets workers, and the steps with these `keys`, wait. So no job overtakes its request.
@@ -114,7 +129,7 @@ impl Application {
     /// Takes the trap away, and returns what it still holds.
     pub(crate) fn open_trap(&self) -> Vec<Held> {
         let mut wire = self.wire.borrow_mut();
-        (wire.trap, wire.cut) = (None, None);
+        (wire.trap, wire.cut, wire.isolated) = (None, None, None);
         wire.held.drain(..).collect()
     }
 
@@ -165,6 +180,7 @@ impl Application {
         let mut entries = stores::changes(before, after);
         entries.retain_mut(|entry| self.exempt.trim(entry));
         let wire = self.wire.borrow();
+        self.usual.iter().for_each(|usual| usual.drop_timed(&mut entries, &wire.steps, after));
         // What a receiver keeps in a store is judged there.
         let has_store = |role: &String| {
             self.store_roles.iter().any(|store| wire.pairs.contains(&(role.clone(), store.clone())))

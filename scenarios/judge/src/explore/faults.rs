@@ -2,8 +2,9 @@
 
 use super::races::aim;
 use super::scene::{Actor, Order, Scene, is_right};
+use super::screen::AWAY;
 use super::{Lab, Obstacle};
-use crate::observe::step::{Address, Step};
+use crate::observe::step::{Address, Step, site};
 use crate::observe::wire::{Held, Moment};
 use crate::observe::{now, persist};
 use crate::requests;
@@ -13,11 +14,9 @@ use sim::control;
 use sim::history::{Fact, NodeIndex};
 use sim::net::tap;
 use sim::time::sleep;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
-/// How long a crashed process is away.
-const AWAY: Duration = Duration::from_secs(2);
 /// How long a callee fails: longer than the retries of drivers.
 const OUTAGE: Duration = Duration::from_secs(6);
 /// How late a late answer is: beyond the usual timeouts of 30 s.
@@ -95,6 +94,7 @@ impl Lab {
         let recorded = &self.operations.exchanges[exchange];
         let (path, application) = (&recorded.path, &self.application);
         let mut scene = Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]);
+        scene.spare_reads().await;
         for order in [&[0][..], &[], &[0]] {
             scene.refer(&Order::of(order), None).await?;
         }
@@ -106,8 +106,11 @@ impl Lab {
         let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
         aim(self, Address::of(path, at), fault.moment(), false);
         scene.park();
+        let is_answered = Cell::new(false);
+        let is_staged = self.screen.is_some() && fault == Fault::CrashBefore && !path[at].is_background;
         let sending = async {
-            let response = scene.send(0).await;
+            let response = scene.send(0).await.filter(|_| !is_staged);
+            is_answered.set(true);
             application.unpark();
             requests::answer(response.as_ref())
         };
@@ -117,7 +120,9 @@ impl Lab {
             application.open_trap();
             let (held, earlier) = (held?, scene.changes().await);
             sim::node::record(Fact::Strike { what: fault.describe(&path[at]) });
-            self.strike(path, at, fault, held).await;
+            if !is_staged || !self.stage_crash(held, &path[at..], &is_answered).await {
+                self.strike(path, at, fault, held).await;
+            }
             Some(earlier)
         };
         let (answer, earlier) = join(sending, striking).await;
@@ -127,8 +132,7 @@ impl Lab {
         let earlier =
             earlier.ok_or_else(|| Obstacle::Void("the request doesn't come to that step".to_owned()))??;
         let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
-        let step = format!("{}: {}", self.operations.names[exchange], path[at].words);
-        self.judge_alone(scene, answer, earlier, story, step).await
+        self.judge_alone(scene, answer, earlier, story, site(path, at)).await
     }
 
     /// Waits for the effects of the one request of `scene`, and sends it again if it had no success. `earlier` is what had changed
@@ -152,14 +156,15 @@ impl Lab {
             };
             scene.comparison(fault, scene.trial(first, |requests| requests < 2))
         };
-        let (answers, begun, steps) = (vec![Some(answer)], now(), self.application.logged());
+        let (answers, begun, at_first) = (vec![Some(answer)], now(), scene.changes().await?);
         let is_success =
             scene.trial(&Outcome { answers: answers.clone(), entries: Vec::new() }, |_| true).is_success(0);
         let first = scene
             .outcome(answers, self.within, is_success, |first| is_right(&compared(&scene, first, None)))
             .await?;
         // What happens every few minutes happens in a reference too, if that takes as long.
-        let took = if self.application.logged() > steps { now() - begun } else { Duration::ZERO };
+        let took = if scene.changes().await? == at_first { Duration::ZERO } else { now() - begun };
+        self.end_staged_crash().await;
         let mut retried = None;
         if !is_success {
             retried = Some(

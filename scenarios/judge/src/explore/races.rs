@@ -4,12 +4,13 @@ use super::scene::{Order, Scene, delayed, is_right, letter};
 use super::{Lab, Obstacle};
 use crate::observe::now;
 use crate::observe::operations::Access;
-use crate::observe::step::{Address, Kind, Step};
+use crate::observe::step::{Address, Kind, Step, site};
 use crate::observe::wire::Moment;
 use crate::requests;
 use futures_util::future::{Either, join, select};
 use invariants::effects::Damage;
 use invariants::outcomes::{Answer, Class, Comparison, Disturbance};
+use sim::history::Digest;
 use sim::net::tap;
 use sim::time::{sleep, timeout};
 use std::cell::Cell;
@@ -33,12 +34,23 @@ enum Schedule {
     Turns,
 }
 
+impl Schedule {
+    /// Whether it holds the same actor later in the same transaction. If the other had to wait before, it has to again.
+    fn keeps_locks_of(&self, earlier: &Self) -> bool {
+        let (Self::Hold(held, path, at), Self::Hold(other, _, from)) = (self, earlier) else { return false };
+        let is_within = |step: &Step| step.is_sql && !step.is_lasting;
+        held == other && from < at && path[*from..*at].iter().all(is_within) && path[*at].is_sql
+    }
+}
+
 /// The worst comparison so far.
 #[derive(Default)]
 pub(super) struct Worst {
     found: Option<(Class, Comparison)>,
     /// The number of scenes whose actors work.
     pub(super) scenes: usize,
+    /// The [kinds](Scene::kind) of those that were raced.
+    kinds: Vec<Digest>,
     void: Option<Obstacle>,
 }
 
@@ -78,8 +90,9 @@ impl Worst {
         if self.is_final() {
             return Ok(());
         }
+        scene.spare_reads().await;
         let sides: &[[usize; 2]] = if scene.are_equal() { &[[0, 1]] } else { &[[0, 1], [1, 0]] };
-        for order in sides.iter().chain(&sides[..1]) {
+        for order in sides {
             match scene.refer(&Order::of(order), None).await {
                 Err(void @ Obstacle::Void(_)) => {
                     self.void = Some(void);
@@ -89,20 +102,26 @@ impl Worst {
             }
         }
         self.scenes += 1;
-        let access = |actor: usize| {
-            let actor = actor % sides.len();
-            scene.lab.operations.access(&scene.paths[actor], &scene.recorded(actor).entries)
-        };
+        let (kind, accesses) = (scene.kind(), scene.accesses());
+        if self.kinds.contains(&kind) {
+            return Ok(());
+        }
+        self.kinds.push(kind);
         let mut schedules = Vec::new();
         for [held, other] in sides.iter().copied() {
-            let points = hold_points(scene.lab, &scene.paths[held], &access(other), false);
+            let points = hold_points(scene.lab, &scene.paths[held], &accesses[other], false);
             schedules.extend(
                 points
                     .into_iter()
+                    .filter(|at| !scene.is_unaffected(held, *at))
                     .enumerate()
                     .map(|(rank, at)| (rank, Schedule::Hold(held, scene.paths[held].clone(), at))),
             );
         }
+        if schedules.is_empty() && self.is_tried() {
+            return Ok(());
+        }
+        scene.refer(&Order::of(&sides[0]), None).await?;
         schedules.sort_by_key(|(rank, _)| *rank);
         let mut further =
             Vec::from_iter(sides.iter().map(|order| Order::of(&order[..1])).chain([Order::of(&[])]));
@@ -113,6 +132,7 @@ impl Worst {
 
     /// Holds the job of the first actor of `scene` while the second runs, which may name what the first has made.
     pub(super) async fn race_with_job(&mut self, mut scene: Scene<'_>) -> Result<(), Obstacle> {
+        scene.spare_reads().await;
         let orders = [Order::of(&[0, 1]), Order::deferring(&[0, 1])];
         for order in orders.iter().chain(&orders[..1]) {
             scene.refer(order, None).await?;
@@ -142,10 +162,19 @@ impl Worst {
         schedules: impl IntoIterator<Item = Schedule>,
         further: &[Order],
     ) -> Result<(), Obstacle> {
+        let mut blocking = Vec::new();
         for schedule in schedules {
+            if blocking.iter().any(|earlier| schedule.keeps_locks_of(earlier)) {
+                continue;
+            }
             let Some(mut comparison) = observe(scene, &schedule, Duration::ZERO).await? else { continue };
+            blocking.extend(comparison.step.is_empty().then(|| schedule.clone()));
             if !is_right(&comparison) && self.is_worse(&comparison).is_some() && !self.is_final() {
-                scene.complete(further, Duration::ZERO).await?;
+                // An order without an acknowledged request explains nothing.
+                let explains = |order: &&Order| order.has_all(2, |actor| comparison.trial.is_success(actor));
+                scene
+                    .complete(&Vec::from_iter(further.iter().filter(explains).cloned()), Duration::ZERO)
+                    .await?;
                 comparison.trial = scene.trial(&comparison.trial.observed, |_| true);
                 let has_sweeper = !scene.lab.operations.queues.is_empty();
                 let patience = comparison.verdict().and_then(|verdict| match verdict.damage {
@@ -228,7 +257,7 @@ async fn observe(
         Schedule::Hold(held, path, at) => {
             let Some((answers, is_blocked)) = hold(scene, *held, path, *at).await else { return Ok(None) };
             // An actor that had to wait may be the one that goes on with what it read before.
-            let step = (!is_blocked).then(|| format!("{}: {}", scene.name(*held), path[*at].words));
+            let step = (!is_blocked).then(|| site(path, *at));
             (answers, step.unwrap_or_default(), vec![story(*held, path, *at, is_blocked)])
         }
         Schedule::Turns => {

@@ -61,6 +61,11 @@ impl Order {
         Self { defers_jobs: true, ..Self::of(actors) }
     }
 
+    /// Whether it has each actor that `is_needed`.
+    pub(super) fn has_all(&self, count: usize, is_needed: impl Fn(usize) -> bool) -> bool {
+        (0..count).all(|actor| self.actors.contains(&actor) || !is_needed(actor))
+    }
+
     fn words(&self, count: usize) -> String {
         let letters = Vec::from_iter(self.actors.iter().map(|actor| letter(*actor))).join(", then ");
         match (count, self.actors.len()) {
@@ -95,13 +100,15 @@ pub(super) struct Scene<'a> {
     pub(super) state: Rc<Snapshot>,
     pub(super) actors: Vec<Actor>,
     /// The reads of the recording that may show what the actors change.
-    reads: Vec<usize>,
+    pub(super) reads: Vec<usize>,
     /// Set if the second actor names what the first one makes.
     trace: Option<RefCell<Trace>>,
     /// Each with the time of its last repeat.
     references: Vec<(Order, Reference, Duration)>,
     /// The steps of each actor when it comes first.
     pub(super) paths: Vec<Vec<Step>>,
+    /// Its steps when it comes second.
+    pub(super) later_paths: Vec<Vec<Step>>,
     is_limited: Cell<bool>,
 }
 
@@ -115,6 +122,7 @@ impl<'a> Scene<'a> {
             reads,
             trace: None,
             references: Vec::new(),
+            later_paths: paths.clone(),
             paths,
             is_limited: Cell::new(false),
         }
@@ -263,6 +271,8 @@ impl<'a> Scene<'a> {
             if position == 0 && !order.defers_jobs {
                 self.check(actor, response.as_ref())?;
                 self.paths[actor] = application.path(sent, answered);
+            } else if position == 1 && !order.defers_jobs {
+                self.later_paths[actor] = application.path(sent, answered);
             }
             answers[actor] = Some(requests::answer(response.as_ref()));
         }
@@ -333,10 +343,14 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// The status of `actor` in the first repeat of `order`.
+    /// The first repeat of `order`.
+    pub(super) fn reference(&self, order: &Order) -> Option<&Outcome> {
+        self.references.iter().find(|(other, ..)| other == order)?.1.repeats.first()
+    }
+
+    /// The status of `actor` in it.
     pub(super) fn status(&self, order: &Order, actor: usize) -> Option<u16> {
-        let (_, reference, _) = self.references.iter().find(|(other, ..)| other == order)?;
-        reference.repeats[0].answers[actor].as_ref()?.status
+        self.reference(order)?.answers[actor].as_ref()?.status
     }
 
     /// `observed` with the references of orders whose number of requests `is_wanted`.

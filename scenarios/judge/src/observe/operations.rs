@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of operations, a read among them, that make a change bookkeeping.
 const BOOKKEEPERS: usize = 3;
+/// The fewest operations that make a table an audit log.
+const AUDITED: usize = 5;
 
 /// The requests with one method and path that do the same.
 pub(crate) struct Operation {
@@ -212,7 +214,25 @@ impl Operations {
                 }
             }
         }
+        inputs.retain(|table| !self.is_audit_log(table));
         inputs
+    }
+
+    /// Whether nearly all writing operations add to `table`, and none waits for what is in it. A worker may pass its rows on.
+    fn is_audit_log(&self, table: &String) -> bool {
+        let writers = || self.all.iter().filter(|operation| operation.is_write);
+        let entries =
+            |index: usize| self.exchanges[index].entries.iter().filter(|entry| entry.part.name() == table);
+        let adds =
+            |operation: &&Operation| operation.exchanges.iter().copied().flat_map(entries).next().is_some();
+        let is_read = |exchange: &Exchange| {
+            let mut own = exchange.path.iter().filter(|step| !step.is_background);
+            !exchange.entries.is_empty()
+                && own.find(|step| step.tables(&self.catalogue).contains(table)).is_some_and(Step::is_reading)
+        };
+        writers().filter(adds).count() >= AUDITED.max(writers().count() * 3 / 4)
+            && (0..self.exchanges.len()).flat_map(entries).all(|entry| entry.change == Change::Added)
+            && !self.exchanges.iter().any(is_read)
     }
 }
 
@@ -237,7 +257,12 @@ fn names(exchanges: &[Exchange]) -> Vec<String> {
                 segment[dot + 1..].bytes().all(|byte| byte.is_ascii_lowercase()) && !segment.contains('@')
             });
             let (word, suffix) = segment.split_at(suffix.unwrap_or(segment.len()));
-            if fields::is_id(word) || is_key(word) { format!("{{id}}{suffix}") } else { segment.to_owned() }
+            let is_version = word.split_once('.').is_some_and(|(major, _)| major.parse::<u8>().is_ok());
+            if fields::is_id(word) && !is_version || is_key(word) {
+                format!("{{id}}{suffix}")
+            } else {
+                segment.to_owned()
+            }
         };
         let path = requests::path(&exchange.request).split('/').map(segment);
         format!("{} {}", exchange.request.method, Vec::from_iter(path).join("/"))

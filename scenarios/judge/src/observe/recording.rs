@@ -4,6 +4,7 @@
 
 use super::command::{Asked, Localhost, Running};
 use super::step::Step;
+use super::timers::Usual;
 use super::wire::habit;
 use super::{Application, now};
 use crate::requests::{self, Trace};
@@ -75,6 +76,7 @@ impl Application {
         let work =
             recording.exchanges.iter().flat_map(|exchange| &exchange.path).filter(|step| !step.is_background);
         self.watch_idle(&work.map(habit).collect()).await.map_err(Failure::Down)?;
+        self.usual = Some(Usual::of(&recording.exchanges));
         Ok(recording)
     }
 }

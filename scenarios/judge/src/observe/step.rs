@@ -36,9 +36,13 @@ pub(crate) struct Step {
     pub(crate) is_lasting: bool,
     /// Whether the user doesn't wait for it.
     pub(crate) is_background: bool,
+    /// Whether no request was open that could have led to it directly.
+    pub(super) is_unasked: bool,
     pub(crate) at_ns: u64,
     /// The tables or patterns of keys that it writes, or else the first that it reads.
     pub(crate) objects: Vec<String>,
+    /// A digest of the bytes of its answer; 0 without one.
+    pub(crate) answer: u64,
     /// The call without its values.
     pub(super) shape: String,
 }
@@ -56,6 +60,15 @@ impl Address {
         let key = path[at].key.clone();
         Self { earlier: path[..at].iter().filter(|step| step.key == key).count(), key }
     }
+}
+
+/// Names the code that takes the step `at`, whichever operation calls it: by that step, and the one that it builds on.
+pub(crate) fn site(path: &[Step], at: usize) -> String {
+    let step = &path[at];
+    let same =
+        path[..at].iter().rfind(|earlier| earlier.objects.iter().any(|object| step.objects.contains(object)));
+    let earlier = same.or(path[..at].last()).map_or("", |earlier| &earlier.key);
+    format!("{} ({})", step.words, key(earlier, &step.key))
 }
 
 fn key(to: &str, shape: &str) -> String {
@@ -81,8 +94,10 @@ impl Step {
             is_write: call.verb != Verb::Read,
             is_lasting: call.verb == Verb::Write && !call.in_transaction,
             is_background: false,
+            is_unasked: false,
             at_ns,
             objects: vec![call.object.clone()],
+            answer: 0,
             shape: call.shape.clone(),
         }
     }

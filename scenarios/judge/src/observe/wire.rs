@@ -7,6 +7,7 @@ use sim::net::tap::{self, Passage, Stream, Written};
 use sim::plan::NodePlan;
 use sim::stack::Deployment;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::{DefaultHasher, Hasher};
 use std::task::Waker;
 
 /// The header of a user's request. Proxies pass it on, which tells their calls from the application's own.
@@ -63,6 +64,8 @@ struct Link {
     open: BTreeMap<u64, Open>,
     /// The words of the writes of its transaction, by their number.
     written: BTreeMap<u64, String>,
+    /// Has what the callee has sent since the oldest open call.
+    answers: DefaultHasher,
 }
 
 /// A call without an answer yet.
@@ -92,10 +95,14 @@ pub(crate) struct Wire {
     pub(crate) steps: Vec<Step>,
     cleared: usize,
     pub(crate) last_step_ns: u64,
+    /// The number of requests that wait for their answer.
+    pub(super) open_requests: usize,
     pub(crate) outgoing: Vec<Outgoing>,
     pub(crate) trap: Option<Trap>,
     /// All that the first role sends to the second is held.
     pub(crate) cut: Option<(String, String)>,
+    /// All that this node sends on connections that it has opened is held.
+    pub(crate) isolated: Option<NodeIndex>,
     pub(crate) held: VecDeque<Held>,
     /// The task that waits for what is held.
     pub(crate) waker: Option<Waker>,
@@ -141,13 +148,19 @@ impl Wire {
             return if is_used_up { Passage::Pass } else { self.hear(written) };
         };
         let side = if written.is_callers { Side::Client } else { Side::Server };
+        match side {
+            Side::Server => link.answers.write(written.bytes),
+            Side::Client if link.open.is_empty() => link.answers = DefaultHasher::new(),
+            Side::Client => {}
+        }
         let messages = match written.bytes {
             [] => link.decoder.close(side),
             bytes => link.decoder.feed(side, bytes),
         };
         let roles = (self.role(link.caller), self.role(written.callee));
-        let is_cut =
-            written.is_callers && self.cut.as_ref().is_some_and(|(from, to)| (&**from, &**to) == roles);
+        let is_cut = written.is_callers
+            && (self.isolated == Some(link.caller)
+                || self.cut.as_ref().is_some_and(|(from, to)| (&**from, &**to) == roles));
         let (mut passage, first) = (if is_cut { Passage::Hold } else { Passage::Pass }, self.steps.len());
         for message in messages {
             let wanted = match message {
@@ -178,8 +191,8 @@ impl Wire {
     /// A link for the first bytes of a connection, and whether they only introduce it; `None` if it isn't watched.
     fn new_link(&mut self, written: &Written<'_>) -> Option<(Link, bool)> {
         let link = |caller, host: &str| {
-            let (decoder, open, written) = Default::default();
-            Link { decoder, caller, host: host.to_owned(), open, written }
+            let (decoder, open, written, answers) = Default::default();
+            Link { decoder, caller, host: host.to_owned(), open, written, answers }
         };
         let [caller, callee] = [written.caller, written.callee].map(|node| &self.nodes[node.0 as usize]);
         let is_outside = self.outside.as_ref() == Some(&callee.role);
@@ -217,6 +230,7 @@ impl Wire {
             step.kind = Kind::Take;
         }
         step.is_background = step.kind == Kind::Take || !self.called.contains(&step.from);
+        step.is_unasked = step.is_background || self.open_requests == 0;
         let is_work = step.kind != Kind::Take && !self.idle.noise.contains_key(&habit(&step));
         let logged = is_work.then(|| self.log(&step));
         let holds = is_work && self.wants(&step, Moment::Call);
@@ -236,9 +250,9 @@ impl Wire {
         let Some(Open { call, mut step, logged, mut is_held }) = link.open.remove(&reply.call) else {
             return Passage::Pass;
         };
-        if step.kind == Kind::Sql && reply.is_empty || !reply.is_ok {
-            let logged = logged.and_then(|place| self.steps.get_mut(place.checked_sub(self.cleared)?));
-            logged.into_iter().for_each(|step| step.is_lasting = false);
+        if let Some(step) = logged.and_then(|place| self.steps.get_mut(place.checked_sub(self.cleared)?)) {
+            step.is_lasting &= reply.is_ok && !(step.kind == Kind::Sql && reply.is_empty);
+            step.answer = link.answers.finish();
         }
         if step.kind == Kind::Take && reply.is_empty {
             link.written.remove(&reply.call);

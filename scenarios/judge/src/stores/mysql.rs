@@ -1,6 +1,6 @@
 //! MySQL and MariaDB. A row's raw form has each value in hexadecimal, since neither can make one text of a row.
 
-use super::sql::{Column, Database, Dialect, ROWS_MAX, Source};
+use super::sql::{Column, Database, Dialect, ROWS_MAX, Source, Versions};
 use super::{Row, Store, json};
 use clients::query;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +43,10 @@ impl Dialect for Mysql {
     const SESSION: &[&str] = &[
         "set session group_concat_max_len = 1000000000, foreign_key_checks = 0, sql_mode = 'NO_AUTO_VALUE_ON_ZERO'",
     ];
+
+    async fn versions(_: &mut query::Store, _: bool) -> Result<Option<Versions>, String> {
+        Ok(None)
+    }
 
     async fn sources(server: &mut query::Store) -> Result<Vec<Source>, String> {
         let mut tables: BTreeMap<(String, String), Vec<Column>> = BTreeMap::new();

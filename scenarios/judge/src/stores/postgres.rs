@@ -1,6 +1,6 @@
 //! PostgreSQL. A row's raw form is its text as a record, which the server reads back exactly, whatever its types.
 
-use super::sql::{Database, Dialect, ROWS_MAX, Source};
+use super::sql::{Database, Dialect, ROWS_MAX, Source, Versions};
 use super::{Row, Store, json};
 use clients::query;
 
@@ -14,6 +14,9 @@ const SOURCES: &str = "select json_agg(json_build_object('sql', format('%I.%I', 
     order by n.nspname, c.relname) from pg_class c join pg_namespace n on n.oid = c.relnamespace \
     where c.relkind in ('r', 'p') and not c.relispartition and n.nspname !~ '^pg_' and n.nspname <> 'information_schema' \
     and has_table_privilege(c.oid, 'select')";
+/// Each change of a table's definition gives one of these rows a new transaction ID.
+const CATALOGUE: &str = "select count(*) || ':' || sum(xmin::text::bigint) \
+    from (select xmin from pg_class union all select xmin from pg_attribute where attrelid > 16383) rows";
 
 struct Postgres;
 
@@ -40,6 +43,15 @@ fn array(rows: &[&Row]) -> String {
 
 impl Dialect for Postgres {
     const SESSION: &[&str] = &[];
+
+    async fn versions(server: &mut query::Store, is_anew: bool) -> Result<Option<Versions>, String> {
+        let catalogue = if is_anew { CATALOGUE } else { "null" };
+        let query = format!(
+            "select json_build_object('connection', pg_backend_pid() || ' ' || pg_postmaster_start_time(), \
+             'catalogue', ({catalogue}), 'contents', txid_current_snapshot()::text)"
+        );
+        json(server, &query).await
+    }
 
     async fn sources(server: &mut query::Store) -> Result<Vec<Source>, String> {
         json(server, SOURCES).await

@@ -31,10 +31,20 @@ pub(super) struct Column {
     pub(super) is_binary: bool,
 }
 
+/// Texts that stay the same while these do. They are much cheaper than checksums.
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+pub(super) struct Versions {
+    connection: String,
+    catalogue: Option<String>,
+    contents: String,
+}
+
 /// What differs between servers.
 pub(super) trait Dialect {
     /// Statements that precede each read or restore, for a connection that may be new.
     const SESSION: &[&str];
+    /// `None` if the server can't tell. Only with `is_anew` does it look at the catalogue.
+    async fn versions(server: &mut query::Store, is_anew: bool) -> Result<Option<Versions>, String>;
     async fn sources(server: &mut query::Store) -> Result<Vec<Source>, String>;
     /// A JSON text with the number of rows, a colon and a checksum.
     fn checksum(source: &Source) -> String;
@@ -57,6 +67,10 @@ pub(super) struct Database<D> {
     sources: Vec<Source>,
     /// By name and checksum, the tables that some snapshot still has.
     known: BTreeMap<(String, String), Weak<Table>>,
+    /// The version of the catalogue that `sources` are from.
+    catalogue: Option<String>,
+    /// The last snapshot. Its connection has prepared the query of the checksums.
+    last: Option<(Versions, Snapshot)>,
     dialect: std::marker::PhantomData<D>,
 }
 
@@ -67,6 +81,8 @@ impl<D: Dialect> Database<D> {
             prefix,
             sources: Vec::new(),
             known: BTreeMap::new(),
+            catalogue: None,
+            last: None,
             dialect: std::marker::PhantomData,
         }
     }
@@ -84,17 +100,38 @@ impl<D: Dialect> Database<D> {
 
     async fn snapshot(&mut self, is_anew: bool) -> Result<Snapshot, String> {
         self.run(D::SESSION).await?;
-        if is_anew {
-            self.sources = D::sources(&mut self.server).await?;
+        let versions = D::versions(&mut self.server, is_anew).await?;
+        let catalogue = versions.as_ref().and_then(|versions| versions.catalogue.clone());
+        if is_anew && (catalogue.is_none() || catalogue != self.catalogue) {
+            (self.sources, self.catalogue, self.last) =
+                (D::sources(&mut self.server).await?, catalogue, None);
         }
-        let (mut snapshot, mut unknown) = (Snapshot::new(), Vec::new());
         if self.sources.is_empty() {
-            return Ok(snapshot);
+            return Ok(Snapshot::new());
         }
+        let checksums = |sources: &[Source]| D::list(&Vec::from_iter(sources.iter().map(D::checksum)));
+        let Some(versions) = versions else { return self.by_checksums(&checksums(&self.sources)).await };
+        let last = self.last.take().filter(|(last, _)| last.connection == versions.connection);
+        let snapshot = match last {
+            Some((last, snapshot)) if last.contents == versions.contents => snapshot,
+            _ => {
+                if last.is_none() {
+                    // Planning this query takes much longer than running it.
+                    self.run([format!("deallocate all; prepare sums as {}", checksums(&self.sources))])
+                        .await?;
+                }
+                self.by_checksums("execute sums").await?
+            }
+        };
+        self.last = Some((versions, snapshot.clone()));
+        Ok(snapshot)
+    }
+
+    /// Reads the tables for which `query` gives a new checksum.
+    async fn by_checksums(&mut self, query: &str) -> Result<Snapshot, String> {
+        let (mut snapshot, mut unknown) = (Snapshot::new(), Vec::new());
         self.known.retain(|_, table| table.strong_count() > 0);
-        let query = D::list(&Vec::from_iter(self.sources.iter().map(D::checksum)));
-        for (source, checksum) in
-            self.sources.iter().zip(json::<Vec<String>>(&mut self.server, &query).await?)
+        for (source, checksum) in self.sources.iter().zip(json::<Vec<String>>(&mut self.server, query).await?)
         {
             let count = checksum.split(':').next().and_then(|count| count.parse().ok()).unwrap_or(0);
             let known = self.known.get(&(self.name(source), checksum)).and_then(Weak::upgrade);

@@ -63,7 +63,10 @@ impl Work<'_> {
             return Ok(());
         }
         let mut answer = Answer { run, ..answer(&self.questions[index], &watching) };
-        if !answer.has_failed() {
+        // A screening may mislead, as where a real restart repairs what a crash has left.
+        let is_refuted =
+            self.questions[index].kind == Kind::Experiment && answer.outcome == Outcome::Survived;
+        if !answer.has_failed() && !is_refuted {
             answer.outcome = Outcome::Undecided;
             answer.causes =
                 vec![format!("it fails only after other faults: {}; try other seeds", before.brief())];
@@ -80,7 +83,7 @@ impl Work<'_> {
         let mut plan = crate::costs::without(&self.system.plan);
         let ids: Vec<&str> = indexes.iter().map(|index| self.questions[*index].id.as_str()).collect();
         if self.questions[indexes[0]].kind == Kind::Experiment {
-            plan = judge::plan(&plan, &ids);
+            plan = if ids.len() > 1 { judge::screening(&plan, &ids) } else { judge::plan(&plan, &ids) };
         } else {
             plan.settings.insert(effects::AIMS.to_owned(), ids.join("\n"));
             (plan.duration_ns, plan.workload.rate_per_s) = (effects::SCRIPT_NS, 0.0);

@@ -42,7 +42,7 @@ use paths::{bytes_of, join, os_path, parent, text_of};
 use sim::fs::FileSystem;
 use sim::fs::volume::{self, Attributes};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, Metadata, Permissions};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
@@ -83,6 +83,8 @@ pub(crate) struct Disk {
     /// The owner of new files, unless that is the user of hogwash.
     ids: Option<[u32; 2]>,
     pub(crate) lower: Lower,
+    /// The paths that are directories in `lower`. Each path has many, and the kernel would walk from the root for each.
+    lower_directories: RefCell<BTreeSet<String>>,
     trusted: bytecode::Trusted,
     /// What makes its image the root of its processes, if it has one.
     pub(crate) namespace: Option<Namespace>,
@@ -148,6 +150,7 @@ impl Disk {
             first_start: now(true),
             ids: program.ids(),
             lower: Lower::of(program),
+            lower_directories: RefCell::default(),
             trusted: bytecode::Trusted::of(program),
             namespace: None,
             named,

@@ -268,10 +268,14 @@ impl Thread {
         }
         let real = disk.lower.real(path);
         inputs::note(&real, Use::Name);
+        if disk.lower_directories.borrow().contains(path) {
+            return Ok(Some((Place::Machine, Entry::Directory)));
+        }
         let Ok(file) = fs::symlink_metadata(&real) else { return Ok(None) };
         Ok(Some((
             Place::Machine,
             if file.is_dir() {
+                disk.lower_directories.borrow_mut().insert(path.to_owned());
                 Entry::Directory
             } else if file.is_symlink() {
                 Entry::Link(text_of(fs::read_link(&real)?.as_os_str().as_bytes()))

@@ -1,0 +1,99 @@
+//! What the two serial orders of a scene say about its conflicts. Requests that share a table seldom share a row.
+//!
+//! A step is *affected* if it gets another answer, or isn't taken, once the other actor has come first.
+
+use super::scene::{Order, Scene};
+use crate::observe::operations::Access;
+use crate::observe::step::Step;
+use crate::requests::vary;
+use invariants::outcomes::Change;
+use sim::history::Digest;
+use std::collections::BTreeSet;
+
+/// Whether two steps did the same. A plain insert only gets another ID.
+fn are_alike(one: &Step, other: &Step) -> bool {
+    one.key == other.key && (!one.is_reading() || one.answer != 0 && one.answer == other.answer)
+}
+
+impl Scene<'_> {
+    /// The steps of `actor` when it comes first, and second.
+    fn both_paths(&self, actor: usize) -> [Vec<&Step>; 2] {
+        let (first, second) = if self.are_equal() { (0, 1) } else { (actor, actor) };
+        [&self.paths[first], &self.later_paths[second]]
+            .map(|path| path.iter().filter(|step| !self.lab.operations.is_routine(step)).collect())
+    }
+
+    fn affected(&self, actor: usize) -> Vec<&Step> {
+        let [mut first, mut second] = self.both_paths(actor);
+        first.retain(|step| {
+            second.iter().position(|other| are_alike(step, other)).map(|at| second.remove(at)).is_none()
+        });
+        [first, second].concat()
+    }
+
+    fn whole_access(&self, actor: usize) -> Access {
+        let path = &self.paths[if self.are_equal() { 0 } else { actor }];
+        self.lab.operations.access(path, &self.recorded(actor).entries)
+    }
+
+    /// The tables in which the actors may meet at one row.
+    fn contended(&self) -> BTreeSet<String> {
+        let (catalogue, mut all) = (&self.lab.operations.catalogue, BTreeSet::new());
+        for actor in [0, 1] {
+            let (rival, [path, _]) = (self.whole_access(1 - actor), self.both_paths(actor));
+            let affected = self.affected(actor).into_iter().flat_map(|step| step.tables(catalogue));
+            let updates = path.iter().filter(|step| step.is_write && step.is_reading());
+            all.extend(
+                affected
+                    .chain(updates.flat_map(|step| step.targets(catalogue)))
+                    .filter(|table| rival.writes.contains(table)),
+            );
+            // Between two writes, a table may be as it is neither before nor after.
+            let lasting = path.iter().filter(|step| step.is_lasting).flat_map(|step| step.targets(catalogue));
+            let mut written = BTreeSet::new();
+            all.extend(lasting.filter(|table| !written.insert(table.clone())));
+        }
+        all
+    }
+
+    /// What each actor reads and writes in the contended tables.
+    pub(super) fn accesses(&self) -> [Access; 2] {
+        let contended = self.contended();
+        [0, 1].map(|actor| {
+            let Access { reads, writes } = self.whole_access(actor);
+            Access { reads: &reads & &contended, writes: &writes & &contended }
+        })
+    }
+
+    /// Whether `actor` has only read before its step `at`, unaffected. Holding it there only puts it second.
+    pub(super) fn is_unaffected(&self, actor: usize, at: usize) -> bool {
+        let is_own = |step: &&Step| !self.lab.operations.is_routine(step);
+        let at = self.paths[actor][..at].iter().filter(is_own).count();
+        let [first, second] = self.both_paths(actor);
+        second.get(at).is_some_and(|step| step.key == first[at].key)
+            && first[..at].iter().zip(second).all(|(one, other)| !one.is_write && are_alike(one, other))
+    }
+
+    /// Equal for scenes whose actors take the same steps, affect each other alike, and change the same columns. One stands for all.
+    pub(super) fn kind(&self) -> Digest {
+        let mut sides = [0, 1].map(|actor| {
+            let order = if self.are_equal() { [0, 1] } else { [actor, 1 - actor] };
+            let statuses = order.map(|actor| self.status(&Order::of(&order), actor));
+            let entries = self.reference(&Order::of(&order)).into_iter().flat_map(|outcome| &outcome.entries);
+            let changes = BTreeSet::from_iter(entries.map(|entry| {
+                let columns = entry.fields.iter().filter(|_| entry.change != Change::Added);
+                (&entry.part, entry.change == Change::Added, Vec::from_iter(columns.map(|(path, _)| path)))
+            }));
+            let [path, _] = self.both_paths(actor);
+            let keys = [path, self.affected(actor)]
+                .map(|steps| BTreeSet::from_iter(steps.into_iter().map(|step| &step.key)));
+            format!("{statuses:?} {changes:?} {keys:?} {}", self.are_equal())
+        });
+        sides.sort();
+        // With the same values in other places, they may take their locks in opposite orders.
+        let values = |actor: usize| {
+            BTreeSet::from_iter(vary::values(&self.actors[actor].request).into_iter().map(|(_, value)| value))
+        };
+        Digest::of(format!("{sides:?} {}", values(0) == values(1)).as_bytes())
+    }
+}

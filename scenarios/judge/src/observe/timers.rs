@@ -1,0 +1,52 @@
+//! Tells the work of rare timers from that of requests, such as statistics that are written every five minutes.
+//!
+//! No watch of the idle system is long enough to see them all.
+
+use super::recording::Exchange;
+use super::step::Step;
+use crate::stores::Snapshot;
+use invariants::outcomes::{Change, Entry};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What the requests of the recording do.
+pub(super) struct Usual {
+    /// The keys of their steps.
+    keys: BTreeSet<String>,
+    /// The parts that they change, each with the columns that they update.
+    columns: BTreeMap<String, BTreeSet<String>>,
+}
+
+fn column(path: &str) -> &str {
+    path.split(['.', '[']).next().unwrap_or(path)
+}
+
+impl Usual {
+    pub(super) fn of(exchanges: &[Exchange]) -> Self {
+        let keys =
+            exchanges.iter().flat_map(|exchange| &exchange.path).map(|step| step.key.clone()).collect();
+        let mut columns = BTreeMap::<_, BTreeSet<_>>::new();
+        for Entry { part, change, fields, .. } in exchanges.iter().flat_map(|exchange| &exchange.entries) {
+            let updated = fields.iter().filter(|_| *change != Change::Added);
+            let own = columns.entry(part.name().to_owned()).or_default();
+            own.extend(updated.map(|(path, _)| column(path).to_owned()));
+        }
+        Self { keys, columns }
+    }
+
+    /// Takes out what no request ever changes, in the tables that an unknown step has written while nobody waited for it.
+    pub(super) fn drop_timed(&self, entries: &mut Vec<Entry>, steps: &[Step], catalogue: &Snapshot) {
+        let is_timed = |step: &&Step| step.is_write && step.is_unasked && !self.keys.contains(&step.key);
+        let timed =
+            BTreeSet::from_iter(steps.iter().filter(is_timed).flat_map(|step| step.targets(catalogue)));
+        entries.retain_mut(|entry| match (self.columns.get(entry.part.name()), &entry.change) {
+            _ if !timed.contains(entry.part.name()) => true,
+            (None, _) => false,
+            (Some(columns), Change::Updated(_)) => {
+                entry.fields.retain(|(path, _)| columns.contains(column(path)));
+                entry.before.retain(|(path, _)| columns.contains(column(path)));
+                !entry.fields.is_empty()
+            }
+            (Some(_), _) => true,
+        });
+    }
+}
