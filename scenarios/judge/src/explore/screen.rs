@@ -2,6 +2,7 @@
 
 use super::Lab;
 use super::scene::Scene;
+use super::strikes::AWAY;
 use crate::observe::now;
 use crate::observe::step::Step;
 use crate::observe::wire::{Held, Moment};
@@ -10,10 +11,6 @@ use sim::net::tap;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
-
-/// How long a crashed process is away.
-pub(super) const AWAY: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(super) struct Screen {
