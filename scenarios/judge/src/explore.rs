@@ -1,6 +1,7 @@
 //! Makes experiments in a running system, one after the other.
 
 mod circumstances;
+mod conflicts;
 mod faults;
 mod fresh;
 mod generators;
@@ -10,6 +11,7 @@ mod races;
 mod repeats;
 mod rivals;
 mod scene;
+mod screen;
 mod steady;
 mod strikes;
 mod study;
@@ -65,6 +67,8 @@ pub(crate) struct Lab {
     is_harmed: Cell<bool>,
     /// By exchange.
     probed: RefCell<BTreeMap<usize, rivals::Probed>>,
+    /// Set in a run whose failures are confirmed by another.
+    screen: Option<screen::Screen>,
 }
 
 impl Lab {
@@ -107,6 +111,7 @@ impl Lab {
             pause,
             is_harmed,
             probed,
+            screen: None,
         })
     }
 

@@ -36,6 +36,8 @@ use std::sync::Arc;
 /// The setting with the [`Lesson`], and its value in the run that records a [`Study`].
 const LEARNED: &str = "workload.learned";
 const NOW: &str = "now";
+/// The first line of [`AIMS`] in a run that only [screens](screening).
+const SCREEN: &str = "screen";
 /// The longest that a run may take in simulated time. It ends when its experiments are made.
 const RUN_NS: u64 = 6 * 3_600_000_000_000;
 
@@ -147,6 +149,11 @@ pub fn experiments(system: &Plan, ids: &[&str]) -> Plan {
     scripted(system, (AIMS, ids.join("\n")))
 }
 
+/// The same, but it spares restarts and reads where they seldom matter. What fails in it must be confirmed.
+pub fn screening(system: &Plan, ids: &[&str]) -> Plan {
+    experiments(system, &[&[SCREEN], ids].concat())
+}
+
 /// The run that records a `Result<Study, Failure>` as [`Fact::Lesson`]. It is the same for all seeds.
 pub fn studying(system: &Plan) -> Plan {
     let plan = scripted(system, (LEARNED, NOW.to_owned()));
@@ -223,7 +230,11 @@ async fn work(
         }
         (Some(lesson), "") => return load::run(deployment.clone(), lesson, ready, shell).await,
         (Some(lesson), ids) => {
-            Lab::open(deployment.clone(), Some(lesson), ready, shell).await?.make_all(ids).await
+            let lab = Lab::open(deployment.clone(), Some(lesson), ready, shell).await?;
+            match ids.split_once('\n') {
+                Some((SCREEN, ids)) => lab.screening().make_all(ids).await,
+                _ => lab.make_all(ids).await,
+            }
         }
     }
     sim::control::end_load();

@@ -4,7 +4,7 @@ use super::races::aim;
 use super::scene::{Actor, Order, Scene, is_right};
 use super::strikes::{AWAY, Fault, LEASE, OUTAGE};
 use super::{Lab, Obstacle};
-use crate::observe::step::{Address, Step};
+use crate::observe::step::{Address, Step, site};
 use crate::observe::{now, persist};
 use crate::requests;
 use futures_util::future::join;
@@ -13,7 +13,7 @@ use sim::control;
 use sim::history::Fact;
 use sim::net::tap;
 use sim::time::sleep;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 /// The most tries of a call that are recorded.
@@ -23,6 +23,7 @@ impl Lab {
     /// The scene of one request, with the references of sending it and of not sending it.
     pub(super) async fn alone(&self, actor: Actor) -> Result<Scene<'_>, Obstacle> {
         let mut scene = Scene::new(self, self.exchange(actor.exchange).before.clone(), vec![actor]);
+        scene.spare_reads().await;
         for order in [&[0][..], &[], &[0]] {
             scene.refer(&Order::of(order), None).await?;
         }
@@ -49,7 +50,7 @@ impl Lab {
             .ok_or_else(missed)?;
         let (answer, earlier) = self.hit(&scene, &path, at, fault).await?.ok_or_else(missed)?;
         let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
-        let step = format!("{}: {}", self.operations.names[exchange], path[at].words);
+        let step = site(&path, at);
         if fault == Fault::Stop && !path[at].is_background {
             let what = Circumstance::Stop(path[at].from.clone());
             drop(self.application.until_up(self.within).await);
@@ -86,8 +87,11 @@ impl Lab {
         let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
         aim(self, Address::of(path, at), fault.moment(), false);
         scene.park();
+        let is_answered = Cell::new(false);
+        let is_staged = self.screen.is_some() && fault == Fault::CrashBefore && !path[at].is_background;
         let sending = async {
-            let response = scene.send(0).await;
+            let response = scene.send(0).await.filter(|_| !is_staged);
+            is_answered.set(true);
             application.unpark();
             requests::answer(response.as_ref())
         };
@@ -97,7 +101,9 @@ impl Lab {
             application.open_trap();
             let (held, earlier) = (held?, scene.changes().await);
             sim::node::record(Fact::Strike { what: fault.describe(&path[at]) });
-            self.strike(path, at, fault, held).await;
+            if !is_staged || !self.stage_crash(held, &path[at..], &is_answered).await {
+                self.strike(path, at, fault, held).await;
+            }
             Some(earlier)
         };
         let (answer, earlier) = join(sending, striking).await;
@@ -144,7 +150,7 @@ impl Lab {
             };
             scene.comparison(fault, scene.trial(first, |requests| requests < 2))
         };
-        let (answers, begun, steps) = (vec![Some(answer)], now(), self.application.logged());
+        let (answers, begun, at_first) = (vec![Some(answer)], now(), scene.changes().await?);
         let is_success =
             scene.trial(&Outcome { answers: answers.clone(), entries: Vec::new() }, |_| true).is_success(0);
         let first = scene
@@ -152,7 +158,8 @@ impl Lab {
             .await?;
         self.silent.take().into_iter().for_each(tap::reset);
         // What happens every few minutes happens in a reference too, if that takes as long.
-        let took = if self.application.logged() > steps { now() - begun } else { Duration::ZERO };
+        let took = if scene.changes().await? == at_first { Duration::ZERO } else { now() - begun };
+        self.end_staged_crash().await;
         let mut retried = None;
         if !is_success {
             retried = Some(

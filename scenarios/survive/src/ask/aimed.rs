@@ -59,7 +59,8 @@ impl Work<'_> {
             return Ok(());
         }
         let mut answer = Answer { run, ..answer(&self.questions[index], &watching) };
-        if !answer.has_failed() {
+        // A screening may mislead, as where a real restart repairs what a crash has left.
+        if !matches!(answer.outcome, Outcome::Failed | Outcome::Survived) {
             answer.outcome = Outcome::Undecided;
             answer.causes =
                 vec![format!("it fails only after other faults: {}; try other seeds", before.brief())];
@@ -74,7 +75,8 @@ impl Work<'_> {
         is_stored: bool,
     ) -> Result<(Watching, Option<String>, Option<Cut>)> {
         let ids: Vec<&str> = indexes.iter().map(|index| self.questions[*index].id.as_str()).collect();
-        let mut plan = judge::experiments(&crate::costs::without(&self.system.plan), &ids);
+        let plan_of = if ids.len() > 1 { judge::screening } else { judge::experiments };
+        let mut plan = plan_of(&crate::costs::without(&self.system.plan), &ids);
         plan.variant = is_stored.then(|| self.questions[indexes[0]].name.clone());
         let (watching, report, cut) = self.system.run_so_far(
             &plan,
