@@ -165,6 +165,6 @@ fn an_api_that_an_older_version_made_of_a_recording_still_makes_requests() {
     });
     let old = json!({"operations": [operation], "login": {"needs": ["password"]}, "prelude": 2, "has_failure_states": true});
     let api: Api = serde_json::from_value(old).unwrap();
-    assert_eq!(body(&api.request(0, &inputs("mk000001", &[]))), json!([7, "mk000001"]));
+    assert_eq!(body(&api.request(0, &inputs("mk000001", &[]))), json!([7, "mk000001x1"]));
     assert!(!api.operations[0].accepts(&answer(200, &json!({}))), "a form that is shown again was refused");
 }
