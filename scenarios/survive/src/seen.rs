@@ -162,6 +162,12 @@ impl Watching {
         self.events.iter().find_map(|event| pick(&event.fact))
     }
 
+    /// The first error that `role` logs after the first aimed fault, and never before.
+    pub(crate) fn complaint(&self, role: Option<&String>) -> Option<String> {
+        let strike = self.events.iter().find(|event| matches!(event.fact, Fact::Strike { .. }))?;
+        self.logs.first_new_line(role, strike.at_ns, u64::MAX)
+    }
+
     /// The roles that have had a leader.
     pub(crate) fn led(&self) -> BTreeSet<String> {
         let leads = self.events.iter().filter(|event| matches!(event.fact, Fact::Lead { .. }));
@@ -189,6 +195,7 @@ impl Watching {
             | Fact::Uses { .. }
             | Fact::Discover { .. }
             | Fact::Lesson { .. }
+            | Fact::Strike { .. }
             | Fact::Compare { .. }
             | Fact::Untested { .. }
             | Fact::LoggedOut { .. }

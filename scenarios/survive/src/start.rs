@@ -143,7 +143,7 @@ impl System<'_> {
     /// [Starts](Self::start) with the port that the plan has.
     fn start_at_port(&mut self, on: &dyn Fn(Phase)) -> Result<Result<Start, Failure>> {
         let (mut learning, mut waits) = (self.learn()?, Vec::new());
-        if matches!(learning, Learning::Down) {
+        if matches!(learning, Learning::Down(_)) {
             // The other clients find out why, and may get it to start.
             let plan = self.plan.clone();
             match self.serve(on)? {
@@ -163,7 +163,14 @@ impl System<'_> {
         Ok(self.serve(on)?.map(|mut start| {
             waits.retain(|warning| !start.warnings.contains(warning));
             start.warnings.splice(..0, waits);
-            if let Learning::Done(study) = &learning { start.with(study) } else { start }
+            match &learning {
+                Learning::Done(study) => return start.with(study),
+                Learning::Down(why) => {
+                    start.warnings.insert(0, format!("the application's requests aren't judged: {why}"))
+                }
+                Learning::Skipped | Learning::Failed(_) => {}
+            }
+            start
         }))
     }
 

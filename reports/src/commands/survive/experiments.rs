@@ -30,7 +30,7 @@ pub(super) fn ask(
     study: &Study,
     before: Option<&[Answer]>,
 ) -> Option<First> {
-    let (system, start) = (&opened.system, Start::default().with(study));
+    let (system, start) = (&opened.system, Start::of(study));
     let all = questions::experiments(&start);
     let others = questions::possible(&system.plan, None);
     let is_own = |words: &String| !named(&all, words).is_empty() && named(&others, words).is_empty();

@@ -180,11 +180,20 @@ impl<'a> Lister<'a> {
         let (mine, theirs) = (self.access(own), self.access(other));
         let has_job_race =
             |exchange: &Exchange| !hold_points(self.lab, &exchange.path, &theirs, true).is_empty();
+        // It makes a thing of its own, from no other.
+        let only_adds = |operation: &'a Operation| {
+            let adds = |index: &usize| {
+                self.lab.exchange(*index).entries.iter().all(|entry| entry.change == Change::Added)
+                    && self.lab.makers(&[*index]).is_empty()
+            };
+            operation.is_write && operation.exchanges.iter().all(adds)
+        };
+        let is_apart = only_adds(own) || only_adds(other);
         let is_later = other.exchanges.last() > own.exchanges.first() || index == self.index;
         if other.is_write && is_later && self.exchanges(own).any(has_job_race) {
             self.add(
                 Kind::During(index),
-                2,
+                if only_adds(other) && index != self.index { RARE } else { 2 },
                 &format!("during:{}", other.name),
                 &format!("{} comes while its job runs", other.name),
             )
@@ -212,7 +221,7 @@ impl<'a> Lister<'a> {
             _ if i_read && removes(other) || they_read && removes(own) => 4,
             _ => RARE,
         };
-        let rank = rank + usize::from(!shares_row);
+        let rank = rank + usize::from(!shares_row) + 3 * usize::from(is_apart);
         let both = |kind| {
             [format!("{}:{kind}:{}", other.name, own.name), format!("{}:{kind}:{}", own.name, other.name)]
         };
@@ -261,7 +270,7 @@ impl<'a> Lister<'a> {
                 lab.operations.all.iter().filter(|user| is_update && user.is_write && user.name != *own)
             {
                 let uses = |index: &usize| {
-                    makers.iter().any(|maker| lab.makes_for(*maker, *index))
+                    makers.iter().any(|maker| maker < index && lab.makes_for(*maker, *index))
                         && !lab.operations.accesses[*index]
                             .reads
                             .is_disjoint(&lab.operations.accesses[first].writes)

@@ -51,7 +51,15 @@ pub(super) fn subjects(exchange: &Exchange) -> Vec<Subject<'_>> {
         let tables = exchange.before.iter().filter(|(name, table)| {
             table.rows.contains_key(&key) && (key.len() >= DISTINCT || is_changed(name))
         });
-        all.extend(tables.map(|(table, _)| Subject { table, key: key.clone(), place: place.clone() }));
+        // A key of Redis has its ID at its end.
+        let keyed = exchange.entries.iter().filter(|entry| match &entry.change {
+            Change::Updated(own) | Change::Removed(own) => *own != key && last_word(own) == key,
+            Change::Added => false,
+        });
+        let tables = BTreeSet::from_iter(
+            tables.map(|(table, _)| table.as_str()).chain(keyed.map(|entry| entry.part.name())),
+        );
+        all.extend(tables.into_iter().map(|table| Subject { table, key: key.clone(), place: place.clone() }));
     }
     all
 }
@@ -94,11 +102,14 @@ pub(super) fn is_new_row(entry: &Entry) -> bool {
     entry.change == Change::Added && matches!(entry.part, Part::Table(_))
 }
 
+fn last_word(key: &str) -> &str {
+    key.rsplit(|sign: char| !sign.is_alphanumeric()).next().unwrap_or(key)
+}
+
 /// Whether `entry` is a new key whose last word is `id`.
 fn has_key_of(entry: &Entry, id: &str) -> bool {
     let mut keys = entry.fields.iter().filter(|(path, _)| path == "(key)").flat_map(|(_, key)| key);
-    entry.change == Change::Added
-        && keys.any(|key| key.rsplit(|sign: char| !sign.is_alphanumeric()).next() == Some(id))
+    entry.change == Change::Added && keys.any(|key| last_word(key) == id)
 }
 
 /// The rows that an exchange names, changes or removes.

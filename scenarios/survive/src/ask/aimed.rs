@@ -59,6 +59,11 @@ impl Work<'_> {
             return Ok(());
         }
         let mut answer = Answer { run, ..answer(&self.questions[index], &watching) };
+        if let Some((broken, line)) = answer.broken.first_mut().zip(watching.complaint(answer.roles.first()))
+        {
+            broken.evidence.push(line.clone());
+            answer.causes.push(line);
+        }
         // A screening may mislead, as where a real restart repairs what a crash has left.
         if !matches!(answer.outcome, Outcome::Failed | Outcome::Survived) {
             answer.outcome = Outcome::Undecided;

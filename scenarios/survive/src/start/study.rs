@@ -22,8 +22,8 @@ pub(super) enum Learning {
     Done(Box<Study>),
     /// Nothing says which requests the application takes.
     Skipped,
-    /// The system didn't start.
-    Down,
+    /// The system didn't start, or a store failed.
+    Down(String),
     Failed(Failure),
 }
 
@@ -82,7 +82,7 @@ impl System<'_> {
             Some(Err(judge::Failure::Down(why))) if is_asked => {
                 failed([vec![why], reasons(&watching, &watching.all())].concat())
             }
-            Some(Err(judge::Failure::Down(_))) => Learning::Down,
+            Some(Err(judge::Failure::Down(why))) => Learning::Down(why),
             Some(Err(judge::Failure::Unusable(why))) => bail!(why),
             Some(Err(why)) => failed(vec![why.to_string()]),
             None => failed(vec![
@@ -114,6 +114,13 @@ impl System<'_> {
 }
 
 impl Start {
+    /// That of a survey which only makes the experiments of `study`.
+    pub fn of(study: &Study) -> Self {
+        let mut study = study.clone();
+        study.loaded.clone_from(&study.links);
+        Self::default().with(&study)
+    }
+
     /// Takes over what `study` shows.
     #[must_use]
     pub fn with(mut self, study: &Study) -> Self {

@@ -44,7 +44,11 @@ impl<'a> Lister<'a> {
                     && matches!(step.kind, StepKind::Message | StepKind::Take)
                     && !targets.iter().any(is_judged)
             };
+            // A library may declare its queue only once.
+            let takes =
+                |index: &usize| operations.exchanges[*index].path.iter().any(|other| other.key == step.key);
             let is_shared = is_shared
+                || is_of_library(&at) && !self.operation.exchanges.iter().all(takes)
                 || is_of_library(&at)
                     && hit[..position].last().is_some_and(is_of_library)
                     && step.kind != StepKind::Take;
