@@ -52,13 +52,17 @@ trait Store {
 #[derive(Default)]
 pub(crate) struct Stores {
     all: Vec<(String, Box<dyn Store>)>,
+    /// The roles whose contents are restored, and not judged.
+    caches: BTreeSet<String>,
 }
 
 impl Stores {
     /// Those that can be read, and why each other can't.
     pub(crate) async fn open(deployment: &Deployment) -> (Self, Vec<String>) {
         let (mut stores, mut reasons) = (Self::default(), Vec::new());
-        for server in query::Store::all(deployment) {
+        let caches = query::Store::all_in(deployment, "workload.cache-urls");
+        stores.caches.extend(caches.iter().map(|cache| cache.role().to_owned()));
+        for server in query::Store::all(deployment).into_iter().chain(caches) {
             let role = server.role().to_owned();
             match databases(server).await {
                 Ok(all) => stores.all.extend(all.into_iter().map(|store| (role.clone(), store))),
@@ -68,14 +72,25 @@ impl Stores {
         (stores, reasons)
     }
 
+    /// Those that are judged.
     pub(crate) fn roles(&self) -> BTreeSet<String> {
-        self.all.iter().map(|(role, _)| role.clone()).collect()
+        self.all.iter().map(|(role, _)| role.clone()).filter(|role| !self.caches.contains(role)).collect()
+    }
+
+    pub(crate) fn without_caches(mut self) -> Self {
+        self.all.retain(|(role, _)| !self.caches.contains(role));
+        self
     }
 
     pub(crate) async fn read(&mut self, is_anew: bool) -> Result<Snapshot, String> {
         let mut snapshot = Snapshot::new();
         for (role, store) in &mut self.all {
             snapshot.extend(store.read(is_anew).await.map_err(|why| format!("{role} can't be read: {why}"))?);
+        }
+        for table in
+            snapshot.values_mut().filter(|table| table.caveat.is_none() && self.caches.contains(&table.role))
+        {
+            Rc::make_mut(table).caveat = Some("it is a cache, which is judged by what reads show");
         }
         Ok(snapshot)
     }

@@ -68,11 +68,13 @@ pub(crate) fn stop_probes(plan: &mut Plan, roles: &BTreeSet<String>) {
     if spared.is_empty() {
         return;
     }
+    let cached =
+        [setting(plan, programs::effects::CACHE_URLS), &spared.join(" ")].join(" ").trim().to_owned();
     let count = |urls: &[&str]| u32::try_from(urls.len()).unwrap_or(0);
     let (left, before, urls) = (1 + count(&others), 1 + count(&others) + count(&spared), others.join(" "));
     plan.workload.rate_per_s *= f64::from(left) / f64::from(before);
     plan.workload.clients = (plan.workload.clients * left / before).max(left);
-    plan.settings.insert(BESIDE.to_owned(), urls);
+    plan.settings.extend([(BESIDE.to_owned(), urls), (programs::effects::CACHE_URLS.to_owned(), cached)]);
 }
 
 fn host(url: &str) -> Option<&str> {

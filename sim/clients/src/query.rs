@@ -47,6 +47,11 @@ pub fn targets(deployment: &Deployment) -> Vec<(String, u16)> {
 impl Store {
     /// Those that can be queried.
     pub fn all(deployment: &Deployment) -> Vec<Self> {
+        Self::all_in(deployment, "workload.beside")
+    }
+
+    /// The same for the URLs of another `setting`.
+    pub fn all_in(deployment: &Deployment, setting: &str) -> Vec<Self> {
         let store = |settings: Settings| {
             let language = match settings.protocol {
                 Protocol::Postgres => Language::Postgres,
@@ -57,7 +62,7 @@ impl Store {
             (!settings.targets.is_empty()).then_some(Self { settings, language, connection: None })
         };
         Settings::as_of(deployment, Protocol::Web)
-            .all_beside(deployment)
+            .all_in(deployment, setting)
             .into_iter()
             .filter_map(store)
             .collect()

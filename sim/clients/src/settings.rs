@@ -385,8 +385,13 @@ impl Settings {
 
     /// The settings for the stores beside this one.
     pub(super) fn all_beside(&self, deployment: &Deployment) -> Vec<Self> {
+        self.all_in(deployment, "workload.beside")
+    }
+
+    /// The settings for each URL in `setting`.
+    pub(super) fn all_in(&self, deployment: &Deployment, setting: &str) -> Vec<Self> {
         deployment
-            .setting("workload.beside")
+            .setting(setting)
             .split_whitespace()
             .filter_map(|url| self.beside(deployment, url))
             .collect()

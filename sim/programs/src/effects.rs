@@ -31,6 +31,8 @@ pub const DESCRIPTION: &str = "workload.description";
 /// The setting with the file of a team's rules.
 pub const RULES: &str = "workload.rules";
 
+/// The setting with the URLs of the caches.
+pub const CACHE_URLS: &str = "workload.cache-urls";
 /// The setting with the folder in which `traffic` and `prepare` run.
 pub const FOLDER: &str = "workload.folder";
 /// The setting with the time that effects may take.
@@ -58,6 +60,10 @@ pub const SETTINGS: &[Setting] = &[
     text(
         LEARNED,
         "for `app`: what a run without faults has taught, as `survive` stores it; empty: it is learned before the run",
+    ),
+    text(
+        CACHE_URLS,
+        "for `app`: URLs as in `beside`, of stores that experiments restore and don't judge; `survive` puts its caches here",
     ),
     WITHIN,
     Setting {

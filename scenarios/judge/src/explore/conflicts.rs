@@ -90,10 +90,15 @@ impl Scene<'_> {
             format!("{statuses:?} {changes:?} {keys:?} {}", self.are_equal())
         });
         sides.sort();
-        // With the same values in other places, they may take their locks in opposite orders.
-        let values = |actor: usize| {
-            BTreeSet::from_iter(vary::values(&self.actors[actor].request).into_iter().map(|(_, value)| value))
+        Digest::of(format!("{sides:?} {}", self.is_crossed()).as_bytes())
+    }
+
+    /// Whether its actors have the same values in other places, so that they may take their locks in opposite orders.
+    pub(super) fn is_crossed(&self) -> bool {
+        let [one, other] = [0, 1].map(|actor| vary::values(&self.actors[actor].request));
+        let set = |values: &[(vary::Place, String)]| {
+            BTreeSet::from_iter(values.iter().map(|(_, value)| value.clone()))
         };
-        Digest::of(format!("{sides:?} {}", values(0) == values(1)).as_bytes())
+        one != other && set(&one) == set(&other)
     }
 }

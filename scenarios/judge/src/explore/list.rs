@@ -189,7 +189,9 @@ impl<'a> Lister<'a> {
             operation.is_write && operation.exchanges.iter().all(adds)
         };
         let is_apart = only_adds(own) || only_adds(other);
-        let is_later = other.exchanges.last() > own.exchanges.first() || index == self.index;
+        let is_later = other.exchanges.last() > own.exchanges.first()
+            || index == self.index
+            || self.lab.for_timed(own.exchanges[0], other).is_some();
         if other.is_write && is_later && self.exchanges(own).any(has_job_race) {
             self.add(
                 Kind::During(index),
@@ -198,7 +200,7 @@ impl<'a> Lister<'a> {
                 &format!("{} comes while its job runs", other.name),
             )
             .aliases = match index == self.index {
-                true => vec![format!("{}:overtaken:", own.name), format!("{}:slow-worker", own.name)],
+                true => vec![format!("{}:overtaken:", own.name)],
                 false => vec![format!("{}:when-due:{}", own.name, other.name)],
             };
         }

@@ -129,7 +129,7 @@ impl Worst {
             scene.paths[0].iter().rposition(|step| step.is_commit() && step.is_sql && !step.is_background);
         let overtaken =
             commit.filter(|_| has_two_jobs).map(|at| Schedule::Overtaken(0, scene.paths[0].clone(), at));
-        if schedules.is_empty() && overtaken.is_none() && self.is_tried() {
+        if schedules.is_empty() && overtaken.is_none() && !scene.is_crossed() && self.is_tried() {
             return Ok(());
         }
         scene.refer(&Order::of(&sides[0]), None).await?;
@@ -216,7 +216,13 @@ pub(super) fn hold_points(
 ) -> Vec<usize> {
     let conflicts = |step: &Step| {
         let writes_input = step.is_write && !step.targets(&operations.catalogue).is_disjoint(&rival.reads);
-        writes_input || !step.tables(&operations.catalogue).is_disjoint(&rival.writes)
+        // A script that names no key may touch any.
+        let is_blind = step.words.starts_with("EVAL") && step.targets(&operations.catalogue).is_empty();
+        let is_there =
+            |table: &String| operations.catalogue.get(table).is_some_and(|table| table.role == step.to);
+        is_blind && rival.writes.iter().any(is_there)
+            || writes_input
+            || !step.tables(&operations.catalogue).is_disjoint(&rival.writes)
     };
     let (mut writes, mut reads) = (Vec::new(), Vec::new());
     // Whether a step has conflicted at all, and since the last point; and whether one has had a lasting effect.

@@ -401,6 +401,19 @@ impl Lab {
         Ok(())
     }
 
+    /// A request of `other` for the thing with a short timer that the exchange `timed` makes. The recording has it only for one with a long timer.
+    pub(super) fn for_timed(&self, timed: usize, other: &Operation) -> Option<(usize, HttpRequest)> {
+        let own = Some(self.exchange(timed)).filter(|own| !own.label.timer.is_zero())?;
+        let is_usual =
+            |maker: &usize| requests::kind(&self.exchange(*maker).request) == requests::kind(&own.request);
+        other.exchanges.iter().copied().find_map(|index| {
+            let usual = self.exchange(self.makers(&[index]).into_iter().find(is_usual)?);
+            let mut trace = Trace::default();
+            trace.learn(&usual.request, &usual.response, &own.response);
+            Some((index, trace.apply(&self.exchange(index).request)))
+        })
+    }
+
     /// Races the job of `one` with a later request of `other`, or with its own variant.
     pub(super) async fn during(
         &self,
@@ -413,6 +426,7 @@ impl Lab {
             let later = other.exchanges.iter().copied().filter(|second| *second > first).take(2);
             let mut rivals =
                 Vec::from_iter(later.map(|second| (second, self.exchange(second).request.clone())));
+            rivals.extend(self.for_timed(first, other));
             if one.name == other.name {
                 rivals
                     .extend(self.variants(first).await?.into_iter().take(1).map(|variant| (first, variant)));

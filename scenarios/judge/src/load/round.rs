@@ -75,7 +75,7 @@ impl Load {
         let mut stores = match known {
             Some(stores) => stores,
             None => match Stores::open(&self.application.deployment).await {
-                (stores, _) if stores.roles().is_superset(&self.steady.stores) => stores,
+                (stores, _) if stores.roles().is_superset(&self.steady.stores) => stores.without_caches(),
                 (_, reasons) => return Err(reasons.join("; ")),
             },
         };

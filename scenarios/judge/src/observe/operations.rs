@@ -298,10 +298,10 @@ fn exempt(
                 *has_read |= exchange.request.method == "GET" && exchange.response.status < 300;
             }
         }
-        for table in counters(exchange) {
-            exempt.running.insert(table.clone());
-            exempt.tables.insert(table, "it gives IDs");
-        }
+    }
+    for table in counters(exchanges) {
+        exempt.running.insert(table.clone());
+        exempt.tables.insert(table, "it gives IDs");
     }
     for ((table, column), _) in
         changers.into_iter().filter(|(_, (names, has_read))| *has_read && names.len() >= BOOKKEEPERS)
@@ -326,27 +326,38 @@ fn exempt(
     );
 }
 
-/// The keys of Redis that `exchange` has increased for an ID, which it then names a new key or field by.
-fn counters(exchange: &Exchange) -> Vec<String> {
-    let increased =
-        exchange.path.iter().filter(|step| step.kind == Kind::Message && step.words.starts_with("INCR"));
-    let tables = increased.flat_map(|step| step.targets(&exchange.after));
-    let gives_ids = |table: &String| {
-        let (own, others): (Vec<&Entry>, Vec<&Entry>) =
-            exchange.entries.iter().partition(|entry| entry.part.name() == table);
-        let numbers = own.iter().flat_map(|entry| &entry.fields).filter(|(path, _)| path == "value");
-        let keys =
-            || others.iter().flat_map(|entry| &entry.fields).filter(|(path, _)| path.ends_with("(key)"));
-        let has_word = |key: &Option<String>, word: &str| {
-            key.iter()
-                .flat_map(|key| key.split(|letter: char| !letter.is_alphanumeric()))
-                .any(|own| own == word)
-        };
-        numbers
-            .filter_map(|(_, number)| number.as_deref())
-            .any(|number| keys().any(|(_, key)| has_word(key, number)))
+/// The keys of Redis that give IDs: each request that changes one names a new key or field by its value.
+fn counters(exchanges: &[Exchange]) -> Vec<String> {
+    let has_word = |key: &Option<String>, word: &str| {
+        key.iter().flat_map(|key| key.split(|letter: char| !letter.is_alphanumeric())).any(|own| own == word)
     };
-    tables.filter(gives_ids).collect()
+    // How often each has given an ID, and how often it hasn't.
+    let mut counts = BTreeMap::<&str, [usize; 2]>::new();
+    for Exchange { entries, path, after, .. } in exchanges {
+        for own in entries {
+            let name = own.part.name();
+            let number =
+                own.fields.iter().find(|(path, _)| path == "value").and_then(|(_, value)| value.as_deref());
+            let Some(number) = number.filter(|number| number.parse::<u64>().is_ok()) else { continue };
+            let others =
+                entries.iter().filter(|entry| entry.part != own.part).flat_map(|entry| &entry.fields);
+            let gives =
+                others.filter(|(path, _)| path.ends_with("(key)")).any(|(_, key)| has_word(key, number));
+            // In a script, only the values show it, and once may be chance.
+            let is_increase = |step: &Step| {
+                step.kind == Kind::Message
+                    && step.words.starts_with("INCR")
+                    && step.targets(after).contains(name)
+            };
+            counts.entry(name).or_default()[usize::from(!gives)] +=
+                1 + usize::from(path.iter().any(is_increase));
+        }
+    }
+    counts
+        .into_iter()
+        .filter(|(_, [gives, other])| *gives > 1 && gives > other)
+        .map(|(name, _)| name.to_owned())
+        .collect()
 }
 
 /// A sentence for each operation that never works.

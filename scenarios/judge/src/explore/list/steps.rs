@@ -11,7 +11,11 @@ impl<'a> Lister<'a> {
     /// `asked` has the steps that got their faults with another operation, each between its neighbours.
     pub(super) fn of_steps(&mut self, asked: &mut BTreeSet<[Option<&'a String>; 3]>) {
         let (operations, application) = (&self.lab.operations, &self.lab.application);
-        let is_hit = |step: &Step| step.is_http() || step.is_lasting && !operations.is_routine(step);
+        let is_shared_look =
+            |step: &Step| step.kind == StepKind::Take && application.nodes(&step.from).len() > 1;
+        let is_hit = |step: &Step| {
+            step.is_http() || is_shared_look(step) || step.is_lasting && !operations.is_routine(step)
+        };
         let count =
             |index: &usize| operations.exchanges[*index].path.iter().filter(|step| is_hit(step)).count();
         let exchange = self.operation.exchanges.iter().copied().rev().max_by_key(count).unwrap_or_default();
@@ -66,8 +70,9 @@ impl<'a> Lister<'a> {
             for (fault, rank) in own.chain(self.of_role(path, at)) {
                 let (id, question) =
                     (format!("{}:{from}>{to}:{words}{again}", fault.word()), fault.describe(step) + &again);
-                self.add(Kind::Fault(exchange, at, fault), rank, &id, &question).roles =
-                    vec![from.clone(), to.clone()];
+                let slow = (fault == Fault::Pause).then(|| format!("{}:slow-worker", self.operation.name));
+                let added = self.add(Kind::Fault(exchange, at, fault), rank, &id, &question);
+                (added.roles, added.aliases) = (vec![from.clone(), to.clone()], Vec::from_iter(slow));
             }
         }
         self.of_links();
@@ -77,15 +82,16 @@ impl<'a> Lister<'a> {
     fn of_role(&self, path: &[Step], at: usize) -> Vec<(Fault, usize)> {
         let step @ Step { from, to, kind, is_background, .. } = &path[at];
         let serves = path.iter().any(|other| other.from == *from && !other.is_background);
-        let is_queued = *kind == StepKind::Message
-            && path[at + 1..].iter().any(|later| later.to == *to && later.is_background);
-        let is_first_there = path[..at].iter().all(|earlier| earlier.to != *to || !earlier.is_lasting);
+        let next = path[at + 1..]
+            .iter()
+            .find(|later| later.to == *to && (later.is_lasting || later.kind == StepKind::Take));
+        let is_queued = *kind == StepKind::Message && next.is_some_and(|next| next.is_background);
         let is_call = *kind == StepKind::HttpWrite && *is_background;
         let all = [
             (Fault::Stop, 6, step.is_sql && !is_background || is_call, from),
             // A broker's client often has no other clock than its own, and a role that serves would take sessions for expired.
             (Fault::ClockAhead, 7, step.is_sql && !serves, from),
-            (Fault::CalleeCrashes, 5, is_queued && is_first_there, to),
+            (Fault::CalleeCrashes, 5, is_queued, to),
             (Fault::UnreachableCrash, 6, is_queued && !is_background, to),
             (Fault::Silent, 5, is_call, &step.key),
             (Fault::Declined, RARE, is_call, &step.key),
@@ -142,6 +148,9 @@ fn faults(step: &Step, is_partial: bool, is_last: bool, has_replica: bool) -> Ve
         StepKind::HttpRead => {
             return vec![(Fault::Unreachable, 5), (Fault::Slow, 7), (Fault::Unavailable, 7)];
         }
+        // A look that claims nothing leaves the job to another replica too.
+        StepKind::Take if !step.is_write => return vec![(Fault::Pause, 3)],
+        StepKind::Take if !step.is_lasting => return Vec::new(),
         StepKind::Take => return vec![(Fault::CrashAfter, 1), (Fault::AnswerLost, 4)],
         StepKind::HttpWrite => {
             vec![(Fault::AnswerLost, 1), (Fault::Unreachable, 3), (Fault::Slow, 5), (Fault::Unavailable, 5)]
