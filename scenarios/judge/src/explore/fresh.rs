@@ -4,6 +4,7 @@ use super::scene::{Actor, Scene, is_right, shown};
 use super::strikes::AWAY;
 use super::{Lab, Obstacle};
 use crate::observe::front::Address;
+use crate::observe::recording::Exchange;
 use crate::requests::{self, Trace, vary};
 use decode::HttpResponse;
 use invariants::outcomes::{Circumstance, Comparison, Disturbance, Outcome, Reference, Trial};
@@ -92,10 +93,13 @@ impl Sequence<'_> {
         let (before, has_write) =
             (snapshot().await?, self.later.iter().any(|index| !lab.exchange(*index).is_read()));
         application.front.pinned.take();
+        // A small number may only look like the ID that some request has made, so one that fails needn't matter.
+        let mut made = Err(Obstacle::Void("it names nothing that a request makes".to_owned()));
         for maker in &self.makers {
-            let response = self.expect(*maker, &trace).await?;
-            trace.learn(&lab.exchange(*maker).request, &lab.exchange(*maker).response, &response);
+            let Exchange { request, response, .. } = lab.exchange(*maker);
+            made = self.expect(*maker, &trace).await.map(|live| trace.learn(request, response, &live)).or_else(|void| made.map_err(|_| void));
         }
+        made?;
         for replica in self.replicas.iter().filter(|_| warms) {
             let made = snapshot().await?;
             application.front.pinned.replace(replica.clone());

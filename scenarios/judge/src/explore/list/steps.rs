@@ -70,9 +70,14 @@ impl<'a> Lister<'a> {
             for (fault, rank) in own.chain(self.of_role(path, at)) {
                 let (id, question) =
                     (format!("{}:{from}>{to}:{words}{again}", fault.word()), fault.describe(step) + &again);
-                let slow = (fault == Fault::Pause).then(|| format!("{}:slow-worker", self.operation.name));
+                let released = match fault {
+                    Fault::Pause => Some("slow-worker"),
+                    Fault::Unreachable if !self.operation.is_write => Some("without-cache"),
+                    _ => None,
+                };
+                let alias = released.map(|id| format!("{}:{id}", self.operation.name));
                 let added = self.add(Kind::Fault(exchange, at, fault), rank, &id, &question);
-                (added.roles, added.aliases) = (vec![from.clone(), to.clone()], Vec::from_iter(slow));
+                (added.roles, added.aliases) = (vec![from.clone(), to.clone()], Vec::from_iter(alias));
             }
         }
         self.of_links();
