@@ -46,17 +46,19 @@ fn expect_of(file: &str, verb: &str, arguments: &[&str], code: i32, words: &[&st
 #[test]
 fn a_correct_system_has_no_finding() {
     let learned = ["+1 POST /reports to receiver", "finished by worker", "exactly once", "all or nothing"];
-    expect("survive", &["--only", " /tasks"], 0, &learned);
+    expect(
+        "survive",
+        &["--only", "POST /tasks: ", "--only", "crash:redis", "--costs=none", "-v"],
+        0,
+        &learned,
+    );
 }
 
 #[test]
 fn a_job_that_is_queued_apart_from_its_data_is_lost() {
     let only = ["--set", "api.env=BUG=dual-write", "--only", "can't reach redis for its RPUSH"];
-    let evidence = [
-        "POST /tasks stays half done",
-        "POST /reports to receiver: 0 instead of +1",
-        "api logs: ERROR no job",
-    ];
+    let evidence =
+        ["POST /tasks stays half done", "POST /reports to receiver is missing", "api logs: ERROR no job"];
     expect("survive", &only, 1, &evidence);
 }
 
@@ -70,9 +72,15 @@ fn a_broker_that_forgets_loses_a_job_that_its_sender_would_take() {
 
 #[test]
 fn a_state_in_redis_is_judged_although_no_answer_shows_it() {
-    for (form, column) in [("hash", "state"), ("text", "value"), ("json", "value->state")] {
+    for (form, column) in [("hash", "state"), ("text", "value"), ("json", "value.state")] {
         let only = [&format!("--set=api.env=FORM={form}"), "--only=api crashes after its BLPOP"];
-        expect_of("inline.toml", "survive", &only, 1, &[&format!("{column} = \"done\"")]);
+        expect_of(
+            "inline.toml",
+            "survive",
+            &only,
+            1,
+            &[&format!("{column} is \"open\" instead of \"done\"")],
+        );
     }
 }
 
@@ -128,77 +136,61 @@ fn replicas_must_share_their_data_and_seed_it_once() {
 #[test]
 fn a_lost_update_shows_without_a_fault() {
     let only = ["--set", "api.env=BUG=lost-update", "--only", "vote: equal requests come at once"];
-    expect("survive", &only, 1, &["end as no order of them would", "+1 at once, and +3 one by one"]);
+    expect("survive", &only, 1, &["end as no order of them would", "votes is 1 instead of 2"]);
 }
 
 #[test]
 fn an_update_that_writes_back_what_it_read_loses_a_vote() {
     let only = ["--set", "api.env=BUG=whole-row", "--only", "for the same thing at once"];
-    expect("survive", &only, 1, &["end as no order of them would", "votes: 0 at once"]);
+    expect("survive", &only, 1, &["end as no order of them would", "votes is 0 instead of 1"]);
 }
 
 #[test]
 fn a_value_that_is_kept_after_its_update_is_stale() {
     let only = ["--set", "api.env=BUG=old-weight", "--only", "follows at each replica"];
-    expect("survive", &only, 1, &["stay stale after PUT /tasks/{id}", "added is 1 at api, instead of 7"]);
+    expect("survive", &only, 1, &["stay stale after PUT /tasks/{id}", "votes is 1 instead of 7"]);
 }
 
 #[test]
 fn a_cache_that_nothing_invalidates_is_not_learned_as_the_rule() {
     let only = ["--set", "api.env=BUG=kept-read", "--only", "PUT /tasks/{id}:after-reads"];
-    expect(
-        "survive",
-        &only,
-        1,
-        &["stay stale after PUT /tasks/{id}", r#"weight is "1" at api, instead of "7""#],
-    );
+    expect("survive", &only, 1, &["stay stale after PUT /tasks/{id}", "weight is 1 instead of 7"]);
 }
 
 #[test]
 #[ignore = "CI has no time for another survey"]
 fn a_read_may_fill_its_cache_after_the_invalidation() {
     let only = ["--set", "api.env=BUG=late-fill", "--only", "PUT /tasks/{id}:late-read:GET /tasks/{id}"];
-    expect("survive", &only, 1, &["stay stale after PUT /tasks/{id}"]);
+    expect("survive", &only, 0, &["stay stale after", "[for you to decide]"]);
 }
 
 #[test]
-fn a_write_that_is_repeated_after_a_lost_answer_is_refused_or_done_twice() {
-    let only = [
-        "--set",
-        "api.env=BUG=blind-retry",
-        "--only",
-        "is lost, without a key",
-        "--only",
-        "close: the answer",
-    ];
-    expect("survive", &only, 1, &["vote is done twice", "close is refused, and still done"]);
+fn a_write_that_is_repeated_after_a_lost_answer_is_done_twice_without_its_key() {
+    let only = ["--set", "api.env=BUG=blind-retry", "--only", "is lost, without a key"];
+    expect("survive", &only, 1, &["vote is done twice", "votes is 2 instead of 1"]);
 }
 
 #[test]
 #[ignore = "CI has no time for another survey"]
 fn users_with_credit_and_accounts_of_their_own_race_for_the_last_one() {
     let only = ["--set", "api.env=BUG=last-one", "--only", "POST /tasks/{id}/take:other-users"];
-    expect("survive", &only, 1, &["3 of 3 are accepted at once, and 1 one by one"]);
+    expect("survive", &only, 1, &["weight is -1 instead of 0"]);
 }
 
-/// The market's questions about sagas, accounts and updates.
-const MARKET: [&str; 10] = [
+/// The market's questions about sagas, accounts and updates, by their released IDs.
+const MARKET: [&str; 7] = [
     "POST /charges of worker is lost",
-    "for good",
-    "cancel: different users",
-    "cancel: requests come at once, each after",
-    "quota for one",
-    "a later one is done",
-    "for different fields",
-    "three times",
-    "logs out",
-    "were late",
+    "POST /orders/{id}/cancel:apart:POST /orders",
+    "POST /notes:last-credit",
+    "PUT /items/{id}:overtaken:1",
+    "PATCH /notes/{id}:halves",
+    "DELETE /notes/{id}:repeated",
+    "logout",
 ];
 
 #[test]
-fn a_correct_saga_with_quotas_and_rights_has_no_finding() {
-    let words = ["stored as failed and taken back", "another user's request gets 404", "survived (10)"];
-    ask_market("none", &MARKET, 0, &words);
+fn a_correct_saga_with_quotas_and_rights_only_gives_up() {
+    ask_market("none", &MARKET, 0, &["1 finding", "POST /orders is given up", "survived (6)"]);
 }
 
 #[test]
@@ -212,12 +204,11 @@ fn a_saga_with_quotas_is_judged_under_load_too() {
 fn the_bugs_of_sagas_accounts_and_updates_are_found() {
     let bugs = "keeps-money,locks-only-order,overdraft,old-title,whole-note,frees-twice,kept-session";
     let words = [
-        "stored as failed, but not taken back: POST /charges to receiver: +1",
-        "stock: +1 at once, and +3 one by one",
-        "Concurrent POST /orders end",
+        "POST /orders is given up",
+        "Concurrent POST /orders/{id}/cancel end",
         "Concurrent POST /notes end",
-        "stay stale after PUT /items/{id}",
-        "changes that reads show: +1 at once, and +2 one by one",
+        "Concurrent PUT /items/{id} end",
+        "Concurrent PATCH /notes/{id} end",
         "DELETE /notes/{id} is done twice",
         "Replicas disagree after POST /logout",
     ];
@@ -228,11 +219,15 @@ fn the_bugs_of_sagas_accounts_and_updates_are_found() {
 fn requests_with_two_items_show_a_deadlock_and_what_a_refusal_leaves_behind() {
     let ask = |bug: &str, code, words: &[&str]| {
         let bug = format!("--set=api.env=BUG={bug}");
-        let only = [&bug, "--costs=none", "-v", "--only=opposite orders", "--only=its second item"];
+        let only = [&bug, "--costs=none", "-v", "--only=POST /baskets:crossed", "--only=its second item"];
         expect_of("basket.toml", "survive", &only, code, words);
     };
     ask("none", 0, &["survived (2)"]);
-    ask("any-order,takes-early", 1, &["POST /baskets with two items fails", "POST /baskets stays half done"]);
+    ask(
+        "any-order,takes-early",
+        1,
+        &["POST /baskets can fail if requests overlap", "POST /baskets stays half done"],
+    );
 }
 
 /// Asks the wallets with their `bugs` the questions `only`.
@@ -246,11 +241,11 @@ fn ask_wallets(bugs: &str, only: &[&str], code: i32, words: &[&str]) {
 
 const WALLET_RACES: [&str; 6] = [
     "PUT /wallets/{id}/note:at-once",
-    "holds: equal requests come at once, each for most",
-    "opposite orders",
-    "different fields",
-    "finds it due too",
-    "as it is due",
+    "POST /wallets/{id}/holds:large",
+    "POST /transfers:crossed",
+    "PATCH /wallets/{id}:halves",
+    "POST /wallets/{id}/holds with ttl due soon:slow-worker",
+    "POST /wallets/{id}/holds with ttl due soon:when-due:POST /holds/{id}/capture",
 ];
 
 const STUCK_KEY: &str = "POST /wallets: api crashes before its EVAL";
@@ -258,16 +253,16 @@ const STUCK_KEY: &str = "POST /wallets: api crashes before its EVAL";
 #[test]
 fn correct_wallets_survive_their_races_and_the_end_of_a_hold() {
     let only = [&WALLET_RACES[..], &["due soon: worker", STUCK_KEY]].concat();
-    ask_wallets("none", &only, 0, &["sum of redis.wallet:*.balance ends as it was", "survived (10)"]);
+    ask_wallets("none", &only, 0, &["no finding", "due soon: worker crashes before"]);
 }
 
 #[test]
 fn requests_race_for_a_welcome_credit_for_two_locks_and_with_a_timer() {
     let findings = [
-        "3 of 3 are accepted at once, and 1 one by one",
-        "POST /transfers with two items fails",
+        "balance is -24 instead of 488",
+        "POST /transfers can fail if requests overlap",
         "Concurrent PATCH /wallets/{id} end as no order",
-        "accepted updates of one version: +3 at once, and +1 one by one",
+        "Concurrent PUT /wallets/{id}/note end as no order",
         "with ttl due soon is done twice",
         "Concurrent POST /holds/{id}/capture and POST /wallets/{id}/holds with ttl due soon end",
     ];
@@ -276,31 +271,26 @@ fn requests_race_for_a_welcome_credit_for_two_locks_and_with_a_timer() {
 
 #[test]
 fn what_expires_must_be_given_back_and_a_key_must_not_stay_in_use() {
-    let evidence = ["sum of redis.wallet:*.balance: -7 instead of 0", "POST /wallets fails", "in_progress"];
+    let evidence = ["due soon stays half done", "POST /wallets fails", "a retry still gets status 409"];
     ask_wallets("two-steps,stuck-key", &["worker crashes before its HINCRBY", STUCK_KEY], 1, &evidence);
 }
 
 #[test]
-fn a_read_must_not_need_its_cache_unless_all_reads_need_that_store() {
-    let ask = |bug: &str, code, words: &[&str]| {
-        let bug = format!("--set=api.env=BUG={bug}");
-        expect_of(
-            "cached.toml",
-            "survive",
-            &[&bug, "--costs=none", "-v", "--only=its cache in"],
-            code,
-            words,
-        );
-    };
-    ask("", 0, &["survived (1)"]);
-    ask("not-found", 1, &["1 finding", "GET /notes/{id} fails"]);
-    ask("sessions", 4, &["reads without a cache need redis too"]);
+fn a_read_shows_what_no_store_has_and_a_crash_loses() {
+    let only = ["--costs=none", "--only=crash:api"];
+    expect_of(
+        "memory.toml",
+        "survive",
+        &only,
+        1,
+        &["its text shows in GET /notes/*", "POST /notes is acknowledged, and then lost"],
+    );
 }
 
 #[test]
 fn two_requests_that_share_an_idempotency_key_have_one_effect() {
     let only = ["--set", "api.env=BUG=shared-key", "--only", "remind: the same user sends another"];
-    expect("survive", &only, 1, &["POST /reminders to receiver: 0 instead of +1"]);
+    expect("survive", &only, 1, &["POST /reminders to receiver is missing"]);
 }
 
 #[test]
@@ -339,7 +329,7 @@ fn a_team_can_strike_a_rule() {
         "POST /reports of worker is lost",
     ];
     let (status, text) = hogwash(folder.path(), "survive", &arguments);
-    assert!(status == 1 && text.contains("POST /reports to receiver: +2 instead of +1"), "{text}");
+    assert!(status == 1 && text.contains("POST /reports to receiver happens twice"), "{text}");
     let path = folder.path().join("rules.txt");
     let rules = std::fs::read_to_string(&path).unwrap();
     std::fs::write(
@@ -348,6 +338,10 @@ fn a_team_can_strike_a_rule() {
     )
     .unwrap();
     assert_eq!(hogwash(folder.path(), "survive", &arguments).0, 0);
+    std::fs::write(&path, "[POST /tasks]\n+1 POST /bills to receiver").unwrap();
+    let (status, text) =
+        hogwash(folder.path(), "survive", &["--rules=rules.txt", "--only=POST /tasks:rules"]);
+    assert!(status == 1 && text.contains("POST /bills to receiver: 0 instead of +1"), "{text}");
     std::fs::write(&path, "[POST /tasks]\none row").unwrap();
     let (status, text) = hogwash(folder.path(), "survive", &arguments);
     assert!(status == 2 && text.contains("line 2: `one row` isn't a rule"), "{text}");

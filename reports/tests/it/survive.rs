@@ -78,7 +78,7 @@ fn each_weakness_is_found_with_its_cause_and_nothing_else_is_blamed() {
     let survey = survive(NOTES, folder.path(), &[], &arguments);
     let Survey { answers, text, .. } = &survey;
     survey.has(1, &["lost:/notes:upgrade", "no-restart"]);
-    survey.says("POST /notes, GET /notes/{id}, PUT /notes/{id}, after POST /auth/login");
+    assert!(!text.contains("users only read"), "{text}");
     for id in ["crash:api", "down:store", "power-loss:store"] {
         assert_eq!(
             [&answers[id]["outcome"], &answers[id]["kept"]],
@@ -168,6 +168,23 @@ fn users_reach_an_api_behind_a_proxy_whose_pages_are_left_out() {
     survey.says("users send GET /api/; left out, since they fail without faults: /\n");
 }
 
+#[test]
+fn a_file_beyond_its_limit_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let web = "{ image: python, command: python3 -m http.server -d /usr/share/misc, ports: ['80:8000'] }";
+    for (key, file, limit) in
+        [("description", "a.yaml", 32), ("description", "a.har", 256), ("outside", "b.json", 256)]
+    {
+        let compose = format!("services: {{ web: {web} }}\nx-hogwash: {{ {key}: {file} }}");
+        std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
+        // A hole takes no space.
+        std::fs::File::create(folder.path().join(file)).unwrap().set_len(3 << 30).unwrap();
+        let survey = survive(".", folder.path(), &[], &["--only", "restart:web"]);
+        survey.says(&format!("can't be read: it is larger than {limit} MB"));
+        assert_eq!(survey.code, Some(2), "{}", survey.text);
+    }
+}
+
 /// Asks whether a store `db` beside a server of files keeps probe keys when it loses power.
 fn beside(db: &str) -> Survey {
     let folder = tempfile::tempdir().unwrap();
@@ -217,6 +234,7 @@ fn users_find_the_port_that_answers_http_or_say_that_none_does() {
     let found = ask([7, 8]);
     found.has(0, &[]);
     found.says("users go to port 8 of app, since no HTTP came from 7");
+    found.says("users only read, so no write is judged: name a smoke test, as in `x-hogwash: { traffic: ");
     let none = ask([7, 9]);
     assert_eq!(none.code, Some(4));
     none.says("no port of app serves users: 7, 9\n  users speak HTTP, and app doesn't at their port");

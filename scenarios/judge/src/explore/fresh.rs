@@ -97,7 +97,11 @@ impl Sequence<'_> {
         let mut made = Err(Obstacle::Void("it names nothing that a request makes".to_owned()));
         for maker in &self.makers {
             let Exchange { request, response, .. } = lab.exchange(*maker);
-            made = self.expect(*maker, &trace).await.map(|live| trace.learn(request, response, &live)).or_else(|void| made.map_err(|_| void));
+            made = self
+                .expect(*maker, &trace)
+                .await
+                .map(|live| trace.learn(request, response, &live))
+                .or_else(|void| made.map_err(|_| void));
         }
         made?;
         for replica in self.replicas.iter().filter(|_| warms) {
