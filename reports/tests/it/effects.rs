@@ -142,7 +142,7 @@ fn a_lost_update_shows_without_a_fault() {
 #[test]
 fn an_update_that_writes_back_what_it_read_loses_a_vote() {
     let only = ["--set", "api.env=BUG=whole-row", "--only", "for the same thing at once"];
-    expect("survive", &only, 1, &["end as no order of them would", "votes is 0 instead of 1"]);
+    expect("survive", &only, 1, &["end as no order of them would", "votes is 0 instead of 7"]);
 }
 
 #[test]

@@ -121,7 +121,11 @@ impl Lab {
         let mut named = Vec::from_iter(ids.lines().map(str::trim).filter(|id| !id.is_empty()));
         if ids == ALL_AIMS {
             let mut rng = sim::node::stream("aims");
-            named = all.iter().map(|listed| listed.experiment.id.as_str()).collect();
+            named = all
+                .iter()
+                .filter(|listed| !listed.is_spare())
+                .map(|listed| listed.experiment.id.as_str())
+                .collect();
             named.sort_by_cached_key(|_| rng.next_u64());
         }
         for (position, id) in named.into_iter().enumerate() {

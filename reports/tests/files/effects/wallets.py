@@ -125,7 +125,7 @@ class Api(Handler):
         self.answer(201 if hold(number, self.wallet(), self.body()) else 409, {"id": int(number)})
 
     def open_wallet(self, key: str) -> None:
-        if redis("set", key, "", "nx", "ex", 86400 if "stuck-key" in BUG else 60):
+        if redis("set", key, "", "nx", "ex", 86400 if "stuck-key" in BUG else 20):
             redis("eval", OPEN, 0, key)
         number = redis("get", key)
         self.answer(*((201, {"id": int(number)}) if number else (409, {"error": "in_progress"})))

@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// From this rank on, an experiment is made only on request.
 const RARE: usize = 9;
+/// The rank of a fault that makes no difference in this run's recording. Another run may have listed it, since jobs vary in their steps.
+const SPARE: usize = 1000;
 /// The most operations that get a burst without `--all`.
 const BURSTS_MAX: usize = 3;
 
@@ -65,6 +67,13 @@ pub(super) struct Listed {
     rank: usize,
 }
 
+impl Listed {
+    /// Whether it is only made if it is named.
+    pub(super) fn is_spare(&self) -> bool {
+        self.rank >= SPARE
+    }
+}
+
 /// The experiments with one operation.
 struct Lister<'a> {
     lab: &'a Lab,
@@ -100,12 +109,12 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
     }
     all.sort_by_key(|listed| listed.rank);
     let mut counts = BTreeMap::<usize, usize>::new();
-    for listed in &mut all {
+    for listed in all.iter_mut().filter(|listed| !listed.is_spare()) {
         // A pair counts for the operation that has had less.
         let operations = [listed.operation].into_iter().chain(listed.kind.other());
         let least = operations.min_by_key(|operation| counts.get(operation).copied()).unwrap_or_default();
         let count = counts.entry(least).or_default();
-        (listed.rank, *count) = (listed.rank + *count, *count + 1);
+        (listed.rank, *count) = ((listed.rank + *count).min(SPARE - 1), *count + 1);
     }
     all.sort_by_key(|listed| listed.rank);
     all

@@ -286,7 +286,13 @@ impl Lab {
         if let Some(halves) = vary::halves(request).filter(|_| is_update) {
             worst.race(self.scene(before, halves.map(|half| (index, half)))).await?;
         }
-        for rival in swapped(exchange).into_iter().chain(self.variants(index).await?) {
+        if let Some((index, rival)) =
+            all.iter().find_map(|index| Some((*index, swapped(self.exchange(*index))?)))
+        {
+            let Exchange { request, before, .. } = self.exchange(index);
+            worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
+        }
+        for rival in self.variants(index).await? {
             worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
         }
         Ok(())

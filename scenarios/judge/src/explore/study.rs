@@ -50,7 +50,9 @@ impl Lab {
             }
         }
         let is_kept = |one: &Listed| {
-            !lost.contains(&one.operation) && one.kind.other().is_none_or(|other| !lost.contains(&other))
+            !one.is_spare()
+                && !lost.contains(&one.operation)
+                && one.kind.other().is_none_or(|other| !lost.contains(&other))
         };
         study.experiments.extend(list::all(self).into_iter().filter(is_kept).map(|listed| listed.experiment));
         let steady = self.steady().await;

@@ -1,12 +1,13 @@
 //! Watches the system without requests, to tell their work from polls, heartbeats and health checks.
 
-use super::step::Kind;
+use super::step::{Kind, Step};
 use super::{Application, now};
 use crate::stores::{self, Snapshot, Stores};
 use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry};
+use sim::history::NodeIndex;
 use sim::time::sleep;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How long a system may take to serve.
@@ -84,6 +85,25 @@ impl Application {
         drop(wire);
         self.exempt_habits(&stores::changes(&first, &second), &stores::changes(&second, &third));
         Ok(())
+    }
+
+    /// Shifts the polls of replicas against each other. Those that start together look for jobs at the same moment, and what
+    /// both then do with one job would be taken for a reference.
+    pub(super) async fn stagger_polls(&self) {
+        let looks =
+            |(step, times): &&(Step, BTreeMap<NodeIndex, Vec<u64>>)| !step.is_write && times.len() > 1;
+        let roles = BTreeSet::from_iter(
+            self.wire.borrow().idle.polls.values().filter(looks).map(|(step, _)| step.from.clone()),
+        );
+        for role in roles.iter().filter(|_| !self.poll.is_zero()) {
+            let nodes = self.nodes(role);
+            nodes.iter().copied().for_each(sim::control::pause);
+            sleep(self.poll).await;
+            for node in &nodes {
+                sim::control::resume(*node);
+                sleep(self.poll / u32::try_from(nodes.len()).unwrap_or(1)).await;
+            }
+        }
     }
 
     fn exempt_habits(&mut self, earlier: &[Entry], later: &[Entry]) {

@@ -85,6 +85,7 @@ impl Application {
             matches!(settings::source(&self.deployment), Source::Description) && recording.api.is_none();
         let described = if is_unexplored { Some(self.description().await?) } else { None };
         self.watch_idle(&BTreeSet::new()).await.map_err(Failure::Down)?;
+        self.stagger_polls().await;
         if let Some(described) = described {
             recording.api = Some(self.explore(described, &mut recording.notes).await?);
         }

@@ -64,7 +64,9 @@ impl Trace {
             let pairs = self.pairs.iter().filter(is_fitting).filter(|_| value.len() < DISTINCT);
             let pair = pairs.max_by_key(|pair| {
                 (
+                    pair.field.contains(&kind) && pair.field.ends_with("id"),
                     pair.path.rsplit('/').next().is_some_and(|last| last.contains(&kind)),
+                    pair.field == "id",
                     pair.field.ends_with("id"),
                 )
             });
@@ -165,6 +167,17 @@ mod tests {
         trace.learn(&request("/tasks", ""), &response("", r#"{"id":1}"#), &response("", r#"{"id":3}"#));
         let sent = trace.apply(&request("/projects/1/tasks/1.json?page=1", r#"{"count":1,"task_id":1}"#));
         assert_eq!(sent, request("/projects/7/tasks/3.json?page=1", r#"{"count":1,"task_id":3}"#));
+    }
+
+    #[test]
+    fn an_answer_with_two_equal_ids_tells_them_apart() {
+        let (mut trace, answer) =
+            (Trace::default(), |id| response("", &format!(r#"{{"id":{id},"parcelId":1}}"#)));
+        trace.learn(&request("/parcels/1/documents", ""), &answer(1), &answer(5));
+        assert_eq!(
+            ["/documents/1", "/parcels/1"].map(|path| trace.apply(&request(path, "")).target),
+            ["/documents/5", "/parcels/1"]
+        );
     }
 
     #[test]

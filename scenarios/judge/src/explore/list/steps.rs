@@ -1,6 +1,6 @@
 //! The faults at each step of an operation.
 
-use super::{Kind, Lister, RARE};
+use super::{Kind, Lister, RARE, SPARE};
 use crate::explore::circumstances::Prelude;
 use crate::explore::strikes::Fault;
 use crate::observe::step::{Address, Kind as StepKind, Step};
@@ -67,7 +67,9 @@ impl<'a> Lister<'a> {
                 .into_iter()
                 .chain(is_overtaken.then_some((Fault::Late, 1)));
             let own = own.map(|(fault, rank)| (fault, if is_shared { RARE } else { rank }));
-            for (fault, rank) in own.chain(self.of_role(path, at)) {
+            let spare =
+                faults(step, is_partial, !is_last, has_replica).into_iter().map(|(fault, _)| (fault, SPARE));
+            for (fault, rank) in own.chain(self.of_role(path, at)).chain(spare) {
                 let (id, question) =
                     (format!("{}:{from}>{to}:{words}{again}", fault.word()), fault.describe(step) + &again);
                 let released = match fault {
