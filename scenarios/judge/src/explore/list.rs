@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// From this rank on, an experiment is made only on request.
 const RARE: usize = 9;
+/// The rank of a fault that makes no difference in this run's recording. Another run may have listed it, since jobs vary in their steps.
+const SPARE: usize = 1000;
 /// The most operations that get a burst without `--all`.
 const BURSTS_MAX: usize = 3;
 
@@ -65,6 +67,13 @@ pub(super) struct Listed {
     rank: usize,
 }
 
+impl Listed {
+    /// Whether it is only made if it is named.
+    pub(super) fn is_spare(&self) -> bool {
+        self.rank >= SPARE
+    }
+}
+
 /// The experiments with one operation.
 struct Lister<'a> {
     lab: &'a Lab,
@@ -100,12 +109,12 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
     }
     all.sort_by_key(|listed| listed.rank);
     let mut counts = BTreeMap::<usize, usize>::new();
-    for listed in &mut all {
+    for listed in all.iter_mut().filter(|listed| !listed.is_spare()) {
         // A pair counts for the operation that has had less.
         let operations = [listed.operation].into_iter().chain(listed.kind.other());
         let least = operations.min_by_key(|operation| counts.get(operation).copied()).unwrap_or_default();
         let count = counts.entry(least).or_default();
-        (listed.rank, *count) = (listed.rank + *count, *count + 1);
+        (listed.rank, *count) = ((listed.rank + *count).min(SPARE - 1), *count + 1);
     }
     all.sort_by_key(|listed| listed.rank);
     all
@@ -180,16 +189,27 @@ impl<'a> Lister<'a> {
         let (mine, theirs) = (self.access(own), self.access(other));
         let has_job_race =
             |exchange: &Exchange| !hold_points(self.lab, &exchange.path, &theirs, true).is_empty();
-        let is_later = other.exchanges.last() > own.exchanges.first() || index == self.index;
+        // It makes a thing of its own, from no other.
+        let only_adds = |operation: &'a Operation| {
+            let adds = |index: &usize| {
+                self.lab.exchange(*index).entries.iter().all(|entry| entry.change == Change::Added)
+                    && self.lab.makers(&[*index]).is_empty()
+            };
+            operation.is_write && operation.exchanges.iter().all(adds)
+        };
+        let is_apart = only_adds(own) || only_adds(other);
+        let is_later = other.exchanges.last() > own.exchanges.first()
+            || index == self.index
+            || self.lab.for_timed(own.exchanges[0], other).is_some();
         if other.is_write && is_later && self.exchanges(own).any(has_job_race) {
             self.add(
                 Kind::During(index),
-                2,
+                if only_adds(other) && index != self.index { RARE } else { 2 },
                 &format!("during:{}", other.name),
                 &format!("{} comes while its job runs", other.name),
             )
             .aliases = match index == self.index {
-                true => vec![format!("{}:overtaken:", own.name), format!("{}:slow-worker", own.name)],
+                true => vec![format!("{}:overtaken:", own.name)],
                 false => vec![format!("{}:when-due:{}", own.name, other.name)],
             };
         }
@@ -212,7 +232,7 @@ impl<'a> Lister<'a> {
             _ if i_read && removes(other) || they_read && removes(own) => 4,
             _ => RARE,
         };
-        let rank = rank + usize::from(!shares_row);
+        let rank = rank + usize::from(!shares_row) + 3 * usize::from(is_apart);
         let both = |kind| {
             [format!("{}:{kind}:{}", other.name, own.name), format!("{}:{kind}:{}", own.name, other.name)]
         };
@@ -261,7 +281,7 @@ impl<'a> Lister<'a> {
                 lab.operations.all.iter().filter(|user| is_update && user.is_write && user.name != *own)
             {
                 let uses = |index: &usize| {
-                    makers.iter().any(|maker| lab.makes_for(*maker, *index))
+                    makers.iter().any(|maker| maker < index && lab.makes_for(*maker, *index))
                         && !lab.operations.accesses[*index]
                             .reads
                             .is_disjoint(&lab.operations.accesses[first].writes)

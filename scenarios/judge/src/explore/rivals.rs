@@ -51,7 +51,15 @@ pub(super) fn subjects(exchange: &Exchange) -> Vec<Subject<'_>> {
         let tables = exchange.before.iter().filter(|(name, table)| {
             table.rows.contains_key(&key) && (key.len() >= DISTINCT || is_changed(name))
         });
-        all.extend(tables.map(|(table, _)| Subject { table, key: key.clone(), place: place.clone() }));
+        // A key of Redis has its ID at its end.
+        let keyed = exchange.entries.iter().filter(|entry| match &entry.change {
+            Change::Updated(own) | Change::Removed(own) => *own != key && last_word(own) == key,
+            Change::Added => false,
+        });
+        let tables = BTreeSet::from_iter(
+            tables.map(|(table, _)| table.as_str()).chain(keyed.map(|entry| entry.part.name())),
+        );
+        all.extend(tables.into_iter().map(|table| Subject { table, key: key.clone(), place: place.clone() }));
     }
     all
 }
@@ -94,11 +102,14 @@ pub(super) fn is_new_row(entry: &Entry) -> bool {
     entry.change == Change::Added && matches!(entry.part, Part::Table(_))
 }
 
+fn last_word(key: &str) -> &str {
+    key.rsplit(|sign: char| !sign.is_alphanumeric()).next().unwrap_or(key)
+}
+
 /// Whether `entry` is a new key whose last word is `id`.
 fn has_key_of(entry: &Entry, id: &str) -> bool {
     let mut keys = entry.fields.iter().filter(|(path, _)| path == "(key)").flat_map(|(_, key)| key);
-    entry.change == Change::Added
-        && keys.any(|key| key.rsplit(|sign: char| !sign.is_alphanumeric()).next() == Some(id))
+    entry.change == Change::Added && keys.any(|key| last_word(key) == id)
 }
 
 /// The rows that an exchange names, changes or removes.
@@ -275,7 +286,13 @@ impl Lab {
         if let Some(halves) = vary::halves(request).filter(|_| is_update) {
             worst.race(self.scene(before, halves.map(|half| (index, half)))).await?;
         }
-        for rival in swapped(exchange).into_iter().chain(self.variants(index).await?) {
+        if let Some((index, rival)) =
+            all.iter().find_map(|index| Some((*index, swapped(self.exchange(*index))?)))
+        {
+            let Exchange { request, before, .. } = self.exchange(index);
+            worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
+        }
+        for rival in self.variants(index).await? {
             worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
         }
         Ok(())
@@ -390,6 +407,19 @@ impl Lab {
         Ok(())
     }
 
+    /// A request of `other` for the thing with a short timer that the exchange `timed` makes. The recording has it only for one with a long timer.
+    pub(super) fn for_timed(&self, timed: usize, other: &Operation) -> Option<(usize, HttpRequest)> {
+        let own = Some(self.exchange(timed)).filter(|own| !own.label.timer.is_zero())?;
+        let is_usual =
+            |maker: &usize| requests::kind(&self.exchange(*maker).request) == requests::kind(&own.request);
+        other.exchanges.iter().copied().find_map(|index| {
+            let usual = self.exchange(self.makers(&[index]).into_iter().find(is_usual)?);
+            let mut trace = Trace::default();
+            trace.learn(&usual.request, &usual.response, &own.response);
+            Some((index, trace.apply(&self.exchange(index).request)))
+        })
+    }
+
     /// Races the job of `one` with a later request of `other`, or with its own variant.
     pub(super) async fn during(
         &self,
@@ -402,6 +432,7 @@ impl Lab {
             let later = other.exchanges.iter().copied().filter(|second| *second > first).take(2);
             let mut rivals =
                 Vec::from_iter(later.map(|second| (second, self.exchange(second).request.clone())));
+            rivals.extend(self.for_timed(first, other));
             if one.name == other.name {
                 rivals
                     .extend(self.variants(first).await?.into_iter().take(1).map(|variant| (first, variant)));

@@ -1,6 +1,6 @@
 //! The faults at each step of an operation.
 
-use super::{Kind, Lister, RARE};
+use super::{Kind, Lister, RARE, SPARE};
 use crate::explore::circumstances::Prelude;
 use crate::explore::strikes::Fault;
 use crate::observe::step::{Address, Kind as StepKind, Step};
@@ -11,7 +11,11 @@ impl<'a> Lister<'a> {
     /// `asked` has the steps that got their faults with another operation, each between its neighbours.
     pub(super) fn of_steps(&mut self, asked: &mut BTreeSet<[Option<&'a String>; 3]>) {
         let (operations, application) = (&self.lab.operations, &self.lab.application);
-        let is_hit = |step: &Step| step.is_http() || step.is_lasting && !operations.is_routine(step);
+        let is_shared_look =
+            |step: &Step| step.kind == StepKind::Take && application.nodes(&step.from).len() > 1;
+        let is_hit = |step: &Step| {
+            step.is_http() || is_shared_look(step) || step.is_lasting && !operations.is_routine(step)
+        };
         let count =
             |index: &usize| operations.exchanges[*index].path.iter().filter(|step| is_hit(step)).count();
         let exchange = self.operation.exchanges.iter().copied().rev().max_by_key(count).unwrap_or_default();
@@ -44,7 +48,11 @@ impl<'a> Lister<'a> {
                     && matches!(step.kind, StepKind::Message | StepKind::Take)
                     && !targets.iter().any(is_judged)
             };
+            // A library may declare its queue only once.
+            let takes =
+                |index: &usize| operations.exchanges[*index].path.iter().any(|other| other.key == step.key);
             let is_shared = is_shared
+                || is_of_library(&at) && !self.operation.exchanges.iter().all(takes)
                 || is_of_library(&at)
                     && hit[..position].last().is_some_and(is_of_library)
                     && step.kind != StepKind::Take;
@@ -59,11 +67,19 @@ impl<'a> Lister<'a> {
                 .into_iter()
                 .chain(is_overtaken.then_some((Fault::Late, 1)));
             let own = own.map(|(fault, rank)| (fault, if is_shared { RARE } else { rank }));
-            for (fault, rank) in own.chain(self.of_role(path, at)) {
+            let spare =
+                faults(step, is_partial, !is_last, has_replica).into_iter().map(|(fault, _)| (fault, SPARE));
+            for (fault, rank) in own.chain(self.of_role(path, at)).chain(spare) {
                 let (id, question) =
                     (format!("{}:{from}>{to}:{words}{again}", fault.word()), fault.describe(step) + &again);
-                self.add(Kind::Fault(exchange, at, fault), rank, &id, &question).roles =
-                    vec![from.clone(), to.clone()];
+                let released = match fault {
+                    Fault::Pause => Some("slow-worker"),
+                    Fault::Unreachable if !self.operation.is_write => Some("without-cache"),
+                    _ => None,
+                };
+                let alias = released.map(|id| format!("{}:{id}", self.operation.name));
+                let added = self.add(Kind::Fault(exchange, at, fault), rank, &id, &question);
+                (added.roles, added.aliases) = (vec![from.clone(), to.clone()], Vec::from_iter(alias));
             }
         }
         self.of_links();
@@ -73,15 +89,16 @@ impl<'a> Lister<'a> {
     fn of_role(&self, path: &[Step], at: usize) -> Vec<(Fault, usize)> {
         let step @ Step { from, to, kind, is_background, .. } = &path[at];
         let serves = path.iter().any(|other| other.from == *from && !other.is_background);
-        let is_queued = *kind == StepKind::Message
-            && path[at + 1..].iter().any(|later| later.to == *to && later.is_background);
-        let is_first_there = path[..at].iter().all(|earlier| earlier.to != *to || !earlier.is_lasting);
+        let next = path[at + 1..]
+            .iter()
+            .find(|later| later.to == *to && (later.is_lasting || later.kind == StepKind::Take));
+        let is_queued = *kind == StepKind::Message && next.is_some_and(|next| next.is_background);
         let is_call = *kind == StepKind::HttpWrite && *is_background;
         let all = [
             (Fault::Stop, 6, step.is_sql && !is_background || is_call, from),
             // A broker's client often has no other clock than its own, and a role that serves would take sessions for expired.
             (Fault::ClockAhead, 7, step.is_sql && !serves, from),
-            (Fault::CalleeCrashes, 5, is_queued && is_first_there, to),
+            (Fault::CalleeCrashes, 5, is_queued, to),
             (Fault::UnreachableCrash, 6, is_queued && !is_background, to),
             (Fault::Silent, 5, is_call, &step.key),
             (Fault::Declined, RARE, is_call, &step.key),
@@ -138,6 +155,9 @@ fn faults(step: &Step, is_partial: bool, is_last: bool, has_replica: bool) -> Ve
         StepKind::HttpRead => {
             return vec![(Fault::Unreachable, 5), (Fault::Slow, 7), (Fault::Unavailable, 7)];
         }
+        // A look that claims nothing leaves the job to another replica too.
+        StepKind::Take if !step.is_write => return vec![(Fault::Pause, 3)],
+        StepKind::Take if !step.is_lasting => return Vec::new(),
         StepKind::Take => return vec![(Fault::CrashAfter, 1), (Fault::AnswerLost, 4)],
         StepKind::HttpWrite => {
             vec![(Fault::AnswerLost, 1), (Fault::Unreachable, 3), (Fault::Slow, 5), (Fault::Unavailable, 5)]
