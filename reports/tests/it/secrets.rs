@@ -121,7 +121,7 @@ fn no_value_of_a_kubernetes_secret_or_a_recording_is_in_the_store_or_in_a_report
         assert_eq!(project.hogwash(&line, &[]).0, Some(0), "{line}");
     }
     let (_, log) = project.hogwash(&format!("events {run} --kind note"), &[]);
-    for line in ["app:{secret:keys_DB_PASSWORD}@", "/notes?api_key={secret:recording}"] {
+    for line in ["app:{secret:keys_DB_PASSWORD}@", "/notes?api_key={secret:recording-"] {
         assert!(log.contains(line), "{line}\n{log}");
     }
     assert!(search(&project.0.path().join("out")) > 10);

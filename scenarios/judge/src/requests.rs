@@ -40,8 +40,15 @@ pub(crate) fn given(response: &HttpResponse) -> Vec<String> {
     leaves.into_iter().map(|(_, value)| value).collect()
 }
 
-pub(crate) fn has_password(request: &HttpRequest) -> bool {
-    password_fields(&String::from_utf8_lossy(&request.body)).next().is_some()
+/// The passwords and keys in the body of `request`. A variant of one wouldn't be masked, and would give it away.
+pub(crate) fn secrets(request: &HttpRequest) -> Vec<String> {
+    let body = String::from_utf8_lossy(&request.body);
+    password_fields(&body).flat_map(|(_, value)| as_sent_and_decoded(value)).collect()
+}
+
+fn as_sent_and_decoded(value: &str) -> impl Iterator<Item = String> {
+    let decoded = form_urlencoded::parse(value.as_bytes()).next().map(|(text, _)| text.into_owned());
+    [value.to_owned()].into_iter().chain(decoded)
 }
 
 /// An answer's status and first words.
@@ -80,15 +87,10 @@ fn is_credential(name: &str) -> bool {
 
 /// Keeps the credentials of `request` out of the history, unless one of the `earlier` answers of this run gave them.
 pub(crate) fn conceal(request: &HttpRequest, earlier: &[&HttpResponse]) {
-    let body = String::from_utf8_lossy(&request.body);
-    let mut secrets = Vec::from_iter(
-        password_fields(&body).chain(password_fields(&request.target)).map(|(_, value)| value.to_owned()),
-    );
     // The application stores and logs what it has decoded.
-    let decoded = secrets.iter().flat_map(|secret| form_urlencoded::parse(secret.as_bytes()).next());
-    let decoded =
-        Vec::from_iter(decoded.map(|(text, _)| text.into_owned()).filter(|text| !secrets.contains(text)));
-    secrets.extend(decoded);
+    let in_target = password_fields(&request.target).flat_map(|(_, value)| as_sent_and_decoded(value));
+    let mut secrets = Vec::from_iter(self::secrets(request).into_iter().chain(in_target));
+    secrets.dedup();
     for (name, value) in request.headers.iter().filter(|(name, _)| is_credential(name)) {
         match (name.as_str(), value.split_once(' ')) {
             ("authorization", Some((_, token))) => {

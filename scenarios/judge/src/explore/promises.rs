@@ -85,6 +85,6 @@ fn reaches(exchange: &Exchange, place: &str) -> bool {
         calls().flat_map(|call| &call.fields).flat_map(|(_, value)| value).any(|value| value.contains(text))
     };
     texts.is_empty()
-        || requests::has_password(&exchange.request)
+        || !requests::secrets(&exchange.request).is_empty()
         || texts.iter().any(|text| rules::has_text(&exchange.after, place, text) || is_called(text))
 }

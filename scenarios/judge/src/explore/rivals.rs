@@ -66,10 +66,11 @@ pub(super) fn subjects(exchange: &Exchange) -> Vec<Subject<'_>> {
 
 /// The places of its body with text that names no row.
 pub(super) fn texts(exchange: &Exchange) -> Vec<Place> {
-    let named = subjects(exchange);
+    let (named, secrets) = (subjects(exchange), requests::secrets(&exchange.request));
     let is_free = |(place, value): &(Place, String)| {
         matches!(place, Place::Body(_))
             && vary::is_text(value)
+            && !secrets.contains(value)
             && named.iter().all(|subject| subject.place != *place)
     };
     vary::values(&exchange.request).into_iter().filter(is_free).map(|(place, _)| place).collect()
@@ -214,10 +215,11 @@ impl Lab {
             return Ok(known.clone());
         }
         let (exchange, mut probed) = (self.exchange(index), Probed::default());
-        let named = subjects(exchange);
+        let (named, secrets) = (subjects(exchange), requests::secrets(&exchange.request));
         let is_open = |(place, value): &(Place, String)| {
             matches!(place, Place::Body(_))
                 && vary::other(value, 1) != *value
+                && !secrets.contains(value)
                 && named.iter().all(|subject| subject.place != *place)
         };
         for (place, _) in vary::values(&exchange.request).into_iter().filter(is_open).take(2 * PLACES_MAX) {

@@ -78,12 +78,13 @@ impl Lab {
     /// Those of the `candidates` up to `last` that work twice more after it.
     async fn repeatable(&self, candidates: &[usize], last: Option<usize>) -> Vec<Repeatable> {
         let (Some(last), mut all) = (last, Vec::new()) else { return Vec::new() };
-        // Logins are no load, and hashing their passwords is costly.
-        let is_wanted =
-            |index: &usize| *index <= last && !requests::has_password(&self.exchange(*index).request);
-        for index in candidates.iter().copied().filter(is_wanted) {
+        let has_secret = |index: &usize| !requests::secrets(&self.exchange(*index).request).is_empty();
+        let (with_secrets, others): (Vec<usize>, Vec<usize>) =
+            candidates.iter().filter(|index| **index <= last).copied().partition(has_secret);
+        for index in others.into_iter().chain(with_secrets) {
             let mut places = texts(self.exchange(index));
-            if all.len() == WRITES_MAX {
+            // Hashing passwords is costly, so registrations are the last resort.
+            if all.len() == WRITES_MAX || has_secret(&index) && !all.is_empty() {
                 break;
             } else if !self.repeats(last, index, &places).await {
                 let is_probed = !places.is_empty() && self.probe(index).await.is_ok();

@@ -266,7 +266,9 @@ impl Wire {
             return Passage::Pass;
         };
         if let Some(step) = logged.and_then(|place| self.steps.get_mut(place.checked_sub(self.cleared)?)) {
-            step.is_lasting &= reply.is_ok && !(step.kind == Kind::Sql && reply.is_empty);
+            // MySQL reports no rows for a commit.
+            step.is_lasting &=
+                reply.is_ok && !(step.kind == Kind::Sql && reply.is_empty && !step.is_commit());
             step.answer = link.answers.finish();
         }
         if step.kind == Kind::Take && reply.is_empty {

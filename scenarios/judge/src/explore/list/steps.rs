@@ -70,19 +70,25 @@ impl<'a> Lister<'a> {
             let spare =
                 faults(step, is_partial, !is_last, has_replica).into_iter().map(|(fault, _)| (fault, SPARE));
             for (fault, rank) in own.chain(self.of_role(path, at)).chain(spare) {
-                let (id, question) =
-                    (format!("{}:{from}>{to}:{words}{again}", fault.word()), fault.describe(step) + &again);
-                let released = match fault {
-                    Fault::Pause => Some("slow-worker"),
-                    Fault::Unreachable if !self.operation.is_write => Some("without-cache"),
-                    _ => None,
-                };
-                let alias = released.map(|id| format!("{}:{id}", self.operation.name));
-                let added = self.add(Kind::Fault(exchange, at, fault), rank, &id, &question);
-                (added.roles, added.aliases) = (vec![from.clone(), to.clone()], Vec::from_iter(alias));
+                self.add_fault(Kind::Fault(exchange, at, fault), (step, &again), fault, rank);
             }
         }
         self.of_links();
+    }
+
+    /// `again` tells `step` from earlier ones with the same words.
+    fn add_fault(&mut self, kind: Kind, (step, again): (&Step, &str), fault: Fault, rank: usize) {
+        let Step { from, to, words, .. } = step;
+        let (id, question) =
+            (format!("{}:{from}>{to}:{words}{again}", fault.word()), fault.describe(step) + again);
+        let released = match fault {
+            Fault::Pause => Some("slow-worker"),
+            Fault::Unreachable if !self.operation.is_write => Some("without-cache"),
+            _ => None,
+        };
+        let alias = released.map(|id| format!("{}:{id}", self.operation.name));
+        let added = self.add(kind, rank, &id, &question);
+        (added.roles, added.aliases) = (vec![from.clone(), to.clone()], Vec::from_iter(alias));
     }
 
     /// The faults at step `at` for which the longest path of a role stands for its others.
