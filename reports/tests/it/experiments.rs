@@ -126,6 +126,33 @@ fn requests_race_where_there_is_enough_for_only_one_and_the_run_replays_without_
 }
 
 #[test]
+fn a_crash_that_a_real_restart_repairs_is_no_finding() {
+    if is_missing("postgres") {
+        return;
+    }
+    let folder = wallets(&[]);
+    let only = ["spend: api crashes before its COMMIT of INSERT", "rename: equal requests come at once"];
+    assert_has(&survive(folder.path(), "two-commits,repairs", &only, &[]), 0, &["no finding\n"]);
+}
+
+#[test]
+fn a_rare_timer_is_no_part_of_an_outcome_and_a_doubled_audit_event_is_for_the_team() {
+    if is_missing("postgres") {
+        return;
+    }
+    let folder = wallets(&[("effects-within: 10s", "effects-within: 120s")]);
+    let only = ["spend: api crashes before its COMMIT of INSERT", "rename:at-once"];
+    let survey = survive(folder.path(), "two-commits,events,totals", &only, &[]);
+    let words = [
+        "action=spend stays half done  [wrong result]",
+        "action=rename end as no order of them would  [for you to decide]",
+        "db.events has a new row twice",
+    ];
+    assert_has(&survey, 1, &words);
+    assert!(!survey.1.contains("db.totals"), "{}", survey.1);
+}
+
+#[test]
 fn a_call_with_other_values_fails_until_the_team_accepts_it() {
     if is_missing("postgres") {
         return;

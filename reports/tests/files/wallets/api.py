@@ -4,6 +4,7 @@ import json
 import os
 import socket
 import struct
+import threading
 import time
 import urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -39,6 +40,20 @@ class Database:
         return self.exchange(b"Q", sql.encode() + b"\0")
 
 
+def log(db: Database, what: str) -> None:
+    if "events" in BUGS:
+        db.run(f"insert into events (path) values ('{what}')")
+
+
+def every(seconds: int, sql: str) -> None:
+    def repeat() -> None:
+        while True:
+            time.sleep(seconds)
+            Database().run(sql)
+
+    threading.Thread(target=repeat).start()
+
+
 def spend(db: Database, wallet: int, amount: int) -> Answer:
     db.run("begin")
     lock = "" if {"lost-update", "overdraft"} & set(BUGS) else " for update"
@@ -50,18 +65,23 @@ def spend(db: Database, wallet: int, amount: int) -> Answer:
     if "two-commits" in BUGS:
         db.run("commit; begin")
     db.run(f"insert into audit (wallet, note) values ({wallet}, jsonb_build_object('spent', {amount}))")
+    log(db, "spend")
     db.run("commit")
     return 200, {}
 
 
 def rename(db: Database, wallet: int, title: str) -> Answer:
     tokens = db.run(f"select tokens from wallets where id = {wallet}") if "whole-row" in BUGS else "tokens"
+    is_new = "events" in BUGS and db.run(f"select title from wallets where id = {wallet}") != title
     db.run(f"update wallets set title = '{title}', tokens = {tokens} where id = {wallet}")
+    if is_new:
+        log(db, "rename")
     return 200, {}
 
 
 def order(db: Database, cents: int) -> Answer:
     number = db.run(f"insert into orders (cents) values ({cents}) returning id")
+    log(db, "order")
     for amount in [cents, cents * 100] if "euros" in BUGS else [cents]:
         try:
             charge = json.dumps({"order": number, "cents": amount}).encode()
@@ -82,6 +102,7 @@ class Api(BaseHTTPRequestHandler):
         if self.path == "/login":
             self.cookie = os.urandom(12).hex()
             db.run(f"insert into sessions values ('{self.cookie}', '{body['person']}')")
+            log(db, "login")
             return 200, {}
         cookie = self.headers.get("Cookie", "").removeprefix("sid=")
         person = db.run(f"update sessions set seen = now() where cookie = '{cookie}' returning person")
@@ -90,6 +111,7 @@ class Api(BaseHTTPRequestHandler):
         if self.path == "/wallets":
             values = f"'{person}', '{body['title']}', {body['tokens']}"
             made = db.run(f"insert into wallets (person, title, tokens) values ({values}) returning id")
+            log(db, "wallet")
             return 201, {"id": int(made)}
         if self.path == "/orders":
             return order(db, body["cents"])
@@ -123,4 +145,10 @@ class Api(BaseHTTPRequestHandler):
         pass
 
 
+if "events" in BUGS:
+    every(2, "select id from events where id < 0")
+if "totals" in BUGS:
+    every(100, "insert into totals select sum(tokens) from wallets")
+if "repairs" in BUGS:
+    Database().run("update wallets set tokens = 100 where id not in (select wallet from audit)")
 ThreadingHTTPServer(("", 8000), Api).serve_forever()

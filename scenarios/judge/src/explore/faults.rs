@@ -88,7 +88,7 @@ impl Lab {
         aim(self, Address::of(path, at), fault.moment(), false);
         scene.park();
         let is_answered = Cell::new(false);
-        let is_staged = self.screen.is_some() && fault == Fault::CrashBefore && !path[at].is_background;
+        let is_staged = fault == Fault::CrashBefore && self.can_stage_crash(&path[at]);
         let sending = async {
             let response = scene.send(0).await.filter(|_| !is_staged);
             is_answered.set(true);

@@ -7,6 +7,7 @@ use crate::observe::now;
 use crate::observe::step::Step;
 use crate::observe::wire::{Held, Moment};
 use sim::control;
+use sim::history::NodeIndex;
 use sim::net::tap;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
@@ -41,6 +42,16 @@ impl Lab {
         is_direct
     }
 
+    /// Whether only the user would notice a crash at `step`. A proxy in between might try another replica.
+    pub(super) fn can_stage_crash(&self, step: &Step) -> bool {
+        let application = &self.application;
+        let is_front = |node: &NodeIndex| {
+            let name = &application.deployment.nodes[node.0 as usize].name;
+            application.front.addresses.iter().any(|(own, _)| own == name)
+        };
+        self.screen.is_some() && !step.is_background && application.nodes(&step.from).iter().any(is_front)
+    }
+
     /// Stands in for a crash at the `held` step: all calls of its node fail for as long as it would be away. If the request has
     /// ended by then, the stores are as after a crash. Returns whether it has.
     ///
@@ -55,8 +66,9 @@ impl Lab {
         application.open_trap().into_iter().for_each(|held| tap::reset(held.stream));
         if is_answered.get() {
             let from = rest[0].from.clone();
-            let keys =
-                BTreeSet::from_iter(rest.iter().filter(|step| step.is_write).map(|step| step.key.clone()));
+            let keys = BTreeSet::from_iter(
+                rest.iter().filter(|step| step.is_write && !step.is_background).map(|step| step.key.clone()),
+            );
             application.wire.borrow_mut().trap = Some(Box::new(move |step, moment| {
                 moment == Moment::Call && step.from == from && keys.contains(&step.key)
             }));

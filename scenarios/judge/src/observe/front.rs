@@ -19,7 +19,7 @@ pub(crate) type Address = (String, u16);
 
 pub(crate) struct Front {
     /// Never empty.
-    pub(super) addresses: Vec<Address>,
+    pub(crate) addresses: Vec<Address>,
     /// While it is set, all requests go there.
     pub(crate) pinned: RefCell<Option<Address>>,
     turn: Cell<usize>,

@@ -64,8 +64,10 @@ impl Work<'_> {
             broken.evidence.push(line.clone());
             answer.causes.push(line);
         }
-        // A screening may mislead, as where a real restart repairs what a crash has left.
-        if !matches!(answer.outcome, Outcome::Failed | Outcome::Survived) {
+        if answer.outcome == Outcome::Survived {
+            // A screening may mislead, as where a real restart repairs what a crash has left.
+            answer.causes.push(format!("its own run doesn't confirm this: {}", before.brief()));
+        } else if !answer.has_failed() {
             answer.outcome = Outcome::Undecided;
             answer.causes =
                 vec![format!("it fails only after other faults: {}; try other seeds", before.brief())];
