@@ -211,7 +211,7 @@ pub fn program_digest() -> String {
 }
 
 /// Digests of files, which are only read once. All but binaries may hold a secret, so theirs are as short as its check.
-pub(crate) fn digests<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> BTreeMap<String, String> {
+pub fn digests<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> BTreeMap<String, String> {
     static KNOWN: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     let digest = |path: &PathBuf| {

@@ -6,8 +6,11 @@
 )]
 
 mod answers;
+mod choice;
 mod costs;
+mod described;
 mod experiments;
+mod files;
 mod progress;
 pub(super) mod shards;
 
@@ -15,15 +18,16 @@ use crate::cli::ComposeArgs;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
-use crate::survive::{Survey, builds, forms, markdown, origins, page, text};
+use crate::survive::{Survey, builds, forms, origins, text};
 use crate::terminal::coloured;
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
+use choice::{check_words, chosen, named};
 use clap::Args;
+use described::{Described, described};
+use files::{Files, files_of, make_folders, read_baseline, write_files};
 use render::terminal::Paint;
 use scenarios::fuzz::Shard;
 use scenarios::sandbox::Cut;
-use scenarios::scenario::Scenario;
-use scenarios::{library, planner};
 use sim::plan::Plan;
 use sim::text::{counted, quoted};
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,14 +36,12 @@ use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use survive::answer::{Answer, Outcome};
-use survive::baseline;
-use survive::costs::Source;
 use survive::journal::Journal;
 use survive::question::Question;
 use survive::questions;
 use survive::shards::{About, Part, share};
-use survive::start::{Failure, Start};
-use survive::system::{self, System};
+use survive::start::{Failure, Start, Studied};
+use survive::system::System;
 
 /// `survive`.
 #[derive(Clone, Debug, Default, Args)]
@@ -104,28 +106,12 @@ pub struct SurviveArgs {
     /// Runs at once [default: the number of cores]
     #[arg(long)]
     pub jobs: Option<usize>,
-    /// Don't continue an interrupted survey
+    /// Record the requests anew, and don't continue an interrupted survey
     #[arg(long)]
     pub fresh: bool,
     /// Flags for compose files.
     #[command(flatten)]
     pub compose: ComposeArgs,
-}
-
-/// A system as a file describes it.
-struct Described {
-    plan: Plan,
-    /// What differs from the system as it is deployed.
-    notes: Vec<String>,
-    is_imported: bool,
-    /// The services whose Dockerfiles install something that `--build` hasn't.
-    unbuilt: Vec<String>,
-    /// By service, the commands of its Dockerfile that no build runs.
-    skipped: BTreeMap<String, Vec<String>>,
-    /// Why its application can't run, if only what serves it is left.
-    missing_application: Option<String>,
-    /// Where its costs come from, and whether its load is only a guess.
-    costs: (Source, bool),
 }
 
 pub(super) fn say(program: &Program, text: &str) {
@@ -206,7 +192,12 @@ fn open<'a>(
             .and_then(|limit_ns| Instant::now().checked_add(Duration::from_nanos(limit_ns))),
         budget: program.budget(),
         unstored: OnceLock::new(),
-        studied: Default::default(),
+        studied: match arguments.fresh {
+            true => Studied::default(),
+            false => Studied::with_earlier(
+                files_of(arguments).into_iter().map(|(path, _)| path.to_owned()).collect(),
+            ),
+        },
     };
     let opened = Opened { system, described };
     if let Some(why) = &opened.described.missing_application {
@@ -451,64 +442,6 @@ fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow
     write_files(files, survey)
 }
 
-fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
-    let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
-    let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
-    let mut skipped = BTreeMap::new();
-    let mut is_guessed = false;
-    let is_imported = import::is_compose(path) || import::is_kubernetes(path);
-    let scenario = if is_imported {
-        let mut project = arguments.compose.project(path, &program.images, !arguments.list)?;
-        if !arguments.list {
-            let built = match project.missing() {
-                Some(missing) => Err(anyhow::Error::msg(missing)),
-                None => {
-                    project.build(&program.common.store, arguments.compose.build, &|text| say(program, text))
-                }
-            };
-            unbuilt = built.inspect_err(|_| say_notes(program, &project.notes))?;
-        }
-        let origin = project.scenario_path();
-        let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
-        skipped = project.skipped_steps();
-        is_guessed = !project.has_rate();
-        let mut scenario = Scenario::parse(text.as_bytes(), &origin.display().to_string(), stack)?;
-        project.fill_secrets(&mut scenario.secrets);
-        (notes, missing_application) = (project.notes, project.missing_application);
-        scenario
-    } else if path.is_dir() && arguments.system.starts_with(['.', '/']) {
-        bail!(import::no_compose_file(path));
-    } else {
-        if arguments.compose.build {
-            say(
-                program,
-                "note: `--build` is for compose files: `import --build --force` builds, and writes the scenario file again",
-            );
-        }
-        library::find(&arguments.system, stack)?
-    };
-    let mut settings = arguments.set.clone();
-    let rules = arguments.rules.as_ref().filter(|path| path.exists());
-    settings.extend(rules.map(|path| (programs::effects::RULES.to_owned(), path.display().to_string())));
-    settings.extend(arguments.data_loss.map(|writes| ("workload.data-loss".to_owned(), writes.to_string())));
-    for (key, limit_ns) in
-        [("workload.back-after", arguments.back_after), ("objectives.errors-for", arguments.errors_for)]
-    {
-        settings.extend(limit_ns.map(|limit_ns| (key.to_owned(), format!("{limit_ns}ns"))));
-    }
-    let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
-    let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
-    Ok(Described {
-        plan: system::prepared(plan),
-        notes,
-        is_imported,
-        unbuilt,
-        skipped,
-        missing_application,
-        costs,
-    })
-}
-
 /// The command that runs hogwash with this store.
 fn call(program: &Program) -> String {
     let store = program.common.store.display().to_string();
@@ -541,54 +474,6 @@ pub(super) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -
     format!("{} {command} {}{flags}", call(program), quoted(&arguments.system))
 }
 
-/// The questions that `words` name. An ID or a whole sentence means itself, not longer ones with the same words.
-fn named<'a>(questions: &'a [Question], words: &str) -> Vec<&'a Question> {
-    let exact = questions.iter().find(|question| question.id == words || question.name == words);
-    let exact = exact.or_else(|| questions.iter().find(|question| judge::is_alias(&question.aliases, words)));
-    exact.map_or_else(
-        || questions.iter().filter(|question| question.name.contains(words)).collect(),
-        |one| vec![one],
-    )
-}
-
-/// Refuses `--only` before the system starts, if it can name no question.
-fn check_words(plan: &Plan, only: &[String]) -> Result<()> {
-    let possible = questions::possible(plan, None);
-    ensure!(
-        only.is_empty()
-            || survive::questions::may_aim(plan)
-            || only.iter().any(|words| !named(&possible, words).is_empty()),
-        "no question has these words; `--list --all` shows all"
-    );
-    Ok(())
-}
-
-/// The questions to ask out of `all`. Words that name none of them may name one that is only `possible`, such as one about a
-/// link without traffic. A baseline's questions are asked even if they are rare.
-fn chosen(
-    mut all: Vec<Question>,
-    possible: Vec<Question>,
-    arguments: &SurviveArgs,
-    before: Option<&[Answer]>,
-) -> Vec<Question> {
-    if arguments.only.is_empty() {
-        let is_known = |one: &Question| {
-            before.is_some_and(|before| baseline::find(before, &one.id, &one.name).is_some())
-        };
-        all.retain(|question| arguments.all || !question.is_rare || is_known(question));
-        return all;
-    }
-    let mut ids = BTreeSet::new();
-    for words in &arguments.only {
-        let found = Some(named(&all, words))
-            .filter(|found| !found.is_empty())
-            .unwrap_or_else(|| named(&possible, words));
-        // Only its parts show whether a failure needs them together.
-        ids.extend(found.iter().flat_map(|question| question.parts.iter().chain([&question.id]).cloned()));
-    }
-    all.into_iter().chain(possible).filter(|question| ids.remove(&question.id)).collect()
-}
-
 /// Says why the system can't be asked.
 fn not_served(
     program: &Program,
@@ -615,49 +500,6 @@ fn not_served(
         eprintln!("next: add `--build`, which installs what the Dockerfiles of {} do", unbuilt.join(", "));
     }
     Exit::NothingRan
-}
-
-fn read_baseline(path: &Path) -> Result<Vec<Answer>> {
-    let file = path.display();
-    let bytes = std::fs::read(path)
-        .with_context(|| format!("the baseline `{file}` can't be read; `survive --json {file}` writes it"))?;
-    baseline::read(&sim::encoding::lines(&bytes))
-        .with_context(|| format!("`{file}` isn't a file that `survive --json` wrote"))
-}
-
-/// Writes a survey as text.
-type Form = fn(&Survey<'_>) -> String;
-
-/// The files to write.
-type Files<'a> = Vec<(&'a Path, Form)>;
-
-/// Those of the flags for JSON, Markdown, JUnit and HTML.
-fn files(paths: [&Option<PathBuf>; 4]) -> Files<'_> {
-    let forms: [Form; 4] = [forms::json_lines, markdown::markdown, forms::junit, page::html];
-    paths.into_iter().zip(forms).filter_map(|(path, form)| Some((path.as_deref()?, form))).collect()
-}
-
-fn files_of(arguments: &SurviveArgs) -> Files<'_> {
-    files([&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html])
-}
-
-/// Makes the folders of the files now, since an error after the survey would waste it.
-fn make_folders(files: &Files<'_>) -> Result<()> {
-    files.iter().try_for_each(|(path, _)| {
-        ensure!(!path.is_dir(), "`{}` is a folder: name a file", path.display());
-        let made = path.parent().map_or(Ok(()), std::fs::create_dir_all);
-        made.with_context(|| format!("`{}` can't be written", path.display()))
-    })
-}
-
-/// Writes those that can be written, and returns the errors of the others.
-fn write_files(files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow::Error> {
-    let write = |(path, form): &(&Path, Form)| {
-        std::fs::write(path, form(survey))
-            .with_context(|| format!("`{}` can't be written", path.display()))
-            .err()
-    };
-    files.iter().filter_map(write).collect()
 }
 
 fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {

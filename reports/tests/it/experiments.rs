@@ -219,3 +219,35 @@ fn jobs_in_redis_are_judged_by_their_calls() {
         &["POST /reports to receiver is missing", "POST /reports to receiver happens twice"],
     );
 }
+
+#[test]
+fn a_second_call_records_nothing_unless_a_file_has_changed_or_its_study_is_damaged() {
+    if is_missing("postgres") {
+        return;
+    }
+    let folder = wallets(&[]);
+    let (store, only) =
+        (folder.path().join("target/hogwash"), ["rename: equal requests come at once, after"]);
+    // Each call that records stores that run.
+    let records = || {
+        let runs = || {
+            store
+                .read_dir()
+                .into_iter()
+                .flatten()
+                .flatten()
+                .map(|run| run.path())
+                .filter(|run| run.join("plan.toml").exists())
+        };
+        runs().for_each(|run| std::fs::remove_dir_all(run).unwrap());
+        assert_has(&survive(folder.path(), "none", &only, &[]), 0, &["no finding"]);
+        runs().count() > 0
+    };
+    assert_eq!([records(), records()], [true, false]);
+    let study = store.join("survive/studies").read_dir().unwrap().next().unwrap().unwrap().path();
+    std::fs::write(study, "[{").unwrap();
+    assert!(records());
+    let smoke = folder.path().join("smoke.sh");
+    std::fs::write(&smoke, std::fs::read_to_string(&smoke).unwrap() + "\n# changed\n").unwrap();
+    assert!(records());
+}

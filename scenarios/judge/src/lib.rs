@@ -92,6 +92,8 @@ pub struct Experiment {
     pub roles: Vec<String>,
     /// Whether it seldom shows what others don't.
     pub is_rare: bool,
+    /// A digest of the steps of its operations. It changes with their statements and transactions.
+    pub steps: String,
 }
 
 /// Whether one of `aliases` stands for the released question `id`.

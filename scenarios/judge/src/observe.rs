@@ -158,7 +158,7 @@ impl Application {
     /// Takes the trap away, and returns what it still holds.
     pub(crate) fn open_trap(&self) -> Vec<Held> {
         let mut wire = self.wire.borrow_mut();
-        (wire.trap, wire.cut, wire.isolated) = (None, None, None);
+        (wire.trap, wire.cut, wire.spared, wire.isolated) = (None, None, None, None);
         wire.held.drain(..).collect()
     }
 

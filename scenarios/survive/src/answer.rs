@@ -109,6 +109,9 @@ pub struct Answer {
     pub broken: Vec<Broken>,
     /// Whether its fault is aimed at one request, so that there is no outage to measure.
     pub is_aimed: bool,
+    /// A digest of the steps of its operations. With a baseline, those whose steps have changed are asked first.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub steps: String,
     /// Whether it had nothing to test, as for two requests that never work in the same state.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_void: bool,
@@ -191,6 +194,7 @@ impl Answer {
             question: question.name.clone(),
             roles: question.roles.clone(),
             link: question.link.clone(),
+            steps: question.steps.clone(),
             outcome: Outcome::NotTested,
             causes: Vec::from_iter(question.untested.clone()),
             ..Self::default()

@@ -1,8 +1,10 @@
 //! Compares answers with those of an earlier survey, so that CI fails only for what got worse.
 
 use super::answer::{Answer, Broken, Outcome};
+use super::question::Question;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// The answers in a file that `survive --json FILE` wrote.
 pub fn read(text: &str) -> Result<Vec<Answer>> {
@@ -45,6 +47,12 @@ fn is_new(earlier: &Answer, broken: &Broken) -> bool {
     !earlier.id.is_empty() && earlier.broken.iter().all(|known| known.cause != broken.cause)
 }
 
+/// Puts the experiments first whose operations are new, or take other steps than they did `before`.
+pub fn changed_first(before: &[Answer], questions: &mut [Question]) {
+    let known: BTreeSet<&String> = before.iter().map(|answer| &answer.steps).collect();
+    questions.sort_by_key(|question| question.steps.is_empty() || known.contains(&question.steps));
+}
+
 /// Whether `answer` is survived, and failed before.
 pub fn is_mended(before: &[Answer], answer: &Answer) -> bool {
     answer.outcome == Outcome::Survived && earlier(before, answer).is_some_and(Answer::has_failed)
@@ -84,6 +92,17 @@ mod tests {
         assert_eq!(each(is_worse), [true, false, true, false]);
         assert_eq!(each(is_mended), [false, false, false, true]);
         assert!(read("no").is_err() && read("").is_err());
+    }
+
+    #[test]
+    fn operations_with_other_steps_come_first_and_the_rest_keeps_its_order() {
+        let question = |steps: &str| Question {
+            steps: steps.to_owned(),
+            ..Question::new(crate::question::Kind::Aimed, &[], String::new())
+        };
+        let mut questions = ["a", "b", "c", ""].map(question);
+        changed_first(&["a", "x", "b"].map(|steps| Answer::untested(&question(steps))), &mut questions);
+        assert_eq!(questions.map(|question| question.steps), ["c", "a", "b", ""]);
     }
 
     #[test]

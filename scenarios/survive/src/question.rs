@@ -211,6 +211,8 @@ pub struct Question {
     /// Set if it takes away only what users should be served without.
     pub(crate) spare: Option<Spare>,
     pub(crate) harms: Vec<Harm>,
+    /// A digest of the steps of the operations that it is about.
+    pub(crate) steps: String,
     /// What it asks of a cluster.
     pub(crate) concern: Option<crate::cluster::Concern>,
     /// Settings of its run.
@@ -260,6 +262,7 @@ impl Question {
             is_skipped: false,
             spare: None,
             harms: Vec::new(),
+            steps: String::new(),
             concern: None,
             settings: Vec::new(),
             load: 1,
@@ -269,14 +272,22 @@ impl Question {
     }
 
     pub(crate) fn of_experiment(
-        judge::Experiment { id, aliases, question, roles, is_rare }: &judge::Experiment,
+        judge::Experiment { id, aliases, question, roles, is_rare, steps }: &judge::Experiment,
     ) -> Self {
         let (roles, link) = match &roles[..] {
             [from, to] => (vec![from.clone()], Some(Link::new(from, to))),
             roles => (roles.to_vec(), None),
         };
         let question = Self::new(Kind::Aimed, &[], question.clone());
-        Self { id: id.clone(), aliases: aliases.clone(), is_rare: *is_rare, roles, link, ..question }
+        Self {
+            id: id.clone(),
+            aliases: aliases.clone(),
+            steps: steps.clone(),
+            is_rare: *is_rare,
+            roles,
+            link,
+            ..question
+        }
     }
 
     pub(crate) fn of_role(kind: Kind, role: &Role, name: String) -> Self {

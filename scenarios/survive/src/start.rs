@@ -2,6 +2,7 @@
 
 mod fallback;
 mod health;
+mod kept;
 mod pages;
 mod ports;
 mod study;

@@ -1,6 +1,7 @@
 //! Shows the shards of a survey as one.
 
-use super::{despite, files, judge, make_folders, show};
+use super::files::{files, make_folders};
+use super::{despite, judge, show};
 use crate::cli::MergeArgs;
 use crate::exit::Exit;
 use crate::program::Program;

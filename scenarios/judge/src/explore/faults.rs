@@ -237,7 +237,7 @@ impl Lab {
         let (Ok(answer) | Err(answer)) = persist(self.within * 8 / 3, attempt).await;
         scene.settle().await;
         // A worker may still be starting. What the first attempt has begun may be right beside what this one does.
-        let patience = if scene.has_jobs() { LEASE / if is_begun { 4 } else { 1 } } else { Duration::ZERO };
-        scene.outcome(vec![Some(answer)], patience, false, is_right).await
+        let wait = if scene.has_jobs() { LEASE / if is_begun { 4 } else { 1 } } else { Duration::ZERO };
+        scene.outcome(vec![Some(answer)], wait, false, is_right).await
     }
 }

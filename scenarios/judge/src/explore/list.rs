@@ -14,6 +14,7 @@ use crate::observe::recording::Exchange;
 use crate::observe::step::{Kind as StepKind, Step};
 use crate::requests::{self, vary};
 use invariants::outcomes::Change;
+use sim::history::Digest;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -127,11 +128,24 @@ impl<'a> Lister<'a> {
             id: format!("{name}:{id}"),
             question: format!("{name}: {question}"),
             is_rare: rank >= RARE,
+            steps: self.steps(kind.other()),
             ..Experiment::default()
         };
         let at = self.all.len();
         self.all.push(Listed { experiment, operation: self.index, kind, rank });
         &mut self.all[at].experiment
+    }
+
+    /// A digest of the steps of this operation and of the `other`. Those of a queue library vary with timing.
+    fn steps(&self, other: Option<usize>) -> String {
+        let operations =
+            [self.operation].into_iter().chain(other.map(|index| &self.lab.operations.all[index]));
+        let steps =
+            operations.flat_map(|operation| self.exchanges(operation)).flat_map(|exchange| &exchange.path);
+        let own = steps
+            .filter(|step| !step.is_background || !matches!(step.kind, StepKind::Message | StepKind::Take));
+        let keys = BTreeSet::from_iter(own.map(|step| (&step.key, step.is_lasting)));
+        Digest::of(format!("{keys:?}").as_bytes()).to_string()[..8].to_owned()
     }
 
     fn exchanges(&self, operation: &'a Operation) -> impl Iterator<Item = &'a Exchange> + use<'a> {

@@ -185,15 +185,15 @@ impl Worst {
                     .await?;
                 comparison.trial = scene.trial(&comparison.trial.observed, |_| true);
                 let has_sweeper = !scene.lab.operations.queues.is_empty();
-                let patience = comparison.verdict().and_then(|verdict| match verdict.damage {
+                let wait = comparison.verdict().and_then(|verdict| match verdict.damage {
                     Damage::Stale => Some(scene.lab.within),
                     _ => (has_sweeper && verdict.class < Class::Decision)
                         .then_some(REPAIR.min(scene.lab.within)),
                 });
-                if let Some(patience) = patience {
+                if let Some(wait) = wait {
                     // Only an outcome that has become right replaces it: other things happen in that time too.
                     comparison =
-                        observe(scene, &schedule, patience).await?.filter(is_right).unwrap_or(comparison);
+                        observe(scene, &schedule, wait).await?.filter(is_right).unwrap_or(comparison);
                 }
             }
             if let Some(class) = self.is_worse(&comparison) {
@@ -264,7 +264,7 @@ pub(super) fn aim(lab: &Lab, Address { key, mut earlier }: Address, wanted: Mome
 async fn observe(
     scene: &Scene<'_>,
     schedule: &Schedule,
-    patience: Duration,
+    wait: Duration,
 ) -> Result<Option<Comparison>, Obstacle> {
     scene.begin().await?;
     let (answers, step, mut story) = match schedule {
@@ -296,9 +296,8 @@ async fn observe(
     story.push(format!("A gets {}, and B gets {}", answers[0].words(), answers[1].words()));
     let compared = |outcome: &_| scene.comparison(Disturbance::Race, scene.trial(outcome, |_| true));
     let answers = answers.into_iter().map(Some).collect();
-    let outcome = scene
-        .outcome(answers, patience, true, |outcome| patience.is_zero() || is_right(&compared(outcome)))
-        .await?;
+    let outcome =
+        scene.outcome(answers, wait, true, |outcome| wait.is_zero() || is_right(&compared(outcome))).await?;
     Ok(Some(Comparison { step, story, ..compared(&outcome) }))
 }
 

@@ -255,6 +255,7 @@ impl Lab {
         if consumers.is_empty() {
             // The sender consumes too. It must live to hear the confirmation, so only its other connections fail early.
             self.cut(step);
+            self.application.wire.borrow_mut().spared = Some(stream);
             let polls = self.application.wire.borrow().waiting_polls(&step.to);
             polls.into_iter().filter(|poll| *poll != stream).for_each(tap::reset);
         }

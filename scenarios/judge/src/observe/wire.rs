@@ -106,6 +106,8 @@ pub(crate) struct Wire {
     pub(crate) cut: Option<(String, String)>,
     /// All that this node sends on connections that it has opened is held.
     pub(crate) isolated: Option<NodeIndex>,
+    /// If it is set, so is what the second role delivers to the first, but on this connection.
+    pub(crate) spared: Option<Stream>,
     pub(crate) held: VecDeque<Held>,
     /// The task that waits for what is held.
     pub(crate) waker: Option<Waker>,
@@ -171,7 +173,13 @@ impl Wire {
         let is_cut = written.is_callers
             && (self.isolated == Some(link.caller)
                 || self.cut.as_ref().is_some_and(|(from, to)| (&**from, &**to) == roles));
-        let (mut passage, first) = (if is_cut { Passage::Hold } else { Passage::Pass }, self.steps.len());
+        // What Redis answers has already left its queue, so only what a broker sends unasked is held.
+        let is_delivery = !written.is_callers
+            && link.open.is_empty()
+            && self.cut.as_ref().is_some_and(|(from, to)| (&**from, &**to) == roles)
+            && self.spared.is_some_and(|spared| spared != written.stream);
+        let (mut passage, first) =
+            (if is_cut || is_delivery { Passage::Hold } else { Passage::Pass }, self.steps.len());
         for message in messages {
             let wanted = match message {
                 Message::Call(_) if is_cut => Passage::Pass,

@@ -1,5 +1,6 @@
 //! The run that records an application's requests, lists the experiments with them, and learns a steady load.
 
+use super::kept::Slot;
 use super::{Failure, Start, health, reasons};
 use crate::roles::Link;
 use crate::seen::Watching;
@@ -8,8 +9,10 @@ use crate::{costs, setting, stores};
 use anyhow::{Result, bail};
 use judge::Study;
 use programs::effects;
+use scenarios::store::StoredRun;
 use sim::history::Fact;
 use sim::plan::Plan;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 const CLIENT: &str = "workload.client";
@@ -27,9 +30,20 @@ pub(super) enum Learning {
     Failed(Failure),
 }
 
-/// The last such run, so that it isn't made twice.
+/// What such runs have shown, so that none is made twice.
 #[derive(Default)]
-pub struct Studied(Mutex<Option<(Plan, Learning)>>);
+pub struct Studied {
+    last: Mutex<Option<(Plan, Learning)>>,
+    /// The files that the survey itself writes; `None` if it takes nothing from earlier calls.
+    written: Option<Vec<PathBuf>>,
+}
+
+impl Studied {
+    /// It also takes what earlier calls have left in the store. The files in `written` are no input of the system.
+    pub fn with_earlier(written: Vec<PathBuf>) -> Self {
+        Self { written: Some(written), ..Self::default() }
+    }
+}
 
 impl System<'_> {
     /// Whether users send HTTP, and the scenario doesn't say which requests.
@@ -55,7 +69,7 @@ impl System<'_> {
         }
         let mut plan = judge::studying(&costs::without(&self.plan));
         plan.settings.remove(super::ports::OTHERS);
-        let mut last = self.studied.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.studied.last.lock().unwrap_or_else(PoisonError::into_inner);
         let learning = match last.take() {
             Some((known, learning)) if known == plan => learning,
             _ => self.learn_in(&plan)?,
@@ -68,12 +82,21 @@ impl System<'_> {
     }
 
     fn learn_in(&self, plan: &Plan) -> Result<Learning> {
+        let slot = Slot::new(self.store.folder(), plan, self.studied.written.as_deref().unwrap_or_default());
+        if let Some(study) = self.studied.written.as_ref().and_then(|_| slot.read()) {
+            return Ok(Learning::Done(study.into()));
+        }
         let (watching, report) =
             self.run(plan, Watching::for_script(plan, &self.idle), &Arc::default(), true)?;
         let study = watching.find(|fact| match fact {
             Fact::Lesson { json } => serde_json::from_str::<Result<Study, judge::Failure>>(json).ok(),
             _ => None,
         });
+        if let Some((Ok(study), Ok(summary))) =
+            study.as_ref().zip(report.stored.as_ref().map(StoredRun::summary))
+        {
+            slot.write(study, summary.programs);
+        }
         let (is_asked, run) = (stores::has_app_users(&self.plan), report.stored.map(|stored| stored.name()));
         let failed = |reasons| Learning::Failed(Failure::new(reasons, plan, &watching, run));
         Ok(match study {

@@ -1,0 +1,58 @@
+//! Chooses the questions of a survey.
+
+use super::SurviveArgs;
+use anyhow::{Result, ensure};
+use sim::plan::Plan;
+use std::collections::BTreeSet;
+use survive::answer::Answer;
+use survive::question::Question;
+use survive::{baseline, questions};
+
+/// The questions that `words` name. An ID or a whole sentence means itself, not longer ones with the same words.
+pub(super) fn named<'a>(questions: &'a [Question], words: &str) -> Vec<&'a Question> {
+    let exact = questions.iter().find(|question| question.id == words || question.name == words);
+    let exact = exact.or_else(|| questions.iter().find(|question| judge::is_alias(&question.aliases, words)));
+    exact.map_or_else(
+        || questions.iter().filter(|question| question.name.contains(words)).collect(),
+        |one| vec![one],
+    )
+}
+
+/// Refuses `--only` before the system starts, if it can name no question.
+pub(super) fn check_words(plan: &Plan, only: &[String]) -> Result<()> {
+    let possible = questions::possible(plan, None);
+    ensure!(
+        only.is_empty()
+            || survive::questions::may_aim(plan)
+            || only.iter().any(|words| !named(&possible, words).is_empty()),
+        "no question has these words; `--list --all` shows all"
+    );
+    Ok(())
+}
+
+/// The questions to ask out of `all`. Words that name none of them may name one that is only `possible`, such as one about a
+/// link without traffic. A baseline's questions are asked even if they are rare.
+pub(super) fn chosen(
+    mut all: Vec<Question>,
+    possible: Vec<Question>,
+    arguments: &SurviveArgs,
+    before: Option<&[Answer]>,
+) -> Vec<Question> {
+    if arguments.only.is_empty() {
+        let is_known = |one: &Question| {
+            before.is_some_and(|before| baseline::find(before, &one.id, &one.name).is_some())
+        };
+        all.retain(|question| arguments.all || !question.is_rare || is_known(question));
+        before.into_iter().for_each(|before| baseline::changed_first(before, &mut all));
+        return all;
+    }
+    let mut ids = BTreeSet::new();
+    for words in &arguments.only {
+        let found = Some(named(&all, words))
+            .filter(|found| !found.is_empty())
+            .unwrap_or_else(|| named(&possible, words));
+        // Only its parts show whether a failure needs them together.
+        ids.extend(found.iter().flat_map(|question| question.parts.iter().chain([&question.id]).cloned()));
+    }
+    all.into_iter().chain(possible).filter(|question| ids.remove(&question.id)).collect()
+}

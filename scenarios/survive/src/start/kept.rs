@@ -1,0 +1,60 @@
+//! Keeps what the recording has shown in the store, for later calls. It comes from a history, so it has no secret.
+#![expect(clippy::disallowed_methods, reason = "the store is the host's")]
+
+use judge::Study;
+use scenarios::store::{digests, plan_digest, program_digest};
+use sim::history::Digest;
+use sim::plan::Plan;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The most that are kept. Each has some hundred kilobytes.
+const KEPT_MAX: usize = 16;
+
+/// The digests of the machine's files that a run has used, by path.
+type Programs = BTreeMap<String, String>;
+
+/// The file for one plan, one build of hogwash, and one content of the files that the plan names.
+pub(super) struct Slot(PathBuf);
+
+impl Slot {
+    pub(super) fn new(store: &Path, plan: &Plan, written: &[PathBuf]) -> Self {
+        let written = Vec::from_iter(written.iter().map(PathBuf::as_path).chain([store]));
+        let key =
+            format!("{}{}{}", plan_digest(plan), program_digest(), crate::inputs::digest(plan, &written));
+        Self(
+            store
+                .join("survive/studies")
+                .join(format!("{}.json", &Digest::of(key.as_bytes()).to_string()[..16])),
+        )
+    }
+
+    /// `None` if it is missing or damaged, or if a program has changed.
+    pub(super) fn read(&self) -> Option<Study> {
+        let (programs, study): (Programs, Study) = serde_json::from_slice(&fs::read(&self.0).ok()?).ok()?;
+        (digests(&Vec::from_iter(programs.keys().map(PathBuf::from))) == programs).then_some(study)
+    }
+
+    /// If that fails, as on a full disk, the next call records again.
+    pub(super) fn write(&self, study: &Study, programs: Programs) {
+        let (Some(folder), Ok(json)) = (self.0.parent(), serde_json::to_vec(&(programs, study))) else {
+            return;
+        };
+        let files = folder.read_dir().into_iter().flatten().flatten();
+        let mut files = Vec::from_iter(
+            files.filter_map(|file| Some((Reverse(file.metadata().ok()?.modified().ok()?), file.path()))),
+        );
+        files.sort();
+        files.into_iter().skip(KEPT_MAX - 1).for_each(|(_, path)| drop(fs::remove_file(path)));
+        // Another process sees only whole files.
+        let draft = self.0.with_extension(std::process::id().to_string());
+        let written = fs::create_dir_all(folder)
+            .and_then(|()| fs::write(&draft, json))
+            .and_then(|()| fs::rename(&draft, &self.0));
+        if written.is_err() {
+            drop(fs::remove_file(draft));
+        }
+    }
+}
