@@ -2,8 +2,10 @@
 
 import json
 import os
+import signal
 import socket
 import struct
+import sys
 import threading
 import time
 import urllib.request
@@ -51,7 +53,7 @@ def every(seconds: int, sql: str) -> None:
             time.sleep(seconds)
             Database().run(sql)
 
-    threading.Thread(target=repeat).start()
+    threading.Thread(target=repeat, daemon=True).start()
 
 
 def spend(db: Database, wallet: int, amount: int) -> Answer:
@@ -65,7 +67,7 @@ def spend(db: Database, wallet: int, amount: int) -> Answer:
     if "two-commits" in BUGS:
         db.run("commit; begin")
     db.run(f"insert into audit (wallet, note) values ({wallet}, jsonb_build_object('spent', {amount}))")
-    log(db, "spend")
+    log(db, "paid out")
     db.run("commit")
     return 200, {}
 
@@ -75,7 +77,7 @@ def rename(db: Database, wallet: int, title: str) -> Answer:
     is_new = "events" in BUGS and db.run(f"select title from wallets where id = {wallet}") != title
     db.run(f"update wallets set title = '{title}', tokens = {tokens} where id = {wallet}")
     if is_new:
-        log(db, "rename")
+        log(db, "new title")
     return 200, {}
 
 
@@ -151,4 +153,8 @@ if "totals" in BUGS:
     every(100, "insert into totals select sum(tokens) from wallets")
 if "repairs" in BUGS:
     Database().run("update wallets set tokens = 100 where id not in (select wallet from audit)")
-ThreadingHTTPServer(("", 8000), Api).serve_forever()
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+with ThreadingHTTPServer(("", 8000), Api) as server:
+    # So it finishes its requests before it ends.
+    server.daemon_threads = False
+    server.serve_forever()
