@@ -141,7 +141,8 @@ fn a_rare_timer_is_no_part_of_an_outcome_and_a_doubled_audit_event_is_for_the_te
         return;
     }
     let folder = wallets(&[("effects-within: 10s", "effects-within: 120s")]);
-    let only = ["spend: api crashes before its COMMIT of INSERT", "rename:at-once"];
+    let only =
+        ["spend: api crashes before its COMMIT of INSERT", "POST /wallets/{id}.json action=rename:at-once"];
     let survey = survive(folder.path(), "two-commits,events,totals", &only, &[]);
     let words = [
         "action=spend stays half done  [wrong result]",
