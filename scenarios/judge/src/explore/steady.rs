@@ -77,14 +77,14 @@ impl Lab {
 
     /// Those of the `candidates` up to `last` that work twice more after it.
     async fn repeatable(&self, candidates: &[usize], last: Option<usize>) -> Vec<Repeatable> {
-        let (Some(last), mut all) = (last, Vec::new()) else { return Vec::new() };
+        let (Some(last), mut all) = (last, Vec::<Repeatable>::new()) else { return Vec::new() };
         let has_secret = |index: &usize| !requests::secrets(&self.exchange(*index).request).is_empty();
         let (with_secrets, others): (Vec<usize>, Vec<usize>) =
             candidates.iter().filter(|index| **index <= last).copied().partition(has_secret);
         for index in others.into_iter().chain(with_secrets) {
             let mut places = texts(self.exchange(index));
             // Hashing passwords is costly, so registrations are the last resort.
-            if all.len() == WRITES_MAX || has_secret(&index) && !all.is_empty() {
+            if all.len() == WRITES_MAX || has_secret(&index) && all.iter().any(|(own, _)| !has_secret(own)) {
                 break;
             } else if !self.repeats(last, index, &places).await {
                 let is_probed = !places.is_empty() && self.probe(index).await.is_ok();
@@ -162,6 +162,9 @@ impl Lab {
                 rules,
                 view,
             }));
+        }
+        if steady.writes.iter().any(Write::is_judged) {
+            steady.writes.retain(Write::is_judged);
         }
         Ok(())
     }
