@@ -54,6 +54,8 @@ pub const RELEASED_WITHIN_NS: u64 = 130 * SECOND;
 
 /// Errors are expected for this time after a fault, while programs reconnect.
 pub const ERRORS_SETTLED_NS: u64 = 5 * SECOND;
+/// Errors within this time have one cause, such as the end of a connection on which many requests waited.
+pub const ERRORS_BURST_NS: u64 = 100 * MILLISECOND;
 /// What a program logged earlier than this isn't the reason for its end.
 pub const LOG_RECENT_NS: u64 = 10 * SECOND;
 /// An error within this time before the end counts more than earlier ones, which the program may have handled.

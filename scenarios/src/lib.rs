@@ -70,6 +70,7 @@
 
 #[cfg(not(live))]
 mod aims;
+pub mod case;
 pub mod costs;
 pub mod describe;
 pub mod diagnostics;

@@ -1,7 +1,7 @@
 //! `errors`: after a fault, programs log no new kinds of errors.
 
 use crate::names::Names;
-use crate::tolerances::ERRORS_SETTLED_NS;
+use crate::tolerances::{ERRORS_BURST_NS, ERRORS_SETTLED_NS, RETURN_OUTAGE_NS};
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use sim::duration_text;
@@ -30,6 +30,8 @@ struct Errors {
     faults: BTreeSet<u32>,
     first_fault_ns: Option<u64>,
     last_end_ns: u64,
+    /// How long errors are expected after a fault. A node that returns to a cluster must find its leader first.
+    aftermath_ns: u64,
     /// Total time without faults since the first fault.
     calm_ns: u64,
     /// By role and kind, errors since the first fault outside of any fault; `None` if the kind occurred
@@ -47,6 +49,11 @@ impl Errors {
             faults: BTreeSet::new(),
             first_fault_ns: None,
             last_end_ns: 0,
+            aftermath_ns: if crate::outages::has_failover(plan) {
+                RETURN_OUTAGE_NS
+            } else {
+                ERRORS_SETTLED_NS
+            },
             calm_ns: 0,
             errors: BTreeMap::new(),
             violations: Violations::default(),
@@ -56,7 +63,7 @@ impl Errors {
 
     /// Time since the last fault and its aftermath; 0 during one.
     fn calm_since(&self, at_ns: u64) -> u64 {
-        let settled_ns = self.last_end_ns.saturating_add(ERRORS_SETTLED_NS);
+        let settled_ns = self.last_end_ns.saturating_add(self.aftermath_ns);
         if self.faults.is_empty() { at_ns.saturating_sub(settled_ns) } else { 0 }
     }
 
@@ -79,7 +86,8 @@ impl Errors {
         let after_ns = self.calm_ns;
         for ((_, shape), events) in std::mem::take(&mut self.errors) {
             let events = events.unwrap_or_default();
-            if chance_of_none_before(before_ns, after_ns, events.len()) >= FALSE_ALARMS {
+            let bursts = BTreeSet::from_iter(events.iter().map(|event| event.at_ns / ERRORS_BURST_NS));
+            if chance_of_none_before(before_ns, after_ns, bursts.len()) >= FALSE_ALARMS {
                 continue;
             }
             let nodes: BTreeSet<NodeIndex> = events.iter().map(|event| event.node).collect();

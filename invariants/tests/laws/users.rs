@@ -3,6 +3,7 @@
 use super::{NODES, plan};
 use invariants::outage::{Availability, Requests, Window};
 use invariants::store::{Fate, Losses};
+use invariants::{Law, Verdict, check, errors, recovers};
 use sim::history::{FailureKind, from_text};
 
 const SECOND: u64 = 1_000_000_000;
@@ -34,6 +35,45 @@ fn an_outage_ends_with_the_first_answer_after_its_last_failure() {
 fn a_request_that_hangs_has_failed() {
     let seen = seen("13s client-1 submit id=0.2 attempt=1");
     assert_eq!((seen.failed, seen.recovery_ns, seen.longest().unwrap().is_over), (1, None, false));
+}
+
+/// The verdict on three nodes that run `program`. One is cut off from 10 s to 20 s, and the run ends at `end` seconds. From 10 s until
+/// `failing`, requests fail and a node logs errors.
+fn verdict(law: &Law, program: &str, failing: u64, end: u64) -> Verdict {
+    let mut plan = plan();
+    sim::stack::PROGRAMS.clone_into(&mut plan.stack);
+    plan.settings.insert("queue.run".to_owned(), program.to_owned());
+    let mut text = String::new();
+    for second in 1..end {
+        text += match second {
+            10 => "10s world fault-start fault=4 nodes=0\n",
+            20 => "20s world fault-end fault=4\n",
+            _ => "",
+        };
+        text += &format!("{second}s client-1 submit id=0.{second} attempt=1\n");
+        text += &if (10..failing).contains(&second) {
+            let error = |tenth| format!("{second}.{tenth}s queue-1 note text=\"ERROR no leader\"\n");
+            format!("{second}s client-1 give-up id=0.{second}\n{}", [1, 3, 5, 7, 9].map(error).concat())
+        } else {
+            format!("{second}s client-1 receive id=0.{second} output=aa\n")
+        };
+    }
+    text += &format!("{end}s world healed\n{end}s world drained\n{end}s world end messages=9 steps=9");
+    check(law, &plan, &from_text(&text, &NODES).unwrap()).verdict
+}
+
+#[test]
+fn a_run_that_ends_during_an_election_shows_no_failed_recovery() {
+    assert_eq!(verdict(&recovers::LAW, "server", 99, 40), Verdict::Violated);
+    assert_eq!(verdict(&recovers::LAW, "etcd", 99, 40), Verdict::Undecided);
+    assert_eq!(verdict(&recovers::LAW, "etcd", 99, 60), Verdict::Violated);
+}
+
+#[test]
+fn a_node_may_log_errors_while_it_rejoins_its_cluster() {
+    assert_eq!(verdict(&errors::LAW, "server", 38, 55), Verdict::Violated);
+    assert_eq!(verdict(&errors::LAW, "etcd", 38, 55), Verdict::Held);
+    assert_eq!(verdict(&errors::LAW, "etcd", 99, 55), Verdict::Violated);
 }
 
 /// The fates after writes of `a1` and, at 2 s, `b1`, with reads at these seconds that find these values.

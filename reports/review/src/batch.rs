@@ -58,6 +58,11 @@ impl Runs {
         self.0.values().any(|ran| matches!(ran, Ran::Bug(_)))
     }
 
+    /// Whether any run reached a limit that another host might not have reached.
+    pub fn any_error(&self) -> bool {
+        self.0.values().any(|ran| matches!(ran, Ran::CutOff(cut) if cut.is_error()))
+    }
+
     /// The run of `plan`; `None` if the review was interrupted before it.
     pub fn of(&self, plan: &Plan) -> Option<&Ran> {
         self.0.get(&plan_digest(plan))

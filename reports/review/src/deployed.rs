@@ -6,6 +6,7 @@ use super::compose::seconds;
 use super::file::{Claim, Event, Good, Inputs, Lasting, Review, Run};
 use super::models::real;
 use super::strata::{Origin, Stratum};
+use scenarios::case::Case;
 use scenarios::scenario::{Injection, Scenario, Targets};
 use scenarios::target::Target;
 use serde::Serialize;
@@ -60,25 +61,6 @@ pub struct Stop {
     pub why: String,
 }
 
-/// A kind of event at some of its places.
-#[derive(Clone, Debug)]
-pub struct Case {
-    /// The kind, such as `host-lost`.
-    pub kind: &'static str,
-    /// What tells it from the others of its kind, with and without a cure.
-    pub id: String,
-    /// Its places, as a phrase.
-    pub place: String,
-    /// Their mean number.
-    pub places: f64,
-    /// The number of all places that can have its kind, if they aren't all in cases.
-    pub all_places: Option<usize>,
-    /// Whether its duration is that in its runs, and no input.
-    pub ends_by_itself: bool,
-    /// Each run, and the time for which the event lasts in it.
-    pub runs: Vec<(Plan, Range<u64>)>,
-}
-
 /// A change of the system.
 #[derive(Clone, Debug)]
 pub struct Cure {
@@ -99,10 +81,8 @@ impl Stop {
     }
 }
 
-impl Case {
-    fn hours_in_runs(&self) -> f64 {
-        self.runs.first().map_or(0.0, |(_, lasts)| seconds(lasts.end - lasts.start) / 3_600.0)
-    }
+fn hours_in_runs(case: &Case) -> f64 {
+    case.runs.first().map_or(0.0, |(_, lasts)| seconds(lasts.end - lasts.start) / 3_600.0)
 }
 
 impl Deployed {
@@ -148,7 +128,7 @@ impl Deployed {
                 let cases = Vec::from_iter(self.cases.iter().filter(|case| case.kind == frequency.kind));
                 let places = cases.first()?.all_places.unwrap_or(cases.len());
                 let in_runs =
-                    cases.iter().map(|case| case.hours_in_runs()).sum::<f64>() / real(cases.len() as u64);
+                    cases.iter().map(|case| hours_in_runs(case)).sum::<f64>() / real(cases.len() as u64);
                 let lasting = frequency.lasting.filter(|_| cases.iter().any(|case| !case.ends_by_itself));
                 Some(Event {
                     name: frequency.name.to_owned(),
@@ -204,7 +184,7 @@ pub(crate) fn strata(review: &Review, cases: &[Case]) -> Vec<Stratum> {
             event: Some(event.name.clone()),
             place: Some(case.place.clone()),
             per_year: event.rate.per_year * case.places,
-            hours: if case.ends_by_itself { case.hours_in_runs() } else { event.lasting.hours_mean() },
+            hours: if case.ends_by_itself { hours_in_runs(case) } else { event.lasting.hours_mean() },
             origin: if case.ends_by_itself { Origin::Operation(index) } else { Origin::Event(index) },
             plans: case.runs.iter().map(|(plan, _)| plan.clone()).collect(),
         };

@@ -14,6 +14,8 @@ pub mod answer;
 pub mod batch;
 pub mod calc;
 #[cfg(not(live))]
+pub mod cluster;
+#[cfg(not(live))]
 pub mod compose;
 #[cfg(not(live))]
 pub mod deployed;

@@ -11,7 +11,7 @@ use invariants::outage::{Requests, Window};
 use invariants::service::is_of_the_input;
 use invariants::store::lost_writes;
 use serde::{Deserialize, Serialize};
-use sim::history::{Event, Fact, Id, Observer};
+use sim::history::{Event, Fact, Id, Observer, WORLD};
 use sim::plan::{NodePlan, Plan};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -165,6 +165,8 @@ pub struct OutcomeObserver {
     writes: BTreeSet<Id>,
     /// The events that show this.
     of_store: Vec<Event>,
+    /// Requests that were served before a store lost all its data.
+    emptied: usize,
     drained: bool,
     result: Arc<Mutex<Outcome>>,
 }
@@ -218,6 +220,7 @@ impl OutcomeObserver {
             done: BTreeSet::new(),
             writes: BTreeSet::new(),
             of_store: Vec::new(),
+            emptied: 0,
             drained: false,
             result: result.clone(),
         };
@@ -311,7 +314,7 @@ impl OutcomeObserver {
     fn lost(&mut self) -> u64 {
         let jobs = self.acknowledged.difference(&self.done).filter(|id| !self.writes.contains(id)).count();
         // Programs don't tell when a job is done.
-        let jobs = if self.frame.is_some() { 0 } else { jobs };
+        let jobs = if self.frame.is_some() { self.emptied } else { jobs };
         if self.writes.is_empty() {
             return jobs as u64;
         }
@@ -430,6 +433,10 @@ impl Observer for OutcomeObserver {
                 if let Some(role) = self.role_of.get(node) {
                     self.leaders.insert(role.clone(), node);
                 }
+            }
+            // The only thing that the simulation itself checks is that a store keeps its data.
+            Fact::Check { ok: false, .. } if event.node == WORLD => {
+                self.emptied = self.submitted.values().filter(|request| request.served).count();
             }
             Fact::Drained {} => self.drained = true,
             Fact::End { .. } => self.end(),

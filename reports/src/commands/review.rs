@@ -3,7 +3,6 @@
 
 mod deployed;
 mod gaps;
-mod released;
 
 use crate::batch::progress::Progress;
 use crate::cli::ReviewArgs;
@@ -12,7 +11,7 @@ use crate::interrupt;
 use crate::program::Program;
 use anyhow::{Context, Result};
 use review::answer::{Answer, ClaimVerdict};
-use review::batch::{Batch, Watcher};
+use review::batch::{Batch, Runs, Watcher};
 use review::failing::Failing;
 use review::file::{Review, USUAL_CLAIM};
 use review::page::Stamp;
@@ -38,8 +37,9 @@ struct Reviewed {
     command: String,
     notes: Vec<String>,
     /// The JSON line that releases before had for manifests.
-    released: Option<serde_json::Value>,
-    has_bug: bool,
+    released: Option<review::cluster::Answer>,
+    /// The exit code for runs without an outcome, unless the system is to blame.
+    trouble: Option<Exit>,
     is_interrupted: bool,
 }
 
@@ -59,18 +59,22 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     if reviewed.is_interrupted {
         return Ok(Exit::Interrupted);
     }
-    if reviewed.has_bug {
-        return Ok(Exit::Bug);
+    if let Some(exit) = reviewed.trouble {
+        return Ok(exit);
     }
     let mut claims =
         answers.iter().flat_map(|answer| &answer.claims).filter(|claim| claim.name != USUAL_CLAIM);
     let missed = claims.any(|claim| claim.correlated.verdict == ClaimVerdict::Missed);
-    // A run that exceeded its budget leaves the claims unproven.
+    // A run in which a task spins leaves the claims unproven.
     Ok(if missed || answers.iter().any(|answer| !answer.failed.is_empty()) {
         Exit::Violation
     } else {
         Exit::Success
     })
+}
+
+fn trouble(runs: &Runs) -> Option<Exit> {
+    if runs.any_bug() { Some(Exit::Bug) } else { runs.any_error().then_some(Exit::NothingRan) }
 }
 
 fn folder(program: &Program) -> PathBuf {
@@ -120,7 +124,7 @@ fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Reviewed> {
         answers: vec![answer],
         sources: topology.chain([source]).collect(),
         command: format!("{} review {}", program.call(), quoted(&origin)),
-        has_bug: runs.any_bug(),
+        trouble: trouble(&runs),
         is_interrupted: stop.load(Ordering::Relaxed),
         ..Reviewed::default()
     })

@@ -3,8 +3,10 @@
 #![expect(clippy::disallowed_methods, reason = "tests run programs of the machine")]
 
 use serde_json::Value;
+use sim::stack::Stack;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/kubernetes");
 
@@ -304,7 +306,7 @@ fn a_review_of_manifests_ranks_cures_on_its_page() {
     let page = std::fs::read_to_string(folder.path().join(answer["page"].as_str().unwrap())).unwrap();
     let parts = [
         "requests to web: 99.9",
-        "stand-ins keep none",
+        "no store is on the way",
         "P^N counts only replicas",
         "assumed perfect",
         "events with the frequency 0: zone-lost",
@@ -348,6 +350,74 @@ fn each_entrance_counts_all_that_its_requests_need() {
     assert!(caveats[0].contains("MAIL_URL") && caveats[1].contains("on the way: api, ledger"), "{caveats:?}");
     let interval = &api["down-hours"]["interval"];
     assert!(interval["high"].as_f64().unwrap() > 2.0 * 69.0 / 60.0, "guessed rates widen it: {interval}");
+}
+
+#[test]
+fn a_stand_in_loses_its_data_unless_it_has_a_claim_or_is_a_cache() {
+    let (folder, manifests) =
+        (tempfile::tempdir().unwrap(), std::fs::read_to_string(format!("{FILES}/way.yaml")).unwrap());
+    let others = never("host-lost zone-lost cluster-restart drain rollout bad-image bad-store-image");
+    std::fs::write(folder.path().join("ours.toml"), format!("entrances = ['api']\n{others}")).unwrap();
+    let losses = |from: &str, to: &str| {
+        std::fs::write(folder.path().join("k8s.yaml"), manifests.replace(from, to)).unwrap();
+        let review =
+            ["review", "k8s.yaml", "--inputs", "ours.toml", "--seeds", "1", "--message-format", "json"];
+        let (_, said) = hogwash(folder.path(), &review);
+        let answer: Value =
+            serde_json::from_str(said.lines().nth(1).unwrap()).unwrap_or_else(|_| panic!("{said}"));
+        let mut causes = answer["contributors"].as_array().unwrap().iter();
+        causes.find(|cause| cause["measure"] == "loss").map(|cause| cause["per-year"].as_f64().unwrap())
+    };
+    // Each of the four rollouts of a store empties it.
+    assert_eq!(losses("", ""), Some(4.0));
+    assert_eq!(
+        losses("{name: api}\n", "{name: api, annotations: {hogwash/workload.caches: ledger}}\n"),
+        None
+    );
+    let claimed = "invalid/ledger, volumeMounts: [{name: v, mountPath: /v}]}]}\n      volumeClaimTemplates: [{metadata: {name: v}}]";
+    assert_eq!(losses("invalid/ledger}]}", claimed), None);
+}
+
+#[test]
+fn a_review_whose_runs_reach_their_limit_is_an_error_and_no_missed_claim() {
+    let folder = tempfile::tempdir().unwrap();
+    let review = "name = 'spin'\nwhy = 'It never waits.'\nhorizon = '365d'\nseeds = 1\n\
+        run = { at = '4s', fault = '4s', after = '4s', drain = '5s' }\n\
+        [topology]\nnodes.web.run = ['sh', '-c', '[ -e started ] && while :; do :; done; touch started; exec redis-server']\n\
+        workload = { client = 'redis', rate = '4/s' }\n\
+        [[claim]]\nname = 'ours'\nmeasure = 'downtime'\nrole = 'web'\nfailures = 1\ntarget = 1e-5\n\
+        [[initiating-event]]\nname = 'crash'\nper-year = 1\ndown-hours-mean = 1\nsource = 'a test'\ninject.crash = { role = 'web' }\n";
+    std::fs::write(folder.path().join("spin.toml"), review).unwrap();
+    let (code, said) = hogwash(folder.path(), &["review", "spin.toml", "--cpu-limit", "1s"]);
+    assert!(code == Some(4) && said.contains("--cpu-limit"), "{code:?}: {said}");
+}
+
+#[test]
+fn the_events_of_a_review_can_be_tried_one_at_a_time() {
+    let stack: Arc<dyn Stack> = Arc::new(programs::Hosting::new(programs::Alone, Vec::new()));
+    let (folder, file) = (tempfile::tempdir().unwrap(), format!("{FILES}/way.yaml"));
+    hogwash(folder.path(), &["import", &file, "--output", "made.toml"]);
+    let scenario =
+        scenarios::library::find(folder.path().join("made.toml").to_str().unwrap(), stack.as_ref()).unwrap();
+    let plan = scenarios::planner::plan(&scenario, stack.as_ref(), None, 0, &[]).unwrap();
+    let mut system = survive::system::System {
+        stack: &stack,
+        plan: survive::system::prepared(plan),
+        store: scenarios::store::Store::new(folder.path()),
+        jobs: 1,
+        idle: Default::default(),
+        stop: Default::default(),
+        deadline: None,
+        budget: Default::default(),
+        unstored: Default::default(),
+    };
+    let Ok(start) = system.start(&|_| {}).unwrap() else { panic!("it doesn't serve") };
+    let events = system.events(&start);
+    let zone = events.iter().find(|event| event.name == "zone-lost").unwrap();
+    let loss = system.trial(&system.plan, &start, zone, 0).unwrap();
+    // One of three zones has the ledger, which stays down with it.
+    assert!(zone.places() == 3 && (0.33..0.34).contains(&loss.lasting_share), "{loss:?}");
+    assert!(loss.seconds > loss.lasted_seconds / 3.0, "{loss:?}");
 }
 
 #[test]

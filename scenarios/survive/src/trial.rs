@@ -3,9 +3,11 @@
 mod containers;
 mod gaps;
 mod pods;
+mod released;
 
 pub use gaps::Gaps;
 pub use programs::cluster::{Needs, Reason, Stop};
+pub use released::{Event, Loss};
 
 use crate::cluster::stand_ins;
 use crate::question::Question;
@@ -15,6 +17,7 @@ use crate::system::System;
 use crate::{SECOND_NS, setting, stores, timetable};
 use anyhow::{Result, ensure};
 use programs::cluster::Setup;
+use scenarios::case::Case;
 use sim::plan::{Arrivals, Plan};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -35,27 +38,6 @@ pub struct Subject {
     ready_ns: u64,
     links: BTreeSet<Link>,
     idle: BTreeSet<String>,
-}
-
-/// A kind of event at some of its places, with its runs.
-#[derive(Clone, Debug)]
-pub struct Case {
-    /// The kind, such as `host-lost`.
-    pub kind: &'static str,
-    /// What tells it from the others of its kind, with and without a cure.
-    pub id: String,
-    /// Its places, as a phrase.
-    pub place: String,
-    /// Their mean number.
-    pub places: f64,
-    /// The number of all places that can have its kind, if they aren't all in cases.
-    pub all_places: Option<usize>,
-    /// Whether its duration is that in its runs, and no input.
-    pub ends_by_itself: bool,
-    /// Each run, and the time for which the event lasts in it.
-    pub runs: Vec<(Plan, Range<u64>)>,
-    /// The workloads that may be to blame.
-    roles: Vec<String>,
 }
 
 /// How a review tries events.
@@ -205,6 +187,20 @@ impl Subject {
         } else {
             containers::remedies(self, hurt)
         }
+    }
+
+    /// Whether clients write and read again, so that they see lost data.
+    fn checks_writes(&self) -> bool {
+        let writes = stores::stores(&self.plan).len() > 1
+            || setting(&self.plan, "workload.client") != "web"
+            || !setting(&self.plan, "workload.http-create").is_empty();
+        writes && !self.has_stand_ins && !stores::has_app_users(&self.plan)
+    }
+
+    /// The stores on its way, without caches.
+    fn keepers(&self) -> Vec<String> {
+        let is_cache = |role: &str| roles::all(&self.plan).iter().any(|one| one.name == role && one.is_cache);
+        self.roles().filter(|role| self.is_store(role) && !is_cache(role)).cloned().collect()
     }
 
     fn roles(&self) -> impl Iterator<Item = &String> {

@@ -27,6 +27,10 @@ pub(super) struct Connection {
     inbox: String,
     /// The name of the server in its cluster.
     server: Value,
+    /// The storage and the number of replicas of a stream that it makes.
+    stream: (&'static str, usize),
+    /// Whether it has seen that the consumer exists.
+    is_set_up: bool,
 }
 
 struct Message {
@@ -39,20 +43,23 @@ struct Message {
 
 impl Broker for Connection {
     async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
-        let mut connection = Self::connect(settings, endpoint).await?;
-        match connection.call(&format!("$JS.API.CONSUMER.INFO.{QUEUE}.{CONSUMER}"), "").await? {
-            Ok(()) => {}
-            Err(error) if error["code"] == 404 => connection.create(settings).await?,
-            Err(error) => return Err(Trouble::unavailable(description(&error))),
-        }
-        Ok(connection)
+        Self::connect(settings, endpoint).await
     }
 
     async fn publish(&mut self, body: &str) -> Result<(), Trouble> {
-        self.call(QUEUE, body).await?.map_err(|error| Trouble::unknown(description(&error)))
+        let mut answer = self.request(QUEUE, body).await?;
+        // The consumer and the cluster have leaders of their own, which a publisher needs only to make the stream.
+        if answer.status.is_some() {
+            self.set_up().await?;
+            answer = self.request(QUEUE, body).await?;
+        }
+        answer.result()?.map_err(|error| Trouble::unknown(description(&error)))
     }
 
     async fn fetch(&mut self) -> Result<Option<Delivery>, Trouble> {
+        if !self.is_set_up {
+            self.set_up().await?;
+        }
         let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{QUEUE}.{CONSUMER}");
         let Message { reply, status, body } = self.request(&subject, r#"{"batch":1,"no_wait":true}"#).await?;
         match status {
@@ -89,7 +96,12 @@ impl Replica for Connection {
         }
         let inbox = format!("_INBOX.{}", OPENED.replace(OPENED.get() + 1));
         wire.send(format!("CONNECT {hello}\r\nSUB {inbox} 1\r\n")).await.map_err(Trouble::unavailable)?;
-        Ok(Self { wire, inbox, server })
+        let stream = match settings.queue.storage {
+            Storage::Disk => ("file", 1),
+            Storage::Replicated => ("file", settings.targets.len().min(REPLICAS_MOST)),
+            Storage::Memory => ("memory", 1),
+        };
+        Ok(Self { wire, inbox, server, stream, is_set_up: false })
     }
 
     /// Each stream has its own leader. That of the first one counts.
@@ -102,14 +114,33 @@ impl Replica for Connection {
     }
 }
 
+impl Message {
+    /// The error in this answer of JetStream.
+    fn result(self) -> Result<Result<(), Value>, Trouble> {
+        if let Some(status) = self.status {
+            let why = "JetStream doesn't listen: it is off, or has no leader";
+            return Err(Trouble::Unavailable(Why::status(status, why)));
+        }
+        let json = serde_json::from_str::<Value>(&self.body);
+        let json = json.map_err(|_| Trouble::unknown(strange("answer of JetStream", &self.body)))?;
+        Ok(json.get("error").cloned().map_or(Ok(()), Err))
+    }
+}
+
 impl Connection {
+    async fn set_up(&mut self) -> Result<(), Trouble> {
+        match self.call(&format!("$JS.API.CONSUMER.INFO.{QUEUE}.{CONSUMER}"), "").await? {
+            Ok(()) => {}
+            Err(error) if error["code"] == 404 => self.create().await?,
+            Err(error) => return Err(Trouble::unavailable(description(&error))),
+        }
+        self.is_set_up = true;
+        Ok(())
+    }
+
     /// Makes the stream, unless the scenario has, and its consumer.
-    async fn create(&mut self, settings: &Settings) -> Result<(), Trouble> {
-        let (storage, replicas) = match settings.queue.storage {
-            Storage::Disk => ("file", 1),
-            Storage::Replicated => ("file", settings.targets.len().min(REPLICAS_MOST)),
-            Storage::Memory => ("memory", 1),
-        };
+    async fn create(&mut self) -> Result<(), Trouble> {
+        let (storage, replicas) = self.stream;
         let stream =
             json!({"name": QUEUE, "subjects": [QUEUE], "storage": storage, "num_replicas": replicas});
         match self.call(&format!("$JS.API.STREAM.CREATE.{QUEUE}"), &stream.to_string()).await? {
@@ -128,14 +159,7 @@ impl Connection {
 
     /// A request to JetStream, and the error in its answer.
     async fn call(&mut self, subject: &str, body: &str) -> Result<Result<(), Value>, Trouble> {
-        let answer = self.request(subject, body).await?;
-        if let Some(status) = answer.status {
-            let why = "JetStream doesn't listen: it is off, or has no leader";
-            return Err(Trouble::Unavailable(Why::status(status, why)));
-        }
-        let json = serde_json::from_str::<Value>(&answer.body);
-        let json = json.map_err(|_| Trouble::unknown(strange("answer of JetStream", &answer.body)))?;
-        Ok(json.get("error").cloned().map_or(Ok(()), Err))
+        self.request(subject, body).await?.result()
     }
 
     /// Only one request is open, and a connection ends with a timeout, so the next message is the answer.

@@ -5,6 +5,7 @@ pub(crate) mod cron;
 mod daemon_set;
 mod deployment;
 mod job;
+mod rollout;
 mod stateful_set;
 
 use crate::objects::{Form, Kind, Workload};
@@ -23,6 +24,8 @@ pub(crate) struct Progress {
     pub(crate) made: u32,
     /// The ReplicaSets of a Deployment, the oldest first: version, and pods wanted.
     sets: Vec<(u32, u32)>,
+    /// How far a Rollout is.
+    pub(crate) rollout: rollout::Stage,
     /// The Jobs that haven't ended.
     pub(crate) jobs: Vec<job::Run>,
     /// The last minute that a CronJob has looked at, and whether it owes a Job.
@@ -50,6 +53,7 @@ pub(crate) fn step(cluster: &mut Cluster, workload: usize) {
                 cluster.create(workload, None, 0);
             }
         }
+        Kind::Deployment if cluster.workload(workload).is_rollout() => rollout::step(cluster, workload),
         Kind::Deployment => deployment::step(cluster, workload),
         Kind::StatefulSet => stateful_set::step(cluster, workload),
         Kind::DaemonSet => daemon_set::step(cluster, workload),

@@ -6,6 +6,7 @@
 mod action;
 mod budget;
 mod controllers;
+mod copies;
 mod cure;
 mod ideal;
 mod lifecycle;
@@ -20,6 +21,7 @@ mod way;
 
 pub use action::{Action, Script, UPGRADE_SECONDS};
 pub use controllers::cron::Schedule;
+pub use copies::Copies;
 pub use cure::Cure;
 pub use names::Named;
 pub use objects::*;

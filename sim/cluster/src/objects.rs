@@ -61,6 +61,8 @@ object! {
         containers: Vec<Container>,
         /// How its pods are replaced.
         strategy: Strategy,
+        /// What a Rollout adds to that.
+        steps: Steps,
         /// Whether a StatefulSet starts its pods without waiting for each other.
         is_parallel: bool,
         /// The headless Service that gives its pods names.
@@ -83,6 +85,10 @@ object! {
         has_claim: bool,
         /// Whether that volume is on the disks of one host.
         has_local_claim: bool,
+        /// What the longest-lived of its other volumes belongs to.
+        volume: Volume,
+        /// Whether a run checks that some pod or volume keeps its data.
+        checks_data: bool,
         /// The `ReadWriteOnce` claims that several pods use, who must therefore share a host.
         shared_claims: Vec<String>,
         /// The hosts that its pods may have.
@@ -138,6 +144,29 @@ pub enum Form {
     Rollout,
     /// One that takes its template from a Deployment.
     RolloutByReference,
+}
+
+object! {
+    /// How a Rollout of Argo gets to a new version.
+    Steps {
+        /// The new version's share of the pods at each step, in percent.
+        weights: Vec<u32>,
+        /// If traffic is switched to the new version at once: how long the old pods stay after that.
+        scale_down_seconds: Option<u32>,
+    }
+}
+
+/// What a volume belongs to, and ends with.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Volume {
+    /// Its pod.
+    #[default]
+    Pod,
+    /// A host, where a later pod finds it.
+    Host,
+    /// A storage system.
+    Storage,
 }
 
 object! {
@@ -625,6 +654,11 @@ impl Workload {
             u64::from(probe.delay_seconds) + u64::from(probe.period_seconds) * u64::from(probe.successes)
         };
         probes.map(seconds).sum::<u64>().min(UNREADY_SECONDS_MAX)
+    }
+
+    /// Whether Argo's controller rolls it out.
+    pub fn is_rollout(&self) -> bool {
+        matches!(self.form, Form::Rollout | Form::RolloutByReference)
     }
 
     /// Whether a new version replaces any of its pods by itself.

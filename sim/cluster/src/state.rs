@@ -144,6 +144,12 @@ impl Cluster {
         count(self.pods_of(workload).filter(|pod| pod.is_ready()))
     }
 
+    /// Whether Services select `pod`. Those of a Rollout that switches its traffic select only the stable version.
+    pub fn has_traffic(&self, pod: &Pod) -> bool {
+        self.workload(pod.workload).steps.scale_down_seconds.is_none()
+            || pod.revision == self.progress[pod.workload].rollout.stable
+    }
+
     /// The version that a workload should have.
     pub fn revision(&self, workload: usize) -> u32 {
         self.progress[workload].revision

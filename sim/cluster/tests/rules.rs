@@ -1,7 +1,7 @@
 //! The rules of the control plane. `.ci/kubernetes` compares most of them with the real one.
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
-use hogwash_cluster::{Cluster, Cure, Host, Named, Objects, Schedule, Script, Topology};
+use hogwash_cluster::{Cluster, Copies, Cure, Host, Named, Objects, Schedule, Script, Topology};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -56,6 +56,67 @@ fn a_pod_waits_if_no_host_fits() {
     );
     assert_eq!((apart.pods.len(), apart.ready(0)), (4, 3));
     assert_eq!(started(objects(r#""replicas": 8, "cpu-millis": 3000"#, ""), None).ready(0), 6);
+}
+
+/// The numbers of new and of old pods that nobody has told to stop.
+fn versions(cluster: &Cluster) -> [usize; 2] {
+    [1, 0].map(|of| cluster.pods.iter().filter(|pod| pod.revision == of && pod.is_active()).count())
+}
+
+#[test]
+fn a_canary_that_never_gets_ready_ends_at_its_first_step() {
+    for (weights, stuck) in [("", [4, 6]), ("10, 50", [1, 8]), ("25, 50", [2, 6])] {
+        let fields = format!(r#""form": "Rollout", "replicas": 8, "steps": {{"weights": [{weights}]}}"#);
+        let mut cluster = started(objects(&fields, ""), None);
+        cluster.roll_out(0);
+        run(&mut cluster, 1..5, &[], |_| false);
+        assert_eq!(versions(&cluster), stuck, "{weights}");
+        cluster.roll_back(0);
+        cluster.settle();
+        assert_eq!(versions(&cluster), [0, 8], "{weights}");
+        cluster.roll_out(0);
+        cluster.settle();
+        assert!(cluster.is_rolled_out(0), "{weights}");
+    }
+}
+
+#[test]
+fn blue_green_switches_all_traffic_at_once_and_keeps_the_old_pods_for_a_while() {
+    let fields = r#""form": "Rollout", "replicas": 3, "steps": {"scale-down-seconds": 30}"#;
+    let mut cluster = started(objects(fields, ""), None);
+    let served = |cluster: &Cluster| {
+        Vec::from_iter(cluster.pods.iter().filter(|pod| cluster.has_traffic(pod)).map(|pod| pod.revision))
+    };
+    cluster.roll_out(0);
+    cluster.step(Duration::ZERO);
+    for (index, expected) in [(3, [0; 3]), (4, [0; 3]), (5, [1; 3])] {
+        cluster.report(cluster.pods[index].id, true);
+        cluster.step(Duration::ZERO);
+        assert_eq!((served(&cluster), versions(&cluster)), (expected.into(), [3, 3]));
+    }
+    assert_eq!(run(&mut cluster, 1..60, &[], |cluster| versions(cluster) == [3, 0]), Some(30));
+}
+
+#[test]
+fn a_store_loses_its_data_with_the_last_pod_or_volume_that_has_it() {
+    // Whether data is lost if these pods are deleted, one group after the other.
+    let is_lost = |fields: &str, groups: &[usize]| {
+        let mut cluster = started(objects(&format!(r#""checks-data": true, {fields}"#), ""), None);
+        let mut copies = Copies::default();
+        assert!(copies.follow(&cluster).is_empty());
+        groups.iter().any(|count| {
+            cluster.pods[..*count].to_vec().iter().for_each(|pod| cluster.delete(pod.id));
+            cluster.settle();
+            copies.follow(&cluster) == ["api"]
+        })
+    };
+    assert!(is_lost(r#""replicas": 1"#, &[1]));
+    assert!(!is_lost(r#""replicas": 1, "has-claim": true"#, &[1]));
+    assert!(!is_lost(r#""replicas": 1, "volume": "storage""#, &[1]));
+    assert!(!is_lost(r#""replicas": 1, "volume": "host", "hosts": {"only": [2]}"#, &[1, 1]));
+    assert!(is_lost(r#""replicas": 1, "volume": "host""#, &[1; 8]));
+    assert!(!is_lost(r#""replicas": 3"#, &[2, 2, 2]));
+    assert!(is_lost(r#""replicas": 3"#, &[3]));
 }
 
 #[test]

@@ -6,7 +6,9 @@
 use super::once::Once;
 use crate::names::Names;
 use crate::outage::{Availability, Request, Requests, State};
-use crate::tolerances::{IN_FLIGHT_NS, RETURN_OUTAGE_NS, SERVED_WITHIN_NS, UNANSWERED_NS};
+use crate::tolerances::{
+    FAILOVER_OUTAGE_NS, IN_FLIGHT_NS, RETURN_OUTAGE_NS, SERVED_WITHIN_NS, UNANSWERED_NS,
+};
 use crate::verdict::Violations;
 use sim::duration_text::readable;
 use sim::history::{Event, Fact};
@@ -55,6 +57,8 @@ struct Seen {
 /// The requests that were sent and failed since the end of the last fault or the last answer, whichever is later.
 struct Streak<'a> {
     since_ns: u64,
+    /// Until when an election may explain it.
+    elected_ns: u64,
     failed: Vec<&'a Request>,
 }
 
@@ -64,7 +68,11 @@ impl Streak<'_> {
         let failed_ns =
             |request: &&Request| if request.state == State::Open { end_ns } else { request.ended_ns };
         let until_ns = self.failed.iter().map(failed_ns).max().unwrap_or(0);
-        self.failed.len() >= OUTAGE_REQUESTS && self.since_ns + SERVED_WITHIN_NS <= until_ns
+        self.failed.len() >= OUTAGE_REQUESTS && self.since_ns + self.allowed_ns() <= until_ns
+    }
+
+    fn allowed_ns(&self) -> u64 {
+        self.elected_ns.saturating_sub(self.since_ns).max(SERVED_WITHIN_NS)
     }
 
     /// It as a violation; `what` names its requests.
@@ -75,7 +83,8 @@ impl Streak<'_> {
 
     /// It as the reason for an undecided run.
     fn doubt(&self, what: &str) -> String {
-        let (count, since, within) = (self.failed.len(), readable(self.since_ns), readable(SERVED_WITHIN_NS));
+        let (count, since, within) =
+            (self.failed.len(), readable(self.since_ns), readable(self.allowed_ns()));
         format!(
             "the last {count} {what}s failed, from {since} on: try for {within} or more to see whether that lasts"
         )
@@ -204,7 +213,15 @@ impl Served {
     fn streak_after(&self, answer_ns: u64, end_ns: u64) -> Streak<'_> {
         let since_ns = answer_ns.max(self.requests.whole().healed_ns);
         let failed = self.since(since_ns).iter().filter(|request| is_unanswered(request, end_ns));
-        Streak { since_ns, failed: failed.collect() }
+        Streak { since_ns, elected_ns: self.elected_ns(answer_ns), failed: failed.collect() }
+    }
+
+    /// When a cluster must serve again that did so last at `answer_ns`. These are the limits of `outages`.
+    fn elected_ns(&self, answer_ns: u64) -> u64 {
+        let Some((start_ns, end_ns)) = self.seen.last_fault.filter(|_| self.has_failover) else { return 0 };
+        let returned_ns = end_ns.max(answer_ns).saturating_add(RETURN_OUTAGE_NS);
+        let failed_over_ns = answer_ns.max(start_ns) + FAILOVER_OUTAGE_NS;
+        if answer_ns < end_ns { failed_over_ns.max(returned_ns) } else { returned_ns }
     }
 
     /// The streak of writes, if a fault has ended those of programs. Reads that succeed would hide that.

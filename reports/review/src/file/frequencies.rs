@@ -80,7 +80,7 @@ pub struct Frequency {
     /// Whether they are hogwash's own.
     pub is_default: bool,
     /// For figures from a log: the number of components that it names with this cause.
-    components: u64,
+    pub(crate) components: u64,
 }
 
 impl Frequency {

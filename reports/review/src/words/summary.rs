@@ -2,7 +2,7 @@
 
 use super::{TIME, number, say, share_of};
 use crate::answer::{Answer, ClaimAnswer, Contributor, Figure};
-use crate::figures::Unit;
+use crate::figures::{CERTAIN, Unit};
 use crate::file::Measure;
 use crate::models::HOURS_PER_YEAR;
 
@@ -34,6 +34,12 @@ pub(crate) fn summary(claim: &ClaimAnswer, answer: &Answer) -> [String; 3] {
     };
     let loss = match &answer.loss {
         Figure::None { reason } => reason.clone(),
+        Figure::Below { below, seen: None, .. } if *below >= CERTAIN => {
+            format!(
+                "none seen, but the runs are too few to bound it for {}",
+                super::years(answer.horizon_hours)
+            )
+        }
         figure => {
             let seen = if figure.value().is_some() { "" } else { "none seen; " };
             format!(

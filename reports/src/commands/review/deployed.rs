@@ -1,6 +1,6 @@
 //! `hogwash review` of manifests or a compose file: starts the system, and studies each of its entrances.
 
-use super::{LEDGER, Reviewed, Shown, gaps, released};
+use super::{LEDGER, Reviewed, Shown, gaps};
 use crate::batch::progress::Progress;
 use crate::cli::ReviewArgs;
 use crate::commands::survive::{SurviveArgs, again, say, started};
@@ -9,19 +9,21 @@ use crate::program::Program;
 use anyhow::{Context, Result, bail, ensure};
 use review::answer::Answer;
 use review::batch::{Batch, Runs};
-use review::deployed::{self, Cure, Deployed};
+use review::cluster;
+use review::deployed::{Cure, Deployed};
 use review::failing::UNSERVED_MAX;
 use review::figures::percent;
 use review::file::Inputs;
 use review::outcome::Frame;
 use review::study::Study;
+use scenarios::case::Case;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use survive::costs::Source;
 use survive::journal::Journal;
 use survive::system::System;
-use survive::trial::{Case, Effort, Remedy, Subject};
+use survive::trial::{Effort, Remedy, Subject};
 
 /// Runs of a case; cures get a third. Those of programs take far longer than those of stand-ins.
 const SEEDS_OF_STAND_INS: u64 = 12;
@@ -79,13 +81,13 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result
                 other.subject(&start, entrance, &entrances, &inputs.needs)
             }
         };
-        let (answer, has_bug) = study(program, arguments, &system, (&subject, &inputs))?;
+        let (answer, trouble) = study(program, arguments, &system, (&subject, &inputs))?;
         if reviewed.answers.is_empty() && survive::cluster::is_cluster(&imported) {
-            reviewed.released = Some(released::review(&answer, &inputs, &start.warnings));
+            reviewed.released = Some(cluster::Answer::of(&answer, &inputs, &start.warnings));
         }
         reviewed.answers.push(answer);
-        (reviewed.has_bug, reviewed.is_interrupted) =
-            (reviewed.has_bug || has_bug, system.stop.load(Ordering::Relaxed));
+        (reviewed.trouble, reviewed.is_interrupted) =
+            (reviewed.trouble.max(trouble), system.stop.load(Ordering::Relaxed));
         if reviewed.is_interrupted {
             break;
         }
@@ -108,20 +110,20 @@ fn check_claims(inputs: &Inputs, names: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// Runs the cases of `subject`, and then those with the cures that they suggest. Also returns whether a run met a bug.
+/// Runs the cases of `subject`, and then those with the cures that they suggest. Also returns how the worst run ended.
 fn study(
     program: &Program,
     arguments: &ReviewArgs,
     system: &System<'_>,
     (subject, inputs): (&Subject, &Inputs),
-) -> Result<(Answer, bool)> {
+) -> Result<(Answer, Option<Exit>)> {
     let seeds =
         arguments.seeds.unwrap_or(if subject.has_stand_ins { SEEDS_OF_STAND_INS } else { SEEDS_OF_PROGRAMS });
-    let (own, (caveats, unchecked_writes)) = (cases(subject, inputs, seeds), gaps::caveats(subject, inputs));
+    let (caveats, unchecked_writes) = gaps::caveats(subject, inputs);
     let mut deployed = Deployed {
         name: subject.name().to_owned(),
         way: gaps::way(subject),
-        cases: own.iter().cloned().map(converted).collect(),
+        cases: cases(subject, inputs, seeds),
         uncured: Vec::new(),
         cures: Vec::new(),
         seeds,
@@ -158,16 +160,16 @@ fn study(
         review.why
     );
     let stopped = system.stop.load(Ordering::Relaxed);
-    let remedies = if stopped { Vec::new() } else { remedies(subject, &own, inputs, &runs) };
+    let remedies = if stopped { Vec::new() } else { remedies(subject, &deployed.cases, inputs, &runs) };
     let few = seeds.div_ceil(3);
     deployed.cures.extend(remedies.into_iter().map(|remedy| Cure {
-        cases: cases(&remedy.subject, inputs, few).into_iter().map(converted).collect(),
+        cases: cases(&remedy.subject, inputs, few),
         name: remedy.name,
         patch: remedy.patch,
         contains: remedy.contains,
     }));
     if !deployed.cures.is_empty() {
-        deployed.uncured = cases(subject, inputs, few).into_iter().map(converted).collect();
+        deployed.uncured = cases(subject, inputs, few);
         runs = run(&deployed, runs, "trying cures")?;
     }
     let study = Study::of(&review, program.stack.as_ref(), &deployed)?;
@@ -176,7 +178,7 @@ fn study(
     for patch in answer.mitigations.iter_mut().flat_map(|one| &mut one.patch) {
         *patch = import::as_values(&arguments.file, &arguments.compose.files, patch).unwrap_or(patch.clone());
     }
-    Ok((answer, runs.any_bug()))
+    Ok((answer, super::trouble(&runs)))
 }
 
 /// The cases of `subject` that happen at all.
@@ -200,9 +202,4 @@ fn remedies(subject: &Subject, cases: &[Case], inputs: &Inputs, runs: &Runs) -> 
     let mut all = subject.remedies(&Vec::from_iter(cases.iter().filter(hurts)));
     // With programs, there is time for only the largest.
     all.split_off(if subject.has_stand_ins { 0 } else { all.len().saturating_sub(1) })
-}
-
-fn converted(case: Case) -> deployed::Case {
-    let Case { kind, id, place, places, all_places, ends_by_itself, runs, .. } = case;
-    deployed::Case { kind, id, place, places, all_places, ends_by_itself, runs }
 }

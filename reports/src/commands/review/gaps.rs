@@ -44,6 +44,14 @@ pub(super) fn caveats(subject: &Subject, inputs: &Inputs) -> (Vec<String>, Optio
             gaps.unreached,
         ),
         ("stores that count as up with any one replica, without a quorum or a failover", gaps.replicated),
+        (
+            "lost volumes, and writes that aren't synced or replicated: data is lost only with the last pod or host that has it",
+            if gaps.checks_copies { gaps.stores.clone() } else { Vec::new() },
+        ),
+        (
+            "refilling the stores without a volume claim, unless the annotation `hogwash/workload.caches` names them",
+            gaps.volatile,
+        ),
         ("forced drains of workloads whose budgets allow none", gaps.undrained),
         ("rollouts of workloads whose preStop hooks need their images", gaps.unrolled),
         ("the time until a person makes a bare Pod again", gaps.unreplaced),
@@ -53,14 +61,13 @@ pub(super) fn caveats(subject: &Subject, inputs: &Inputs) -> (Vec<String>, Optio
     let lists = lists.into_iter().filter(|(_, names): &(&str, Vec<String>)| !names.is_empty());
     let lists = lists.map(|(what, names)| format!("{what}: {}", names.join(", ")));
     let caveats = subject.has_stand_ins.then(|| programs.to_owned()).into_iter().chain(lists).collect();
-    let why = if subject.has_stand_ins {
-        "stand-ins keep none"
-    } else {
-        "`survive` judges the application's writes"
+    let why = match () {
+        () if gaps.checks_writes => None,
+        () if gaps.stores.is_empty() => {
+            Some("none is counted, since no store is on the way of these requests")
+        }
+        () if gaps.checks_copies => None,
+        () => Some("not measured: `survive` judges the application's writes"),
     };
-    let volatile = match gaps.volatile.join(", ") {
-        names if names.is_empty() => names,
-        names => format!("; without a volume claim, each new pod starts empty: {names}"),
-    };
-    (caveats, (!gaps.checks_writes).then(|| format!("not measured: {why}{volatile}")))
+    (caveats, why.map(str::to_owned))
 }

@@ -11,6 +11,9 @@ use crate::write::listed;
 use anyhow::Result;
 use programs::cluster::{self, Check, Container, Kind, Objects, Probe, Stage, Workload};
 
+/// The kinds of volume that end with their pod, beside `emptyDir`. All others are storage systems.
+const OF_POD: [&str; 6] = ["configMap", "secret", "projected", "downwardAPI", "ephemeral", "image"];
+
 /// A container that is being read.
 struct Reader<'a, 'b> {
     declared: &'b Declared<'a>,
@@ -196,6 +199,7 @@ impl<'a> Reader<'a, '_> {
             if let Some(claim) = volume.at("persistentVolumeClaim.claimName").text()? {
                 if self.is_shared(&claim)? {
                     self.note_single_host(&claim)?;
+                    self.workload.volume = cluster::Volume::Storage;
                     shared.push(format!("{claim}:{path}"))
                 } else {
                     self.workload.has_claim = true;
@@ -204,12 +208,17 @@ impl<'a> Reader<'a, '_> {
             } else if let Some(source) = volume.at("hostPath.path").text()? {
                 self.program.left_out.push(format!("the host's `{source}`"));
                 is_file = files::name(&source).contains('.');
+                if !is_file && !mount.at("readOnly").is("true") {
+                    self.workload.volume = self.workload.volume.max(cluster::Volume::Host);
+                }
             } else if volume
                 .entries()
                 .into_iter()
                 .all(|(key, value)| ["name", "emptyDir"].contains(&&*key) || value.given().is_none())
             {
                 self.share_within_pod(&name, &path, part.as_deref());
+            } else if OF_POD.iter().all(|key| volume.at(key).given().is_none()) {
+                self.workload.volume = cluster::Volume::Storage;
             }
             folders.extend((!is_file).then_some(path));
         }

@@ -322,6 +322,40 @@ fn a_drain_is_refused_by_a_budget_without_numbers_and_strands_local_volumes_and_
 }
 
 #[test]
+fn a_rollout_of_argo_has_its_weights_and_its_delay() {
+    let steps = |strategy: &str| {
+        let rollout = deployment("web", 80, [&format!("strategy: {strategy},"), "", ""])
+            .replace("apps/v1, kind: Deployment", "argoproj.io/v1alpha1, kind: Rollout");
+        let steps = Setup::of(&imported(&rollout, "")?.1).unwrap().objects.workloads[0].steps.clone();
+        Ok::<_, String>((steps.weights, steps.scale_down_seconds))
+    };
+    assert_eq!(
+        steps("{canary: {steps: [{setWeight: 20}, {pause: {}}, {setWeight: 60}]}}"),
+        Ok((vec![20, 60], None))
+    );
+    assert_eq!(steps("{blueGreen: {activeService: web}}"), Ok((vec![], Some(30))));
+    let routed = "{canary: {scaleDownDelaySeconds: 5, trafficRouting: {maxTrafficWeight: 1000}, steps: [{setWeight: 250}]}}";
+    assert_eq!(steps(routed), Ok((vec![25], Some(5))));
+    assert!(steps("{canary: {steps: [{setWeight: 101}]}}").unwrap_err().contains("must be at most 100"));
+}
+
+#[test]
+fn a_volume_belongs_to_its_pod_its_host_or_a_storage_system() {
+    use programs::cluster::Volume;
+    let sources =
+        ["emptyDir: {}", "ephemeral: {}", "hostPath: {path: /srv/db}", "nfs: {server: nas, path: /db}"];
+    let volumes = sources.map(|source| {
+        let parts = [
+            "",
+            &format!("volumes: [{{name: v, {source}}}],"),
+            "volumeMounts: [{name: v, mountPath: /data}],",
+        ];
+        objects(&deployment("db", 5432, parts), "").workloads[0].volume
+    });
+    assert_eq!(volumes, [Volume::Pod, Volume::Pod, Volume::Host, Volume::Storage]);
+}
+
+#[test]
 fn a_rollout_of_argo_is_a_workload_that_a_patch_names() {
     let rollout = deployment("web", 80, [""; 3])
         .replace("apps/v1, kind: Deployment", "argoproj.io/v1alpha1, kind: Rollout");

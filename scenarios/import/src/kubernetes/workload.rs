@@ -5,8 +5,8 @@ use super::{Context, calls, container, network, placement};
 use crate::model;
 use anyhow::Result;
 use programs::cluster::{
-    Amount, Autoscaler, CONTROL_PLANE, Form, HOST, Job, Kind, Objects, Overlap, Schedule, Stage, Strategy,
-    Workload,
+    Amount, Autoscaler, CONTROL_PLANE, Form, HOST, Job, Kind, Objects, Overlap, Schedule, Stage, Steps,
+    Strategy, Workload,
 };
 use sim::plan::CLIENT_ROLE;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +20,8 @@ const USES_API: &str = "uses-api";
 /// The taint of a host whose heartbeats are missing, and how long pods tolerate it by default.
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const TOLERATION_SECONDS: u32 = 300;
+/// How long Argo keeps the pods that have lost their traffic.
+const SCALE_DOWN_SECONDS: u32 = 30;
 
 /// A workload, as far as other objects refer to it.
 pub(super) struct Declared<'a> {
@@ -168,14 +170,14 @@ pub(super) fn read<'a>(
         strategy: match form(object) {
             Form::Pod if !kind.ends() => Strategy::OnDelete,
             Form::Rollout | Form::RolloutByReference => {
-                context.notes.push(format!(
-                    "{} is rolled out as a Deployment is, without its steps and analyses",
-                    object.title()
-                ));
+                context
+                    .notes
+                    .push(format!("{} is rolled out without its pauses and analyses", object.title()));
                 of_rollout(&spec.at("strategy"))?
             }
             _ => strategy(*kind, &spec)?,
         },
+        steps: steps(&spec.at("strategy"))?,
         is_parallel: spec.at("podManagementPolicy").choice(&["OrderedReady", "Parallel"])? == 1,
         subdomain: spec.at("serviceName").text()?.unwrap_or_default(),
         min_ready_seconds: spec.at("minReadySeconds").number_or(0)?,
@@ -280,13 +282,28 @@ fn strategy(kind: Kind, spec: &Field<'_>) -> Result<Strategy> {
 }
 
 fn of_rollout(strategy: &Field<'_>) -> Result<Strategy> {
-    let usual =
-        if strategy.at("blueGreen").given().is_some() { [100, 0] } else { [25, 25] }.map(Amount::Percent);
     Ok(Strategy::Rolling {
-        surge: amount(&strategy.at("canary.maxSurge"))?.unwrap_or(usual[0]),
-        unavailable: amount(&strategy.at("canary.maxUnavailable"))?.unwrap_or(usual[1]),
+        surge: amount(&strategy.at("canary.maxSurge"))?.unwrap_or(Amount::Percent(25)),
+        unavailable: amount(&strategy.at("canary.maxUnavailable"))?.unwrap_or(Amount::Percent(25)),
         partition: 0,
     })
+}
+
+/// The steps in the `strategy` of a Rollout; others have none.
+fn steps(strategy: &Field<'_>) -> Result<Steps> {
+    let (blue_green, canary) = (strategy.at("blueGreen"), strategy.at("canary"));
+    let whole: u32 = canary.at("trafficRouting.maxTrafficWeight").number_or(100)?;
+    let mut weights = Vec::new();
+    for step in canary.at("steps").items()? {
+        let weight: Option<u32> = step.at("setWeight").number()?;
+        if weight > Some(whole) {
+            return Err(step.at("setWeight").error(&format!("must be at most {whole}")));
+        }
+        weights.extend(weight.map(|weight| weight.saturating_mul(100).div_ceil(whole.max(1))));
+    }
+    let switching = blue_green.given().or(canary.at("trafficRouting").given().map(|_| canary));
+    let delay = switching.map(|one| one.at("scaleDownDelaySeconds").number_or(SCALE_DOWN_SECONDS));
+    Ok(Steps { weights, scale_down_seconds: delay.transpose()? })
 }
 
 fn toleration(pod: &Field<'_>) -> Result<Option<u32>> {

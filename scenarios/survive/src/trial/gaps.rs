@@ -2,8 +2,8 @@
 
 use super::Subject;
 use crate::cluster::without_hook;
-use crate::{roles, setting, stores};
-use programs::cluster::{Form, Named, Setup, Workload};
+use crate::{roles, setting};
+use programs::cluster::{Form, Named, Setup, Volume, Workload};
 
 /// The parts of a system that no run of an entrance counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,10 +20,14 @@ pub struct Gaps {
     pub unreplaced: Vec<String>,
     /// The stores whose stand-ins serve as long as one replica is left.
     pub replicated: Vec<String>,
-    /// The stores without a volume claim.
+    /// The stores on the way, without caches.
+    pub stores: Vec<String>,
+    /// Those whose data stays with their pods or hosts.
     pub volatile: Vec<String>,
     /// Whether clients write and read again, so that runs show lost data.
     pub checks_writes: bool,
+    /// Whether runs check instead that some pod or volume keeps each store's data.
+    pub checks_copies: bool,
 }
 
 impl Subject {
@@ -38,13 +42,12 @@ impl Subject {
             .into_iter()
             .map(|role| role.name)
             .filter(|name| is_workload(name) && self.roles().all(|role| role != name));
-        let writes = stores::stores(plan).len() > 1
-            || setting(plan, "workload.client") != "web"
-            || !setting(plan, "workload.http-create").is_empty();
         let gaps = Gaps {
             unreached: unreached.collect(),
             perfect: outside.iter().map(|_| "outside services".to_owned()).take(1).collect(),
-            checks_writes: writes && !self.has_stand_ins && !stores::has_app_users(plan),
+            stores: self.keepers(),
+            checks_writes: self.checks_writes(),
+            checks_copies: setup.is_some() && !self.checks_writes(),
             ..Gaps::default()
         };
         let Some(setup) = &setup else {
@@ -86,7 +89,7 @@ impl Subject {
             unreplaced: those(&|one| one.form == Form::Pod),
             replicated: those(&|one| self.has_stand_ins && one.replicas > 1 && self.is_store(&one.role)),
             volatile: those(&|one| {
-                !one.has_claim && one.shared_claims.is_empty() && self.is_store(&one.role)
+                !one.has_claim && one.volume != Volume::Storage && gaps.stores.contains(&one.role)
             }),
             ..gaps
         }

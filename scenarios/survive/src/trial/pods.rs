@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The kinds of event that stores have in place of `rollout` and `bad-image`.
 pub(super) const STORE_ROLLOUT: &str = "store-rollout";
-const BAD_STORE_IMAGE: &str = "bad-store-image";
+pub(super) const BAD_STORE_IMAGE: &str = "bad-store-image";
 /// The number of placements that tell how many hosts and zones are in each class.
 const PLACEMENTS: u64 = 16;
 /// Seconds until a lost host's pods have no endpoints, and a steady state has been seen.
@@ -52,9 +52,9 @@ impl Base {
         if !subject.has_stand_ins {
             // Another seed may start more slowly.
             let ready = subject.ready_ns.div_ceil(SECOND_NS) + 15;
-            return Self { plan: subject.plan.clone(), ready, wait: WAIT_OF_PROGRAMS };
+            return Self { plan: checking_data(subject), ready, wait: WAIT_OF_PROGRAMS };
         }
-        let plan = stand_ins::chained(&subject.plan, &subject.way, kept);
+        let plan = stand_ins::chained(&checking_data(subject), &subject.way, kept);
         let workloads = Setup::of(&plan).into_iter().flat_map(|setup| setup.objects.workloads);
         let until_ready = |workload: Workload| {
             let start_ns = sim::duration_text::parse(setting(&plan, &format!("{}.start", workload.role)));
@@ -102,6 +102,16 @@ impl Base {
             roles: vec![concern.role.clone()],
         })
     }
+}
+
+/// The plan of `subject`. Unless clients see lost data, it follows the copies of each store's.
+fn checking_data(subject: &Subject) -> Plan {
+    let (mut plan, stores) = (subject.plan.clone(), subject.keepers());
+    if let Some(Setup { mut objects, .. }) = Setup::of(&plan).filter(|_| !subject.checks_writes()) {
+        objects.workloads.iter_mut().for_each(|one| one.checks_data = stores.contains(&one.role));
+        plan.settings.insert(Setup::setting(OBJECTS), objects.json());
+    }
+    plan
 }
 
 pub(super) fn cases(subject: &Subject, effort: Effort<'_>) -> Vec<Case> {
@@ -237,14 +247,16 @@ fn lost(subject: &Subject, base: &Base, placements: &[Cluster], kind: Kind, effo
             run(&base.plan, &question, number, base.ready, base.ready + base.wait)
         };
         let roles = Vec::from_iter(roles);
-        let place = match class {
-            Class::Stays => format!("one with all pods of {}, which can't move", roles.join(" or ")),
-            Class::Empties => format!("one with all pods of {}", roles.join(" or ")),
-            Class::Thins => "one with only some pods of each workload".to_owned(),
+        let (id, place) = match class {
+            Class::Stays => {
+                ("all pods wait", format!("one with all pods of {}, which can't move", roles.join(" or ")))
+            }
+            Class::Empties => ("all pods move", format!("one with all pods of {}", roles.join(" or "))),
+            Class::Thins => ("some pods are left", "one with only some pods of each workload".to_owned()),
         };
         Case {
             kind: kind.word(),
-            id: format!("{class:?}"),
+            id: id.to_owned(),
             place,
             places: real(places.len() as u64) / real(placements.len() as u64),
             all_places: Some(names.len()),
@@ -256,7 +268,8 @@ fn lost(subject: &Subject, base: &Base, placements: &[Cluster], kind: Kind, effo
     classes.into_iter().map(case).collect()
 }
 
-pub(super) fn remedies(subject: &Subject, hurt: &[&Case]) -> Vec<Remedy> {
+/// What may help against the cases that `hurt`: safer rollouts, and more redundancy.
+pub(super) fn cures(hurt: &[&Case]) -> [Vec<Cure>; 2] {
     let blamed = |kinds: &[&str]| {
         let cases = hurt.iter().filter(|case| kinds.contains(&case.kind));
         BTreeSet::from_iter(cases.flat_map(|case| case.roles.clone()))
@@ -281,6 +294,10 @@ pub(super) fn remedies(subject: &Subject, hurt: &[&Case]) -> Vec<Remedy> {
         each(blamed(&[host, zone, drain]), &spread),
         each(blamed(&[drain]), &[Cure::Budget]),
     ];
+    [gentle.concat(), redundant.concat()]
+}
+
+pub(super) fn remedies(subject: &Subject, hurt: &[&Case]) -> Vec<Remedy> {
     let remedy = |cures: &[Cure], contains: Vec<String>| {
         let (plan, cures, patch) = cluster::cured(&subject.plan, &cluster::harmless(&subject.plan, cures))?;
         Some(Remedy {
@@ -290,7 +307,7 @@ pub(super) fn remedies(subject: &Subject, hurt: &[&Case]) -> Vec<Remedy> {
             subject: Subject { plan, ..subject.clone() },
         })
     };
-    let parts = [gentle.concat(), redundant.concat()];
+    let parts = cures(hurt);
     let mut all = Vec::from_iter(parts.iter().filter_map(|cures| remedy(cures, Vec::new())));
     let names = Vec::from_iter(all.iter().map(|one| one.name.clone()));
     all.extend(remedy(&parts.concat(), names).filter(|both| both.contains.len() > 1));

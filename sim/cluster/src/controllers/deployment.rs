@@ -35,11 +35,14 @@ pub(super) fn step(cluster: &mut Cluster, workload: usize) {
     }
 }
 
+/// The number of available pods of a version.
+pub(super) fn available(cluster: &Cluster, workload: usize, revision: u32) -> u32 {
+    count(cluster.pods_of(workload).filter(|pod| pod.revision == revision && cluster.is_available(pod)))
+}
+
 /// Lowers the `old` sets as far as `least` pods stay available, beside a new set that wants `new` pods.
 fn shrink(cluster: &Cluster, workload: usize, old: &mut [(u32, u32)], (new, least): (u32, u32)) {
-    let available = |revision: u32| {
-        count(cluster.pods_of(workload).filter(|pod| pod.revision == revision && cluster.is_available(pod)))
-    };
+    let available = |revision: u32| available(cluster, workload, revision);
     let of_new = available(cluster.revision(workload));
     let total = new + old.iter().map(|(_, wanted)| wanted).sum::<u32>();
     let mut room = total.saturating_sub(least + new.saturating_sub(of_new));
@@ -60,7 +63,7 @@ fn shrink(cluster: &Cluster, workload: usize, old: &mut [(u32, u32)], (new, leas
 }
 
 /// Gives each ReplicaSet the pods that it wants. Those that are stopping don't count.
-fn fill_sets(cluster: &mut Cluster, workload: usize) {
+pub(super) fn fill_sets(cluster: &mut Cluster, workload: usize) {
     let sets = cluster.progress[workload].sets.clone();
     let active: Vec<&Pod> = cluster.pods_of(workload).filter(|pod| pod.is_active()).collect();
     let mut ranked = active.clone();

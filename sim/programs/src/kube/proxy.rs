@@ -87,9 +87,11 @@ impl State {
                     is_terminating: !pod.is_active(),
                 })
             };
-            let endpoints: Vec<Endpoint> = self.cluster.pods_of(workload).filter_map(endpoint).collect();
+            let selected = || self.cluster.pods_of(workload).filter(|pod| self.cluster.has_traffic(pod));
+            let endpoints: Vec<Endpoint> = selected().filter_map(endpoint).collect();
             let before = changes.last().map_or(&[][..], |(_, endpoints)| endpoints);
-            let (ready, declared) = (self.cluster.ready(workload), &self.cluster.objects.workloads[workload]);
+            let ready = selected().filter(|pod| pod.is_ready()).map(|_| 1).sum::<u32>();
+            let declared = &self.cluster.objects.workloads[workload];
             if before.iter().filter(|endpoint| endpoint.is_ready()).count() != ready as usize
                 && !declared.kind.ends()
             {

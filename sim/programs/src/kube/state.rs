@@ -4,7 +4,7 @@ use super::cell::Cell;
 use super::kubelet::Sandbox;
 use super::operator::Operator;
 use super::proxy::Endpoints;
-use cluster::{CONTROL_PLANE, Cluster, HOST, Pod, PodId, Setup};
+use cluster::{CONTROL_PLANE, Cluster, Copies, HOST, Pod, PodId, Setup};
 use sim::control;
 use sim::history::{Fact, NodeIndex};
 use sim::net::overlay;
@@ -67,6 +67,7 @@ pub(super) struct State {
     pub(super) sandboxes: Vec<Sandbox>,
     pub(super) endpoints: Endpoints,
     pub(super) operator: Operator,
+    copies: Copies,
     /// The pods after the last step of the control plane, and the time of that.
     stepped: (Vec<Pod>, Duration),
     /// The pods that were reported as waiting.
@@ -113,6 +114,7 @@ impl State {
             slots,
             sandboxes: Vec::new(),
             operator: Operator::new(setup.script),
+            copies: Copies::default(),
             stepped: Default::default(),
             blocked: BTreeSet::new(),
             metrics: Default::default(),
@@ -173,6 +175,10 @@ impl State {
             if waits && self.blocked.insert(pod.id) {
                 sim::node::record(Fact::Blocked { role: role(), why: format!("{} {why}", pod.name) });
             }
+        }
+        for role in self.copies.follow(&self.cluster) {
+            let (name, detail) = (format!("{role} keeps its data"), "its new pods start empty".to_owned());
+            sim::node::record(Fact::Check { name, ok: false, detail });
         }
         self.publish();
         self.stepped = (self.cluster.pods.clone(), self.now + RESYNC);
