@@ -380,9 +380,12 @@ fn a_stand_in_loses_its_data_unless_it_has_a_claim_or_is_a_cache() {
 
 #[test]
 fn a_review_whose_runs_reach_their_limit_is_an_error_and_no_missed_claim() {
+    if Command::new("redis-server").arg("--version").output().is_err() {
+        return crate::skip::skip("`redis-server` isn't installed");
+    }
     let folder = tempfile::tempdir().unwrap();
     let review = "name = 'spin'\nwhy = 'It never waits.'\nhorizon = '365d'\nseeds = 1\n\
-        run = { at = '4s', fault = '4s', after = '4s', drain = '5s' }\n\
+        run = { at = '4s', fault = '8s', after = '4s', drain = '5s' }\n\
         [topology]\nnodes.web.run = ['sh', '-c', '[ -e started ] && while :; do :; done; touch started; exec redis-server']\n\
         workload = { client = 'redis', rate = '4/s' }\n\
         [[claim]]\nname = 'ours'\nmeasure = 'downtime'\nrole = 'web'\nfailures = 1\ntarget = 1e-5\n\

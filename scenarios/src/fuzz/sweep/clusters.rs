@@ -1,7 +1,7 @@
 //! Strikes at clusters: partitions, lost leaders and shared domains. A cluster's runs are costly, so the first have several.
 
 use super::census::{Counter, Until};
-use super::strike::{Family, LONG_NS, SECOND, Strike};
+use super::strike::{DOWN_NS, Family, LONG_NS, SECOND, Strike};
 use super::system::{System, on, without};
 use super::timed::ABSENCE_NS;
 use crate::error::ScenarioError;
@@ -95,6 +95,18 @@ fn of(system: &System, cluster: &Cluster) -> Vec<Strike> {
     let possible = PARTIAL.into_iter().filter(|shape| cluster.partition(*shape).is_some());
     strikes.extend(possible.map(|shape| cuts(2, &[(shape, ABSENCE_NS)]).lasting()));
     strikes
+        .extend((0..).zip(&cluster.group.nodes).map(|(rank, last)| stale_first(system, cluster, last, rank)));
+    strikes
+}
+
+/// All nodes but `last` go down, and return without its newest changes once it is down too. They must not go on without those.
+fn stale_first(system: &System, cluster: &Cluster, last: &String, rank: u32) -> Strike {
+    let (last, at_ns) = (std::slice::from_ref(last), start_ns(system));
+    Strike::new(Family::Outage, rank, cluster.name())
+        .lasting()
+        .at(at_ns, LONG_NS + DOWN_NS, Inject::Crash(on(&without(&cluster.group.nodes, last))))
+        .at(at_ns + LONG_NS, ABSENCE_NS, Inject::Crash(on(last)))
+        .followed_by(GAP_NS + RETURN_OUTAGE_NS)
 }
 
 /// For each kind of domain, a run in which its domains of several nodes are cut off in turn, and one in which they lose power.
