@@ -7,6 +7,7 @@
 use super::compose::seconds;
 use super::file::{Good, Run};
 use super::harm;
+use invariants::effects::{Damage, Judge};
 use invariants::outage::{Requests, Window};
 use invariants::service::is_of_the_input;
 use invariants::store::lost_writes;
@@ -167,6 +168,8 @@ pub struct OutcomeObserver {
     of_store: Vec<Event>,
     /// Requests that were served before a store lost all its data.
     emptied: usize,
+    /// Judges the rounds of an application's users, and the number of their writes whose effects are missing.
+    effects: (Judge, usize),
     drained: bool,
     result: Arc<Mutex<Outcome>>,
 }
@@ -221,6 +224,7 @@ impl OutcomeObserver {
             writes: BTreeSet::new(),
             of_store: Vec::new(),
             emptied: 0,
+            effects: Default::default(),
             drained: false,
             result: result.clone(),
         };
@@ -297,7 +301,16 @@ impl OutcomeObserver {
     /// Keeps what tells whether writes are lost.
     fn note_store(&mut self, event: &Event) {
         let is_client = self.plan.nodes.get(event.node.0 as usize).is_some_and(NodePlan::is_client);
+        let (judge, missing) = &mut self.effects;
+        judge.hear(&event.fact);
         match &event.fact {
+            Fact::Quiet { obstacle } if obstacle.is_empty() => {
+                let breaches = judge.breaches().into_iter();
+                *missing += breaches
+                    .filter(|breach| matches!(breach.damage, Damage::Lost | Damage::HalfDone))
+                    .count();
+                return;
+            }
             Fact::Write { id, .. } | Fact::Delete { id, .. } if is_client => drop(self.writes.insert(*id)),
             Fact::Write { .. } | Fact::Delete { .. } | Fact::Written { .. } => {}
             Fact::Read { .. } | Fact::Found { .. } | Fact::Hold { .. } => {}
@@ -314,7 +327,7 @@ impl OutcomeObserver {
     fn lost(&mut self) -> u64 {
         let jobs = self.acknowledged.difference(&self.done).filter(|id| !self.writes.contains(id)).count();
         // Programs don't tell when a job is done.
-        let jobs = if self.frame.is_some() { self.emptied } else { jobs };
+        let jobs = if self.frame.is_some() { self.emptied.max(self.effects.1) } else { jobs };
         if self.writes.is_empty() {
             return jobs as u64;
         }

@@ -72,11 +72,6 @@ impl Study {
         plan.settings
             .insert(LEARNED.to_owned(), serde_json::to_string(&self.lesson).expect("its keys are texts"));
     }
-
-    /// Whether a steady load of its requests has effects that can be judged.
-    pub fn has_load(&self) -> bool {
-        self.lesson.steady.writes.iter().any(|write| write.is_judged())
-    }
 }
 
 /// Some schedules or one fault, for one or two operations.
@@ -133,6 +128,12 @@ fn setting<'a>(plan: &'a Plan, name: &str) -> &'a str {
 /// Whether `plan` names a command or a file with requests.
 pub fn has_recording(plan: &Plan) -> bool {
     !setting(plan, settings::TRAFFIC).is_empty() || settings::is_archive(setting(plan, settings::DESCRIPTION))
+}
+
+/// Whether `plan` has a lesson, with a steady load whose effects can be judged.
+pub fn has_load(plan: &Plan) -> bool {
+    let lesson = serde_json::from_str::<Lesson>(setting(plan, LEARNED));
+    lesson.is_ok_and(|lesson| lesson.steady.writes.iter().any(|write| write.is_judged()))
 }
 
 /// A run of `system` without faults by the clock, which its users end.

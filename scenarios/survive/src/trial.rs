@@ -194,7 +194,8 @@ impl Subject {
         let writes = stores::stores(&self.plan).len() > 1
             || setting(&self.plan, "workload.client") != "web"
             || !setting(&self.plan, "workload.http-create").is_empty();
-        writes && !self.has_stand_ins && !stores::has_app_users(&self.plan)
+        let writes = if stores::has_app_users(&self.plan) { judge::has_load(&self.plan) } else { writes };
+        writes && !self.has_stand_ins
     }
 
     /// The stores on its way, without caches.

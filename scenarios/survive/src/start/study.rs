@@ -117,10 +117,10 @@ impl System<'_> {
         })
     }
 
-    /// Lets users repeat the requests of `study` as their steady load, if that can be judged. Returns whether they do.
-    pub(super) fn adopt_users(&mut self, study: &Study) -> bool {
+    /// Lets users repeat the requests of the study as their steady load, if that can be judged. Returns whether they do.
+    pub(super) fn adopt_users(&mut self) -> bool {
         let plan = &mut self.plan;
-        if !study.has_load() && !stores::has_app_users(plan) {
+        if !judge::has_load(plan) && !stores::has_app_users(plan) {
             return false;
         }
         // These users write no keys of their own.
