@@ -252,3 +252,16 @@ fn a_second_call_records_nothing_unless_a_file_has_changed_or_its_study_is_damag
     std::fs::write(&smoke, std::fs::read_to_string(&smoke).unwrap() + "\n# changed\n").unwrap();
     assert!(records());
 }
+
+#[test]
+fn a_review_counts_the_acknowledged_writes_that_an_application_loses() {
+    if is_missing("redis") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("forgets.yaml"), "services: { redis: { command: redis-server } }")
+        .unwrap();
+    let checkout = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/survive/systems/checkout");
+    let (_, text) = hogwash(folder.path(), "", &["review", checkout, "-f", "forgets.yaml", "--seeds=1"]);
+    assert!(text.contains("probability of losing accepted requests: 100 %"), "{text}");
+}
