@@ -125,7 +125,7 @@ pub enum Disturbance {
     Circumstance {
         /// What it was.
         what: Circumstance,
-        /// What had changed when the request had its answer.
+        /// What had changed when the request had its answer. For unusual text, also when the recorded request had its own.
         earlier: Vec<Entry>,
     },
     /// One was sent twice, and must act once.

@@ -1,4 +1,4 @@
-//! Compares requests that overlap with the same requests one by one.
+//! Compares requests that overlap with the same requests one by one. Only histories of 0.6.0 and earlier have such rounds.
 
 use super::judge::Totals;
 use super::signed;

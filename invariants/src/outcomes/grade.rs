@@ -99,10 +99,14 @@ impl Masked<'_> {
     fn under(&self, circumstance: &Circumstance, difference: &Difference, all: &[Difference]) -> Class {
         let (part, values) = (&difference.entry().part, difference.values());
         let number = |value: &Option<String>| value.as_deref().and_then(|text| text.parse::<u64>().ok());
+        // It has kept a value from before the job, and lacks one that only the job gives.
         let is_stuck = |value: &Value| {
-            let mut earlier = values_at(&self.earlier, part, &value.path);
+            let was_there = |one: &Option<String>| {
+                one.as_deref().map(|one| values_at(&self.earlier, part, &value.path).any(|old| old == one))
+            };
             !value.is_volatile()
-                && value.found.as_deref().is_some_and(|found| earlier.any(|old| old == found))
+                && was_there(&value.found) == Some(true)
+                && was_there(&value.expected) == Some(false)
         };
         match (circumstance, part, difference) {
             (Circumstance::Start, ..)

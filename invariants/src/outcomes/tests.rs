@@ -106,6 +106,19 @@ fn one_column_may_have_volatile_and_stable_values() {
     assert_eq!(graded(&with("blue")), Some((Class::WrongResult, Damage::Race)));
 }
 
+#[test]
+fn a_value_that_follows_from_unusual_text_is_no_stuck_job() {
+    let row = |values| added("orders", values);
+    let ending = |values| {
+        let earlier = vec![row("words=1 state=new"), row("words=2 state=new")];
+        let disturbance = Disturbance::Circumstance { what: Circumstance::Text, earlier };
+        let references = vec![reference(&[200], &[row("words=1 state=sent")])];
+        graded(&comparison(disturbance, outcome(&[200], &[row(values)]), references)).map(|(class, _)| class)
+    };
+    assert_eq!(ending("words=2 state=sent"), Some(Class::Note));
+    assert_eq!(ending("words=2 state=new"), Some(Class::WrongResult));
+}
+
 /// An order that is stored, charged and marked, with a fault after it was stored.
 fn order(status: u16, entries: &[Entry], retry: Option<(u16, &[Entry])>) -> Comparison {
     let whole = [added("orders", "id=# state=paid"), call("order=# cents=500"), added("jobs", "tries=1")];

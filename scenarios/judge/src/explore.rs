@@ -25,7 +25,7 @@ use invariants::effects::ALL_AIMS;
 use invariants::outcomes::Comparison;
 use list::{Kind, Listed};
 use sim::history::Fact;
-use sim::net::tap::Stream;
+use sim::net::tap::{self, Stream};
 use sim::stack::{Deployment, Task};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -189,7 +189,14 @@ impl Lab {
     /// Tries `attempt` more slowly while a rate limit refuses it.
     async fn insist<T>(&self, attempt: impl AsyncFn() -> Result<T, Obstacle>) -> Result<T, Obstacle> {
         loop {
-            match attempt().await {
+            let result = attempt().await;
+            if result.is_err() {
+                // What it holds would hinder the next one.
+                self.silent.take().into_iter().for_each(tap::reset);
+                self.end_staged_crash().await;
+                self.application.unpark();
+            }
+            match result {
                 Err(Obstacle::Limited) if self.pause.get() + 1 < PAUSES.len() => {
                     self.pause.set(self.pause.get() + 1)
                 }

@@ -55,10 +55,12 @@ fn as_sent_and_decoded(value: &str) -> impl Iterator<Item = String> {
 pub(crate) fn brief(response: &HttpResponse) -> String {
     let text = String::from_utf8_lossy(&response.body);
     let words = Vec::from_iter(text.split_whitespace().take(BRIEF_LETTERS)).join(" ");
-    let rest = if words.chars().count() > BRIEF_LETTERS { "…" } else { "" };
-    format!("{} {}{rest}", response.status, String::from_iter(words.chars().take(BRIEF_LETTERS)))
-        .trim_end()
-        .to_owned()
+    format!("{} {}", response.status, cut(&words, BRIEF_LETTERS)).trim_end().to_owned()
+}
+
+/// The first `letters` of `text`. A secret that is cut is concealed only before the ellipsis.
+pub(crate) fn cut(text: &str, letters: usize) -> String {
+    text.char_indices().nth(letters).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }
 
 /// What the oracle gets of an answer.

@@ -56,7 +56,7 @@ impl Lab {
         let story = match prelude {
             Prelude::Restart(role) => self.restart(role, None).await,
             Prelude::LateStore(role, store) => self.restart(store, Some(role)).await,
-            Prelude::Broken(at) => self.break_often(&scene, *at).await,
+            Prelude::Broken(at) => self.break_often(&scene, *at).await?,
             Prelude::Refusals => self.refuse().await,
         };
         let what = match prelude {
@@ -146,7 +146,7 @@ impl Lab {
         }
     }
 
-    async fn break_often(&self, scene: &Scene<'_>, at: usize) -> String {
+    async fn break_often(&self, scene: &Scene<'_>, at: usize) -> Result<String, Obstacle> {
         let (application, path) = (&self.application, &scene.recorded(0).path);
         let (most, mut broken, mut missed) = (BREAKS * application.nodes(&path[at].from).len().min(3), 0, 0);
         while broken < most && missed < MISSES_MAX {
@@ -160,7 +160,10 @@ impl Lab {
                 break;
             }
         }
-        format!("{broken} connections of {} to {} break", path[at].from, path[at].to)
+        if broken == 0 {
+            return Err(Obstacle::Void("the request doesn't come to that step".to_owned()));
+        }
+        Ok(format!("{broken} connections of {} to {} break", path[at].from, path[at].to))
     }
 
     /// The requests of some writes, for things that don't exist.
@@ -213,6 +216,9 @@ impl Lab {
         let scene = scene.with_reads(
             reads.into_iter().filter(|read| self.exchange(*read).server == recorded.server).collect(),
         );
+        if scene.reads.is_empty() {
+            return Err(Obstacle::Void("another role serves the reads after it".to_owned()));
+        }
         let read_at = async |replica, within, is_right: &dyn Fn(&Outcome) -> bool| {
             front.pinned.replace(Option::clone(replica));
             scene.begin().await?;

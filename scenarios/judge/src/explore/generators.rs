@@ -8,7 +8,7 @@ use crate::requests::vary::{self, Place};
 use decode::HttpRequest;
 use futures_util::future::join_all;
 use invariants::outcomes::{
-    Change, Circumstance, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial,
+    Answer, Change, Circumstance, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,6 +23,8 @@ pub(super) const TEXTS: usize = 4;
 const LENGTHS: [usize; 8] = [4000, 1000, 500, 255, 200, 120, 100, 60];
 /// How often an amount is multiplied by four, in search of a refusal.
 const RAISES_MAX: u32 = 12;
+/// The most letters of a body in a story.
+const QUOTED_MOST: usize = 80;
 
 /// Texts of one kind in place of `usual`, the hardest first. An address keeps its domain.
 fn unusual(usual: &str, kind: usize) -> Vec<String> {
@@ -87,12 +89,16 @@ impl Lab {
         if request == recorded.request {
             return Err(Obstacle::Void("it accepts no such text".to_owned()));
         }
-        scene.begin().await?;
-        scene.park();
-        let answer = requests::answer(self.application.send(&request).await.ok().as_ref());
-        let earlier = scene.changes().await?;
-        scene.settle().await;
-        let body = String::from_iter(String::from_utf8_lossy(&request.body).chars().take(80));
+        // The recorded request shows which of its values are there before its job.
+        let (mut answer, mut earlier) = (Answer::default(), Vec::new());
+        for request in [&recorded.request, &request] {
+            scene.begin().await?;
+            scene.park();
+            answer = requests::answer(self.application.send(request).await.ok().as_ref());
+            earlier.extend(scene.changes().await?);
+            scene.settle().await;
+        }
+        let body = requests::cut(&String::from_utf8_lossy(&request.body), QUOTED_MOST);
         let story = vec![format!("the request begins with {body}, and gets {}", answer.words())];
         Ok(Comparison { story, ..self.judge_under(scene, Circumstance::Text, answer, earlier).await? })
     }
@@ -109,13 +115,18 @@ impl Lab {
                 let response = self.application.send(&vary::with(&recorded.request, &place, &raised)).await;
                 let answer = requests::answer(response.ok().as_ref());
                 scene.settle().await;
-                if matches!(answer.status, Some(400..500)) {
+                if answer.status == Some(429) {
+                    return Err(Obstacle::Limited);
+                } else if matches!(answer.status, Some(400..500)) {
                     let story = vec![format!(
                         "with {raised} in its second item, the request gets {}",
                         answer.words()
                     )];
                     let observed = scene.outcome(vec![Some(answer)], Duration::ZERO, false, |_| true).await?;
-                    let (earlier, of_refusals) = (observed.entries.clone(), of_refusals.clone());
+                    // Its rows are leftovers, unless they have a word of their own for the refusal.
+                    let blank = |entry: &Entry| Entry { fields: Vec::new(), ..entry.clone() };
+                    let (earlier, of_refusals) =
+                        (observed.entries.iter().map(blank).collect(), of_refusals.clone());
                     let fault = Disturbance::Fault {
                         earlier,
                         retry: None,
@@ -143,10 +154,10 @@ impl Lab {
             .take(BURST)
             .map(|turn| Actor { exchange, request: vary::varied(&recorded.request, &places, turn) });
         let mut scene = Scene::new(self, recorded.before.clone(), actors.collect()).without_reads();
-        // What depends on the order differs between these repeats, and isn't judged.
+        // What depends on the order of requests or jobs differs between these repeats, and isn't judged.
         let (mut order, mut repeats) = (Vec::from_iter(0..BURST), Vec::new());
-        for _ in 0..2 {
-            let outcome = scene.serial(&Order::deferring(&order)).await?;
+        for in_turn in [Order::deferring, Order::of] {
+            let outcome = scene.serial(&in_turn(&order)).await?;
             if outcome.answers.iter().flatten().any(|answer| answer.status != Some(recorded.response.status))
             {
                 return Err(Obstacle::Void(format!("it doesn't work {BURST} times")));

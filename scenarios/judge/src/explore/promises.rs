@@ -19,7 +19,7 @@ impl Lab {
     /// Records the first request of `operation` as a round of the law `effects`, with the ID `aim`.
     pub(super) fn keeps_promises(&self, aim: &str, Operation { name, exchanges, .. }: &Operation) {
         let (id, index) = (Id::new(0, u32::try_from(exchanges[0]).unwrap_or(0)), exchanges[0]);
-        let exchange @ Exchange { before, after, entries, .. } = self.exchange(index);
+        let exchange @ Exchange { before, after, calls, .. } = self.exchange(index);
         let mut found = Vec::new();
         for rule in self.rules.get(name).into_iter().flatten() {
             match rule {
@@ -31,7 +31,7 @@ impl Lab {
                         limit: *limit,
                         amount: *amount,
                     });
-                    found.push(Fact::Effect { effect, amount: count.between(before, after, entries) });
+                    found.push(Fact::Effect { effect, amount: count.between(before, after, calls) });
                 }
                 Rule::Reaches(place) => {
                     found.push(Fact::Trace { id, effect: place.clone(), found: reaches(exchange, place) })
@@ -80,7 +80,7 @@ fn reaches(exchange: &Exchange, place: &str) -> bool {
     let texts =
         Vec::from_iter(vary::values(&exchange.request).into_iter().filter(is_text).map(|(_, text)| text));
     let calls =
-        || exchange.entries.iter().filter(|entry| matches!(&entry.part, Part::Call(name) if name == place));
+        || exchange.calls.iter().filter(|entry| matches!(&entry.part, Part::Call(name) if name == place));
     let is_called = |text: &String| {
         calls().flat_map(|call| &call.fields).flat_map(|(_, value)| value).any(|value| value.contains(text))
     };

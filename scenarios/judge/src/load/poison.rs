@@ -46,7 +46,7 @@ pub(super) async fn send(load: Rc<Load>) {
 }
 
 fn quoted(Request { method, target, body, .. }: &Request) -> String {
-    format!("{method} {target} {}", String::from_utf8_lossy(body)).trim().chars().take(QUOTED_MOST).collect()
+    requests::cut(format!("{method} {target} {}", String::from_utf8_lossy(body)).trim(), QUOTED_MOST)
 }
 
 /// The requests of a scenario: method, path and body on each line.

@@ -9,6 +9,7 @@ use sim::history::Fact;
 use sim::time::sleep;
 use std::collections::BTreeSet;
 use std::io;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 /// The least time from one start to the next: after one that has failed, and after one that has worked.
@@ -18,7 +19,8 @@ const APART: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(10)];
 pub(super) struct Restarts {
     /// When the last one ended, and whether most of its requests got their usual status.
     last: Option<(Duration, bool)>,
-    is_under_way: bool,
+    /// Held by the one under way, which a timeout may cancel.
+    under_way: Weak<()>,
     count: u32,
     /// The kinds of request that are refused although it has worked, and haven't succeeded since.
     used_up: BTreeSet<String>,
@@ -50,16 +52,17 @@ impl Load {
 
     /// Sends the requests before the load again, unless that has just been done. Returns whether the service works.
     async fn start_over(&self) -> bool {
-        while self.restarts.borrow().is_under_way {
+        while self.restarts.borrow().under_way.strong_count() > 0 {
             sleep(APART[0] / 100).await;
         }
         let last = self.restarts.borrow().last;
         if let Some((_, works)) = last.filter(|(ended, works)| now() < *ended + APART[usize::from(*works)]) {
             return works;
         }
+        let under_way = Rc::new(());
         let turn = {
             let mut restarts = self.restarts.borrow_mut();
-            (restarts.is_under_way, restarts.count) = (true, restarts.count + 1);
+            (restarts.under_way, restarts.count) = (Rc::downgrade(&under_way), restarts.count + 1);
             10_000 * restarts.count
         };
         self.round.borrow_mut().has_others = true;
@@ -82,8 +85,7 @@ impl Load {
         if works {
             self.trace.replace(trace);
         }
-        let mut restarts = self.restarts.borrow_mut();
-        (restarts.is_under_way, restarts.last) = (false, Some((now(), works)));
+        self.restarts.borrow_mut().last = Some((now(), works));
         works
     }
 }

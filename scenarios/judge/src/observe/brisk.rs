@@ -86,7 +86,7 @@ impl Recorder<'_> {
         }
         let Ok((response, bytes)) = answer else { return };
         hand_over((response.clone(), bytes));
-        let (before, after, path, entries) = Default::default();
+        let (before, after, path, entries, calls) = Default::default();
         let (label, longest_pause, server) = (std::mem::take(&mut self.label), Duration::ZERO, None);
         exchanges.push(Exchange {
             request,
@@ -95,6 +95,7 @@ impl Recorder<'_> {
             after,
             path,
             entries,
+            calls,
             longest_pause,
             label,
             server,

@@ -33,6 +33,8 @@ pub(crate) struct Exchange {
     pub(crate) after: Rc<Snapshot>,
     pub(crate) path: Vec<Step>,
     pub(crate) entries: Vec<Entry>,
+    /// All its calls. `entries` lack those whose receiver has a store.
+    pub(crate) calls: Vec<Entry>,
     /// The longest time without a step, from its answer to its last one.
     pub(crate) longest_pause: Duration,
     pub(crate) label: Label,
@@ -269,6 +271,7 @@ impl<'a> Recorder<'a> {
             after: self.state.clone(),
             path,
             entries,
+            calls: application.calls(|_| true),
             longest_pause,
             label,
             server,

@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 
 /// The most letters of a value that names an action.
 const WORD_MAX: usize = 40;
+/// The least length of an idempotency key whose variants keep its form.
+const KEY_MIN: usize = 8;
 
 /// The fewest letters of a text that stands nowhere else by chance.
 const MARK_MIN: usize = 6;
@@ -141,7 +143,10 @@ pub(crate) fn varied(request: &HttpRequest, places: &[Place], turn: u32) -> Http
     let mut varied =
         chosen.fold(request.clone(), |varied, (place, value)| with(&varied, &place, &other(&value, turn)));
     if let Some(at) = super::key_header(request) {
-        varied.headers[at].1 = other(&request.headers[at].1, turn);
+        // A short key has too few others for a long load.
+        let key = &request.headers[at].1;
+        varied.headers[at].1 =
+            if key.len() < KEY_MIN && turn > 1 { format!("{key}-{turn}") } else { other(key, turn) };
     }
     varied
 }
@@ -203,6 +208,16 @@ mod tests {
             .map(|value| other(value, 1));
         assert_eq!(others, ["ano@example.com", "8", "false", "2026-12-29T10:00:01Z", "c0ffee-0a", "", "008"]);
         assert_eq!(BTreeSet::from_iter((0..30).map(|turn| other("Tea club", turn))).len(), 30);
+    }
+
+    #[test]
+    fn a_short_idempotency_key_never_comes_twice() {
+        let headers = vec![("idempotency-key".to_owned(), "k1".to_owned())];
+        let request = HttpRequest { headers, ..HttpRequest::default() };
+        assert_eq!(
+            BTreeSet::from_iter((0..1000).map(|turn| varied(&request, &[], turn).headers)).len(),
+            1000
+        );
     }
 
     #[test]

@@ -51,7 +51,7 @@ impl Repeat {
                         .filter(is_number)
                         .filter(|(path, _)| before.iter().filter(is_number).any(|(old, _)| old == path));
                     counts.extend(numbers.map(|(path, _)| {
-                        (Count::Sum { table: table.clone(), column: path.clone() }, Limit::Exactly)
+                        (Count::Sum { table: table.clone(), column: path.replace('.', "->") }, Limit::Exactly)
                     }));
                 }
                 _ => {}
@@ -201,6 +201,15 @@ mod tests {
             lines(&[vec![order(), order()]]),
             [["+1 rows in a", r#"at least +1 rows in a where lock = "failed""#]]
         );
+    }
+
+    #[test]
+    fn a_sum_inside_json_is_written_with_an_arrow() {
+        let likes = |[from, to]: [u8; 2]| {
+            let [from, to] = [from, to].map(|likes| format!(r#"stats={{"likes":{likes}}}"#));
+            repeat("a", [&[&from], &[&to], &[&to]])
+        };
+        assert_eq!(lines(&[vec![likes([1, 2]), likes([2, 3])]]), [["+1 sum of a.stats->likes"]]);
     }
 
     #[test]
