@@ -413,6 +413,7 @@ fn the_events_of_a_review_can_be_tried_one_at_a_time() {
         deadline: None,
         budget: Default::default(),
         unstored: Default::default(),
+        studied: Default::default(),
     };
     let Ok(start) = system.start(&|_| {}).unwrap() else { panic!("it doesn't serve") };
     let events = system.events(&start);
