@@ -50,7 +50,7 @@ struct Load {
     round: RefCell<Round>,
     restarts: RefCell<start_over::Restarts>,
     /// The values that users have got since they last started over.
-    trace: RefCell<Trace>,
+    trace: RefCell<Rc<Trace>>,
     turns: Cell<u32>,
     under_way: Cell<usize>,
 }
@@ -181,6 +181,7 @@ impl Load {
             position,
             mark: vary::mark(&request, &write.places),
             response,
+            things: self.trace.borrow().clone(),
         });
     }
 

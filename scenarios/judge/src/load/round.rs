@@ -14,6 +14,7 @@ use invariants::effects::Damage;
 use sim::history::{Fact, Id, Limit, Manner};
 use sim::time::{sleep, timeout};
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::Duration;
 
 /// The first and the longest pause between looks.
@@ -32,6 +33,8 @@ pub(super) struct Sent {
     pub(super) mark: Option<String>,
     /// Set if it was acknowledged.
     pub(super) response: Option<HttpResponse>,
+    /// The things that users had then.
+    pub(super) things: Rc<Trace>,
 }
 
 #[derive(Default)]
@@ -210,7 +213,7 @@ impl Load {
     /// For each acknowledged write whose text no store shows, whether a read does.
     async fn read_back(&self) -> Result<Vec<Fact>, String> {
         let (sent, mut facts, mut answers) = (self.round.borrow().sent.clone(), Vec::new(), BTreeMap::new());
-        for Sent { id, position, mark, response } in sent {
+        for Sent { id, position, mark, response, things } in sent {
             let (index, Write { view, .. }) = &self.writes[position];
             let is_view = |request: &&HttpRequest| Some(&requests::kind(request)) == view.as_ref();
             let read = self.exchanges[*index..].iter().map(|exchange| &exchange.request).find(is_view);
@@ -218,15 +221,24 @@ impl Load {
             let mut trace = Trace::default();
             trace.learn(&self.exchanges[*index].request, &self.exchanges[*index].response, &response);
             let (own, effect) = (trace.apply(read), requests::kind(read));
-            if !answers.contains_key(&own.target) {
-                let answer =
-                    self.ask_or_start_over(&own).await.map_err(|error| format!("{effect} fails: {error}"))?;
+            let target = things.apply(&own).target;
+            if !answers.contains_key(&target) {
+                let fails = |error| format!("{effect} fails: {error}");
+                let mut answer = self.ask_or_start_over(&own).await.map_err(fails)?;
+                // A user who has started over has new things, and the write is in an old one.
+                let current = self.trace.borrow().apply(&own);
+                if current.target != target {
+                    let old = HttpRequest { target: target.clone(), ..current };
+                    let (response, _) =
+                        self.application.front.ask(&old, self.timeout).await.map_err(fails)?;
+                    answer = (response.status != 404).then_some(response);
+                }
                 if let Some(failure) = answer.as_ref().filter(|answer| answer.status >= 400) {
                     return Err(format!("{effect} fails: {}", requests::brief(failure)));
                 }
-                answers.insert(own.target.clone(), answer.unwrap_or_default());
+                answers.insert(target.clone(), answer.unwrap_or_default());
             }
-            let answer = &answers[&own.target];
+            let answer = &answers[&target];
             let found = requests::shows(answer, &mark);
             facts.extend((found || own != *read || !may_be_page(answer)).then_some(Fact::Trace {
                 id,

@@ -83,7 +83,7 @@ impl Load {
         }
         let works = 2 * usual >= self.exchanges.len();
         if works {
-            self.trace.replace(trace);
+            self.trace.replace(trace.into());
         }
         self.restarts.borrow_mut().last = Some((now(), works));
         works
