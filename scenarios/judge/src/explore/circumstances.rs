@@ -216,7 +216,7 @@ impl Lab {
         let scene = scene.with_reads(
             reads.into_iter().filter(|read| self.exchange(*read).server == recorded.server).collect(),
         );
-        if scene.reads.is_empty() {
+        if scene.reads.is_empty() && !self.reads_after(exchange).is_empty() {
             return Err(Obstacle::Void("another role serves the reads after it".to_owned()));
         }
         let read_at = async |replica, within, is_right: &dyn Fn(&Outcome) -> bool| {
