@@ -240,7 +240,7 @@ fn scenarios_are_valid() {
 
 #[test]
 fn the_scenario_of_an_incident_holds_and_its_variant_fails() {
-    let page = Page::read("docs/how-to/reproduce-an-incident.md");
+    let page = Page::read("docs/reference/scenario-files.md");
     let text = scenarios_of(&page).next().unwrap();
     let scenario = scenarios::scenario::Scenario::parse(text.as_bytes(), &page.name, &system::ImageStack);
     let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
