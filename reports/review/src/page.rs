@@ -31,7 +31,7 @@ pub fn stamped(answers: &[Answer], call: &str, stamp: Option<&Stamp>, notes: &[S
             [answer] => sections(body, answer, call),
             _ => answers.iter().for_each(|answer| {
                 body.element("details", &[("class", &"entrance")], |details| {
-                    details.leaf("summary", &[], format!("Way, causes and cures of {}", answer.why));
+                    details.leaf("summary", &[], format!("Way, causes and fixes of {}", answer.why));
                     sections(details, answer, call);
                 });
             }),

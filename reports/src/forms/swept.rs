@@ -10,10 +10,10 @@ use sim::text::{counted, harmless};
 pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> Vec<String> {
     let title = harmless(&format!("{}, seed {}", target(&swept.run), swept.run.seed));
     let what = match swept.state {
-        State::NotCounted => "stopped before its calls were counted, so nothing was struck".to_owned(),
-        State::FailsAlone => "it fails without any strike, so nothing was struck".to_owned(),
-        State::Error => "a run without any strike reached a limit, so nothing was struck".to_owned(),
-        _ if swept.roles.is_empty() => "it has only clients, so nothing was struck".to_owned(),
+        State::NotCounted => "stopped before its calls were counted, so nothing was tried".to_owned(),
+        State::FailsAlone => "it fails without any added fault, so nothing was tried".to_owned(),
+        State::Error => "a run without any added fault reached a limit, so nothing was tried".to_owned(),
+        _ if swept.roles.is_empty() => "it has only clients, so nothing was tried".to_owned(),
         _ => {
             let since = match swept.warm_ns {
                 0 => "without a warm start".to_owned(),
@@ -29,7 +29,8 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
     let width = swept.strikes.keys().map(|family| family.words().len()).max().unwrap_or(0);
     let mut lines = vec![format!("{title}: {what}")];
     if swept.is_undecided {
-        lines.push("  `recovers` is undecided even without a strike: `hogwash run` says why".to_owned());
+        lines
+            .push("  `recovers` is undecided even without an added fault: `hogwash run` says why".to_owned());
     }
     for (family, count) in &swept.strikes {
         lines.push(format!("  {:width$}  {}", family.words(), numbers(count)));
@@ -48,5 +49,5 @@ fn numbers(count: &Count) -> String {
         .into_iter()
         .filter(|(number, _)| *number > 0);
     let others: String = others.map(|(number, what)| format!(", {number} {what}")).collect();
-    format!("{} of {} struck{others}", count.struck, count.planned)
+    format!("{} of {} tried{others}", count.struck, count.planned)
 }

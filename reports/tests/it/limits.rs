@@ -80,7 +80,11 @@ fn a_run_that_reaches_its_limit_is_an_error_and_no_failure() {
     let words = ["ERROR x: ", REACHED, "0 failed, 0 passed, 1 reached a limit"];
     let text = folder.expect("fuzz x.toml --seeds 1 --cpu-limit 1s", 4, &words);
     assert!(!text.contains("FAIL"), "{text}");
-    folder.expect("fuzz x.toml --sweep --cpu-limit 1s", 4, &["without any strike reached a limit", REACHED]);
+    folder.expect(
+        "fuzz x.toml --sweep --cpu-limit 1s",
+        4,
+        &["without any added fault reached a limit", REACHED],
+    );
     folder.expect("shrink x.toml --cpu-limit 1s --time-limit 24h", 4, &[REACHED]);
     let text = folder.expect("survive x.toml --cpu-limit 1s", 4, &["no question was asked", REACHED]);
     assert!(!text.contains("doesn't work"), "{text}");

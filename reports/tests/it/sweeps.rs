@@ -156,7 +156,7 @@ fn a_scenario_that_fails_by_itself_or_has_no_time_is_not_struck() {
     let folder = Folder::new("serve 1; sleep 1; fail 'by itself'", "");
     let (code, text) = folder.hogwash("fuzz x.toml --sweep");
     assert!(
-        code == 1 && text.contains("it fails without any strike") && text.contains(" run x.toml"),
+        code == 1 && text.contains("it fails without any added fault") && text.contains(" run x.toml"),
         "{text}"
     );
     let (code, text) = folder.hogwash("fuzz x.toml --sweep --time-limit 0s");

@@ -70,7 +70,7 @@ pub struct FuzzArgs {
     /// The variant of each to run
     #[arg(long)]
     pub variant: Option<String>,
-    /// Strike each scenario at one moment after another: crashes and power losses at its system calls, also during recovery, clock steps and damaged files
+    /// Inject faults at one moment after another: crashes and power losses at its system calls, also during recovery, clock steps and damaged files
     #[arg(long, requires = "scenarios", conflicts_with_all = ["shard", "publish"])]
     pub sweep: bool,
     /// Seeds per scenario; with --sweep, each is a whole sweep, and the default is 1

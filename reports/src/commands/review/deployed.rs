@@ -171,7 +171,7 @@ fn study(
     }));
     if !deployed.cures.is_empty() {
         deployed.uncured = cases(subject, inputs, few);
-        runs = run(&deployed, runs, "trying cures")?;
+        runs = run(&deployed, runs, "trying fixes")?;
     }
     let study = Study::of(&review, program.stack.as_ref(), &deployed)?;
     let mut answer = study.answer(&runs)?;

@@ -175,9 +175,9 @@ impl Work<'_> {
     ) -> Result<Asked> {
         let witness = Witness::of(&self.system.plan, (&self.start.usage, &self.start.links), concern);
         let base = &witness.plan(base, &concern.role);
-        let setup = Setup::of(base).context("a cure has broken the cluster")?;
+        let setup = Setup::of(base).context("a fix has broken the cluster")?;
         let question =
-            concern.question(base, self.start.ready_ns, is_long).context("a cure has broken the cluster")?;
+            concern.question(base, self.start.ready_ns, is_long).context("a fix has broken the cluster")?;
         let mut question = Question { untested: original.untested.clone(), ..question };
         let wait_ns = if is_long { self.targets.back_after_ns + 2 * CALM_NS } else { WAIT_NS };
         // Pods with a cure may take longer to get ready.
