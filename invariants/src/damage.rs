@@ -30,6 +30,8 @@ pub enum Damage {
     OtherValues,
     /// The application has stored that it gave a request up.
     GivenUp,
+    /// A read that overlaps a request shows what is true neither before nor after it.
+    TornRead,
 }
 
 impl Damage {
@@ -48,6 +50,7 @@ impl Damage {
             Self::Fails => "fails",
             Self::OtherValues => "other-values",
             Self::GivenUp => "given-up",
+            Self::TornRead => "torn-read",
         }
     }
 
@@ -66,6 +69,7 @@ impl Damage {
             Self::Fails => format!("{operation} fails"),
             Self::OtherValues => format!("{operation} is done with other values"),
             Self::GivenUp => format!("{operation} is given up, and leaves a record of that"),
+            Self::TornRead => format!("a read during {operation} shows what is never true"),
         }
     }
 }

@@ -149,6 +149,8 @@ pub enum Circumstance {
     Reads,
     /// It is read back at another replica.
     Replica,
+    /// It is read while it is under way. The references are reads before, between and after its steps.
+    Midway,
     /// Many come at once.
     Burst,
     /// Its text is unusual.

@@ -115,6 +115,8 @@ impl Masked<'_> {
                 Class::WrongResult
             }
             (Circumstance::Start, ..) => Class::Note,
+            (Circumstance::Midway, ..) if self.is_unheard_of(difference.entry()) => Class::Decision,
+            (Circumstance::Midway, ..) => Class::Note,
             (Circumstance::Burst, ..) => self.in_race(difference),
             (Circumstance::Reads | Circumstance::Replica, Part::Read(_), _) => Class::Call,
             // Any value may follow from the text, so only work that isn't done counts.
@@ -149,6 +151,14 @@ impl Masked<'_> {
             }
             _ => Class::WrongResult,
         }
+    }
+
+    /// Whether a read has a value that no reference has in its place. A mix of earlier and later values is usual.
+    fn is_unheard_of(&self, Entry { part, fields, .. }: &Entry) -> bool {
+        fields.iter().any(|(path, value)| {
+            let known = Vec::from_iter(self.all_repeats().flat_map(|repeat| values_at(repeat, part, path)));
+            value.as_deref().is_some_and(|value| !known.is_empty() && !known.contains(&value))
+        })
     }
 
     /// Whether some reference has entries in `part`.

@@ -259,6 +259,7 @@ impl Comparison {
             Disturbance::Circumstance { what: Circumstance::Start, .. } => Damage::StartedTwice,
             Disturbance::Circumstance { what: Circumstance::Replica, .. } => Damage::ReplicasDisagree,
             Disturbance::Circumstance { what: Circumstance::Reads, .. } => Damage::Stale,
+            Disturbance::Circumstance { what: Circumstance::Midway, .. } => Damage::TornRead,
             _ if weighty().all(|one| is_read(&one.entry().part)) && weighty().next().is_some() => {
                 Damage::Stale
             }

@@ -289,8 +289,11 @@ fn ask_all(
     if opened.system.may_record() {
         say(program, "recording the requests without faults …");
     }
-    let study =
-        opened.system.study().map_err(of_start).inspect_err(|_| say_notes(program, &opened.notes()))?;
+    let study = match experiments::may_suffice(arguments, &opened.system.plan) {
+        true => opened.system.list_experiments(),
+        false => opened.system.study(),
+    };
+    let study = study.map_err(of_start).inspect_err(|_| say_notes(program, &opened.notes()))?;
     let first = study.as_ref().and_then(|study| experiments::ask(program, arguments, opened, study, before));
     let is_over =
         opened.is_stopped() || opened.system.deadline.is_some_and(|deadline| deadline <= Instant::now());

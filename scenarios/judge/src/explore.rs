@@ -6,6 +6,8 @@ mod faults;
 mod fresh;
 mod generators;
 mod list;
+mod memory;
+mod midway;
 mod promises;
 mod races;
 mod repeats;
@@ -16,7 +18,7 @@ mod steady;
 mod strikes;
 mod study;
 
-use crate::lesson::Lesson;
+use crate::lesson::{Forgetting, Lesson};
 use crate::observe::Application;
 use crate::observe::operations::Operations;
 use crate::rules::{self, Rules};
@@ -67,8 +69,10 @@ pub(crate) struct Lab {
     is_harmed: Cell<bool>,
     /// By exchange.
     probed: RefCell<BTreeMap<usize, rivals::Probed>>,
-    /// Set in a run whose failures are confirmed by another.
-    screen: Option<screen::Screen>,
+    /// By operation, what makes the programs forget the state before a restore.
+    forgetting: RefCell<BTreeMap<String, Forgetting>>,
+    /// Whether its failures are confirmed by another run.
+    is_screening: bool,
 }
 
 impl Lab {
@@ -102,6 +106,7 @@ impl Lab {
         Ok(Self {
             application,
             operations,
+            forgetting: lesson.forgetting.clone().into(),
             lesson,
             start,
             accepted,
@@ -111,7 +116,7 @@ impl Lab {
             pause,
             is_harmed,
             probed,
-            screen: None,
+            is_screening: false,
         })
     }
 
@@ -170,6 +175,7 @@ impl Lab {
             Kind::Scarce => self.at_the_limit(&mut worst, operation).await,
             Kind::With(other) => self.with(&mut worst, operation, &self.operations.all[*other]).await,
             Kind::During(other) => self.during(&mut worst, operation, &self.operations.all[*other]).await,
+            Kind::Midway(reads) => return self.read_midway(first, reads).await,
             Kind::Twice => return self.twice(first).await,
             Kind::Again => return self.again(first).await,
             Kind::Fault(exchange, at, fault) => return self.with_fault(*exchange, Some(*at), *fault).await,

@@ -16,6 +16,18 @@ pub(crate) struct Lesson {
     /// The number of rows by table, after a start at which one replica came first.
     pub(crate) start: BTreeMap<String, usize>,
     pub(crate) steady: Steady,
+    /// The operations that depend on what programs remember, which no restore takes back.
+    #[serde(default)]
+    pub(crate) forgetting: BTreeMap<String, Forgetting>,
+}
+
+/// How programs come to forget what they have in memory, the cheapest way first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Forgetting {
+    /// Their caches expire in this time.
+    Wait(Duration),
+    Restart,
 }
 
 /// How to make a steady load of the recording.

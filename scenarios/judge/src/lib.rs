@@ -36,6 +36,8 @@ use std::sync::Arc;
 /// The setting with the [`Lesson`], and its value in the run that records a [`Study`].
 const LEARNED: &str = "workload.learned";
 const NOW: &str = "now";
+/// Its value in such a run that learns no steady load.
+const LISTING: &str = "experiments";
 /// The first line of [`AIMS`] in a run that only [screens](screening).
 const SCREEN: &str = "screen";
 /// The longest that a run may take in simulated time. It ends when its experiments are made.
@@ -167,10 +169,18 @@ pub fn studying(system: &Plan) -> Plan {
     plan
 }
 
+/// The same, for a survey that makes only experiments. It needn't learn a steady load.
+pub fn listing(system: &Plan) -> Plan {
+    let mut plan = studying(system);
+    plan.settings.insert(LEARNED.to_owned(), LISTING.to_owned());
+    plan
+}
+
 /// The run that must come before that of `plan`, unless this has a lesson of this version, or is that run.
 pub fn learning(plan: &Plan) -> Option<Plan> {
     let learned = setting(plan, LEARNED);
-    (learned != NOW && serde_json::from_str::<Lesson>(learned).is_err()).then(|| studying(plan))
+    (![NOW, LISTING].contains(&learned) && serde_json::from_str::<Lesson>(learned).is_err())
+        .then(|| studying(plan))
 }
 
 /// Checks the team's files.
@@ -220,13 +230,15 @@ async fn work(
             let json = study.map_err(Failure::Unusable)?;
             Some(serde_json::from_str::<Result<Study, Failure>>(&json).map_err(damaged)??.lesson)
         }
-        (None, NOW) => None,
+        (None, NOW | LISTING) => None,
         (None, json) => Some(serde_json::from_str(json).map_err(damaged)?),
     };
     match (lesson, deployment.setting(AIMS).trim()) {
         (None, _) => {
+            let with_load = deployment.setting(LEARNED).trim() != LISTING;
             let study =
-                async { Lab::open(deployment.clone(), None, ready, shell).await?.study().await }.await;
+                async { Lab::open(deployment.clone(), None, ready, shell).await?.study(with_load).await }
+                    .await;
             sim::node::record(Fact::Lesson {
                 json: serde_json::to_string(&study).expect("its keys are texts"),
             });

@@ -103,18 +103,18 @@ pub(crate) fn conceal(request: &HttpRequest, earlier: &[&HttpResponse]) {
             _ => secrets.push(value.clone()),
         }
     }
-    let is_given = |secret: &str| {
-        let gives = |response: &&HttpResponse| {
-            response.headers.iter().any(|(_, value)| value.contains(secret))
-                || std::str::from_utf8(&response.body).is_ok_and(|body| body.contains(secret))
-        };
-        earlier.iter().rev().any(gives)
-    };
+    let is_given = |secret: &str| earlier.iter().rev().any(|response| gives(response, secret));
     for secret in secrets.iter().filter(|secret| !is_given(secret)) {
         let name = format!("recording-{}", &Digest::of(secret.as_bytes()).to_string()[..3]);
         // Plain words stay, since they may be part of a path too.
         sim::node::with_mask(|mask| mask.add(&name, secret, false));
     }
+}
+
+/// Whether a header or the body of `response` has `value`.
+pub(crate) fn gives(response: &HttpResponse, value: &str) -> bool {
+    response.headers.iter().any(|(_, own)| own.contains(value))
+        || std::str::from_utf8(&response.body).is_ok_and(|body| body.contains(value))
 }
 
 fn basic_password(token: &str) -> Option<String> {

@@ -27,6 +27,8 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 enum Job {
     Shared(Vec<usize>),
     Aimed(Vec<usize>),
+    /// An experiment, with its failure in a screening.
+    Confirm(usize, Box<Answer>),
     /// A question, with its answer in a shared run.
     Alone(usize, Option<Box<Answer>>),
     /// A question whose requests timed out while a role was silent: a failure if users do without that role while it is down.
@@ -39,6 +41,8 @@ struct State {
     jobs: VecDeque<Job>,
     /// Number of jobs that are under way.
     open: usize,
+    /// The failures that are being confirmed.
+    confirming: BTreeMap<usize, Answer>,
     answers: Vec<Answer>,
     error: Option<anyhow::Error>,
 }
@@ -82,6 +86,7 @@ impl System<'_> {
             state: Mutex::new(State {
                 jobs: order::jobs(questions, open),
                 open: 0,
+                confirming: BTreeMap::new(),
                 answers: known,
                 error: None,
             }),
@@ -133,13 +138,17 @@ impl Work<'_> {
             let result = match job.clone() {
                 Job::Shared(indexes) => self.shared(&indexes),
                 Job::Aimed(indexes) => self.aimed(&indexes),
+                Job::Confirm(index, before) => self.confirm(index, Some(&before)),
                 Job::Alone(index, before) => self.alone(index, before.as_deref()),
                 Job::Silent(index, answer) => self.silent(index, *answer),
                 Job::Leaks(index, answer) => self.leaks(index, *answer),
             };
-            let result = result.or_else(|error| error.downcast().map(|cut| self.reached(job, cut)));
+            let result = result.or_else(|error| error.downcast().map(|cut| self.reached(job.clone(), cut)));
             let mut state = self.lock();
             state.open -= 1;
+            if let Job::Confirm(index, _) = job {
+                state.confirming.remove(&index);
+            }
             if let Err(error) = result {
                 state.error.get_or_insert(error);
             }
@@ -157,9 +166,17 @@ impl Work<'_> {
             }
             if self.system.is_late() {
                 // A failure that was seen is still confirmed.
-                state.jobs.retain(|job| matches!(job, Job::Alone(_, Some(before)) if before.has_failed()));
+                state.jobs.retain(|job| matches!(job, Job::Alone(_, Some(before)) | Job::Confirm(_, before) if before.has_failed()));
             }
-            if let Some(job) = state.jobs.pop_front() {
+            // A run that is under way may confirm the same cause.
+            let confirming = Vec::from_iter(state.confirming.values());
+            let waits =
+                |job: &Job| matches!(job, Job::Confirm(_, one) if aimed::has_causes_of(one, &confirming));
+            let next = state.jobs.iter().position(|job| !waits(job));
+            if let Some(job) = next.and_then(|at| state.jobs.remove(at)) {
+                if let Job::Confirm(index, answer) = &job {
+                    state.confirming.insert(*index, Answer::clone(answer));
+                }
                 state.open += 1;
                 return Some(job);
             }
@@ -168,6 +185,14 @@ impl Work<'_> {
             }
             state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
+    }
+
+    /// Puts `job` before all others but confirmations.
+    fn add_urgent(&self, job: Job) {
+        let mut state = self.lock();
+        let at = state.jobs.iter().take_while(|job| matches!(job, Job::Confirm(..))).count();
+        state.jobs.insert(at, job);
+        self.changed.notify_all();
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {

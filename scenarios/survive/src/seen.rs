@@ -112,6 +112,8 @@ pub(crate) struct Watching {
     ends: Vec<(Vec<Ending>, Vec<Repeated>)>,
     now_ns: u64,
     stop: Arc<AtomicBool>,
+    /// Gets the result of each experiment as it comes, until the run has an error.
+    pub(crate) results: Option<std::sync::mpsc::Sender<Fact>>,
     /// Without slots: how long all requests must succeed, and when that is checked next.
     start: Option<(u64, u64)>,
 }
@@ -137,6 +139,7 @@ impl Watching {
             events: Vec::new(),
             ends: Vec::new(),
             now_ns: 0,
+            results: None,
             stop,
         }
     }
@@ -184,6 +187,13 @@ impl Watching {
         self.decide();
         self.losses.observe(event);
         self.rounds.observe(event);
+        match (&event.fact, &self.results) {
+            (Fact::RunError { .. }, _) => self.results = None,
+            (Fact::Compare { .. } | Fact::Untested { .. }, Some(results)) => {
+                drop(results.send(event.fact.clone()))
+            }
+            _ => {}
+        }
         match &event.fact {
             Fact::FaultEffect { times: 0, .. }
             | Fact::Gauge { .. }

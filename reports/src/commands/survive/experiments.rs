@@ -4,6 +4,7 @@ use super::{Opened, SurviveArgs, Whole, answers, chosen, named, say, write_rules
 use crate::program::Program;
 use anyhow::Result;
 use judge::Study;
+use sim::plan::Plan;
 use sim::text::counted;
 use survive::answer::Answer;
 use survive::journal::Journal;
@@ -20,6 +21,15 @@ pub(super) struct First {
     pub(super) journal: Journal,
     /// Whether `--only` names nothing else.
     pub(super) is_all: bool,
+}
+
+/// Whether `--only` names no other question, and no rules are to be written.
+pub(super) fn may_suffice(arguments: &SurviveArgs, plan: &Plan) -> bool {
+    let others = questions::possible(plan, None);
+    !arguments.only.is_empty()
+        && arguments.only.iter().all(|words| named(&others, words).is_empty())
+        && arguments.rules.is_none()
+        && arguments.shard.is_none()
 }
 
 /// Makes the experiments that `arguments` choose, if there are any. A shard takes its share of all questions together instead.

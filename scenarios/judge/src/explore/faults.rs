@@ -23,7 +23,7 @@ impl Lab {
     /// The scene of one request, with the references of sending it and of not sending it.
     pub(super) async fn alone(&self, actor: Actor) -> Result<Scene<'_>, Obstacle> {
         let mut scene = Scene::new(self, self.exchange(actor.exchange).before.clone(), vec![actor]);
-        scene.spare_reads().await;
+        scene.spare_reads();
         for order in [&[0][..], &[], &[0]] {
             scene.refer(&Order::of(order), None).await?;
         }
@@ -107,6 +107,11 @@ impl Lab {
             Some(earlier)
         };
         let (answer, earlier) = join(sending, striking).await;
+        // A late step is still the request's own work, and no reaction to the fault.
+        let earlier = match earlier {
+            Some(_) if fault == Fault::Late => Some(scene.changes().await),
+            earlier => earlier,
+        };
         if earlier.is_none() && fault == Fault::ClockAhead {
             self.restart_on_time(&path[at].from, None).await;
         }

@@ -1,20 +1,19 @@
 //! Lists the experiments for a recording, the likeliest to show a bug first.
 
+mod pairs;
 mod steps;
 
 use super::Lab;
 use super::circumstances::Prelude;
 use super::generators::{BURST, TEXTS, later_amounts};
-use super::races::hold_points;
-use super::rivals::{rows, texts};
+use super::rivals::texts;
 use super::strikes::Fault;
 use crate::Experiment;
-use crate::observe::operations::{Access, Operation};
-use crate::observe::recording::Exchange;
+use crate::observe::operations::Operation;
 use crate::observe::step::{Kind as StepKind, Step};
 use crate::requests::{self, vary};
 use invariants::outcomes::Change;
-use sim::history::Digest;
+use pairs::Profile;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +21,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const RARE: usize = 9;
 /// The rank of a fault that makes no difference in this run's recording. Another run may have listed it, since jobs vary in their steps.
 const SPARE: usize = 1000;
+/// What the rank of an experiment grows by if it restarts programs.
+const RESTARTS: usize = 5;
 /// The most operations that get a burst without `--all`.
 const BURSTS_MAX: usize = 3;
 
@@ -36,6 +37,8 @@ pub(super) enum Kind {
     /// Its job, with the operation of this index.
     During(usize),
     Twice,
+    /// The reads of these exchanges overlap it.
+    Midway(Vec<usize>),
     /// At the step with the second index, of the exchange with the first.
     Fault(usize, usize, Fault),
     /// At its last write, without its idempotency key.
@@ -80,6 +83,8 @@ struct Lister<'a> {
     lab: &'a Lab,
     index: usize,
     operation: &'a Operation,
+    /// Those of all operations.
+    profiles: &'a [Profile<'a>],
     all: Vec<Listed>,
     /// What has been asked of the operations with longer paths, and stands for all: a role, a link or a store.
     once: &'a RefCell<BTreeSet<String>>,
@@ -88,6 +93,7 @@ struct Lister<'a> {
 /// Each operation gets its first experiments before any gets many.
 pub(super) fn all(lab: &Lab) -> Vec<Listed> {
     let (mut all, mut asked, once) = (Vec::new(), BTreeSet::new(), RefCell::default());
+    let profiles = Vec::from_iter(lab.operations.all.iter().map(|operation| Profile::of(lab, operation)));
     let mut operations = Vec::from_iter(lab.operations.all.iter().enumerate());
     // The more lasting steps a request has, the more can go wrong.
     operations.sort_by_key(|(_, operation)| {
@@ -98,10 +104,11 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
         )
     });
     for (index, operation) in operations {
-        let mut lister = Lister { lab, index, operation, all: Vec::new(), once: &once };
+        let mut lister = Lister { lab, index, operation, profiles: &profiles, all: Vec::new(), once: &once };
         lister.of_itself();
-        (0..lab.operations.all.len()).for_each(|other| lister.of_pair(other));
+        lister.of_pairs();
         lister.of_steps(&mut asked);
+        lister.of_reads();
         if operation.is_write {
             lister.of_circumstances();
             lister.of_values();
@@ -109,6 +116,7 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
         all.append(&mut lister.all);
     }
     all.sort_by_key(|listed| listed.rank);
+    pairs::limit(&mut all);
     let mut counts = BTreeMap::<usize, usize>::new();
     for listed in all.iter_mut().filter(|listed| !listed.is_spare()) {
         // A pair counts for the operation that has had less.
@@ -121,14 +129,18 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
     all
 }
 
-impl<'a> Lister<'a> {
+impl Lister<'_> {
     fn add(&mut self, kind: Kind, rank: usize, id: &str, question: &str) -> &mut Experiment {
-        let name = &self.operation.name;
+        let (name, other) = (&self.operation.name, kind.other().map(|other| &self.profiles[other]));
+        let own = &self.profiles[self.index];
+        // A restart before each scene costs as much as many other experiments.
+        let is_costly = [own].into_iter().chain(other).any(|profile| profile.needs_restarts);
+        let rank = if is_costly && rank < SPARE { rank + RESTARTS } else { rank };
         let experiment = Experiment {
             id: format!("{name}:{id}"),
             question: format!("{name}: {question}"),
             is_rare: rank >= RARE,
-            steps: self.steps(kind.other()),
+            steps: own.digest(other),
             ..Experiment::default()
         };
         let at = self.all.len();
@@ -136,34 +148,9 @@ impl<'a> Lister<'a> {
         &mut self.all[at].experiment
     }
 
-    /// A digest of the steps of this operation and of the `other`. Those of a queue library vary with timing.
-    fn steps(&self, other: Option<usize>) -> String {
-        let operations =
-            [self.operation].into_iter().chain(other.map(|index| &self.lab.operations.all[index]));
-        let steps =
-            operations.flat_map(|operation| self.exchanges(operation)).flat_map(|exchange| &exchange.path);
-        let own = steps
-            .filter(|step| !step.is_background || !matches!(step.kind, StepKind::Message | StepKind::Take));
-        let keys = BTreeSet::from_iter(own.map(|step| (&step.key, step.is_lasting)));
-        Digest::of(format!("{keys:?}").as_bytes()).to_string()[..8].to_owned()
-    }
-
-    fn exchanges(&self, operation: &'a Operation) -> impl Iterator<Item = &'a Exchange> + use<'a> {
-        let exchanges = &self.lab.operations.exchanges;
-        operation.exchanges.iter().map(move |index| &exchanges[*index])
-    }
-
-    fn access(&self, operation: &Operation) -> Access {
-        let all = || operation.exchanges.iter().map(|index| &self.lab.operations.accesses[*index]);
-        Access {
-            reads: all().flat_map(|one| one.reads.clone()).collect(),
-            writes: all().flat_map(|one| one.writes.clone()).collect(),
-        }
-    }
-
     fn of_itself(&mut self) {
         let (access, request) = (
-            self.access(self.operation),
+            &self.profiles[self.index].access,
             &self.lab.operations.exchanges[self.operation.exchanges[0]].request,
         );
         if !self.operation.is_write {
@@ -198,66 +185,14 @@ impl<'a> Lister<'a> {
         }
     }
 
-    fn of_pair(&mut self, index: usize) {
-        let (own, other) = (self.operation, &self.lab.operations.all[index]);
-        let (mine, theirs) = (self.access(own), self.access(other));
-        let has_job_race =
-            |exchange: &Exchange| !hold_points(self.lab, &exchange.path, &theirs, true).is_empty();
-        // It makes a thing of its own, from no other.
-        let only_adds = |operation: &'a Operation| {
-            let adds = |index: &usize| {
-                self.lab.exchange(*index).entries.iter().all(|entry| entry.change == Change::Added)
-                    && self.lab.makers(&[*index]).is_empty()
-            };
-            operation.is_write && operation.exchanges.iter().all(adds)
-        };
-        let is_apart = only_adds(own) || only_adds(other);
-        let is_later = other.exchanges.last() > own.exchanges.first()
-            || index == self.index
-            || self.lab.for_timed(own.exchanges[0], other).is_some();
-        if other.is_write && is_later && self.exchanges(own).any(has_job_race) {
-            self.add(
-                Kind::During(index),
-                if only_adds(other) && index != self.index { RARE } else { 2 },
-                &format!("during:{}", other.name),
-                &format!("{} comes while its job runs", other.name),
-            )
-            .aliases = match index == self.index {
-                true => vec![format!("{}:overtaken:", own.name)],
-                false => vec![format!("{}:when-due:{}", own.name, other.name)],
-            };
+    /// Reads may show a write even if no store that is judged does.
+    fn of_reads(&mut self) {
+        let first = self.operation.exchanges[0];
+        let (exchange, reads) = (self.lab.exchange(first), self.lab.overlapping(first));
+        if exchange.request.method != "GET" && !reads.is_empty() {
+            let rank = if exchange.has_job() { 4 } else { 6 };
+            self.add(Kind::Midway(reads), rank, "midway", "it is read while it is under way");
         }
-        let reads_of = |one: &Access, other: &Access| !one.reads.is_disjoint(&other.writes);
-        let (i_read, they_read) = (reads_of(&mine, &theirs), reads_of(&theirs, &mine));
-        if index <= self.index || !(own.is_write || other.is_write) || !(i_read || they_read) {
-            return;
-        }
-        let removes = |operation| {
-            self.exchanges(operation)
-                .flat_map(|one| &one.entries)
-                .any(|entry| matches!(entry.change, Change::Removed(_)))
-        };
-        let own_rows = BTreeSet::from_iter(self.exchanges(own).flat_map(rows));
-        let shares_row = self.exchanges(other).flat_map(rows).any(|row| own_rows.contains(&row));
-        let rank = match (i_read && they_read, mine.writes.is_disjoint(&theirs.writes)) {
-            (true, false) => 1,
-            (true, true) | (false, false) => 3,
-            // What only one of them reads puts them in an order, unless a removal cascades or they take several steps.
-            _ if i_read && removes(other) || they_read && removes(own) => 4,
-            _ => RARE,
-        };
-        let rank = rank + usize::from(!shares_row) + 3 * usize::from(is_apart);
-        let both = |kind| {
-            [format!("{}:{kind}:{}", other.name, own.name), format!("{}:{kind}:{}", own.name, other.name)]
-        };
-        let aliases = ["with", "after", "late-read"].map(both).concat();
-        self.add(
-            Kind::With(index),
-            rank,
-            &format!("with:{}", other.name),
-            &format!("{} comes for the same thing at once", other.name),
-        )
-        .aliases = aliases;
     }
 
     /// Whether no other operation has got the experiment `id`.

@@ -178,28 +178,40 @@ impl Lab {
     /// The scene of two recorded requests, if the `first` had waited until the `second` has what it names. `None` if it has that anyway.
     async fn postponed(&self, first: usize, second: usize) -> Result<Option<Scene<'_>>, Obstacle> {
         let mut needed = vec![second];
+        let by = |user: usize, index: usize| {
+            let request = &self.exchange(index).request;
+            vary::credentials(request) == vary::credentials(&self.exchange(user).request)
+        };
         for between in (first + 1..second).rev() {
-            if needed.iter().any(|index| self.makes_for(between, *index)) {
+            // A session may hold what no request names, such as a basket.
+            let is_own =
+                !by(second, first) && by(second, between) && !self.exchange(between).entries.is_empty();
+            let gives_session = |index: &usize| {
+                let (credentials, given) =
+                    (vary::credentials(&self.exchange(*index).request), &self.exchange(between).response);
+                !by(*index, between) && credentials.iter().any(|secret| requests::gives(given, secret))
+            };
+            if is_own || needed.iter().any(|index| gives_session(index) || self.makes_for(between, *index)) {
                 needed.push(between);
             }
         }
         if needed.len() == 1 {
             return Ok(None);
         }
-        let (mut state, mut trace) = (self.exchange(first).before.clone(), Trace::default());
+        let (before, mut trace) = (&self.exchange(first).before, Trace::default());
+        let actors = Vec::from_iter(needed.iter().map(|index| Actor::recorded(self, *index)));
+        Scene::new(self, before.clone(), actors).without_reads().begin().await?;
         for index in needed[1..].iter().rev().copied() {
             let Exchange { request, response, .. } = self.exchange(index);
-            let scene =
-                Scene::new(self, state, vec![Actor { exchange: index, request: trace.apply(request) }])
-                    .without_reads();
-            scene.begin().await?;
+            let actor = Actor { exchange: index, request: trace.apply(request) };
+            let scene = Scene::new(self, before.clone(), vec![actor]);
             let Some(live) = scene.send(0).await.filter(|live| live.status == response.status) else {
                 return Ok(None);
             };
             trace.learn(request, response, &live);
             scene.settle().await;
-            state = self.application.snapshot(false).await.map_err(Obstacle::Spent)?.into();
         }
+        let state = self.application.snapshot(false).await.map_err(Obstacle::Spent)?.into();
         Ok(Some(self.scene(
             &state,
             [

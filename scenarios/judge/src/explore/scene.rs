@@ -93,7 +93,7 @@ pub(super) fn shown(name: &str, response: Option<&HttpResponse>) -> Entry {
 /// Why a request that behaves like this can't be repeated.
 pub(super) fn elsewhere(behaviour: &str) -> String {
     format!(
-        "after the stores are restored, {behaviour}, so it depends on time, or on state in memory or in files"
+        "after the stores are restored, {behaviour}, so it depends on time, or on state that hogwash can't restore"
     )
 }
 
@@ -164,6 +164,7 @@ impl<'a> Scene<'a> {
         let Lab { application, operations, pause, .. } = self.lab;
         sleep(PAUSES[pause.get()]).await;
         application.restore(&self.state).await.map_err(Obstacle::Spent)?;
+        self.forget().await?;
         let fills = |read: &&usize| {
             let is_fill = |step: &Step| step.is_write && !step.is_sql;
             operations.exchanges[**read].path.iter().any(is_fill)

@@ -10,36 +10,12 @@ use sim::control;
 use sim::history::NodeIndex;
 use sim::net::tap;
 use sim::time::sleep;
-use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
-
-#[derive(Default)]
-pub(super) struct Screen {
-    /// By exchange, whether a read asks SQL databases each time, and nothing else.
-    direct: RefCell<BTreeMap<usize, bool>>,
-}
+use std::cell::Cell;
+use std::collections::BTreeSet;
 
 impl Lab {
     pub(crate) fn screening(self) -> Self {
-        Self { screen: Some(Screen::default()), ..self }
-    }
-
-    async fn is_direct(&self, screen: &Screen, read: usize) -> bool {
-        let (application, exchange) = (&self.application, &self.operations.exchanges[read]);
-        if let Some(known) = screen.direct.borrow().get(&read) {
-            return *known;
-        }
-        let mut is_direct = exchange.path.iter().all(|step| step.is_sql)
-            && application.restore(&exchange.before).await.is_ok();
-        // The first may fill a cache in memory.
-        for _ in 0..2 * usize::from(is_direct) {
-            let sent = application.logged();
-            drop(application.send(&exchange.request).await);
-            let tables = |path: &[Step]| self.operations.access(path, &[]).reads;
-            is_direct &= tables(&application.path(sent, sent)).is_superset(&tables(&exchange.path));
-        }
-        screen.direct.borrow_mut().insert(read, is_direct);
-        is_direct
+        Self { is_screening: true, ..self }
     }
 
     /// Whether only the user would notice a crash at `step`. A proxy in between might try another replica.
@@ -49,7 +25,7 @@ impl Lab {
             let name = &application.deployment.nodes[node.0 as usize].name;
             application.front.addresses.iter().any(|(own, _)| own == name)
         };
-        self.screen.is_some() && !step.is_background && application.nodes(&step.from).iter().any(is_front)
+        self.is_screening && !step.is_background && application.nodes(&step.from).iter().any(is_front)
     }
 
     /// Stands in for a crash at the `held` step: all calls of its node fail for as long as it would be away. If the request has
@@ -89,13 +65,12 @@ impl Lab {
 }
 
 impl Scene<'_> {
-    /// In a screening, leaves out the reads that can differ only if the stores do.
-    pub(super) async fn spare_reads(&mut self) {
-        let Some(screen) = &self.lab.screen else { return };
-        for read in std::mem::take(&mut self.reads) {
-            if !self.lab.is_direct(screen, read).await {
-                self.reads.push(read);
-            }
+    /// In a screening, leaves out the reads that ask nothing but SQL databases, whose rows are compared anyway.
+    pub(super) fn spare_reads(&mut self) {
+        let lab = self.lab;
+        if lab.is_screening && lab.application.wire.borrow().undecodable.is_empty() {
+            let is_direct = |path: &[Step]| !path.is_empty() && path.iter().all(|step| step.is_sql);
+            self.reads.retain(|read| !is_direct(&lab.exchange(*read).path));
         }
     }
 }

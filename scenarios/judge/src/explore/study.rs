@@ -1,14 +1,12 @@
 //! What the run without faults shows: the operations, the experiments with them, and a steady load.
 
+use super::Lab;
 use super::list::{self, Listed};
-use super::scene::{self, Actor, Order, Scene};
-use super::{Lab, Obstacle};
 use crate::lesson::{Lesson, Steady};
 use crate::observe::idle::START;
 use crate::observe::now;
 use crate::observe::operations::Operations;
 use crate::{Failure, Study};
-use invariants::outcomes::Part;
 use sim::time::sleep;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,7 +18,7 @@ const LONG_JOB: Duration = Duration::from_secs(15 * 60);
 
 impl Lab {
     /// Lists the experiments with those operations that work again once the stores are restored.
-    pub(crate) async fn study(&self) -> Result<Study, Failure> {
+    pub(crate) async fn study(&self, with_load: bool) -> Result<Study, Failure> {
         let (Operations { all, exchanges, names, notes, .. }, application) =
             (&self.operations, &self.application);
         if let Some(name) = self.rules.keys().find(|name| !names.contains(name)) {
@@ -39,7 +37,7 @@ impl Lab {
         let mut lost = BTreeSet::new();
         for (index, operation) in all.iter().enumerate() {
             let (name, exchange) = (&operation.name, operation.exchanges[0]);
-            match self.insist(async || self.replay(exchange).await).await {
+            match self.make_repeatable(exchange).await {
                 Ok(()) => study
                     .operations
                     .extend(operation.is_write.then(|| (name.clone(), exchanges[exchange].summary()))),
@@ -55,7 +53,9 @@ impl Lab {
                 && one.kind.other().is_none_or(|other| !lost.contains(&other))
         };
         study.experiments.extend(list::all(self).into_iter().filter(is_kept).map(|listed| listed.experiment));
-        let steady = self.steady().await;
+        // Only repeats tell whether a write without a stored effect shows in a read.
+        let steady =
+            if with_load || !self.unseen().is_empty() { self.steady().await } else { Steady::default() };
         study.loaded = self.loaded(&steady);
         for name in self.unseen() {
             let view =
@@ -66,7 +66,7 @@ impl Lab {
         }
         Ok(Study {
             rules: self.rules_file(&steady),
-            lesson: Lesson { steady, ..self.lesson.clone() },
+            lesson: Lesson { steady, forgetting: self.forgetting.borrow().clone(), ..self.lesson.clone() },
             ..study
         })
     }
@@ -104,19 +104,6 @@ impl Lab {
         };
         let is_unseen = |name: &&String| writes().all(|(one, own)| own != *name || one.entries.is_empty());
         writes().map(|(_, name)| name).filter(is_unseen).collect()
-    }
-
-    /// Checks that a request does again what it did in the recording.
-    async fn replay(&self, exchange: usize) -> Result<(), Obstacle> {
-        let recorded = &self.operations.exchanges[exchange];
-        let mut scene =
-            Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]).without_reads();
-        let outcome = scene.serial(&Order::of(&[0])).await?;
-        let is_repeated = |part: &Part| outcome.entries.iter().any(|entry| entry.part == *part);
-        match recorded.entries.is_empty() || recorded.entries.iter().any(|entry| is_repeated(&entry.part)) {
-            true => Ok(()),
-            false => Err(Obstacle::Spent(scene::elsewhere("it changes nothing"))),
-        }
     }
 
     /// The lists from which workers have stopped to take jobs, with the number of jobs that wait.

@@ -178,6 +178,14 @@ pub(crate) fn telling_apart(
     })
 }
 
+/// The values of its cookies and credentials.
+pub(crate) fn credentials(request: &HttpRequest) -> BTreeSet<&str> {
+    let headers = request.headers.iter().filter(|(name, _)| super::is_credential(name));
+    let parts = headers.flat_map(|(_, value)| value.split([';', ' ']));
+    let values = parts.map(|part| part.split_once('=').map_or(part, |(_, value)| value));
+    values.filter(|value| value.len() >= KEY_MIN).collect()
+}
+
 /// `request` with the cookies and credentials of `other`.
 pub(crate) fn by_user_of(request: &HttpRequest, other: &HttpRequest) -> HttpRequest {
     let mut request = request.clone();

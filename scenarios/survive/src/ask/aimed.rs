@@ -1,61 +1,95 @@
 //! Asks questions that aim at single requests. The users of one run try them in turn, and judge each before the next.
 
-use super::experiments::answer;
+use super::experiments::{answer, of_fact};
 use super::{Job, Work};
 use crate::answer::{Answer, Broken, Outcome};
 use crate::seen::Watching;
 use anyhow::Result;
 use scenarios::sandbox::Cut;
-use std::sync::Arc;
+use sim::history::Fact;
+use sim::plan::Plan;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 
 impl Work<'_> {
-    /// Asks several in one run. A failure with a cause that is new is asked again alone, which rules out that an earlier one is to blame.
+    /// Screens several in one run, and takes each answer as it comes.
     pub(super) fn aimed(&self, indexes: &[usize]) -> Result<()> {
-        let (watching, _, cut) = self.try_aims(indexes, false)?;
-        let mut rest = Vec::new();
-        for (position, index) in indexes.iter().copied().enumerate() {
+        if let [index] = indexes {
+            return self.confirm(*index, None);
+        }
+        let (plan, stop) = (self.plan_of(indexes, judge::screening), Arc::<AtomicBool>::default());
+        let ((results, arriving), mut watching) =
+            (mpsc::channel(), Watching::for_script(&plan, &self.system.idle));
+        watching.results = Some(results);
+        let (run, open) = std::thread::scope(|scope| {
+            let taking = scope.spawn(|| self.take_results(indexes, arriving, &stop));
+            let run = self.system.run_so_far(&plan, watching, &stop, false).map(|(mut watching, _, cut)| {
+                watching.results = None;
+                (watching, cut)
+            });
+            (run, taking.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        });
+        let ((watching, cut), mut rest) = (run?, Vec::new());
+        for index in open {
             let answer = answer(&self.questions[index], &watching);
             match (answer.outcome, cut) {
-                (Outcome::Undecided, _) if position > 0 => rest.push(index),
+                (Outcome::Undecided, _) if index != indexes[0] => rest.push(index),
                 (Outcome::Undecided, Some(cut)) => self.cut_off(index, cut, None),
-                (Outcome::Failed, _) if !answer.is_tolerated() && !self.is_known(index, &answer) => {
-                    self.confirm(index, &answer)?;
-                }
-                _ => self.answered(answer),
+                _ => self.screened(index, answer),
             }
         }
         if !rest.is_empty() {
-            self.lock().jobs.push_front(Job::Aimed(rest));
+            self.add_urgent(Job::Aimed(rest));
         }
         Ok(())
     }
 
-    /// Whether a run of its own has shown each of its causes already, for an earlier aim at the same role.
-    /// Later ones don't count, so that a finding has the same evidence whichever run ends first.
+    /// Ends the run once the time is up. Returns those of `indexes` that have got no result.
+    fn take_results(
+        &self,
+        indexes: &[usize],
+        arriving: mpsc::Receiver<Fact>,
+        stop: &AtomicBool,
+    ) -> Vec<usize> {
+        let mut open = indexes.to_vec();
+        for fact in arriving {
+            let of = |(at, index): (usize, &usize)| Some((at, of_fact(&self.questions[*index], &fact)?));
+            if let Some((at, answer)) = open.iter().enumerate().find_map(of) {
+                self.screened(open.remove(at), answer);
+            }
+            if self.system.is_late() {
+                stop.store(true, Ordering::Relaxed);
+            }
+        }
+        open
+    }
+
+    /// A failure is asked again alone, which rules out that an earlier experiment is to blame.
+    fn screened(&self, index: usize, answer: Answer) {
+        match answer.has_failed() && !answer.is_tolerated() {
+            true => self.add_urgent(Job::Confirm(index, answer.into())),
+            false => self.answered(answer),
+        }
+    }
+
+    /// Whether a run of its own has shown each of its causes already. Later questions don't count, so that a finding has the same
+    /// evidence whichever run ends first.
     fn is_known(&self, index: usize, answer: &Answer) -> bool {
         let state = self.lock();
         let is_earlier = |other: &&Answer| self.questions[..index].iter().any(|asked| asked.id == other.id);
-        let confirmed = || {
-            state
-                .answers
-                .iter()
-                .filter(|other| other.run.is_some() && other.roles.first() == answer.roles.first())
-                .filter(is_earlier)
-        };
-        answer.broken.iter().all(|broken| {
-            confirmed().flat_map(|other| &other.broken).any(|other| {
-                let is_same_step = !other.step.is_empty() && other.step == broken.step;
-                let kind = |broken: &Broken| broken.damage.as_ref().map(|(damage, _)| *damage);
-                (other.cause == broken.cause || is_same_step && kind(other) == kind(broken))
-                    && other.needs_decision <= broken.needs_decision
-            })
-        })
+        let confirmed = state.answers.iter().filter(|other| other.run.is_some()).filter(is_earlier);
+        has_causes_of(answer, &Vec::from_iter(confirmed))
     }
 
-    fn confirm(&self, index: usize, before: &Answer) -> Result<()> {
-        let (watching, run, cut) = self.try_aims(&[index], true)?;
+    /// Makes one experiment in a run of its own. `before` is its failure in a screening.
+    pub(super) fn confirm(&self, index: usize, before: Option<&Answer>) -> Result<()> {
+        if let Some(known) = before.filter(|before| self.is_known(index, before)) {
+            self.answered(known.clone());
+            return Ok(());
+        }
+        let (watching, run, cut) = self.try_alone(index)?;
         if let Some(cut) = cut {
-            self.cut_off(index, cut, Some(before));
+            self.cut_off(index, cut, before);
             return Ok(());
         }
         let mut answer = Answer { run, ..answer(&self.questions[index], &watching) };
@@ -64,33 +98,46 @@ impl Work<'_> {
             broken.evidence.push(line.clone());
             answer.causes.push(line);
         }
-        if answer.outcome == Outcome::Survived {
+        match before {
             // A screening may mislead, as where a real restart repairs what a crash has left.
-            answer.causes.push(format!("its own run doesn't confirm this: {}", before.brief()));
-        } else if !answer.has_failed() {
-            answer.outcome = Outcome::Undecided;
-            answer.causes =
-                vec![format!("it fails only after other faults: {}; try other seeds", before.brief())];
+            Some(before) if answer.outcome == Outcome::Survived => {
+                answer.causes.push(format!("its own run doesn't confirm this: {}", before.brief()));
+            }
+            Some(before) if !answer.has_failed() => {
+                answer.outcome = Outcome::Undecided;
+                answer.causes =
+                    vec![format!("it fails only after other faults: {}; try other seeds", before.brief())];
+            }
+            None if !answer.has_failed() || answer.is_tolerated() => answer.run = None,
+            _ => {}
         }
         self.answered(answer);
         Ok(())
     }
 
-    fn try_aims(
-        &self,
-        indexes: &[usize],
-        is_stored: bool,
-    ) -> Result<(Watching, Option<String>, Option<Cut>)> {
-        let ids: Vec<&str> = indexes.iter().map(|index| self.questions[*index].id.as_str()).collect();
-        let plan_of = if ids.len() > 1 { judge::screening } else { judge::experiments };
-        let mut plan = plan_of(&crate::costs::without(&self.system.plan), &ids);
-        plan.variant = is_stored.then(|| self.questions[indexes[0]].name.clone());
-        let (watching, report, cut) = self.system.run_so_far(
-            &plan,
-            Watching::for_script(&plan, &self.system.idle),
-            &Arc::default(),
-            is_stored,
-        )?;
+    fn plan_of(&self, indexes: &[usize], making: fn(&Plan, &[&str]) -> Plan) -> Plan {
+        let ids = Vec::from_iter(indexes.iter().map(|index| self.questions[*index].id.as_str()));
+        making(&crate::costs::without(&self.system.plan), &ids)
+    }
+
+    fn try_alone(&self, index: usize) -> Result<(Watching, Option<String>, Option<Cut>)> {
+        let variant = Some(self.questions[index].name.clone());
+        let plan = Plan { variant, ..self.plan_of(&[index], judge::experiments) };
+        let watching = Watching::for_script(&plan, &self.system.idle);
+        let (watching, report, cut) = self.system.run_so_far(&plan, watching, &Arc::default(), true)?;
         Ok((watching, report.stored.map(|stored| stored.name()), cut))
     }
+}
+
+/// Whether each cause of `answer` is one of those that `others` have at the same role.
+pub(super) fn has_causes_of(answer: &Answer, others: &[&Answer]) -> bool {
+    let others = || others.iter().filter(|other| other.roles.first() == answer.roles.first());
+    answer.broken.iter().all(|broken| {
+        others().flat_map(|other| &other.broken).any(|other| {
+            let is_same_step = !other.step.is_empty() && other.step == broken.step;
+            let kind = |broken: &Broken| broken.damage.as_ref().map(|(damage, _)| *damage);
+            (other.cause == broken.cause || is_same_step && kind(other) == kind(broken))
+                && other.needs_decision <= broken.needs_decision
+        })
+    })
 }

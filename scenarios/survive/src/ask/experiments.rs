@@ -9,23 +9,31 @@ use invariants::effects::{Damage, LAW};
 use invariants::outcomes::{Circumstance, Class, Comparison, Disturbance, Verdict};
 use sim::history::Fact;
 
-/// What a run shows of `question`.
-pub(super) fn answer(question: &Question, watching: &Watching) -> Answer {
-    let unasked = Answer { outcome: Outcome::Undecided, is_aimed: true, ..Answer::untested(question) };
-    let found = watching.find(|fact| match fact {
+fn unasked(question: &Question) -> Answer {
+    Answer { outcome: Outcome::Undecided, is_aimed: true, ..Answer::untested(question) }
+}
+
+/// The answer to `question`, if `fact` has it.
+pub(super) fn of_fact(question: &Question, fact: &Fact) -> Option<Answer> {
+    match fact {
         // What goes wrong after an error of hogwash says nothing about the system.
-        Fact::RunError { reason } => Some(Answer { causes: vec![short(reason)], ..unasked.clone() }),
+        Fact::RunError { reason } => Some(Answer { causes: vec![short(reason)], ..unasked(question) }),
         Fact::Untested { experiment, reason, is_void } if *experiment == question.id => Some(Answer {
             outcome: Outcome::NotTested,
             is_void: *is_void,
             causes: vec![reason.clone()],
-            ..unasked.clone()
+            ..unasked(question)
         }),
         Fact::Compare { experiment, json } if *experiment == question.id => {
-            Some(judged(&serde_json::from_str(json).ok()?, unasked.clone()))
+            Some(judged(&serde_json::from_str(json).ok()?, unasked(question)))
         }
         _ => None,
-    });
+    }
+}
+
+/// What a run shows of `question`.
+pub(super) fn answer(question: &Question, watching: &Watching) -> Answer {
+    let (found, unasked) = (watching.find(|fact| of_fact(question, fact)), unasked(question));
     // A team's own rules are judged as a round.
     let round = watching.rounds.all.iter().find(|round| round.aim == question.id && round.to_ns.is_some());
     let by_rules = || round.map(|round| ruled(round, unasked.clone()));

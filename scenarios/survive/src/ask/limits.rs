@@ -11,6 +11,7 @@ impl Work<'_> {
             Job::Shared(indexes) => (indexes, Job::Shared),
             Job::Aimed(indexes) => (indexes, Job::Aimed),
             Job::Alone(index, before) => return self.cut_off(index, cut, before.as_deref()),
+            Job::Confirm(index, before) => return self.cut_off(index, cut, Some(&before)),
             Job::Silent(index, _) | Job::Leaks(index, _) => return self.cut_off(index, cut, None),
         };
         let mut state = self.lock();

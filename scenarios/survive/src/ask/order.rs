@@ -6,7 +6,9 @@ use std::collections::VecDeque;
 
 /// Number of questions in the first run and in the last ones. It doubles: short runs answer soon, and long ones save starts.
 const SHARED: (usize, usize) = (4, 8);
-const AIMED: (usize, usize) = (16, 48);
+const AIMED: (usize, usize) = (12, 48);
+/// The number of runs of the greatest size. Each sends the whole recording, so more would make a survey grow with its square.
+const AIMED_RUNS: usize = 8;
 /// The place of the last run.
 const END: usize = 1 << 16;
 
@@ -27,7 +29,8 @@ pub(super) fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
         placed.extend((first..).zip(sort).map(|(place, job)| (place * END / places, job)));
     }
     placed.sort_by_key(|(place, _)| *place);
-    growing(&aimed, AIMED).map(Job::Aimed).chain(placed.into_iter().map(|(_, job)| job)).collect()
+    let sizes = (AIMED.0, AIMED.1.max(aimed.len() / AIMED_RUNS));
+    growing(&aimed, sizes).map(Job::Aimed).chain(placed.into_iter().map(|(_, job)| job)).collect()
 }
 
 /// The questions of each run, by their indexes: those that may harm later ones have the highest.
@@ -47,7 +50,7 @@ mod tests {
     #[test]
     fn runs_grow_and_keep_the_order() {
         let all = Vec::from_iter(0..80);
-        assert_eq!(Vec::from_iter(growing(&all, AIMED).map(|run| run.len())), [16, 32, 32]);
+        assert_eq!(Vec::from_iter(growing(&all, AIMED).map(|run| run.len())), [12, 24, 44]);
         assert_eq!(Vec::from_iter(growing(&all, AIMED).flatten()), all);
         assert_eq!(growing(&[], AIMED).count(), 0);
         assert_eq!(Vec::from_iter(growing(&[9, 2, 0, 1], (2, 2))), [[2, 9], [0, 1]]);

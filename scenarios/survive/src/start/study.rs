@@ -19,6 +19,9 @@ const CLIENT: &str = "workload.client";
 /// The most requests per second. Experiments do the fine work, so the load only has to show outages and keep workers busy.
 const RATE_MAX: f64 = 6.0;
 
+/// Makes the plan of that run from that of the system.
+type Planning = fn(&Plan) -> Plan;
+
 /// What that run has led to.
 #[derive(Clone)]
 pub(super) enum Learning {
@@ -56,18 +59,31 @@ impl System<'_> {
     /// What the recording shows, which becomes part of the plan. `None` without one, or if the system doesn't serve, for which a
     /// [start](Self::start) finds the cause.
     pub fn study(&mut self) -> Result<Option<Study>> {
+        self.study_by(judge::studying)
+    }
+
+    /// The same for a survey that makes only experiments.
+    pub fn list_experiments(&mut self) -> Result<Option<Study>> {
+        self.study_by(judge::listing)
+    }
+
+    fn study_by(&mut self, planning: Planning) -> Result<Option<Study>> {
         // The start of a cluster may replace its programs.
         if crate::cluster::is_cluster(&self.plan) && !judge::has_recording(&self.plan) {
             return Ok(None);
         }
-        Ok(if let Learning::Done(study) = self.learn()? { Some(*study) } else { None })
+        Ok(if let Learning::Done(study) = self.learn_by(planning)? { Some(*study) } else { None })
     }
 
     pub(super) fn learn(&mut self) -> Result<Learning> {
+        self.learn_by(judge::studying)
+    }
+
+    fn learn_by(&mut self, planning: Planning) -> Result<Learning> {
         if !self.may_record() {
             return Ok(Learning::Skipped);
         }
-        let mut plan = judge::studying(&costs::without(&self.plan));
+        let mut plan = planning(&costs::without(&self.plan));
         plan.settings.remove(super::ports::OTHERS);
         let mut last = self.studied.last.lock().unwrap_or_else(PoisonError::into_inner);
         let learning = match last.take() {
@@ -82,8 +98,11 @@ impl System<'_> {
     }
 
     fn learn_in(&self, plan: &Plan) -> Result<Learning> {
-        let slot = Slot::new(self.store.folder(), plan, self.studied.written.as_deref().unwrap_or_default());
-        if let Some(study) = self.studied.written.as_ref().and_then(|_| slot.read()) {
+        let written = self.studied.written.as_deref();
+        let slot_of = |plan: &Plan| Slot::new(self.store.folder(), plan, written.unwrap_or_default());
+        let (slot, whole) = (slot_of(plan), judge::studying(plan));
+        let of_whole = || Some(&whole).filter(|whole| *whole != plan).and_then(|whole| slot_of(whole).read());
+        if let Some(study) = written.and_then(|_| of_whole().or_else(|| slot.read())) {
             return Ok(Learning::Done(study.into()));
         }
         let (watching, report) =

@@ -1,0 +1,141 @@
+//! The races of two operations.
+
+use super::{Kind, Listed, Lister, RARE};
+use crate::explore::Lab;
+use crate::explore::races::hold_points;
+use crate::explore::rivals::rows;
+use crate::lesson::Forgetting;
+use crate::observe::operations::{Access, Operation};
+use crate::observe::step::Kind as StepKind;
+use invariants::outcomes::Change;
+use sim::history::Digest;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A pair is rare if both its operations have this many likelier ones. So a survey grows with its operations, not with their square.
+const PAIRS_MAX: usize = 10;
+
+/// What decides whether an operation races with another.
+pub(super) struct Profile<'a> {
+    pub(super) access: Access,
+    pub(super) needs_restarts: bool,
+    /// The keys of its steps, and whether each is lasting. Those of a queue library vary with timing, and are left out.
+    steps: BTreeSet<(&'a String, bool)>,
+    /// Whether it makes something of its own, from nothing that another has made.
+    only_adds: bool,
+    removes: bool,
+    rows: BTreeSet<(&'a str, String)>,
+}
+
+impl<'a> Profile<'a> {
+    pub(super) fn of(lab: &'a Lab, operation: &Operation) -> Self {
+        let indexes = || operation.exchanges.iter().copied();
+        let exchanges = || indexes().map(|index| lab.exchange(index));
+        let accesses = || indexes().map(|index| &lab.operations.accesses[index]);
+        let changes = || exchanges().flat_map(|exchange| &exchange.entries).map(|entry| &entry.change);
+        let steps = exchanges()
+            .flat_map(|exchange| &exchange.path)
+            .filter(|step| !step.is_background || !matches!(step.kind, StepKind::Message | StepKind::Take));
+        Self {
+            access: Access {
+                reads: accesses().flat_map(|one| one.reads.clone()).collect(),
+                writes: accesses().flat_map(|one| one.writes.clone()).collect(),
+            },
+            needs_restarts: lab.forgetting(indexes()) == Some(Forgetting::Restart),
+            steps: steps.map(|step| (&step.key, step.is_lasting)).collect(),
+            only_adds: operation.is_write
+                && changes().all(|change| *change == Change::Added)
+                && indexes().all(|index| lab.makers(&[index]).is_empty()),
+            removes: changes().any(|change| matches!(change, Change::Removed(_))),
+            rows: exchanges().flat_map(rows).collect(),
+        }
+    }
+
+    /// A digest of its steps and those of the `other`.
+    pub(super) fn digest(&self, other: Option<&Self>) -> String {
+        let steps = BTreeSet::from_iter([self].into_iter().chain(other).flat_map(|profile| &profile.steps));
+        Digest::of(format!("{steps:?}").as_bytes()).to_string()[..8].to_owned()
+    }
+
+    fn reads_from(&self, other: &Self) -> bool {
+        !self.access.reads.is_disjoint(&other.access.writes)
+    }
+}
+
+/// `all` begins with the likeliest.
+pub(super) fn limit(all: &mut [Listed]) {
+    let mut counts = BTreeMap::<usize, usize>::new();
+    for listed in all.iter_mut().filter(|listed| !listed.experiment.is_rare) {
+        let Some(other) = listed.kind.other() else { continue };
+        let pair = [listed.operation, other];
+        if pair.iter().all(|operation| counts.get(operation) >= Some(&PAIRS_MAX)) {
+            (listed.rank, listed.experiment.is_rare) = (RARE, true);
+        }
+        pair.into_iter().for_each(|operation| *counts.entry(operation).or_default() += 1);
+    }
+}
+
+impl Lister<'_> {
+    pub(super) fn of_pairs(&mut self) {
+        for other in 0..self.profiles.len() {
+            self.of_job_and(other);
+            if other > self.index {
+                self.of_request_and(other);
+            }
+        }
+    }
+
+    fn of_job_and(&mut self, index: usize) {
+        let (lab, own, theirs) = (self.lab, self.operation, &self.profiles[index]);
+        let other = &lab.operations.all[index];
+        let is_later = || {
+            other.exchanges.last() > own.exchanges.first()
+                || index == self.index
+                || lab.for_timed(own.exchanges[0], other).is_some()
+        };
+        let mut jobs = own.exchanges.iter().map(|index| lab.exchange(*index)).filter(|one| one.has_job());
+        if other.is_write
+            && jobs.any(|exchange| !hold_points(lab, &exchange.path, &theirs.access, true).is_empty())
+            && is_later()
+        {
+            self.add(
+                Kind::During(index),
+                if theirs.only_adds && index != self.index { RARE } else { 2 },
+                &format!("during:{}", other.name),
+                &format!("{} comes while its job runs", other.name),
+            )
+            .aliases = match index == self.index {
+                true => vec![format!("{}:overtaken:", own.name)],
+                false => vec![format!("{}:when-due:{}", own.name, other.name)],
+            };
+        }
+    }
+
+    fn of_request_and(&mut self, index: usize) {
+        let (own, other) = (self.operation, &self.lab.operations.all[index]);
+        let (mine, theirs) = (&self.profiles[self.index], &self.profiles[index]);
+        let (i_read, they_read) = (mine.reads_from(theirs), theirs.reads_from(mine));
+        if !(own.is_write || other.is_write) || !(i_read || they_read) {
+            return;
+        }
+        let rank = match (i_read && they_read, mine.access.writes.is_disjoint(&theirs.access.writes)) {
+            (true, false) => 1,
+            (true, true) | (false, false) => 3,
+            // What only one of them reads puts them in an order, unless a removal cascades or they take several steps.
+            _ if i_read && theirs.removes || they_read && mine.removes => 4,
+            _ => RARE,
+        };
+        let rank = rank
+            + usize::from(mine.rows.is_disjoint(&theirs.rows))
+            + 3 * usize::from(mine.only_adds || theirs.only_adds);
+        let both = |kind| {
+            [format!("{}:{kind}:{}", other.name, own.name), format!("{}:{kind}:{}", own.name, other.name)]
+        };
+        self.add(
+            Kind::With(index),
+            rank,
+            &format!("with:{}", other.name),
+            &format!("{} comes for the same thing at once", other.name),
+        )
+        .aliases = ["with", "after", "late-read"].map(both).concat();
+    }
+}
