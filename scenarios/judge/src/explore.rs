@@ -8,6 +8,7 @@ mod generators;
 mod list;
 mod memory;
 mod midway;
+mod preconditions;
 mod promises;
 mod races;
 mod repeats;

@@ -30,6 +30,30 @@ enum Stage {
     Over,
 }
 
+/// What a read shows, and its steps.
+type Seen = (Outcome, Vec<Step>);
+
+/// A read while the write stands still.
+#[derive(Clone)]
+struct View {
+    stage: Stage,
+    steps: Vec<Step>,
+    repeats: Vec<Outcome>,
+}
+
+impl View {
+    fn status(&self) -> u16 {
+        let mut fields = self.repeats[0].entries.iter().flat_map(|entry| &entry.fields);
+        let status = fields.find(|(path, _)| path == "(status)");
+        status.and_then(|(_, value)| value.as_ref()?.parse().ok()).unwrap_or(0)
+    }
+
+    /// Digests of what the stores have told it.
+    fn answers(&self) -> Vec<u64> {
+        self.steps.iter().map(|step| step.answer).collect()
+    }
+}
+
 /// One write and one read.
 struct Overlap<'a> {
     scene: Scene<'a>,
@@ -53,12 +77,16 @@ impl Lab {
     pub(super) fn overlapping(&self, write: usize) -> Vec<usize> {
         let scene = Scene::new(self, self.exchange(write).before.clone(), vec![Actor::recorded(self, write)]);
         let has_stages = !stages(self, &self.exchange(write).path).is_empty();
-        scene.reads.into_iter().filter(|read| has_stages || !self.gaps(write, *read).is_empty()).collect()
+        scene
+            .reads
+            .into_iter()
+            .filter(|read| has_stages || !self.gaps(write, &self.exchange(*read).path).is_empty())
+            .collect()
     }
 
-    /// The steps of `read` before which `write` may change what it has begun to read.
-    fn gaps(&self, write: usize, read: usize) -> Vec<usize> {
-        let (written, steps) = (&self.operations.accesses[write].writes, &self.exchange(read).path);
+    /// The `steps` of a read before which `write` may change what it has begun to read.
+    fn gaps(&self, write: usize, steps: &[Step]) -> Vec<usize> {
+        let written = &self.operations.accesses[write].writes;
         let is_shared =
             |step: &Step| !step.is_sql || !step.tables(&self.operations.catalogue).is_disjoint(written);
         (0..steps.len()).filter(|at| is_shared(&steps[*at])).skip(1).take(GAPS_MAX).collect()
@@ -79,57 +107,54 @@ impl Lab {
 }
 
 impl Overlap<'_> {
+    /// The first comparison that isn't right, or else the last.
     async fn try_all(&self) -> Result<Option<Comparison>, Obstacle> {
-        let lab = self.scene.lab;
-        let between = Vec::from_iter(stages(lab, self.path).into_iter().map(Stage::Before));
-        let (mut references, mut last) = (Vec::new(), None);
-        for stage in [Stage::Unsent, Stage::Over].into_iter().chain(between.iter().copied()) {
-            let Some(first) = self.observe(stage, None).await? else { continue };
-            // Between its steps, a write may show any of its states, but mustn't make a read fail.
-            if matches!(stage, Stage::Before(_)) && status(&first) >= 400 {
-                let comparison = self.compare(&references, first.clone(), stage, None);
-                let is_usual = |(_, one): &(Stage, Reference)| status(&one.repeats[0]) == status(&first);
-                if !references.iter().any(is_usual) && !references.is_empty() {
-                    return Ok(Some(comparison));
-                }
-            }
-            let order = "a read before, between or after its steps".to_owned();
-            references.push((stage, Reference { order, repeats: vec![first] }));
+        let (lab, write) = (self.scene.lab, self.scene.actors[0].exchange);
+        let between = stages(lab, self.path).into_iter().map(Stage::Before);
+        let mut views = Vec::new();
+        for stage in [Stage::Unsent].into_iter().chain(between).chain([Stage::Over]) {
+            let seen = self.observe(stage, None).await?;
+            views.extend(seen.map(|(outcome, steps)| View { stage, steps, repeats: vec![outcome] }));
         }
-        let (gaps, mut is_repeated) = (lab.gaps(self.scene.actors[0].exchange, self.read), false);
-        for stage in between.last().copied().into_iter().chain([Stage::Unsent]) {
-            for gap in gaps.iter().copied() {
-                let Some(observed) = self.observe(stage, Some(gap)).await? else { continue };
-                let mut comparison = self.compare(&references, observed.clone(), stage, Some(gap));
-                if !is_right(&comparison) && !std::mem::replace(&mut is_repeated, true) {
+        let [first, .., last] = &views[..] else { return Ok(None) };
+        let mut comparison = self.compare(&views, last.repeats[0].clone(), last, None);
+        // Between its steps, a write may show any of its states, but mustn't make a read fail.
+        let ends = [first.clone(), last.clone()];
+        let fails =
+            |view: &&View| view.status() >= 400 && ends.iter().all(|end| end.status() != view.status());
+        if let Some(view) = views.iter().find(fails) {
+            return Ok(Some(self.compare(&ends, view.repeats[0].clone(), view, None)));
+        }
+        for at in 0..views.len() - 1 {
+            let is_as_next = views[at].answers() == views[at + 1].answers();
+            for gap in lab.gaps(write, &views[at].steps).into_iter().filter(|_| !is_as_next) {
+                let address = Address::of(&views[at].steps, gap);
+                let Some((observed, _)) = self.observe(views[at].stage, Some(address)).await? else {
+                    continue;
+                };
+                comparison = self.compare(&views[at..], observed.clone(), &views[at], Some(gap));
+                if !is_right(&comparison) && views[at].repeats.len() == 1 {
                     sleep(APART).await;
-                    for (stage, reference) in &mut references {
-                        reference.repeats.extend(self.observe(*stage, None).await?);
+                    for view in &mut views[at..] {
+                        view.repeats
+                            .extend(self.observe(view.stage, None).await?.map(|(outcome, _)| outcome));
                     }
-                    comparison = self.compare(&references, observed, stage, Some(gap));
+                    comparison = self.compare(&views[at..], observed, &views[at], Some(gap));
                 }
                 if !is_right(&comparison) {
                     return Ok(Some(comparison));
                 }
-                last = Some(comparison);
             }
         }
-        let whole = references.last().map(|(stage, last)| (*stage, last.repeats[0].clone()));
-        Ok(last.or_else(|| whole.map(|(stage, outcome)| self.compare(&references, outcome, stage, None))))
+        Ok(Some(comparison))
     }
 
-    fn compare(
-        &self,
-        references: &[(Stage, Reference)],
-        observed: Outcome,
-        stage: Stage,
-        gap: Option<usize>,
-    ) -> Comparison {
-        let lab = self.scene.lab;
-        let (write, read, steps) =
-            (self.scene.name(0), &lab.operations.names[self.read], &lab.exchange(self.read).path);
+    /// `observed` is what a read shows that begins as `begun`, and waits at its step `gap`.
+    fn compare(&self, views: &[View], observed: Outcome, begun: &View, gap: Option<usize>) -> Comparison {
+        let (write, read) = (self.scene.name(0), &self.scene.lab.operations.names[self.read]);
+        let View { stage, steps, .. } = begun;
         let (mut story, mut step) = (Vec::new(), String::new());
-        if let Stage::Before(at) = stage {
+        if let Stage::Before(at) = *stage {
             let actor = if self.path[at].is_background { "the job of " } else { "" };
             story.push(format!("{actor}{write} waits before its {}", self.path[at].words));
             step = site(self.path, at);
@@ -142,13 +167,15 @@ impl Overlap<'_> {
             }
             None => format!("{read} comes meanwhile"),
         });
-        let references = references.iter().map(|(_, reference)| reference.clone()).collect();
+        let order = "reads that overlap none of its steps".to_owned();
+        let reference = |view: &View| Reference { order: order.clone(), repeats: view.repeats.clone() };
+        let references = views.iter().map(reference).collect();
         let disturbance = Disturbance::Circumstance { what: Circumstance::Midway, earlier: Vec::new() };
         Comparison { story, step, ..self.scene.comparison(disturbance, Trial { observed, references }) }
     }
 
     /// What the read shows if it begins at `stage`. Before its step `gap`, it waits for the end of the write.
-    async fn observe(&self, stage: Stage, gap: Option<usize>) -> Result<Option<Outcome>, Obstacle> {
+    async fn observe(&self, stage: Stage, gap: Option<Address>) -> Result<Option<Seen>, Obstacle> {
         let (scene, application) = (&self.scene, &self.scene.lab.application);
         let recorded = &scene.lab.exchange(self.read).request;
         scene.begin().await?;
@@ -187,7 +214,7 @@ impl Overlap<'_> {
                         tap::release(stream);
                         scene.settle().await;
                     };
-                    let outcome = self.read(request, gap, rest).await;
+                    let outcome = self.read(request, gap.clone(), rest).await;
                     tap::release(stream);
                     outcome
                 };
@@ -206,14 +233,15 @@ impl Overlap<'_> {
     async fn read(
         &self,
         request: &HttpRequest,
-        gap: Option<usize>,
+        gap: Option<Address>,
         rest: impl Future<Output = ()>,
-    ) -> Option<Outcome> {
+    ) -> Option<Seen> {
         let (lab, application) = (self.scene.lab, &self.scene.lab.application);
+        let sent = application.logged();
         let response = match gap {
             None => timeout(BLOCKED, application.send(request)).await.ok()?,
             Some(gap) => {
-                aim(lab, Address::of(&lab.exchange(self.read).path, gap), Moment::Call, false);
+                aim(lab, gap, Moment::Call, false);
                 let holding = async {
                     let held = application.held(BLOCKED).await;
                     application.open_trap();
@@ -228,14 +256,8 @@ impl Overlap<'_> {
             }
         };
         let entries = vec![shown(&lab.operations.names[self.read], Some(&response.ok()?))];
-        Some(Outcome { answers: Vec::new(), entries })
+        let mut steps = application.path(sent, application.logged());
+        steps.retain(|step| !step.is_background);
+        Some((Outcome { answers: Vec::new(), entries }, steps))
     }
-}
-
-fn status(outcome: &Outcome) -> u16 {
-    let mut fields = outcome.entries.iter().flat_map(|entry| &entry.fields);
-    fields
-        .find(|(path, _)| path == "(status)")
-        .and_then(|(_, value)| value.as_ref()?.parse().ok())
-        .unwrap_or(0)
 }

@@ -20,7 +20,7 @@ const PLACES_MAX: usize = 6;
 /// How often a request is repeated, or an amount doubled, in search of a limit.
 const TRIES_MAX: u32 = 12;
 /// From this length on, a value that is the key of a row names that row. A shorter one does if the request changes the row.
-const DISTINCT: usize = 8;
+pub(super) const DISTINCT: usize = 8;
 
 /// What the variants of a request have shown.
 #[derive(Clone, Default)]
@@ -103,14 +103,8 @@ pub(super) fn is_new_row(entry: &Entry) -> bool {
     entry.change == Change::Added && matches!(entry.part, Part::Table(_))
 }
 
-fn last_word(key: &str) -> &str {
+pub(super) fn last_word(key: &str) -> &str {
     key.rsplit(|sign: char| !sign.is_alphanumeric()).next().unwrap_or(key)
-}
-
-/// Whether `entry` is a new key whose last word is `id`.
-fn has_key_of(entry: &Entry, id: &str) -> bool {
-    let mut keys = entry.fields.iter().filter(|(path, _)| path == "(key)").flat_map(|(_, key)| key);
-    entry.change == Change::Added && keys.any(|key| last_word(key) == id)
 }
 
 /// The rows that an exchange names, changes or removes.
@@ -127,7 +121,7 @@ impl Lab {
         &self.operations.exchanges[index]
     }
 
-    fn scene(&self, state: &Rc<Snapshot>, actors: [(usize, HttpRequest); 2]) -> Scene<'_> {
+    pub(super) fn scene(&self, state: &Rc<Snapshot>, actors: [(usize, HttpRequest); 2]) -> Scene<'_> {
         Scene::new(self, state.clone(), actors.map(|(exchange, request)| Actor { exchange, request }).into())
     }
 
@@ -154,71 +148,6 @@ impl Lab {
             Err(Obstacle::Void(_)) => Ok(None),
             Err(other) => Err(other),
         }
-    }
-
-    /// Whether the exchange `maker` has made something that the request of `user` names.
-    pub(super) fn makes_for(&self, maker: usize, user: usize) -> bool {
-        let made = self.exchange(maker);
-        let is_new = |key: &String| {
-            made.after.iter().any(|(name, table)| {
-                table.rows.contains_key(key)
-                    && made.before.get(name).is_none_or(|old| !old.rows.contains_key(key))
-            })
-        };
-        let (body, told) = (String::from_utf8_lossy(&made.response.body), requests::given(&made.response));
-        let is_given = |value: &String| match value.len() {
-            DISTINCT.. => body.contains(value.as_str()),
-            // A key of Redis has its ID at its end.
-            _ => told.contains(value) && made.entries.iter().any(|entry| has_key_of(entry, value)),
-        };
-        let mut named = vary::values(&self.exchange(user).request).into_iter().map(|(_, value)| value);
-        !made.entries.is_empty() && named.any(|value| is_new(&value) || is_given(&value))
-    }
-
-    /// The scene of two recorded requests, if the `first` had waited until the `second` has what it names. `None` if it has that anyway.
-    async fn postponed(&self, first: usize, second: usize) -> Result<Option<Scene<'_>>, Obstacle> {
-        let mut needed = vec![second];
-        let by = |user: usize, index: usize| {
-            let request = &self.exchange(index).request;
-            vary::credentials(request) == vary::credentials(&self.exchange(user).request)
-        };
-        for between in (first + 1..second).rev() {
-            // A session may hold what no request names, such as a basket.
-            let is_own =
-                !by(second, first) && by(second, between) && !self.exchange(between).entries.is_empty();
-            let gives_session = |index: &usize| {
-                let (credentials, given) =
-                    (vary::credentials(&self.exchange(*index).request), &self.exchange(between).response);
-                !by(*index, between) && credentials.iter().any(|secret| requests::gives(given, secret))
-            };
-            if is_own || needed.iter().any(|index| gives_session(index) || self.makes_for(between, *index)) {
-                needed.push(between);
-            }
-        }
-        if needed.len() == 1 {
-            return Ok(None);
-        }
-        let (before, mut trace) = (&self.exchange(first).before, Trace::default());
-        let actors = Vec::from_iter(needed.iter().map(|index| Actor::recorded(self, *index)));
-        Scene::new(self, before.clone(), actors).without_reads().begin().await?;
-        for index in needed[1..].iter().rev().copied() {
-            let Exchange { request, response, .. } = self.exchange(index);
-            let actor = Actor { exchange: index, request: trace.apply(request) };
-            let scene = Scene::new(self, before.clone(), vec![actor]);
-            let Some(live) = scene.send(0).await.filter(|live| live.status == response.status) else {
-                return Ok(None);
-            };
-            trace.learn(request, response, &live);
-            scene.settle().await;
-        }
-        let state = self.application.snapshot(false).await.map_err(Obstacle::Spent)?.into();
-        Ok(Some(self.scene(
-            &state,
-            [
-                (second, trace.apply(&self.exchange(second).request)),
-                (first, self.exchange(first).request.clone()),
-            ],
-        )))
     }
 
     /// Sends a request with another value at each place of its body.
@@ -296,6 +225,9 @@ impl Lab {
             }
         }
         let (index, exchange @ Exchange { request, before, .. }) = (all[0], self.exchange(all[0]));
+        if let Some(scene) = self.apart(index).await? {
+            worst.race(scene).await?;
+        }
         let is_update = exchange.entries.iter().any(|entry| matches!(entry.change, Change::Updated(_)));
         if let Some(halves) = vary::halves(request).filter(|_| is_update) {
             worst.race(self.scene(before, halves.map(|half| (index, half)))).await?;
