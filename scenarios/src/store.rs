@@ -427,6 +427,12 @@ impl StoredRun {
         self.folder.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
     }
 
+    /// Removes it, if that is possible.
+    #[cfg(not(live))]
+    pub fn discard(self) {
+        let _ = fs::remove_dir_all(self.folder);
+    }
+
     /// Path of the plan.
     pub fn plan_path(&self) -> PathBuf {
         self.folder.join(PLAN)

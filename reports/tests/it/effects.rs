@@ -275,6 +275,38 @@ fn what_expires_must_be_given_back_and_a_key_must_not_stay_in_use() {
     ask_wallets("two-steps,stuck-key", &["worker crashes before its HINCRBY", STUCK_KEY], 1, &evidence);
 }
 
+#[track_caller]
+fn ask_till(bugs: &str, only: &[&str], code: i32, words: &[&str]) {
+    let (bugs, only) = (format!("--set=api.env=BUG={bugs}"), only.iter().flat_map(|one| ["--only", one]));
+    let traffic = format!("--set=workload.traffic=sh {FILES}/till.sh");
+    let arguments = Vec::from_iter([bugs.as_str(), &traffic].into_iter().chain(only));
+    expect_of("till.toml", "survive", &arguments, code, words);
+}
+
+const TILL: [&str; 3] =
+    ["POST /pay:other-values", "POST /receipts:midway", "POST /books/{id}/entries:other-values"];
+
+#[test]
+fn a_correct_till_has_no_finding() {
+    ask_till("none", &TILL, 0, &["no finding", "3 survived"]);
+}
+
+#[test]
+fn requests_race_behind_a_cached_session_for_a_shared_number_and_with_a_read() {
+    let findings = [
+        "sold is 1 instead of 2",
+        "last is 1 instead of 2",
+        "A read during POST /receipts shows what is never true",
+        "(status) is 404 instead of 200",
+    ];
+    ask_till("lost-update,locks-only-book,torn", &TILL, 1, &findings);
+}
+
+#[test]
+fn a_program_that_never_forgets_is_restarted_after_a_restore() {
+    ask_till("lost-update,never-forgets", &TILL[..1], 1, &["sold is 1 instead of 2"]);
+}
+
 #[test]
 fn a_read_shows_what_no_store_has_and_a_crash_loses() {
     let only = ["--costs=none", "--only=crash:api"];

@@ -6,6 +6,7 @@ use crate::answer::{Answer, Broken, Outcome};
 use crate::seen::Watching;
 use anyhow::Result;
 use scenarios::sandbox::Cut;
+use scenarios::store::StoredRun;
 use sim::history::Fact;
 use sim::plan::Plan;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -92,7 +93,13 @@ impl Work<'_> {
             self.cut_off(index, cut, before);
             return Ok(());
         }
-        let mut answer = Answer { run, ..answer(&self.questions[index], &watching) };
+        let mut answer = answer(&self.questions[index], &watching);
+        match run {
+            Some(run) if answer.has_failed() && (before.is_some() || !answer.is_tolerated()) => {
+                answer.run = Some(run.name());
+            }
+            run => run.into_iter().for_each(StoredRun::discard),
+        }
         if let Some((broken, line)) = answer.broken.first_mut().zip(watching.complaint(answer.roles.first()))
         {
             broken.evidence.push(line.clone());
@@ -108,7 +115,6 @@ impl Work<'_> {
                 answer.causes =
                     vec![format!("it fails only after other faults: {}; try other seeds", before.brief())];
             }
-            None if !answer.has_failed() || answer.is_tolerated() => answer.run = None,
             _ => {}
         }
         self.answered(answer);
@@ -120,12 +126,12 @@ impl Work<'_> {
         making(&crate::costs::without(&self.system.plan), &ids)
     }
 
-    fn try_alone(&self, index: usize) -> Result<(Watching, Option<String>, Option<Cut>)> {
+    fn try_alone(&self, index: usize) -> Result<(Watching, Option<StoredRun>, Option<Cut>)> {
         let variant = Some(self.questions[index].name.clone());
         let plan = Plan { variant, ..self.plan_of(&[index], judge::experiments) };
         let watching = Watching::for_script(&plan, &self.system.idle);
         let (watching, report, cut) = self.system.run_so_far(&plan, watching, &Arc::default(), true)?;
-        Ok((watching, report.stored.map(|stored| stored.name()), cut))
+        Ok((watching, report.stored, cut))
     }
 }
 
