@@ -16,11 +16,15 @@ use invariants::outcomes::Change;
 use pairs::Profile;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
 
 /// From this rank on, an experiment is made only on request.
 const RARE: usize = 9;
 /// The rank of a fault that makes no difference in this run's recording. Another run may have listed it, since jobs vary in their steps.
 const SPARE: usize = 1000;
+/// The rank of the first experiment of a sort. So many experiments of an operation raise its ranks by one: its tenth is never earlier.
+const EARLY: usize = 3;
+const PER_RANK: usize = 3;
 /// What the rank of an experiment grows by if it restarts programs.
 const RESTARTS: usize = 5;
 /// The most operations that get a burst without `--all`.
@@ -76,6 +80,19 @@ impl Listed {
     pub(super) fn is_spare(&self) -> bool {
         self.rank >= SPARE
     }
+
+    /// Equal for experiments that do the same to other requests or steps.
+    fn sort(&self, lab: &Lab) -> String {
+        match &self.kind {
+            Kind::Fault(exchange, at, fault) => {
+                let step = &lab.exchange(*exchange).path[*at];
+                format!("{fault:?} {:?} {}", step.kind, step.is_background)
+            }
+            Kind::Text(kind) => kind.to_string(),
+            Kind::After(prelude) => format!("prelude {:?}", discriminant(prelude)),
+            kind => format!("{:?}", discriminant(kind)),
+        }
+    }
 }
 
 /// The experiments with one operation.
@@ -117,16 +134,26 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
     }
     all.sort_by_key(|listed| listed.rank);
     pairs::limit(&mut all);
-    let mut counts = BTreeMap::<usize, usize>::new();
+    spread(lab, &mut all);
+    all.sort_by_key(|listed| listed.rank);
+    all
+}
+
+/// Raises the ranks of an operation's later experiments. The first of each operation comes early, and then the first of each sort.
+fn spread(lab: &Lab, all: &mut [Listed]) {
+    let (mut counts, mut sorts) = (BTreeMap::<usize, usize>::new(), BTreeSet::new());
     for listed in all.iter_mut().filter(|listed| !listed.is_spare()) {
         // A pair counts for the operation that has had less.
         let operations = [listed.operation].into_iter().chain(listed.kind.other());
         let least = operations.min_by_key(|operation| counts.get(operation).copied()).unwrap_or_default();
         let count = counts.entry(least).or_default();
-        (listed.rank, *count) = ((listed.rank + *count).min(SPARE - 1), *count + 1);
+        let latest = match (listed.experiment.is_rare, *count, sorts.insert(listed.sort(lab))) {
+            (false, 0, _) => EARLY - 1,
+            (false, _, true) => EARLY,
+            _ => SPARE - 1,
+        };
+        (listed.rank, *count) = ((listed.rank + *count / PER_RANK).min(latest), *count + 1);
     }
-    all.sort_by_key(|listed| listed.rank);
-    all
 }
 
 impl Lister<'_> {

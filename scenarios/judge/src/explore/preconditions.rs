@@ -3,9 +3,14 @@
 use super::rivals::{DISTINCT, last_word};
 use super::scene::{Actor, Scene};
 use super::{Lab, Obstacle};
-use crate::observe::recording::Exchange;
 use crate::requests::{self, Trace, vary};
+use crate::stores::Snapshot;
+use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry};
+use std::rc::Rc;
+
+/// A state, and the values that its new rows have in place of the recorded ones.
+type Prepared = (Rc<Snapshot>, Trace);
 
 /// Whether `entry` is a new key whose last word is `id`.
 fn has_key_of(entry: &Entry, id: &str) -> bool {
@@ -56,28 +61,53 @@ impl Lab {
         if needed.len() == 1 {
             return Ok(None);
         }
-        needed.reverse();
-        let actors = Vec::from_iter(needed.into_iter().map(|index| Actor::recorded(self, index)));
-        self.prepared(first, actors).await
+        let earlier = needed[1..].iter().rev().map(|index| Actor::recorded(self, *index)).collect();
+        let Some((state, trace)) = self.prepared(first, earlier).await? else { return Ok(None) };
+        let [guest, host] = [second, first].map(|index| &self.exchange(index).request);
+        Ok(Some(self.scene(&state, [(second, trace.apply(guest)), (first, host.clone())])))
     }
 
     /// The scene of a recorded request and of its like for new rows of its own. Only what all requests share then conflicts, such as
     /// the next number or an outbox.
     pub(super) async fn apart(&self, index: usize) -> Result<Option<Scene<'_>>, Obstacle> {
-        let mut actors = Vec::new();
-        for exchange in self.makers(&[index]).into_iter().chain([index]) {
-            self.probe(exchange).await?;
-            let request = vary::varied(&self.exchange(exchange).request, &self.known_texts(exchange), 1);
-            actors.push(Actor { exchange, request });
-        }
-        if actors.len() == 1 { Ok(None) } else { self.prepared(index, actors).await }
+        let Some((state, trace)) = self.made_anew(index, None).await? else { return Ok(None) };
+        let (guest, host) = (self.another(index).await?, self.exchange(index).request.clone());
+        Ok(Some(self.scene(&state, [(index, trace.apply(&guest)), (index, host)])))
     }
 
-    /// Sends all `actors` but the last in the state of the exchange `host`. Returns the scene of that last one and the host.
-    async fn prepared(&self, host: usize, mut actors: Vec<Actor>) -> Result<Option<Scene<'_>>, Obstacle> {
-        let (Exchange { before, request, .. }, mut trace) = (self.exchange(host), Trace::default());
+    /// The scene of two like requests for new rows that have `amount` of everything, such as a stock or a balance.
+    pub(super) async fn with_only(&self, index: usize, amount: &str) -> Result<Option<Scene<'_>>, Obstacle> {
+        let Some((state, trace)) = self.made_anew(index, Some(amount)).await? else { return Ok(None) };
+        let requests = [self.another(index).await?, self.exchange(index).request.clone()];
+        Ok(Some(self.scene(&state, requests.map(|request| (index, trace.apply(&request))))))
+    }
+
+    /// The request of an exchange with other texts, and another idempotency key.
+    async fn another(&self, index: usize) -> Result<HttpRequest, Obstacle> {
+        self.probe(index).await?;
+        Ok(vary::varied(&self.exchange(index).request, &self.known_texts(index), 1))
+    }
+
+    /// Makes again what the request of an exchange names, with `amount` in place of each larger one. `None` if there is none.
+    async fn made_anew(&self, index: usize, amount: Option<&str>) -> Result<Option<Prepared>, Obstacle> {
+        let (mut actors, mut is_new) = (Vec::new(), amount.is_none());
+        for exchange in self.makers(&[index]) {
+            let mut request = self.another(exchange).await?;
+            for (place, value) in self.amounts(exchange).await? {
+                if let Some(amount) = amount.filter(|amount| amount.parse().is_ok_and(|own: f64| own < value))
+                {
+                    (request, is_new) = (vary::with(&request, &place, amount), true);
+                }
+            }
+            actors.push(Actor { exchange, request });
+        }
+        if actors.is_empty() || !is_new { Ok(None) } else { self.prepared(index, actors).await }
+    }
+
+    /// Sends `actors` in the state of the exchange `host`. `None` if one of them doesn't work.
+    async fn prepared(&self, host: usize, actors: Vec<Actor>) -> Result<Option<Prepared>, Obstacle> {
+        let (before, mut trace) = (&self.exchange(host).before, Trace::default());
         Scene::new(self, before.clone(), actors.clone()).without_reads().begin().await?;
-        let Some(guest) = actors.pop() else { return Ok(None) };
         for Actor { exchange, request } in actors {
             let actor = Actor { exchange, request: trace.apply(&request) };
             let (scene, recorded) = (Scene::new(self, before.clone(), vec![actor]), self.exchange(exchange));
@@ -88,7 +118,6 @@ impl Lab {
             trace.learn(&recorded.request, &recorded.response, &live);
             scene.settle().await;
         }
-        let state = self.application.snapshot(false).await.map_err(Obstacle::Spent)?.into();
-        Ok(Some(self.scene(&state, [(guest.exchange, trace.apply(&guest.request)), (host, request.clone())])))
+        Ok(Some((self.application.snapshot(false).await.map_err(Obstacle::Spent)?.into(), trace)))
     }
 }

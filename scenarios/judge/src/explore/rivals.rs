@@ -179,6 +179,16 @@ impl Lab {
         Ok(probed)
     }
 
+    /// The places at which a request may have another number, each with its own.
+    pub(super) async fn amounts(&self, index: usize) -> Result<Vec<(Place, f64)>, Obstacle> {
+        let free = self.probe(index).await?.free;
+        let amount = |(place, value): (Place, String)| {
+            let amount = value.parse().ok().filter(|amount| free.contains(&place) && *amount > 0.0)?;
+            Some((place, amount))
+        };
+        Ok(vary::values(&self.exchange(index).request).into_iter().filter_map(amount).collect())
+    }
+
     /// The places with free text in a request that has been [probed](Self::probe).
     pub(super) fn known_texts(&self, index: usize) -> Vec<Place> {
         let free = self.probed.borrow().get(&index).map(|probed| probed.free.clone()).unwrap_or_default();
@@ -258,12 +268,19 @@ impl Lab {
         Ok(())
     }
 
-    /// Races where there is enough for only one: after many repeats, and with large amounts.
+    /// Races where there is enough for only one: in new rows with small amounts, after many repeats, and with large amounts.
     pub(super) async fn at_the_limit(
         &self,
         worst: &mut Worst,
         operation: &Operation,
     ) -> Result<(), Obstacle> {
+        let last = operation.exchanges[operation.exchanges.len() - 1];
+        let own = self.amounts(last).await?.into_iter().take(2).map(|(_, amount)| amount.to_string());
+        for amount in BTreeSet::from_iter(own.chain(["1".to_owned()])) {
+            if let Some(scene) = self.with_only(last, &amount).await? {
+                worst.race(scene).await?;
+            }
+        }
         for index in self.instances(operation).take(2) {
             if !worst.is_final() {
                 self.at_its_limit(worst, index).await?;
@@ -278,10 +295,9 @@ impl Lab {
     async fn at_its_limit(&self, worst: &mut Worst, index: usize) -> Result<(), Obstacle> {
         let (Exchange { request, before, after, .. }, free) =
             (self.exchange(index), self.probe(index).await?.free);
-        let amounts = vary::values(request).into_iter().filter(|(place, _)| free.contains(place));
-        let (amounts, texts): (Vec<_>, Vec<_>) =
-            amounts.partition(|(_, value)| value.parse::<f64>().is_ok_and(|amount| amount > 0.0));
-        let texts = Vec::from_iter(texts.into_iter().map(|(place, _)| place));
+        let amounts = self.amounts(index).await?;
+        let texts =
+            Vec::from_iter(free.into_iter().filter(|place| amounts.iter().all(|(own, _)| own != place)));
         let nth = |turn| vary::varied(request, &texts, turn);
         let mut states = [before.clone(), after.clone()];
         for turn in 1..=TRIES_MAX {
@@ -299,7 +315,7 @@ impl Lab {
             states = [states[1].clone(), state];
         }
         for (place, value) in amounts.into_iter().take(2) {
-            let amount = |turn: u32| (value.parse::<f64>().unwrap_or(1.0) * f64::from(1 << turn)).to_string();
+            let amount = |turn: u32| (value * f64::from(1 << turn)).to_string();
             let large = |turn, number| vary::with(&nth(number), &place, &amount(turn));
             for turn in 1..=TRIES_MAX {
                 if self.after(before, index, large(turn, 0)).await?.is_none() {

@@ -15,6 +15,8 @@ use std::time::Duration;
 pub(super) const AWAY: Duration = Duration::from_secs(2);
 /// How long a callee fails: longer than the retries of drivers.
 pub(super) const OUTAGE: Duration = Duration::from_secs(6);
+/// How long the service that a job calls is out of reach. A job should outlast a deployment there.
+const LONG_OUTAGE: Duration = Duration::from_secs(30);
 /// How late a late answer is: beyond the usual timeouts of 30 s.
 const LATE: Duration = Duration::from_secs(35);
 /// The longest lease that a pause outlasts, and that a job is awaited for after a fault.
@@ -132,9 +134,9 @@ impl Lab {
             .map(|(index, _)| NodeIndex(index))
     }
 
-    /// Calls `treat` with all that is held in the time of an outage.
-    async fn during_outage(&self, mut treat: impl FnMut(Held)) {
-        let end = now() + OUTAGE;
+    /// Calls `treat` with all that is held in the time of an `outage`.
+    async fn during_outage(&self, outage: Duration, mut treat: impl FnMut(Held)) {
+        let end = now() + outage;
         while let Some(held) = self.application.held(end.saturating_sub(now())).await {
             treat(held);
         }
@@ -152,7 +154,8 @@ impl Lab {
                     true => self.trap_all(step, fault),
                     false => self.cut(step),
                 }
-                self.during_outage(|held| tap::reset(held.stream)).await;
+                let outage = if step.is_http() && step.is_background { LONG_OUTAGE } else { OUTAGE };
+                self.during_outage(outage, |held| tap::reset(held.stream)).await;
                 if fault == Fault::UnreachableCrash {
                     crash(caller, stream).await;
                 }
@@ -161,7 +164,7 @@ impl Lab {
             Fault::Slow => {
                 let mut late = vec![stream];
                 self.trap_all(step, fault);
-                self.during_outage(|held| late.push(held.stream)).await;
+                self.during_outage(OUTAGE, |held| late.push(held.stream)).await;
                 sleep(LATE - OUTAGE).await;
                 late.into_iter().for_each(tap::release);
             }
@@ -170,7 +173,7 @@ impl Lab {
                 let answer = if fault == Fault::Declined { DECLINED } else { UNAVAILABLE };
                 refuse(stream, answer);
                 self.trap_all(step, fault);
-                self.during_outage(|held| refuse(held.stream, answer)).await;
+                self.during_outage(OUTAGE, |held| refuse(held.stream, answer)).await;
             }
             Fault::Pause => {
                 control::pause(caller);
