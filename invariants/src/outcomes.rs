@@ -10,6 +10,8 @@ mod service;
 #[cfg(test)]
 mod tests;
 
+pub use mask::VOLATILE;
+
 use crate::damage::Damage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -31,6 +33,12 @@ pub enum Part {
     /// A later read, such as `GET /orders`.
     Read(String),
 }
+
+/// Stands for the status of an answer that says in its body that the request has failed, as GraphQL's do.
+pub const HIDDEN_ERROR: u16 = 498;
+
+/// How the name of a table begins whose rows are the files of a folder or a bucket.
+pub const FILES: &str = "files:";
 
 impl Part {
     /// Its name in findings and rules.

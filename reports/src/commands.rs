@@ -62,6 +62,8 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
         #[cfg(not(live))]
         Some(Verb::Survive(arguments)) => survive::survive(program, &arguments),
         #[cfg(not(live))]
+        Some(Verb::Record(arguments)) => survive::record::record(program, &arguments),
+        #[cfg(not(live))]
         Some(Verb::Import(arguments)) => import::import(program, &arguments),
         #[cfg(not(live))]
         Some(Verb::Run(arguments)) => run::run(program, &arguments),

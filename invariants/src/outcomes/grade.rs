@@ -139,6 +139,8 @@ impl Masked<'_> {
             // An alarm, or a call that takes another back.
             (Part::Call(_), _) if !self.is_known(part) => Class::Note,
             (Part::Call(_), _) => Class::Call,
+            // No transaction spans a file and its row, and a file too many is the lesser harm.
+            _ if is_log(difference) && part.name().starts_with(super::FILES) => Class::Decision,
             _ if is_log(difference) => Class::Note,
             // A table of attempts has a row for each, and numbers them.
             (_, Difference::Changed(..)) if entry.change == Change::Added && all.iter().any(is_log) => {

@@ -4,7 +4,7 @@ use super::{Entry, Outcome, Part, Reference};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Stands for a volatile value.
-pub(super) const VOLATILE: &str = "…";
+pub const VOLATILE: &str = "…";
 
 /// A part, and a column or JSON path.
 type Place<'a> = (&'a Part, &'a str);

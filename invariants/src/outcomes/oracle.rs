@@ -1,5 +1,6 @@
 //! Finds the reference that an outcome is nearest to, and says what is left.
 
+use super::HIDDEN_ERROR;
 use super::difference::{Difference, Value};
 use super::grade::Masked;
 use super::mask::{Mask, VOLATILE};
@@ -15,7 +16,7 @@ const ANSWERS: &str = "answers";
 const SHOWN: usize = 4;
 /// Statuses below 500 that leave open whether a request was done: a timeout, a conflict with an earlier attempt, a failed
 /// dependency, a limit, and a connection that a proxy closed.
-const OPEN_STATUSES: [u16; 5] = [408, 409, 424, 429, 499];
+const OPEN_STATUSES: [u16; 6] = [408, 409, 424, 429, HIDDEN_ERROR, 499];
 
 impl Answer {
     /// Whether it leaves open if the request was done.
@@ -25,7 +26,11 @@ impl Answer {
 
     /// Such as `status 200`.
     pub fn words(&self) -> String {
-        self.status.map_or_else(|| "no answer".to_owned(), |status| format!("status {status}"))
+        match self.status {
+            None => "no answer".to_owned(),
+            Some(HIDDEN_ERROR) => "an error inside a status of success".to_owned(),
+            Some(status) => format!("status {status}"),
+        }
     }
 }
 

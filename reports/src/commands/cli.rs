@@ -57,6 +57,14 @@ Examples:
 
 An interrupted survey continues with the same command.")]
     Survive(crate::commands::survive::SurviveArgs),
+    /// Send an application's requests once: say what works, why the rest fails, and what none reaches; exit 1 if one fails
+    #[cfg(not(live))]
+    #[command(after_help = "\
+Examples:
+  hogwash record
+  hogwash record compose.yaml --output requests.hurl
+  hogwash record --set workload.description=requests.hurl --json recording.jsonl")]
+    Record(crate::commands::survive::record::RecordArgs),
     /// Write a scenario file for the services of a compose file, or for Kubernetes manifests
     #[cfg(not(live))]
     #[command(after_help = "\

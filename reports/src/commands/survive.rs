@@ -12,6 +12,7 @@ mod described;
 mod experiments;
 mod files;
 mod progress;
+pub(crate) mod record;
 pub(super) mod shards;
 
 use crate::cli::ComposeArgs;

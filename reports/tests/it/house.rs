@@ -54,7 +54,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("invariants", &["sim"]),
     ("scenarios", &["sim", "invariants"]),
     ("scenarios/import", &["sim", "images", "scenarios", "programs"]),
-    ("scenarios/judge", &["sim", "clients", "decode", "users", "invariants"]),
+    ("scenarios/judge", &["sim", "linux", "clients", "decode", "users", "invariants"]),
     ("scenarios/survive", &["sim", "decode", "scenarios", "invariants", "programs", "judge"]),
     ("scenarios/users", &["openapi"]),
     ("reports/render", &["sim"]),

@@ -60,6 +60,8 @@ pub struct Project {
     cluster: Option<kubernetes::Cluster>,
     /// Host names of the other services, and why each is left out.
     absent: Vec<(Vec<String>, String)>,
+    /// The host names of the mail servers for developers.
+    mail_hosts: Vec<String>,
     /// The keys of `x-hogwash`.
     workload: Vec<(String, String)>,
     /// What a build says before it runs on the host.
@@ -120,6 +122,10 @@ impl Project {
         let mut known = BTreeSet::new();
         notes.retain(|note| known.insert(note.clone()));
         let missing_application = select::missing_application(&services, profiles, &arguments.without);
+        let catchers = services
+            .iter()
+            .filter(|service| select::catches_mail(service) && !arguments.without.contains(&service.name));
+        let mail_hosts = catchers.flat_map(|service| service.aliases.clone()).collect();
         let (mut services, absent) = select::select(services, profiles, &arguments.without, &mut notes)?;
         cluster.iter_mut().try_for_each(|cluster| cluster.fit(&mut services, &mut notes))?;
         service::check_roles(&services)?;
@@ -142,6 +148,7 @@ impl Project {
             services,
             cluster,
             absent,
+            mail_hosts,
             workload,
             fallbacks: finder.map(shipped::Finder::fallbacks).unwrap_or_default(),
             notes,

@@ -19,7 +19,7 @@ pub(super) fn table(project: &Project) -> String {
     let is_named =
         named.any(|host| is_public(host) && own.iter().all(|name| !name.eq_ignore_ascii_case(host)));
     let answers = match given {
-        None if !is_named => return String::new(),
+        None if !is_named && project.mail_hosts.is_empty() => return String::new(),
         Some("false") => return String::new(),
         None | Some("true") => String::new(),
         Some(file) => {
@@ -29,8 +29,11 @@ pub(super) fn table(project: &Project) -> String {
     };
     let is_taken = project.services.iter().any(|service| service.role() == KEY);
     let role = if is_taken { "outside-services" } else { KEY };
+    let aliases = (!project.mail_hosts.is_empty())
+        .then(|| format!("aliases = {}\n", quoted(&project.mail_hosts.join(" "))));
+    let aliases = aliases.unwrap_or_default();
     format!(
-        "\n# Answers HTTP, HTTPS and SMTP for every host name outside the system.\n[nodes.{role}]\noutside = true\n{answers}"
+        "\n# Answers HTTP, HTTPS and SMTP for every host name outside the system.\n[nodes.{role}]\noutside = true\n{aliases}{answers}"
     )
 }
 

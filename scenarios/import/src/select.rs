@@ -11,8 +11,10 @@ use programs::cluster::StandIn;
 use std::path::Path;
 
 /// Images of tools for people, which serve no users.
-const TOOLS: &str = "adminer pgadmin pgadmin4 pgweb phpmyadmin portainer portainer-ce mongo-express flower mailhog mailpit maildev \
-    mailcatcher redis-commander redisinsight swagger-ui grafana prometheus kibana all-in-one playwright watchtower certbot";
+const TOOLS: &str = "adminer pgadmin pgadmin4 pgweb phpmyadmin portainer portainer-ce mongo-express flower \
+    redis-commander redisinsight swagger-ui grafana prometheus kibana all-in-one playwright watchtower certbot";
+/// Images of servers that catch mails in development.
+const MAIL_CATCHERS: &str = "mailpit mailhog maildev mailcatcher inbucket smtp4dev mailcrab";
 /// Images whose programs are those of any Linux, or of a language.
 const BASES: &str = "python node golang rust ruby php openjdk eclipse-temurin alpine busybox debian ubuntu";
 /// Development servers of pages for browsers, as scripts in `package.json` start them.
@@ -154,6 +156,9 @@ pub(super) fn excluded(
                 Excluded::Unwanted(why.to_owned())
             }
         }
+        () if catches_mail(service) => {
+            Excluded::Unwanted("the stand-in for outside services takes its mails".to_owned())
+        }
         () if service.is_shipped() => return None,
         () if is(TOOLS)
             || service.recipe.is_none() && TOOLS.split_whitespace().any(|tool| tool == service.name)
@@ -176,6 +181,12 @@ pub(super) fn excluded(
             service.image
         )),
     })
+}
+
+/// Whether it is a mail server for developers.
+pub(super) fn catches_mail(service: &Service) -> bool {
+    let names = [image_name(&service.image), &service.name];
+    service.recipe.is_none() && MAIL_CATCHERS.split(' ').any(|catcher| names.contains(&catcher))
 }
 
 /// Whether its command only serves or builds pages for browsers. Servers in any language have a `package.json` for their pages.

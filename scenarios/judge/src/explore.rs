@@ -9,6 +9,7 @@ mod list;
 mod promises;
 mod races;
 mod repeats;
+mod report;
 mod rivals;
 mod scene;
 mod screen;

@@ -1,7 +1,7 @@
 //! Judges an application by experiments with its recorded requests. It knows no names.
 //!
 //! ```text
-//! command, HAR file or OpenAPI --> recording --observe--> steps, snapshots --explore--> outcomes, references --> the oracle
+//! command, Hurl, HAR or OpenAPI --> recording --observe--> steps, snapshots --explore--> outcomes, references --> the oracle
 //! ```
 //!
 //! Each run sends the team's requests once, and keeps the contents of the stores before each. An experiment puts one of these
@@ -25,6 +25,7 @@ use explore::Lab;
 use invariants::effects::AIMS;
 use lesson::Lesson;
 pub use load::PAUSE;
+pub use observe::report::{self, Report};
 use serde::{Deserialize, Serialize};
 use sim::history::Fact;
 use sim::plan::{Plan, Workload};
@@ -38,6 +39,8 @@ const LEARNED: &str = "workload.learned";
 const NOW: &str = "now";
 /// The first line of [`AIMS`] in a run that only [screens](screening).
 const SCREEN: &str = "screen";
+/// All of [`AIMS`] in the run that [reports](reporting) on the recording.
+const REPORT: &str = "report";
 /// The longest that a run may take in simulated time. It ends when its experiments are made.
 const RUN_NS: u64 = 6 * 3_600_000_000_000;
 
@@ -127,7 +130,8 @@ fn setting<'a>(plan: &'a Plan, name: &str) -> &'a str {
 
 /// Whether `plan` names a command or a file with requests.
 pub fn has_recording(plan: &Plan) -> bool {
-    !setting(plan, settings::TRAFFIC).is_empty() || settings::is_archive(setting(plan, settings::DESCRIPTION))
+    let file = setting(plan, settings::DESCRIPTION);
+    !setting(plan, settings::TRAFFIC).is_empty() || settings::is_archive(file) || settings::is_script(file)
 }
 
 /// Whether `plan` has a lesson, with a steady load whose effects can be judged.
@@ -167,6 +171,13 @@ pub fn studying(system: &Plan) -> Plan {
     plan
 }
 
+/// The same, but it records a `Result<Report, Failure>`.
+pub fn reporting(system: &Plan) -> Plan {
+    let mut plan = studying(system);
+    plan.settings.insert(AIMS.to_owned(), REPORT.to_owned());
+    plan
+}
+
 /// The run that must come before that of `plan`, unless this has a lesson of this version, or is that run.
 pub fn learning(plan: &Plan) -> Option<Plan> {
     let learned = setting(plan, LEARNED);
@@ -181,6 +192,7 @@ pub fn check(deployment: &Deployment) -> Result<(), String> {
     let lesson = serde_json::from_str::<Lesson>(deployment.setting(LEARNED)).unwrap_or_default();
     match settings::source(deployment) {
         settings::Source::Archive => drop(settings::archive(deployment)?),
+        settings::Source::Script => drop(settings::script(deployment)?),
         settings::Source::Description if lesson.api.is_none() => drop(settings::description(deployment)?),
         settings::Source::Command(_) | settings::Source::Description => {}
     }
@@ -224,6 +236,13 @@ async fn work(
         (None, json) => Some(serde_json::from_str(json).map_err(damaged)?),
     };
     match (lesson, deployment.setting(AIMS).trim()) {
+        (None, REPORT) => {
+            let report =
+                async { Lab::open(deployment.clone(), None, ready, shell).await?.report().await }.await;
+            sim::node::record(Fact::Lesson {
+                json: serde_json::to_string(&report).expect("its keys are texts"),
+            });
+        }
         (None, _) => {
             let study =
                 async { Lab::open(deployment.clone(), None, ready, shell).await?.study().await }.await;

@@ -194,7 +194,7 @@ impl Load {
     /// Sends a request whose first attempt is recorded, and returns its answer if it succeeds. As SDKs do, users repeat only reads,
     /// and writes with an idempotency key.
     async fn send(&self, id: Id, request: &HttpRequest) -> Option<HttpResponse> {
-        let (restraint, is_write) = (self.restraint, request.method != "GET");
+        let (restraint, is_write) = (self.restraint, !crate::requests::is_read(request));
         let retries =
             if !is_write || requests::key_header(request).is_some() { restraint.retries } else { 0 };
         for attempt in 1.. {

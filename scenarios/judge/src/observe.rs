@@ -2,10 +2,14 @@
 
 pub(crate) mod brisk;
 mod command;
+mod disks;
 pub(crate) mod front;
 pub(crate) mod idle;
 pub(crate) mod operations;
 pub(crate) mod recording;
+pub mod report;
+mod run;
+mod script;
 pub(crate) mod step;
 mod timers;
 mod twins;
@@ -42,6 +46,10 @@ pub(crate) fn now() -> Duration {
     sim::control::now()
 }
 
+fn now_ns() -> u64 {
+    u64::try_from(now().as_nanos()).unwrap_or(u64::MAX)
+}
+
 /// Repeats `attempt` until it succeeds, for `within` at most.
 pub(crate) async fn persist<T, E>(
     within: Duration,
@@ -69,6 +77,8 @@ pub(crate) struct Application {
     pub(crate) poll: Duration,
     /// Set once the recording is made.
     usual: Option<timers::Usual>,
+    /// The number of commands that have run in services.
+    runs: Cell<usize>,
 }
 
 impl Application {
@@ -77,6 +87,7 @@ impl Application {
         let wire = Rc::new(RefCell::new(Wire::new(&deployment)));
         let heard = wire.clone();
         tap::listen(move |written| heard.borrow_mut().hear(written));
+        disks::watch(&wire, &deployment);
         let (stores, store_roles, exempt, poll) = Default::default();
         Self {
             front: Front::new(&deployment),
@@ -87,7 +98,14 @@ impl Application {
             exempt,
             poll,
             usual: None,
+            runs: Cell::new(0),
         }
+    }
+
+    /// Those that can be read, and why each other can't.
+    pub(crate) async fn open_stores(&self) -> (Stores, Vec<String>) {
+        let local = self.wire.borrow().local.clone();
+        Stores::open(&self.deployment, local).await
     }
 
     /// The nodes of `role`, and of its twins.
@@ -123,7 +141,14 @@ impl Application {
     /// The answer, and its bytes.
     async fn exchange(&self, request: &HttpRequest) -> Result<(HttpResponse, Vec<u8>), String> {
         self.wire.borrow_mut().open_requests += 1;
-        let answer = match select(pin!(self.front.exchange(request)), pin!(sleep(PARKED_MAX))).await {
+        self.wire.borrow_mut().disks.begin_request(crate::requests::kind(request));
+        let exchange = async {
+            match request.method == crate::requests::RUN {
+                true => self.run(request).await.map(|response| (response, Vec::new())),
+                false => self.front.exchange(request).await,
+            }
+        };
+        let answer = match select(pin!(exchange), pin!(sleep(PARKED_MAX))).await {
             Either::Left((answer, _)) => answer,
             Either::Right(((), exchange)) => {
                 self.unpark();
@@ -131,7 +156,7 @@ impl Application {
             }
         };
         self.wire.borrow_mut().open_requests -= 1;
-        answer
+        answer.map(|(response, bytes)| (crate::requests::unmasked(request, response), bytes))
     }
 
     /// Lets workers, and the steps with these `keys`, wait. So no job overtakes its request.
@@ -212,7 +237,9 @@ impl Application {
         self.usual.iter().for_each(|usual| usual.drop_timed(&mut entries, &wire.steps, after));
         // What a receiver keeps in a store is judged there.
         let has_store = |role: &String| {
-            self.store_roles.iter().any(|store| wire.pairs.contains(&(role.clone(), store.clone())))
+            self.store_roles
+                .iter()
+                .any(|store| store == role || wire.pairs.contains(&(role.clone(), store.clone())))
         };
         entries.extend(self.calls(|to| !has_store(to)));
         entries
@@ -239,7 +266,7 @@ fn entry(Outgoing { name, call, .. }: &Outgoing) -> Entry {
     let mut fields = call
         .http
         .as_ref()
-        .map_or_else(|| fields::of_mail(&call.text), |request| fields::of_body(&request.body));
+        .map_or_else(|| fields::of_mail(&call.text), |request| fields::of_body(&request.content()));
     let target = call.http.iter().map(|request| &request.target).filter(|target| **target != call.object);
     fields.extend(target.map(|target| ("(target)".to_owned(), Some(target.clone()))));
     Entry { part: Part::Call(name.clone()), change: Change::Added, fields, before: Vec::new() }

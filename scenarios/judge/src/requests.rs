@@ -1,5 +1,11 @@
 //! Recorded requests: their words, their secrets, and the few ways in which experiments change them.
 
+mod cookies;
+mod html;
+pub(crate) mod hurl;
+pub(crate) mod mail;
+mod multipart;
+mod rpc;
 mod trace;
 pub(crate) mod vary;
 
@@ -7,12 +13,18 @@ pub(crate) use trace::Trace;
 
 use base64::Engine;
 use decode::{HttpRequest, HttpResponse};
-use invariants::outcomes::Answer;
+use invariants::outcomes::{Answer, HIDDEN_ERROR};
 use sim::history::Digest;
 use sim::secrets::{is_harmless, password_fields};
 
 /// The most letters of an answer that a message quotes.
 const BRIEF_LETTERS: usize = 120;
+/// The method of what is no request, but a command. Its path is the service that it runs in, and its body the line for a shell.
+pub(crate) const RUN: &str = "RUN";
+/// The most letters of a command in its name.
+const COMMAND_LETTERS: usize = 40;
+/// The header with the real status of an answer that [hides an error](unmasked).
+const STATUS: &str = ":status";
 
 pub(crate) fn path(request: &HttpRequest) -> &str {
     request.target.split('?').next().unwrap_or_default()
@@ -20,12 +32,46 @@ pub(crate) fn path(request: &HttpRequest) -> &str {
 
 /// Its method and path. The query may hold a secret.
 pub(crate) fn name(request: &HttpRequest) -> String {
-    format!("{} {}", request.method, path(request))
+    format!("{} {}{}", request.method, path(request), procedure(request))
 }
 
 /// Its method, and its path without what looks generated. That is the same in each run.
 pub(crate) fn kind(request: &HttpRequest) -> String {
-    format!("{} {}", request.method, decode::pattern(path(request)))
+    format!("{} {}{}", request.method, decode::pattern(path(request)), procedure(request))
+}
+
+/// A space and its operation, if all operations have one path, or the start of its command.
+pub(crate) fn procedure(request: &HttpRequest) -> String {
+    if request.method == RUN {
+        let line = String::from_utf8_lossy(&request.body);
+        let is_plain =
+            |word: &&str| word.chars().all(|letter| letter.is_alphanumeric() || "-_./:".contains(letter));
+        let words = line
+            .split_whitespace()
+            .take_while(is_plain)
+            .map(|word| if crate::fields::is_id(word) { "*" } else { word });
+        return cut(&format!(" {}", Vec::from_iter(words).join(" ")), COMMAND_LETTERS).trim_end().to_owned();
+    }
+    rpc::procedure(request).map(|procedure| format!(" {}", procedure.name)).unwrap_or_default()
+}
+
+/// Whether it isn't meant to change anything.
+pub(crate) fn is_read(request: &HttpRequest) -> bool {
+    request.method == "GET" || rpc::procedure(request).is_some_and(|procedure| procedure.is_query)
+}
+
+/// `response`, with a status of failure if it has an error inside.
+pub(crate) fn unmasked(request: &HttpRequest, mut response: HttpResponse) -> HttpResponse {
+    if rpc::hides_error(request, &response) {
+        response.headers.push((STATUS.to_owned(), response.status.to_string()));
+        response.status = HIDDEN_ERROR;
+    }
+    response
+}
+
+/// The status that the application has sent.
+pub(crate) fn status(response: &HttpResponse) -> u16 {
+    response.header(STATUS).and_then(|status| status.parse().ok()).unwrap_or(response.status)
 }
 
 /// Whether `response` has `text`, in any case.
@@ -43,7 +89,12 @@ pub(crate) fn given(response: &HttpResponse) -> Vec<String> {
 /// The passwords and keys in the body of `request`. A variant of one wouldn't be masked, and would give it away.
 pub(crate) fn secrets(request: &HttpRequest) -> Vec<String> {
     let body = String::from_utf8_lossy(&request.body);
-    password_fields(&body).flat_map(|(_, value)| as_sent_and_decoded(value)).collect()
+    let fields = multipart::parts(request)
+        .into_iter()
+        .flatten()
+        .filter(|part| part.file.is_none() && is_credential(&part.name));
+    let fields = fields.filter_map(|part| String::from_utf8(part.content).ok());
+    password_fields(&body).flat_map(|(_, value)| as_sent_and_decoded(value)).chain(fields).collect()
 }
 
 fn as_sent_and_decoded(value: &str) -> impl Iterator<Item = String> {
@@ -53,9 +104,12 @@ fn as_sent_and_decoded(value: &str) -> impl Iterator<Item = String> {
 
 /// An answer's status and first words.
 pub(crate) fn brief(response: &HttpResponse) -> String {
-    let text = String::from_utf8_lossy(&response.body);
+    let mut text = String::from_utf8_lossy(&response.body);
+    if text.trim_start().starts_with('<') {
+        text = html::Page::of(&text).gist().into();
+    }
     let words = Vec::from_iter(text.split_whitespace().take(BRIEF_LETTERS)).join(" ");
-    format!("{} {}", response.status, cut(&words, BRIEF_LETTERS)).trim_end().to_owned()
+    format!("{} {}", status(response), cut(&words, BRIEF_LETTERS)).trim_end().to_owned()
 }
 
 /// The first `letters` of `text`. A secret that is cut is concealed only before the ellipsis.

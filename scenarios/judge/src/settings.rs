@@ -1,10 +1,12 @@
 //! What the plan says about the team's requests and rules.
 
+use crate::requests::hurl;
 use crate::rules::{self, Rules};
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::{ACCEPT, accepting};
 use sim::stack::Deployment;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path};
 use std::time::Duration;
 use users::{Account, Api};
 
@@ -19,6 +21,8 @@ const ASSETS: [&str; 5] = ["image/", "font/", "text/css", "text/javascript", "ap
 pub(crate) enum Source<'a> {
     Command(&'a str),
     Archive,
+    /// A Hurl file.
+    Script,
     /// An OpenAPI description: a file, or the one that the application serves.
     Description,
 }
@@ -27,6 +31,7 @@ pub(crate) fn source(deployment: &Deployment) -> Source<'_> {
     match command(deployment, TRAFFIC) {
         Some(line) => Source::Command(line),
         None if is_archive(deployment.setting(DESCRIPTION)) => Source::Archive,
+        None if is_script(deployment.setting(DESCRIPTION)) => Source::Script,
         None => Source::Description,
     }
 }
@@ -37,7 +42,10 @@ pub(crate) fn description(deployment: &Deployment) -> Result<Option<Api>, String
         Api::from_file(path, &text_of(path)?, &|other| text_of(other).ok())
             .map_err(|error| format!("`{path}`: {error}"))
     };
-    Some(deployment.setting(DESCRIPTION)).filter(|path| !path.is_empty()).map(read).transpose()
+    Some(deployment.setting(DESCRIPTION))
+        .filter(|path| !path.is_empty() && !is_archive(path) && !is_script(path))
+        .map(read)
+        .transpose()
 }
 
 /// The account that the team has named for the operations of a description.
@@ -86,13 +94,47 @@ pub(crate) fn is_archive(path: &str) -> bool {
     path.to_lowercase().ends_with(".har")
 }
 
+pub(crate) fn is_script(path: &str) -> bool {
+    path.to_lowercase().ends_with(".hurl")
+}
+
 #[expect(clippy::disallowed_methods, reason = "the team's file is on the host")]
-fn text_of(path: &str) -> Result<String, String> {
+fn bytes_of(path: &str) -> Result<Vec<u8>, String> {
     let max_bytes = if is_archive(path) { users::har::MAX_BYTES } else { users::MAX_DESCRIPTION_BYTES };
-    let bytes = std::fs::File::open(path)
+    std::fs::File::open(path)
         .and_then(|file| users::load(file, max_bytes))
-        .map_err(|error| format!("`{path}` can't be read: {error}"))?;
-    Ok(sim::encoding::decode(&bytes).0.trim_start_matches('\u{feff}').to_owned())
+        .map_err(|error| format!("`{path}` can't be read: {error}"))
+}
+
+fn text_of(path: &str) -> Result<String, String> {
+    Ok(sim::encoding::decode(&bytes_of(path)?).0.trim_start_matches('\u{feff}').to_owned())
+}
+
+/// The entries of the team's Hurl file, and the variables that it takes from the environment, as Hurl does.
+pub(crate) fn script(
+    deployment: &Deployment,
+) -> Result<(Vec<hurl::Entry>, BTreeMap<String, String>), String> {
+    let path = deployment.setting(DESCRIPTION);
+    let upload = |name: &str| {
+        let is_inside =
+            Path::new(name).components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+        is_inside.then_some(()).ok_or_else(|| format!("`{name}` must be in the folder of the Hurl file"))?;
+        bytes_of(&Path::new(path).with_file_name(name).to_string_lossy())
+    };
+    let entries = hurl::parse(&text_of(path)?, &upload).map_err(|why| format!("`{path}`, {why}"))?;
+    let variable = |(name, line): (String, usize)| {
+        let value = ["HURL_VARIABLE_", "HURL_SECRET_", "HURL_"]
+            .iter()
+            .find_map(|start| std::env::var(format!("{start}{name}")).ok());
+        let lack = || {
+            format!(
+                "`{path}`, line {line}: `{name}` has no value: capture it from an earlier answer, or set HURL_VARIABLE_{name}"
+            )
+        };
+        Ok((name.clone(), value.ok_or_else(lack)?))
+    };
+    let variables = hurl::inputs(&entries).into_iter().map(variable).collect::<Result<_, String>>()?;
+    Ok((entries, variables))
 }
 
 /// The exchanges of the team's HAR file, without static assets.

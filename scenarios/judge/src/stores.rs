@@ -1,17 +1,22 @@
 //! Reads the application's stores, puts earlier contents back, and says what has changed.
 
 mod changes;
+pub(crate) mod files;
+mod local;
 mod mysql;
 mod postgres;
 mod redis;
 mod sql;
+mod sqlite;
 
 pub(crate) use changes::{Exempt, changes};
+pub(crate) use local::Local;
 
 use clients::query::{self, Language};
 use futures_util::future::LocalBoxFuture;
 use invariants::outcomes::Fields;
 use sim::stack::Deployment;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -33,6 +38,44 @@ pub(crate) struct Table {
     has_key: bool,
     /// Why it isn't judged.
     pub(crate) caveat: Option<&'static str>,
+    new_ids: NewIds,
+    saved: Option<Rc<Saved>>,
+}
+
+impl Table {
+    /// Adds `row`, also if another has its `key`.
+    fn add(&mut self, mut key: String, row: Row) {
+        while self.rows.contains_key(&key) {
+            key.push('\'');
+        }
+        self.rows.insert(key, row);
+    }
+}
+
+/// The columns with IDs that a restore takes back, so that repeats don't show them to be generated.
+#[derive(Clone, Debug, Default)]
+struct NewIds {
+    /// That in which its own rows get theirs.
+    own: Option<String>,
+    /// All that may hold one, each with the table that gives it, if that is known.
+    sources: BTreeMap<String, Option<String>>,
+}
+
+/// What a store that isn't restored row by row needs. A snapshot has it in a table without rows, which no step names.
+#[derive(Debug)]
+enum Saved {
+    Sqlite(Rc<decode::sqlite::Image>),
+    Files(files::Contents),
+}
+
+impl Saved {
+    fn entry(self, store: &str) -> (String, Rc<Table>) {
+        (format!("({store})"), Rc::new(Table { saved: Some(Rc::new(self)), ..Table::default() }))
+    }
+
+    fn of<'a>(snapshot: &'a Snapshot, store: &str) -> Option<&'a Self> {
+        snapshot.get(&format!("({store})"))?.saved.as_deref()
+    }
 }
 
 /// All tables at one moment, by names such as `db.orders`. Snapshots share the tables that are equal.
@@ -54,11 +97,13 @@ pub(crate) struct Stores {
     all: Vec<(String, Box<dyn Store>)>,
     /// The roles whose contents are restored, and not judged.
     caches: BTreeSet<String>,
+    /// Those whose own disks are read.
+    watched: BTreeSet<String>,
 }
 
 impl Stores {
     /// Those that can be read, and why each other can't.
-    pub(crate) async fn open(deployment: &Deployment) -> (Self, Vec<String>) {
+    pub(crate) async fn open(deployment: &Deployment, local: Rc<RefCell<Local>>) -> (Self, Vec<String>) {
         let (mut stores, mut reasons) = (Self::default(), Vec::new());
         let caches = query::Store::all_in(deployment, "workload.cache-urls");
         stores.caches.extend(caches.iter().map(|cache| cache.role().to_owned()));
@@ -69,12 +114,23 @@ impl Stores {
                 Err(why) => reasons.push(format!("{role} isn't judged, since it can't be read: {why}")),
             }
         }
+        stores.watched = local.borrow().roles.clone();
+        stores.all.push((files::ROLE.to_owned(), Box::new(local)));
         (stores, reasons)
     }
 
-    /// Those that are judged.
+    /// The servers that are judged.
     pub(crate) fn roles(&self) -> BTreeSet<String> {
-        self.all.iter().map(|(role, _)| role.clone()).filter(|role| !self.caches.contains(role)).collect()
+        self.all
+            .iter()
+            .map(|(role, _)| role.clone())
+            .filter(|role| role != files::ROLE && !self.caches.contains(role))
+            .collect()
+    }
+
+    /// Whether it reads the data of all `roles`.
+    pub(crate) fn covers(&self, roles: &BTreeSet<String>) -> bool {
+        (&self.roles() | &self.watched).is_superset(roles)
     }
 
     pub(crate) fn without_caches(mut self) -> Self {

@@ -5,6 +5,7 @@ mod health;
 mod kept;
 mod pages;
 mod ports;
+mod record;
 mod study;
 
 use super::answer::{Answer, Broken, Outcome};
@@ -26,6 +27,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use study::Learning;
 
+pub use record::Recorded;
 pub use study::Studied;
 
 /// How long a system may take to serve.

@@ -174,6 +174,9 @@ impl Codec for Http {
 
 impl Http {
     fn finish(&mut self, body: Vec<u8>, out: &mut Output) {
+        let encoding = self.response.header("content-encoding");
+        let body =
+            encoding.and_then(|encoding| crate::compression::expanded(encoding, &body)).unwrap_or(body);
         let response = HttpResponse { body, ..std::mem::take(&mut self.response) };
         match self.pending.pop_front() {
             Some(pending) => out.reply(reply(pending.call, response)),
@@ -234,7 +237,7 @@ fn call(request: HttpRequest) -> Call {
     }
     let mut text = request.target.clone();
     if !request.body.is_empty() {
-        text = format!("{text} {}", lossy(&request.body));
+        text = format!("{text} {}", lossy(&request.content()));
     }
     let key =
         request.headers.iter().find(|(name, _)| is_idempotency_key(name)).map(|(_, value)| value.clone());

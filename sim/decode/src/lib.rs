@@ -4,6 +4,7 @@
 //! The protocol is recognised from the first bytes. Memory is bounded for each connection, and time is linear.
 
 mod amqp;
+mod compression;
 mod http;
 mod input;
 mod mail;
@@ -13,6 +14,7 @@ mod postgres;
 mod redis;
 mod smtp;
 mod sql;
+pub mod sqlite;
 mod text;
 
 pub use http::is_idempotency_key;

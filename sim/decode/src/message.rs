@@ -1,5 +1,6 @@
 //! What a decoder reports.
 
+use crate::compression::expanded;
 use crate::text::cut;
 use std::fmt;
 
@@ -190,6 +191,12 @@ impl HttpRequest {
     pub fn header(&self, name: &str) -> Option<&str> {
         header(&self.headers, name)
     }
+
+    /// Its body, without compression.
+    pub fn content(&self) -> std::borrow::Cow<'_, [u8]> {
+        let expanded = self.header("content-encoding").and_then(|encoding| expanded(encoding, &self.body));
+        expanded.map_or_else(|| self.body.as_slice().into(), Into::into)
+    }
 }
 
 /// An HTTP response.
@@ -199,7 +206,7 @@ pub struct HttpResponse {
     pub status: u16,
     /// With lower-case names.
     pub headers: Vec<(String, String)>,
-    /// Without chunk framing, cut at 1 MiB.
+    /// Without chunk framing and compression, cut at 1 MiB.
     pub body: Vec<u8>,
 }
 

@@ -141,3 +141,58 @@ pub(crate) mod inspect {
         Err(refusal())
     }
 }
+
+/// No program has files here.
+#[cfg(not(live))]
+pub(crate) mod tapped {
+    use crate::files::{Entry, Watcher};
+    use std::io;
+
+    /// Does nothing.
+    pub fn watch(_: std::collections::BTreeSet<sim::history::NodeIndex>, _: Watcher) {}
+
+    /// Never.
+    pub fn is_ready() -> bool {
+        false
+    }
+
+    /// Never.
+    pub fn is_open(_: &str) -> bool {
+        false
+    }
+
+    /// None.
+    pub fn shared_name(_: &str) -> Option<String> {
+        None
+    }
+
+    /// None.
+    pub fn stamp(_: &str) -> Option<(u64, u64, std::time::Duration)> {
+        None
+    }
+
+    /// None.
+    pub fn get(_: &str) -> Option<Entry> {
+        None
+    }
+
+    /// None.
+    pub fn names(_: &str) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// None.
+    pub fn part(_: &str, _: usize) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// Fails.
+    pub fn put(_: &str, _: Option<&Entry>) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Fails.
+    pub fn set_part(_: &str, _: &[(u64, &[u8])], _: Option<u64>) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}

@@ -24,6 +24,7 @@ mod system;
 mod time;
 mod wait;
 
+pub(crate) use disk::tapped;
 pub use image::{
     check as check_in_image, command as command_in_image, complete as complete_in_image,
     enter as enter_image, open as open_image,

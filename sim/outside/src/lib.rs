@@ -32,13 +32,16 @@ pub const ANSWERS: &str = "answers";
 /// The port of the plain connections. Each starts with a write of `PROXY <caller's node> <SNI name or ->\r\n`.
 pub const INNER_PORT: u16 = 9;
 
-const PORTS: [(u16, Service, Security); 7] = [
+const PORTS: [(u16, Service, Security); 9] = [
     (80, Service::Http, Security::Plain),
     (8080, Service::Http, Security::Plain),
     (443, Service::Http, Security::Tls),
     (25, Service::Smtp, Security::StartTls),
     (587, Service::Smtp, Security::StartTls),
     (2525, Service::Smtp, Security::StartTls),
+    // Those of mail servers for developers, which have no certificate.
+    (1025, Service::Smtp, Security::Plain),
+    (2500, Service::Smtp, Security::Plain),
     (465, Service::Smtp, Security::Tls),
 ];
 const BACKLOG: usize = 4096;

@@ -201,7 +201,7 @@ impl Lab {
     pub(super) fn reads_after(&self, exchange: usize) -> Vec<usize> {
         let later = exchange + 1..self.operations.exchanges.len();
         let mut kinds = BTreeSet::new();
-        let reads = later.take_while(|read| self.exchange(*read).request.method == "GET");
+        let reads = later.take_while(|read| requests::is_read(&self.exchange(*read).request));
         reads.filter(|read| kinds.insert(&self.exchange(*read).request.target)).take(READS_MAX).collect()
     }
 

@@ -193,7 +193,7 @@ impl<'a> Lister<'a> {
         );
         self.add(Kind::Scarce, later + 4, "scarce", "equal requests come at once, with enough for one")
             .aliases = old(&["large", "other-users", "last-credit"]);
-        if requests::key_header(request).is_some() || request.method == "DELETE" {
+        if requests::key_header(request).is_some() || ["DELETE", requests::RUN].contains(&&*request.method) {
             self.add(Kind::Twice, 4, "twice", "it is sent again").aliases = old(&["repeated"]);
         }
     }

@@ -255,7 +255,8 @@ fn is_lasting(exchange: &Exchange) -> bool {
     let Exchange { request, response, entries, label, .. } = exchange;
     let removes = entries.iter().any(|entry| matches!(entry.change, Change::Removed(_)))
         && !entries.iter().any(is_new_row);
-    !["GET", "DELETE"].contains(&request.method.as_str())
+    !["DELETE", crate::requests::RUN].contains(&request.method.as_str())
+        && !crate::requests::is_read(request)
         && response.status < 400
         && label.timer.is_zero()
         && !removes

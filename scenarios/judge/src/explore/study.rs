@@ -100,7 +100,7 @@ impl Lab {
             exchanges
                 .iter()
                 .zip(names)
-                .filter(|(one, _)| one.request.method != "GET" && one.response.status < 400)
+                .filter(|(one, _)| !crate::requests::is_read(&one.request) && one.response.status < 400)
         };
         let is_unseen = |name: &&String| writes().all(|(one, own)| own != *name || one.entries.is_empty());
         writes().map(|(_, name)| name).filter(is_unseen).collect()

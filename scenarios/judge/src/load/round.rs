@@ -77,8 +77,8 @@ impl Load {
         let known = self.round.borrow_mut().stores.take();
         let mut stores = match known {
             Some(stores) => stores,
-            None => match Stores::open(&self.application.deployment).await {
-                (stores, _) if stores.roles().is_superset(&self.steady.stores) => stores.without_caches(),
+            None => match self.application.open_stores().await {
+                (stores, _) if stores.covers(&self.steady.stores) => stores.without_caches(),
                 (_, reasons) => return Err(reasons.join("; ")),
             },
         };

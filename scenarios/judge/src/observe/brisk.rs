@@ -66,7 +66,7 @@ impl Recorder<'_> {
         hand_over: impl FnOnce((HttpResponse, Vec<u8>)),
     ) {
         let (Some(brisk), exchanges) = (&mut self.brisk, &mut self.recording.exchanges) else { return };
-        let (is_write, Steady { last, settling, .. }) = (request.method != "GET", brisk.steady);
+        let (is_write, Steady { last, settling, .. }) = (!requests::is_read(&request), brisk.steady);
         brisk.is_over = is_write && last.as_ref().is_none_or(|last| last.find(exchanges).is_some());
         if brisk.is_over {
             return;
@@ -74,7 +74,7 @@ impl Recorder<'_> {
         let mut answer = self.application.exchange(&request).await;
         let follows_write = exchanges
             .iter()
-            .rfind(|one| one.request.method != "GET")
+            .rfind(|one| !requests::is_read(&one.request))
             .is_some_and(|one| one.response.status < 400);
         if is_write
             && follows_write

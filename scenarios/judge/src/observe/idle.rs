@@ -2,7 +2,7 @@
 
 use super::step::{Kind, Step};
 use super::{Application, now};
-use crate::stores::{self, Snapshot, Stores};
+use crate::stores::{self, Snapshot};
 use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry};
 use sim::history::NodeIndex;
@@ -60,7 +60,7 @@ impl Application {
     pub(super) async fn start(&mut self) -> Result<Vec<String>, String> {
         self.until_up(START).await?;
         sleep(WARM_UP).await;
-        let (stores, reasons) = Stores::open(&self.deployment).await;
+        let (stores, reasons) = self.open_stores().await;
         self.store_roles = stores.roles();
         self.stores.set(stores);
         Ok(reasons)

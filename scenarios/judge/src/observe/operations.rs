@@ -1,11 +1,11 @@
 //! What a recording shows: its operations, what each reads and writes, and what is nobody's work.
 
 use super::Application;
-use super::recording::{Exchange, Recording};
+use super::recording::{Exchange, Recording, Unanswered};
 use super::step::{Kind, Step};
 use super::wire::habit;
 use crate::requests::vary;
-use crate::stores::Snapshot;
+use crate::stores::{Snapshot, Table};
 use crate::{fields, requests};
 use invariants::outcomes::{Change, Entry, Part};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,11 +46,14 @@ pub(crate) struct Operations {
     pub(crate) inputs: BTreeSet<String>,
     pub(crate) queues: BTreeSet<String>,
     pub(crate) notes: Vec<String>,
+    /// Those of them that are about requests that fail.
+    pub(crate) failures: Vec<String>,
+    pub(super) unanswered: Vec<Unanswered>,
 }
 
 impl Exchange {
     pub(crate) fn is_read(&self) -> bool {
-        self.entries.is_empty() && self.request.method == "GET" && self.response.status < 300
+        self.entries.is_empty() && requests::is_read(&self.request) && self.response.status < 300
     }
 
     pub(crate) fn has_job(&self) -> bool {
@@ -89,7 +92,7 @@ impl Exchange {
 impl Operations {
     /// Also tells `application` what not to judge.
     pub(crate) fn new(
-        Recording { mut exchanges, mut notes, api, .. }: Recording,
+        Recording { mut exchanges, mut notes, api, unanswered, .. }: Recording,
         application: &mut Application,
     ) -> Self {
         let snapshots = exchanges.iter().flat_map(|exchange| [&exchange.before, &exchange.after]);
@@ -98,7 +101,13 @@ impl Operations {
         let queues = application.queues(&catalogue);
         exempt(application, &exchanges, &names, &queues);
         // A walk tries things out, and exploring has said what never works.
-        notes.extend(api.is_none().then(|| failures(&exchanges, &names)).into_iter().flatten());
+        let mut failures = if api.is_none() { failures(&exchanges, &names) } else { Vec::new() };
+        failures.extend(
+            unanswered
+                .iter()
+                .map(|Unanswered { name, line, why, .. }| format!("{name}{} fails: {why}", place(*line))),
+        );
+        notes.extend(failures.clone());
         notes.extend(unjudged(application, &exchanges, &catalogue));
         for exchange in &mut exchanges {
             exchange.entries.retain_mut(|entry| application.exempt.trim(entry));
@@ -109,8 +118,19 @@ impl Operations {
         let routine =
             of_reads.filter(|step| step.is_sql && step.is_write).map(|step| step.key.clone()).collect();
         let (accesses, all, inputs) = Default::default();
-        let mut operations =
-            Self { exchanges, names, accesses, all, catalogue, routine, inputs, queues, notes };
+        let mut operations = Self {
+            exchanges,
+            names,
+            accesses,
+            all,
+            catalogue,
+            routine,
+            inputs,
+            queues,
+            notes,
+            failures,
+            unanswered,
+        };
         operations.accesses = operations
             .exchanges
             .iter()
@@ -270,7 +290,12 @@ fn names(exchanges: &[Exchange]) -> Vec<String> {
             }
         };
         let path = requests::path(&exchange.request).split('/').map(segment);
-        format!("{} {}", exchange.request.method, Vec::from_iter(path).join("/"))
+        format!(
+            "{} {}{}",
+            exchange.request.method,
+            Vec::from_iter(path).join("/"),
+            requests::procedure(&exchange.request)
+        )
     };
     exchanges.iter().map(|exchange| exchange.label.name.clone().unwrap_or_else(|| name(exchange))).collect()
 }
@@ -295,7 +320,7 @@ fn exempt(
             for column in columns {
                 let (names, has_read) = changers.entry((part.name(), column)).or_default();
                 names.insert(name);
-                *has_read |= exchange.request.method == "GET" && exchange.response.status < 300;
+                *has_read |= requests::is_read(&exchange.request) && exchange.response.status < 300;
             }
         }
     }
@@ -360,23 +385,36 @@ fn counters(exchanges: &[Exchange]) -> Vec<String> {
         .collect()
 }
 
-/// A sentence for each operation that never works.
+fn place(line: Option<usize>) -> String {
+    line.map(|line| format!(" in line {line}")).unwrap_or_default()
+}
+
+/// Why the request has failed, unless its file expects that.
+pub(super) fn failure(Exchange { response, label, .. }: &Exchange) -> Option<String> {
+    let advice = match response.status {
+        ..=399 => return label.problem.clone(),
+        status if label.problem.is_none() && label.expected == Some(status) => return None,
+        401 | 403 => "log in first, or send the header that it needs",
+        404 | 405 => "check its path, and make what it names first",
+        500.. => "look at the application's log",
+        _ => "correct its values",
+    };
+    Some(format!("it gets {}: {advice}", requests::brief(response)))
+}
+
+/// A sentence for each operation that never works, and for each other request that isn't as its file says.
 fn failures(exchanges: &[Exchange], names: &[String]) -> Vec<String> {
     let mut settled = BTreeSet::from_iter(
         exchanges.iter().zip(names).filter(|(one, _)| one.response.status < 400).map(|(_, name)| name),
     );
-    let failed =
-        exchanges.iter().zip(names).filter(|(one, name)| one.request.method != "GET" && settled.insert(name));
-    let sentence = |(Exchange { response, .. }, name): (&Exchange, &String)| {
-        let advice = match response.status {
-            401 | 403 => "log in first, or send the header that it needs",
-            404 | 405 => "check its path, and make what it names first",
-            500.. => "look at the application's log",
-            _ => "correct its values",
-        };
-        format!("{name} isn't judged, since it gets {}: {advice}", requests::brief(response))
+    let sentence = |(exchange, name): (&Exchange, _)| {
+        let (why, place) = (failure(exchange)?, place(exchange.label.line));
+        if !requests::is_read(&exchange.request) && settled.insert(name) {
+            return Some(format!("{name}{place} isn't judged, since {why}"));
+        }
+        exchange.label.problem.as_ref().map(|_| format!("{name}{place} fails: {why}"))
     };
-    failed.map(sentence).collect()
+    exchanges.iter().zip(names).filter_map(sentence).collect()
 }
 
 /// A sentence for each reason why something that requests change isn't judged.
@@ -388,8 +426,27 @@ fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snaps
         .flat_map(|step| step.targets(catalogue));
     let changed =
         exchanges.iter().flat_map(|exchange| &exchange.entries).map(|entry| entry.part.name().to_owned());
-    let mut reasons: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for name in BTreeSet::from_iter(written.chain(changed)) {
+    // Triggers, scripts and programs change what no step names.
+    let left_out = exchanges.iter().flat_map(|Exchange { before, after, .. }| {
+        let has_changed =
+            |name: &String, table: &Table| before.get(name).is_none_or(|old| old.rows != table.rows);
+        after
+            .iter()
+            .filter(move |(name, table)| table.caveat.is_some() && has_changed(name, table))
+            .map(|(name, _)| name.clone())
+    });
+    let (wire, mut reasons) = (application.wire.borrow(), BTreeMap::<&str, Vec<String>>::new());
+    for (name, why) in &wire.local.borrow().unreadable {
+        reasons.entry(why).or_default().push(name.clone());
+    }
+    let disks = wire
+        .disks
+        .unread
+        .iter()
+        .filter(|role| !application.store_roles.contains(*role))
+        .map(|role| format!("the files of {role}"));
+    reasons.entry("only the calls to that service are").or_default().extend(disks);
+    for name in BTreeSet::from_iter(written.chain(changed).chain(left_out)) {
         let exempt = &application.exempt;
         let columns =
             exempt.columns.get(&name).into_iter().flatten().map(|column| format!("{name}.{column}"));
@@ -405,7 +462,7 @@ fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snaps
     let mut notes = Vec::from_iter(
         reasons.into_iter().map(|(why, names)| format!("not judged, since {why}: {}", names.join(", "))),
     );
-    let links = &application.wire.borrow().undecodable;
+    let links = &wire.undecodable;
     notes.extend(
         links
             .iter()

@@ -7,7 +7,8 @@ use super::command::{Asked, Localhost, Running};
 use super::step::Step;
 use super::timers::Usual;
 use super::wire::habit;
-use super::{Application, now};
+use super::{Application, now, now_ns};
+use crate::requests::mail::{self, Mail};
 use crate::requests::{self, Trace};
 use crate::settings::Source;
 use crate::stores::Snapshot;
@@ -42,24 +43,53 @@ pub(crate) struct Exchange {
     pub(crate) server: Option<(String, u16)>,
 }
 
-/// What a description says about a request.
+/// What its source says about a request, and what a report needs.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Label {
     /// Its operation.
     pub(crate) name: Option<String>,
     /// The time after which something may happen by itself.
     pub(crate) timer: Duration,
+    /// Its line in a Hurl file, the status that it must get, and why it isn't as the file says.
+    pub(super) line: Option<usize>,
+    pub(super) expected: Option<u16>,
+    pub(super) problem: Option<String>,
+    /// The times of its sending, and of the end of its work.
+    pub(super) during_ns: [u64; 2],
+    pub(super) mails: Vec<Mail>,
+    /// How far the clocks were set ahead before it.
+    pub(super) skipped: Duration,
+}
+
+/// A request that has no exchange.
+#[derive(Clone)]
+pub(crate) struct Unanswered {
+    /// The number of exchanges before it.
+    pub(super) position: usize,
+    pub(super) name: String,
+    pub(super) line: Option<usize>,
+    pub(super) why: String,
+    pub(super) at_ns: [u64; 2],
 }
 
 #[derive(Default)]
 pub(crate) struct Recording {
     pub(crate) exchanges: Vec<Exchange>,
-    /// What failed or is left out, and why.
+    pub(super) unanswered: Vec<Unanswered>,
+    /// What is left out, and why.
     pub(crate) notes: Vec<String>,
     /// The operations of the description that it is a walk through.
     pub(crate) api: Option<Api>,
     /// The number of rows by table, before any request.
     pub(crate) start: BTreeMap<String, usize>,
+}
+
+impl Recording {
+    pub(super) fn add_unanswered(&mut self, name: String, line: Option<usize>, why: String) {
+        let from_ns = self.exchanges.last().map_or(0, |last| last.label.during_ns[1]);
+        let (position, at_ns) = (self.exchanges.len(), [from_ns, now_ns()]);
+        self.unanswered.push(Unanswered { position, name, line, why, at_ns });
+    }
 }
 
 pub(super) struct Recorder<'a> {
@@ -92,8 +122,9 @@ impl Application {
             recording.api = Some(self.explore(described, &mut recording.notes).await?);
         }
         let state = self.snapshot(true).await.map_err(Failure::Down)?.into();
-        let recording =
+        let mut recording =
             Recorder { state, ..Recorder::new(self, recording, None) }.play(shell, localhost).await?;
+        self.learn_files(&mut recording.exchanges);
         let work =
             recording.exchanges.iter().flat_map(|exchange| &exchange.path).filter(|step| !step.is_background);
         self.watch_idle(&work.map(habit).collect()).await.map_err(Failure::Down)?;
@@ -102,7 +133,7 @@ impl Application {
     }
 
     /// The ports of `localhost` at which the team's commands reach it.
-    fn ports(&self) -> BTreeSet<u16> {
+    pub(super) fn service_ports(&self) -> BTreeSet<u16> {
         settings::published(&self.deployment)
             .chain(self.front.addresses.iter().map(|(_, port)| *port))
             .collect()
@@ -110,11 +141,17 @@ impl Application {
 
     /// Listens at `localhost`, and runs the team's command that seeds data.
     pub(super) async fn prepare(&self, shell: &Shell) -> Result<Localhost, Failure> {
-        let mut localhost = Localhost::listen(&self.ports()).await.map_err(Failure::Unusable)?;
+        let mut localhost = Localhost::listen(&(&self.service_ports() | &[mail::PORT].into()))
+            .await
+            .map_err(Failure::Unusable)?;
         if let Some(line) = settings::command(&self.deployment, settings::PREPARE) {
             let mut command = Running::new(shell(line.to_owned()));
             let fails = |why| Failure::Unusable(format!("`{line}` fails: {why}"));
             while let Some(Asked { request, answer }) = localhost.next(&mut command).await.map_err(fails)? {
+                if let Some(answered) = self.mailbox(&request).await {
+                    drop(answer.send(answered));
+                    continue;
+                }
                 requests::conceal(&request, &[]);
                 drop(self.exchange(&request).await.map(|answered| answer.send(answered)));
             }
@@ -133,12 +170,18 @@ impl<'a> Recorder<'a> {
         let application = self.application;
         match settings::source(&application.deployment) {
             Source::Command(line) => {
-                self.of_command(line, Running::new(shell(line.to_owned())), localhost, &application.ports())
-                    .await?
+                self.of_command(
+                    line,
+                    Running::new(shell(line.to_owned())),
+                    localhost,
+                    &application.service_ports(),
+                )
+                .await?
             }
             Source::Archive => {
                 self.of_file(settings::archive(&application.deployment).map_err(Failure::Unusable)?).await?
             }
+            Source::Script => self.of_script().await?,
             Source::Description => self.of_walk().await?,
         }
         Ok(self.recording)
@@ -178,6 +221,7 @@ impl<'a> Recorder<'a> {
     async fn of_file(&mut self, stored: Vec<(HttpRequest, HttpResponse)>) -> Result<(), Failure> {
         let mut trace = Trace::default();
         for (request, response) in stored {
+            trace.learn_link(&request, &self.application.wire.borrow().mails);
             let (sent, mut status) = (trace.apply(&request), None);
             if !self.has_room() {
                 break;
@@ -216,6 +260,10 @@ impl<'a> Recorder<'a> {
         hand_over: impl FnOnce((HttpResponse, Vec<u8>)),
     ) -> Result<(), Failure> {
         let application = self.application;
+        if let Some(answered) = application.mailbox(&request).await {
+            hand_over(answered);
+            return Ok(());
+        }
         requests::conceal(
             &request,
             &Vec::from_iter(self.recording.exchanges.iter().map(|earlier| &earlier.response)),
@@ -224,7 +272,7 @@ impl<'a> Recorder<'a> {
             self.add_briskly(request, hand_over).await;
             return Ok(());
         }
-        let label = std::mem::take(&mut self.label);
+        let (mut label, sent_ns) = (std::mem::take(&mut self.label), now_ns());
         application.wire.borrow_mut().clear();
         application.wire.borrow_mut().server = None;
         application.park(BTreeSet::new());
@@ -237,7 +285,11 @@ impl<'a> Recorder<'a> {
                 response
             }
             Err(why) => {
-                self.recording.notes.push(format!("{} gets no answer: {why}", requests::name(&request)));
+                self.recording.add_unanswered(
+                    requests::name(&request),
+                    label.line,
+                    format!("it gets no answer: {why}"),
+                );
                 return Ok(());
             }
         };
@@ -245,7 +297,7 @@ impl<'a> Recorder<'a> {
         sim::time::sleep(label.timer).await;
         application.until_quiet(QUIET[0]).await;
         let has = |is: fn(&Step) -> bool| application.path(0, answered).iter().any(is);
-        let may_write = request.method != "GET" || has(|step| step.is_write);
+        let may_write = !requests::is_read(&request) || has(|step| step.is_write);
         if may_write {
             application.until_quiet(QUIET[1].max(application.poll + QUIET[1] / 4)).await;
             if has(|step| step.is_background) {
@@ -264,6 +316,7 @@ impl<'a> Recorder<'a> {
         let longest_pause =
             times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max().unwrap_or_default();
         let entries = application.entries(&before, &self.state);
+        (label.during_ns, label.mails) = ([sent_ns, now_ns()], application.wire.borrow().new_mails());
         self.recording.exchanges.push(Exchange {
             request,
             response,

@@ -18,6 +18,8 @@ pub(crate) enum Kind {
     HttpRead,
     HttpWrite,
     Mail,
+    /// To SQLite or another file on the caller's own disk.
+    Disk,
 }
 
 #[derive(Clone, Debug)]
@@ -100,6 +102,35 @@ impl Step {
             answer: 0,
             shape: call.shape.clone(),
         }
+    }
+
+    /// A read of the SQLite database `to`, which may be of any table. `tag` tells it from others.
+    pub(super) fn of_sqlite(from: &str, to: &str, tag: &str, at_ns: u64) -> Self {
+        Self {
+            key: key(to, tag),
+            from: from.to_owned(),
+            to: to.to_owned(),
+            words: "read".to_owned(),
+            kind: Kind::Disk,
+            is_sql: true,
+            is_write: false,
+            is_lasting: false,
+            is_background: false,
+            is_unasked: false,
+            at_ns,
+            objects: Vec::new(),
+            answer: 0,
+            shape: "read".to_owned(),
+        }
+    }
+
+    /// `verb` is `READ`, or what else is done to a file of `table`.
+    pub(super) fn of_file(from: &str, to: &str, verb: &str, table: String, at_ns: u64) -> Self {
+        let (words, is_write) = (format!("{verb} {table}"), verb != "READ");
+        // What is written doesn't depend on what was there.
+        let shape = if is_write { "insert file" } else { "read" }.to_owned();
+        let step = Self::of_sqlite(from, to, &words, at_ns);
+        Self { words, is_sql: false, is_write, is_lasting: is_write, objects: vec![table], shape, ..step }
     }
 
     /// Makes it the commit of the writes with these words.

@@ -293,8 +293,11 @@ impl Walk<'_> {
         let (operation, mut signed) = (&self.api.operations[index], request.clone());
         self.session.sign(&mut signed);
         let timer = Duration::from_secs(operation.timer.map_or(0, |timer| timer.seconds));
-        let response =
-            self.visits.send_as(signed, Label { name: Some(operation.name.clone()), timer }).await.ok()?;
+        let response = self
+            .visits
+            .send_as(signed, Label { name: Some(operation.name.clone()), timer, ..Label::default() })
+            .await
+            .ok()?;
         if !operation.has_password() {
             self.session.hear(&response);
         }

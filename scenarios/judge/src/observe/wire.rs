@@ -1,19 +1,28 @@
 //! Turns the calls between services into steps, and holds back those that an experiment asks for.
 
+mod disk;
+
 use super::step::{Kind, Step};
+use crate::requests::mail::Mail;
+use crate::stores::Local;
 use decode::{Call, Decoder, Message, Protocol, Reply, Side, Verb};
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Passage, Stream, Written};
 use sim::plan::NodePlan;
 use sim::stack::Deployment;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hasher};
+use std::rc::Rc;
 use std::task::Waker;
 
 /// The header of a user's request. Proxies pass it on, which tells their calls from the application's own.
 pub(crate) const USER_HEADER: &str = "x-hogwash";
 /// The start of the line with which the stand-in of outside services names the caller of a connection to itself.
 const PROXY: &str = "PROXY ";
+
+/// The most mails that the mailbox has.
+const MAILS_MAX: usize = 500;
 
 /// When a step is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +95,12 @@ pub(crate) struct Wire {
     links: BTreeMap<Stream, Link>,
     /// The roles that others connect to. All others fetch their work.
     called: BTreeSet<String>,
+    /// The roles that get the requests of users.
+    serving: BTreeSet<String>,
+    /// The role of each command that runs in place of a request.
+    pub(super) running: Vec<String>,
+    pub(crate) local: Rc<RefCell<Local>>,
+    pub(crate) disks: disk::Disks,
     /// The role and port to which a proxy has last passed a request on, with its path unchanged.
     pub(crate) server: Option<(String, u16)>,
     /// All pairs of roles with a step.
@@ -101,6 +116,8 @@ pub(crate) struct Wire {
     /// The number of requests that wait for their answer.
     pub(super) open_requests: usize,
     pub(crate) outgoing: Vec<Outgoing>,
+    /// Those in the mailbox.
+    pub(super) mails: Vec<Mail>,
     pub(crate) trap: Option<Trap>,
     /// All that the first role sends to the second is held.
     pub(crate) cut: Option<(String, String)>,
@@ -125,6 +142,22 @@ impl Wire {
 
     fn role(&self, node: NodeIndex) -> &str {
         &self.nodes[node.0 as usize].role
+    }
+
+    /// Whether a user may be waiting for what `role` does.
+    fn is_awaited(&self, role: &String) -> bool {
+        self.called.contains(role) || self.running.contains(role)
+    }
+
+    /// Whether `role` uses others, and nobody calls it.
+    pub(super) fn is_worker(&self, role: &str) -> bool {
+        !self.called.contains(role) && self.links.values().any(|link| self.role(link.caller) == role)
+    }
+
+    /// Those since the log was last cleared.
+    pub(super) fn new_mails(&self) -> Vec<Mail> {
+        let calls = self.outgoing.iter().map(|outgoing| &outgoing.call);
+        calls.filter(|call| call.protocol == Protocol::Smtp).map(|call| Mail::of(&call.text)).collect()
     }
 
     /// Forgets the steps and calls so far, and the connections that are over.
@@ -218,6 +251,12 @@ impl Wire {
             if !self.called.contains(&callee.role) {
                 self.called.insert(callee.role.clone());
             }
+            if caller.is_client()
+                && !self.serving.contains(&callee.role)
+                && written.bytes.windows(USER_HEADER.len()).any(|word| word == USER_HEADER.as_bytes())
+            {
+                self.serving.insert(callee.role.clone());
+            }
             let is_watched =
                 !caller.is_client() && !callee.is_client() && !is_outside && !written.bytes.is_empty();
             return is_watched.then(|| (link(written.caller, &callee.role), false));
@@ -233,6 +272,7 @@ impl Wire {
         if let Some((request, path)) = passed_on {
             let role = self.role(written.callee).to_owned();
             self.pairs.insert((self.role(link.caller).to_owned(), role.clone()));
+            self.serving.insert(role.clone());
             self.server = (crate::requests::path(request) == path).then_some((role, written.port));
             return Passage::Pass;
         }
@@ -252,7 +292,7 @@ impl Wire {
         if self.idle.polls.contains_key(&habit(&step)) {
             step.kind = Kind::Take;
         }
-        step.is_background = step.kind == Kind::Take || !self.called.contains(&step.from);
+        step.is_background = step.kind == Kind::Take || !self.is_awaited(&step.from);
         step.is_unasked = step.is_background || self.open_requests == 0;
         let is_work = step.kind != Kind::Take && !self.idle.noise.contains_key(&habit(&step));
         let logged = is_work.then(|| self.log(&step));
@@ -290,6 +330,9 @@ impl Wire {
             is_held = self.wants(&step, Moment::Answer);
         }
         if reply.is_ok && logged.is_some() && matches!(step.kind, Kind::HttpWrite | Kind::Mail) {
+            if step.kind == Kind::Mail && self.mails.len() < MAILS_MAX {
+                self.mails.push(Mail::of(&call.text));
+            }
             // Without TLS, only the request says which outside service it is for.
             let named = call.http.as_ref().and_then(|request| request.header("host"));
             let host = named.filter(|_| self.outside.as_ref() == Some(&link.host)).unwrap_or(&link.host);
@@ -315,7 +358,7 @@ impl Wire {
     /// Returns its place among all steps of the run.
     fn log(&mut self, step: &Step) -> usize {
         self.last_step_ns = step.at_ns;
-        self.pairs.insert((step.from.clone(), step.to.clone()));
+        self.pairs.extend((step.kind != Kind::Disk).then(|| (step.from.clone(), step.to.clone())));
         self.steps.push(step.clone());
         self.cleared + self.steps.len() - 1
     }

@@ -1,11 +1,14 @@
 //! Follows values from answers into later requests. Where a live answer differs from the recorded one, later requests get the live value.
 
+use super::html::{self, Page};
+use super::mail::Mail;
+use super::multipart;
 use super::vary::{self, Place};
 use decode::{HttpRequest, HttpResponse};
 use serde_json::Value;
 
 /// From this length on, a value means the same wherever it stands. A shorter one may be a quantity as well as an ID.
-const DISTINCT: usize = 8;
+pub(super) const DISTINCT: usize = 8;
 
 #[derive(Default)]
 pub(crate) struct Trace {
@@ -13,6 +16,7 @@ pub(crate) struct Trace {
     pairs: Vec<Pair>,
 }
 
+#[derive(Default)]
 struct Pair {
     recorded: String,
     live: String,
@@ -40,6 +44,39 @@ impl Trace {
         }
     }
 
+    /// If `request` follows a link of the kind that one of this run's `mails` has, its tokens are those of the latest.
+    pub(crate) fn learn_link(&mut self, request: &HttpRequest, mails: &[Mail]) {
+        let parts = |target: &str| Vec::from_iter(target.split(['/', '?', '=', '&']).map(str::to_owned));
+        let own = parts(&request.target);
+        let texts = mails.iter().rev().map(|mail| format!("{} {}", mail.text, html::unescaped(&mail.html)));
+        for text in texts {
+            let words = text.split(|letter: char| letter.is_whitespace() || "\"'<>()".contains(letter));
+            for link in words
+                .filter_map(|word| word.split_once("://")?.1.split_once('/'))
+                .map(|(_, rest)| parts(&format!("/{rest}")))
+            {
+                let differing = Vec::from_iter(own.iter().zip(&link).filter(|(old, new)| old != new));
+                let is_token = |(old, new): &(&String, &String)| {
+                    old.len().min(new.len()) >= DISTINCT && decode::pattern(old) != **old
+                };
+                let is_known =
+                    |(old, _): &(&String, &String)| self.pairs.iter().any(|pair| pair.recorded == **old);
+                let tokens = Vec::from_iter(differing.iter().filter(|one| is_token(one) && !is_known(one)));
+                if link.len() == own.len()
+                    && !tokens.is_empty()
+                    && differing.iter().all(|one| is_token(one) || is_known(one))
+                {
+                    let pair = |(old, new): &&(&String, &String)| Pair {
+                        recorded: (*old).clone(),
+                        live: (*new).clone(),
+                        ..Pair::default()
+                    };
+                    return self.pairs.extend(Vec::from_iter(tokens.iter().map(pair)));
+                }
+            }
+        }
+    }
+
     pub(crate) fn apply(&self, request: &HttpRequest) -> HttpRequest {
         let mut request = request.clone();
         let segments: Vec<String> = super::path(&request).split('/').map(str::to_lowercase).collect();
@@ -59,17 +96,8 @@ impl Trace {
             let is_fitting = |pair: &&Pair| {
                 pair.recorded == value && (!needs_field || name.trim_end_matches('s').ends_with(&pair.field))
             };
-            // `project_id` and `/projects/7` get the ID that came from `/projects`.
-            let kind = String::from_iter(name.chars().take(4));
             let pairs = self.pairs.iter().filter(is_fitting).filter(|_| value.len() < DISTINCT);
-            let pair = pairs.max_by_key(|pair| {
-                (
-                    pair.field.contains(&kind) && pair.field.ends_with("id"),
-                    pair.path.rsplit('/').next().is_some_and(|last| last.contains(&kind)),
-                    pair.field == "id",
-                    pair.field.ends_with("id"),
-                )
-            });
+            let pair = pairs.max_by_key(|pair| affinity(&name, &pair.field, &pair.path));
             if let Some(pair) = pair.filter(|pair| pair.live != value) {
                 request = vary::with(&request, &place, &pair.live);
             }
@@ -84,10 +112,20 @@ impl Trace {
             request.headers.iter_mut().for_each(|(_, value)| *value = replace(value));
             if let Ok(body) = std::str::from_utf8(&request.body) {
                 request.body = replace(body).into();
+            } else if let Some(at) = multipart::find(&request.body, recorded.as_bytes()) {
+                request.body.splice(at..at + recorded.len(), live.bytes());
             }
         }
         request
     }
+}
+
+/// How well a short value that came in `field` from `path` fits the place `name`: `project_id` and `/projects/7` get the ID that
+/// came from `/projects`. It has whether the field names that kind, the path does, the field is `id`, and it ends so.
+pub(super) fn affinity(name: &str, field: &str, path: &str) -> (bool, bool, bool, bool) {
+    let kind = String::from_iter(name.chars().take(4));
+    let is_of_kind = path.trim_end_matches('/').rsplit('/').next().is_some_and(|last| last.contains(&kind));
+    (field.contains(&kind) && field.ends_with("id"), is_of_kind, field == "id", field.ends_with("id"))
 }
 
 /// The values of an answer by their place: in cookies, other headers, JSON, and the fields and links of a page.
@@ -117,12 +155,9 @@ fn values(response: &HttpResponse) -> Vec<(String, String)> {
         vary::leaves(&json, "", &mut all);
         return all;
     }
-    for tag in String::from_utf8_lossy(&response.body).split('<').filter_map(|rest| rest.split('>').next()) {
-        let attribute =
-            |name: &str| tag.split_once(&format!(" {name}=\"")).and_then(|(_, rest)| rest.split('"').next());
-        let value = attribute("value")
-            .or(attribute("content"))
-            .map(|value| value.replace("&#43;", "+").replace("&#x2B;", "+"));
+    for element in Page::of(&String::from_utf8_lossy(&response.body)).elements {
+        let attribute = |name: &str| element.attribute(name);
+        let value = attribute("value").or(attribute("content")).map(str::to_owned);
         all.extend(attribute("name").map(str::to_owned).zip(value));
         attribute("href").or(attribute("action")).into_iter().for_each(|link| add_link(&mut all, link));
     }

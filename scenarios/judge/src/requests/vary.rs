@@ -1,5 +1,6 @@
 //! The same request with other values. No name says what a value means: the application accepts a variant, or doesn't.
 
+use super::{multipart, rpc};
 use decode::HttpRequest;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -40,7 +41,7 @@ pub(super) fn leaves(value: &Value, pointer: &str, all: &mut Vec<(String, String
     }
 }
 
-fn stem(segment: &str) -> &str {
+pub(super) fn stem(segment: &str) -> &str {
     segment
         .rsplit_once('.')
         .filter(|(_, suffix)| suffix.bytes().all(|byte| byte.is_ascii_lowercase()))
@@ -48,9 +49,19 @@ fn stem(segment: &str) -> &str {
 }
 
 pub(crate) fn values(request: &HttpRequest) -> Vec<(Place, String)> {
+    if request.method == super::RUN {
+        return Vec::new();
+    }
     let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
     let mut body = Vec::new();
     leaves(&crate::fields::parsed(&request.body).unwrap_or_default(), "", &mut body);
+    if let Some(procedure) = rpc::procedure(request) {
+        body.retain(|(pointer, _)| !procedure.frame.contains(&&**pointer));
+    }
+    let fields = multipart::parts(request).into_iter().flatten().filter(|part| part.file.is_none());
+    body.extend(
+        fields.filter_map(|part| Some((format!("/{}", part.name), String::from_utf8(part.content).ok()?))),
+    );
     let segments = path
         .split('/')
         .enumerate()
@@ -87,8 +98,16 @@ pub(crate) fn with(request: &HttpRequest, place: &Place, value: &str) -> HttpReq
             changed.body = json.to_string().into();
         }
         (Place::Body(pointer), Err(_)) => {
-            changed.body =
-                form_with(&request.body, &pointer[1..].replace("~1", "/").replace("~0", "~"), value).into();
+            changed.body = match multipart::boundary(request).zip(multipart::parts(request)) {
+                Some((boundary, mut parts)) => {
+                    let own =
+                        parts.iter_mut().filter(|part| part.name == pointer[1..] && part.file.is_none());
+                    own.for_each(|part| part.content = value.into());
+                    multipart::body(boundary, &parts)
+                }
+                None => form_with(&request.body, &pointer[1..].replace("~1", "/").replace("~0", "~"), value)
+                    .into(),
+            };
         }
     }
     changed
@@ -195,7 +214,7 @@ pub(crate) fn halves(request: &HttpRequest) -> Option<[HttpRequest; 2]> {
         let body = Value::from_iter(members.map(|(_, (name, value))| (name.clone(), value.clone())));
         HttpRequest { body: body.to_string().into(), ..varied(request, &[], u32::from(is_first)) }
     };
-    (object.len() > 1).then(|| [half(true), half(false)])
+    (object.len() > 1 && rpc::procedure(request).is_none()).then(|| [half(true), half(false)])
 }
 
 #[cfg(test)]

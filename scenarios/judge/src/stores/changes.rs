@@ -2,7 +2,7 @@
 
 use super::{Row, Snapshot, Table};
 use crate::fields;
-use invariants::outcomes::{Change, Entry, Fields, Part};
+use invariants::outcomes::{Change, Entry, Fields, Part, VOLATILE};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -78,7 +78,27 @@ pub(crate) fn changes(before: &Snapshot, after: &Snapshot) -> Vec<Entry> {
             entries.push(Entry { part: Part::Table(name.clone()), change, fields, before });
         }
     }
+    hide_new_ids(&mut entries, after);
     entries
+}
+
+/// Replaces the [IDs](super::NewIds) of added rows wherever they stand. Which request gets which is chance.
+fn hide_new_ids(entries: &mut [Entry], after: &Snapshot) {
+    let mut new = BTreeSet::new();
+    for Entry { part, fields, .. } in entries.iter().filter(|entry| entry.change == Change::Added) {
+        let own = after.get(part.name()).and_then(|table| table.new_ids.own.as_ref());
+        let id = fields.iter().find(|(column, _)| Some(column) == own).and_then(|(_, id)| id.clone());
+        new.extend(id.into_iter().flat_map(|id| [(Some(part.name().to_owned()), id.clone()), (None, id)]));
+    }
+    for Entry { part, fields, .. } in entries.iter_mut().filter(|_| !new.is_empty()) {
+        let Some(table) = after.get(part.name()) else { continue };
+        for (column, value) in fields {
+            let source = table.new_ids.sources.get(column).cloned();
+            if source.zip(value.clone()).is_some_and(|id| new.contains(&id)) {
+                *value = Some(VOLATILE.to_owned());
+            }
+        }
+    }
 }
 
 /// The values of those columns of `row` in which `other` differs. A column that only `other` has is null.

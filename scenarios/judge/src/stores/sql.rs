@@ -7,7 +7,7 @@ use std::rc::{Rc, Weak};
 
 /// A table with more rows is neither judged nor restored.
 pub(super) const ROWS_MAX: usize = 50_000;
-const TOO_LARGE: &str = "it has over 50 000 rows";
+pub(super) const TOO_LARGE: &str = "it has over 50 000 rows";
 /// A table up to this size is written anew, so that queries without an order find its rows as before.
 const REWRITTEN_MAX: usize = 200;
 
@@ -58,6 +58,24 @@ pub(super) trait Dialect {
     fn insert(source: &Source, rows: &[&Row]) -> String;
     /// What to send, so that `statements` are one transaction that no foreign key hinders.
     fn transaction(statements: Vec<String>) -> Vec<String>;
+}
+
+/// The table `object` of `role`. Each of its `columns` has whether it is part of the key, and each row its raw form and its values.
+pub(super) fn keyed(
+    role: &str,
+    object: &str,
+    columns: &[(&str, bool)],
+    rows: impl Iterator<Item = (String, Vec<Option<String>>)>,
+) -> Table {
+    let has_key = columns.iter().any(|(_, is_key)| *is_key);
+    let mut table = Table { role: role.to_owned(), object: object.to_owned(), has_key, ..Table::default() };
+    for (raw, values) in rows {
+        let in_key = columns.iter().zip(&values).filter(|((_, is_key), _)| *is_key || !has_key);
+        let key = Vec::from_iter(in_key.map(|(_, value)| value.as_deref().unwrap_or_default())).join(", ");
+        let fields = columns.iter().map(|(name, _)| (*name).to_owned()).zip(values).collect();
+        table.add(key, Row { raw, fields });
+    }
+    table
 }
 
 pub(super) struct Database<D> {
@@ -164,27 +182,12 @@ impl<D: Dialect> Database<D> {
     }
 
     fn table(&self, source: &Source, raws: Vec<String>) -> Table {
-        let has_key = source.columns.iter().any(|column| column.is_key);
-        let mut rows = BTreeMap::new();
-        for raw in raws {
-            let values = source.columns.iter().zip(D::values(&raw));
-            let (columns, values): (Vec<&Column>, Vec<_>) = values.unzip();
-            let in_key = columns.iter().zip(&values).filter(|(column, _)| column.is_key || !has_key);
-            let mut key =
-                Vec::from_iter(in_key.map(|(_, value)| value.as_deref().unwrap_or_default())).join(", ");
-            while rows.contains_key(&key) {
-                key.push('\'');
-            }
-            let fields = columns.iter().map(|column| column.name.clone()).zip(values).collect();
-            rows.insert(key, Row { raw, fields });
-        }
-        Table {
-            role: self.server.role().to_owned(),
-            object: source.object.clone(),
-            rows,
-            has_key,
-            caveat: None,
-        }
+        let columns = Vec::from_iter(source.columns.iter().map(|column| (&*column.name, column.is_key)));
+        let rows = raws.into_iter().map(|raw| {
+            let values = D::values(&raw);
+            (raw, values)
+        });
+        keyed(self.server.role(), &source.object, &columns, rows)
     }
 
     async fn put_back(&mut self, now: &Snapshot, wanted: &Snapshot) -> Result<(), String> {

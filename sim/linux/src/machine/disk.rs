@@ -28,6 +28,7 @@ mod opening;
 pub(crate) mod paths;
 pub(crate) mod status;
 mod syncs;
+pub(crate) mod tapped;
 mod volumes;
 pub(crate) mod watches;
 

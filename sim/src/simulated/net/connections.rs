@@ -11,6 +11,19 @@ pub(crate) struct Token {
     generation: u32,
 }
 
+impl Token {
+    /// The slot of [gates](super::tap::gate), which no connection has.
+    const GATES: u32 = u32::MAX;
+
+    pub(super) fn of_gate(index: usize) -> Self {
+        Self { slot: Self::GATES, generation: index as u32 }
+    }
+
+    pub(super) fn gate(self) -> Option<usize> {
+        (self.slot == Self::GATES).then_some(self.generation as usize)
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Connections {
     slots: Vec<Connection>,
@@ -20,7 +33,7 @@ pub(super) struct Connections {
 impl Connections {
     #[inline]
     pub(super) fn get(&mut self, token: Token) -> Option<&mut Connection> {
-        let connection = &mut self.slots[token.slot as usize];
+        let connection = self.slots.get_mut(token.slot as usize)?;
         (connection.generation == token.generation && connection.state != State::Free).then_some(connection)
     }
 

@@ -10,9 +10,20 @@ use bytes::Bytes;
 use std::cell::RefCell;
 use std::io;
 
-/// A connection.
+/// A connection, or a [gate].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stream(pub(super) Token);
+
+/// The state of a [gate].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Gate {
+    /// The call waits.
+    Closed,
+    /// It goes on.
+    Released,
+    /// It fails.
+    Reset,
+}
 
 /// Bytes that a process has written to a connection, before they are sent.
 #[derive(Clone, Copy, Debug)]
@@ -53,6 +64,7 @@ thread_local! {
     /// Each world has its own thread.
     static TAP: RefCell<Option<Tap>> = const { RefCell::new(None) };
     static READER: RefCell<Option<Reader>> = const { RefCell::new(None) };
+    static GATES: RefCell<Vec<Gate>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Sets the reader of the world that begins on this thread.
@@ -75,8 +87,30 @@ pub fn is_open(stream: Stream) -> bool {
     kernel::with(|kernel| kernel.net.connection(stream.0).is_some())
 }
 
+/// A closed gate: it stands for a call that uses no connection, such as one to a disk, and waits for [`release`] or [`reset`].
+pub fn gate() -> Stream {
+    GATES.with_borrow_mut(|gates| {
+        gates.push(Gate::Closed);
+        Stream(Token::of_gate(gates.len() - 1))
+    })
+}
+
+/// The state of `gate`; `None` for a connection.
+pub fn state(Stream(token): Stream) -> Option<Gate> {
+    GATES.with_borrow(|gates| gates.get(token.gate()?).copied())
+}
+
+fn open_gate(token: Token, state: Gate) {
+    GATES.with_borrow_mut(|gates| {
+        let closed =
+            token.gate().and_then(|index| gates.get_mut(index)).filter(|gate| **gate == Gate::Closed);
+        closed.into_iter().for_each(|gate| *gate = state);
+    });
+}
+
 /// Sends what `stream` holds.
 pub fn release(Stream(token): Stream) {
+    open_gate(token, Gate::Released);
     kernel::with(|kernel| {
         for side in [0, 1] {
             if kernel.net.connection(token).and_then(|one| one.pipes[side].held_bytes.take()).is_some() {
@@ -88,6 +122,7 @@ pub fn release(Stream(token): Stream) {
 
 /// Drops all that hasn't arrived, and resets both ends, as a firewall or a proxy in between does.
 pub fn reset(Stream(token): Stream) {
+    open_gate(token, Gate::Reset);
     kernel::with(|kernel| {
         if let Some(connection) = kernel.net.connection(token) {
             connection.fail(0, io::ErrorKind::ConnectionReset);

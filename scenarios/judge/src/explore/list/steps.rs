@@ -89,6 +89,7 @@ impl<'a> Lister<'a> {
         let alias = released.map(|id| format!("{}:{id}", self.operation.name));
         let added = self.add(kind, rank, &id, &question);
         (added.roles, added.aliases) = (vec![from.clone(), to.clone()], Vec::from_iter(alias));
+        added.roles.truncate(if step.kind == StepKind::Disk { 1 } else { 2 });
     }
 
     /// The faults at step `at` for which the longest path of a role stands for its others.
@@ -119,10 +120,9 @@ impl<'a> Lister<'a> {
     /// What can happen to the stores and connections of an operation before it comes, and to it without its key.
     fn of_links(&mut self) {
         let exchange = self.lab.exchange(self.operation.exchanges[0]);
-        let stored =
-            exchange.path.iter().enumerate().filter(|(_, step)| {
-                step.is_lasting && (step.is_sql || matches!(step.kind, StepKind::Message))
-            });
+        let stored = exchange.path.iter().enumerate().filter(|(_, step)| {
+            step.is_lasting && step.kind != StepKind::Disk && (step.is_sql || step.kind == StepKind::Message)
+        });
         for (at, step @ Step { from, to, .. }) in stored.clone().filter(|_| self.operation.is_write) {
             let (restart, broken) = (format!("after-restart:{to}"), format!("broken-often:{from}>{to}"));
             if self.is_first(&restart) {
@@ -168,6 +168,9 @@ fn faults(step: &Step, is_partial: bool, is_last: bool, has_replica: bool) -> Ve
         StepKind::HttpWrite => {
             vec![(Fault::AnswerLost, 1), (Fault::Unreachable, 3), (Fault::Slow, 5), (Fault::Unavailable, 5)]
         }
+        // A file is empty just after it is opened.
+        StepKind::Disk if step.words.starts_with("WRITE") => vec![(Fault::CrashAfter, 2)],
+        StepKind::Disk => Vec::new(),
         StepKind::Sql | StepKind::Message | StepKind::Mail => {
             vec![
                 (Fault::Unreachable, if is_between { 2 } else { 6 }),

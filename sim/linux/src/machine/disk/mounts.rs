@@ -5,6 +5,7 @@
 
 use super::paths::{join, parent, text_of};
 use super::{DISKS, Disk, link_content, own, read, write};
+use crate::files::Entry;
 use crate::{Program, Refusal};
 use bytes::Bytes;
 use sim::fs::volume::{self, Attributes};
@@ -20,14 +21,6 @@ use std::rc::Rc;
 thread_local! {
     /// The names that have been looked up in this world's shared volumes, by volume and path within it.
     static NAMES: RefCell<BTreeMap<(String, String), Versions>> = const { RefCell::new(BTreeMap::new()) };
-}
-
-/// A file, folder or link.
-#[derive(Clone, PartialEq, Eq)]
-struct Entry {
-    mode: u32,
-    owner: [u32; 2],
-    content: Bytes,
 }
 
 /// What the nodes have at one name; `None` is nothing.
@@ -121,7 +114,7 @@ impl Disk {
     }
 
     /// The shared volume that has `path`, and the rest of the path.
-    fn volume_at<'a>(&'a self, path: &'a str) -> Option<(&'a str, &'a str)> {
+    pub(super) fn volume_at<'a>(&'a self, path: &'a str) -> Option<(&'a str, &'a str)> {
         let within = |(name, folder): &'a (String, String)| {
             let rest =
                 path.strip_prefix(folder.as_str()).filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
@@ -171,7 +164,7 @@ impl Disk {
     }
 
     /// What this disk has at `path`. Sockets and pipes aren't shared.
-    fn entry(&self, path: &str) -> Option<Entry> {
+    pub(super) fn entry(&self, path: &str) -> Option<Entry> {
         // The host would follow a link on the way out of the disk.
         let above = self.real(parent(path));
         if above.canonicalize().is_ok_and(|real| !real.ends_with(parent(path).trim_start_matches('/'))) {
@@ -195,7 +188,7 @@ impl Disk {
     }
 
     /// Makes `path` what `entry` says. A file keeps its inode, so those who have it open see the change.
-    fn put(&self, path: &str, entry: Option<&Entry>) -> io::Result<()> {
+    pub(super) fn put(&self, path: &str, entry: Option<&Entry>) -> io::Result<()> {
         let kind = entry.map(|entry| entry.mode & libc::S_IFMT);
         let is_other = |mode: u32| Some(mode & libc::S_IFMT) != kind || kind == Some(libc::S_IFLNK);
         if volume::status(path).is_ok_and(|status| is_other(status.attributes.mode)) {

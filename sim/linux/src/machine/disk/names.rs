@@ -60,10 +60,20 @@ impl Thread {
             call::getcwd => self.folder(a, b),
             call::chdir | call::fchdir => self.change_folder(number, args),
             call::chroot => self.change_root(a),
-            _ if CHANGES.contains(&number) => match volume::ready().await {
-                Ok(()) => return self.change_names(number, args),
-                Err(error) => Err(error.into()),
-            },
+            _ if CHANGES.contains(&number) => {
+                let ready = async {
+                    volume::ready().await?;
+                    self.before_naming(number, args).await
+                };
+                match ready.await {
+                    Ok(gate) => {
+                        let answer = self.change_names(number, args);
+                        self.after_change(gate).await;
+                        return answer;
+                    }
+                    Err(error) => Err(error),
+                }
+            }
             _ => return None,
         })
     }

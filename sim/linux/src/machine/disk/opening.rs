@@ -29,7 +29,9 @@ impl Thread {
             volume::ready().await?;
         }
         let path = self.named(folder, at)?;
-        let opened = self.open_path(&path, flags, mode).await;
+        let gate = self.before_writing(&path, flags).await?;
+        let opened = self.open_path(&path, flags, mode, gate.is_none()).await;
+        self.after_change(gate).await;
         if let Err(Errno(libc::ENOENT | libc::EEXIST | libc::EISDIR | libc::ENOTDIR)) = opened {
             // Nobody learns what is in a directory that they may not search.
             self.check_search([folder, at], &path)?;
@@ -37,7 +39,7 @@ impl Thread {
         opened
     }
 
-    async fn open_path(&self, path: &str, flags: i32, mode: u64) -> Answer<Reply> {
+    async fn open_path(&self, path: &str, flags: i32, mode: u64, may_defer: bool) -> Answer<Reply> {
         let creates = flags & libc::O_CREAT != 0;
         let writes = flags & (libc::O_ACCMODE | libc::O_TRUNC) != 0;
         let is_bundle = !creates && !writes && crate::aliases::is_replaced_bundle(path);
@@ -83,7 +85,7 @@ impl Thread {
                     return Err(Errno(libc::ENOENT));
                 }
                 let path = self.new_path(&found)?;
-                return self.open_on_disk(path, flags, mode, true);
+                return self.open_on_disk(path, flags, mode, true, may_defer);
             }
         };
         let status = volume::status(&path)?;
@@ -100,7 +102,10 @@ impl Thread {
             }
             return self.open_pipe(&path, flags).await.map(Reply::Answer);
         }
-        self.open_on_disk(path, flags, mode, false)
+        if !creates && !writes {
+            self.before_reading(&path).await?;
+        }
+        self.open_on_disk(path, flags, mode, false, may_defer)
     }
 
     /// Lets the program open a file of the machine, which it then reads by itself.
@@ -121,8 +126,15 @@ impl Thread {
     }
 
     /// Opens a file, in the program and here. It is created if it `is_new`, or with `O_TMPFILE`. If that is certain to succeed,
-    /// the program opens it at the start of its next turn, which saves a hand-over.
-    fn open_on_disk(&self, path: String, flags: i32, mode: u64, is_new: bool) -> Answer<Reply> {
+    /// and it `may_defer`, the program opens it at the start of its next turn, which saves a hand-over.
+    fn open_on_disk(
+        &self,
+        path: String,
+        flags: i32,
+        mode: u64,
+        is_new: bool,
+        may_defer: bool,
+    ) -> Answer<Reply> {
         let disk = &self.process.host.disk;
         let real = disk.real(&path);
         let mode = mode & 0o7777 & !u64::from(self.process.umask.get());
@@ -130,7 +142,7 @@ impl Thread {
         if is_new {
             disk.uncover(&path);
         }
-        if let Some(descriptor) = self.free_descriptor()
+        if let Some(descriptor) = self.free_descriptor().filter(|_| may_defer)
             && self.opens_for_certain(&path, &real, flags, is_new)
         {
             let attributes =

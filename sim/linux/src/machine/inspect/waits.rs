@@ -45,7 +45,7 @@ impl Thread {
     }
 
     /// What it waits for, and whether with a timeout.
-    pub(super) fn awaited(&self) -> (Wait, bool) {
+    pub(in crate::machine) fn awaited(&self) -> (Wait, bool) {
         if self.process.is_stopped() {
             return (Wait::Continuation, false);
         }

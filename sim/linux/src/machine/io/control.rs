@@ -53,12 +53,10 @@ impl Thread {
         if let libc::F_SETOWN | libc::F_GETOWN | F_SETOWN_EX | F_SETSIG = operation {
             return if self.has_descriptor(args[0]) { Ok(0) } else { Err(Errno(libc::EBADF)) };
         }
-        let result = self.perform(call::fcntl, args);
         if let libc::F_SETLK | libc::F_OFD_SETLK = operation {
-            // The kernel has the locks, and others may wait for this one.
-            self.process.host.waker.wake_by_ref();
+            return self.try_lock(args).await;
         }
-        Ok(result)
+        Ok(self.perform(call::fcntl, args))
     }
 
     /// Operations of `fcntl` on a file description; `None` if the machine answers.

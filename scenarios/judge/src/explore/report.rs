@@ -1,0 +1,14 @@
+//! What the run without faults says to the person who writes a recording.
+
+use super::Lab;
+use crate::{Failure, Report};
+
+impl Lab {
+    pub(crate) async fn report(&self) -> Result<Report, Failure> {
+        let (report, mut study) = (self.application.report(&self.operations).await, self.study().await?);
+        // Each request has its own line.
+        study.notes.retain(|note| !self.operations.failures.contains(note));
+        let experiments = study.experiments.iter().filter(|experiment| !experiment.is_rare).count();
+        Ok(Report { notes: study.notes, experiments, ..report })
+    }
+}

@@ -1,0 +1,58 @@
+//! Which disks are watched, and which of their files are the work of requests.
+
+use super::Application;
+use super::recording::Exchange;
+use super::step::Kind;
+use super::wire::Wire;
+use crate::stores::files;
+use invariants::outcomes::FILES;
+use sim::history::NodeIndex;
+use sim::stack::Deployment;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+/// Lets `wire` hear the programs that aren't the servers of stores.
+pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
+    let urls = ["workload.beside", "workload.cache-urls"]
+        .into_iter()
+        .flat_map(|key| deployment.setting(key).split_whitespace());
+    let hosts = urls
+        .filter_map(|url| url.rsplit_once('@').or(url.split_once("://"))?.1.split([':', '/', '?']).next());
+    let servers = BTreeSet::from_iter(hosts);
+    let is_own =
+        |(_, node): &(u32, &sim::plan::NodePlan)| !node.is_client() && !servers.contains(&*node.role);
+    let nodes =
+        BTreeSet::from_iter((0..).zip(&deployment.nodes).filter(is_own).map(|(index, _)| NodeIndex(index)));
+    let roles = nodes.iter().map(|node| wire.borrow().nodes[node.0 as usize].role.clone()).collect();
+    wire.borrow().local.borrow_mut().roles = roles;
+    let heard = wire.clone();
+    linux::files::watch(nodes, Box::new(move |touch| heard.borrow_mut().touch(touch)));
+}
+
+impl Application {
+    /// From now on, only the folders count in which `exchanges` leave something. All others have temporary files or programs.
+    pub(super) fn learn_files(&mut self, exchanges: &mut [Exchange]) {
+        let mut tables = BTreeMap::<String, bool>::new();
+        for exchange in exchanges.iter() {
+            for name in
+                exchange.entries.iter().map(|entry| entry.part.name()).filter(|name| name.starts_with(FILES))
+            {
+                *tables.entry(name.to_owned()).or_default() |= crate::requests::is_read(&exchange.request);
+            }
+        }
+        let is_judged = |name: &str| tables.get(name) == Some(&false);
+        for exchange in exchanges.iter_mut() {
+            exchange
+                .path
+                .retain(|step| step.to != files::ROLE || step.objects.iter().any(|name| is_judged(name)));
+        }
+        let of_reads = tables.keys().filter(|name| !is_judged(name));
+        self.exempt.tables.extend(of_reads.map(|name| (name.clone(), files::READS)));
+        let steps = exchanges.iter().flat_map(|exchange| &exchange.path);
+        self.store_roles.extend(
+            steps.filter(|step| step.kind == Kind::Disk && step.is_lasting).map(|step| step.from.clone()),
+        );
+        self.wire.borrow().local.borrow_mut().files.learn(tables);
+    }
+}

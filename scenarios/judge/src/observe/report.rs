@@ -1,0 +1,218 @@
+//! What a recording does and what it misses, for the person who completes it.
+
+use super::Application;
+use super::operations::{self, Operations};
+use super::recording::{Exchange, Unanswered};
+use crate::requests;
+use crate::requests::hurl::{self, Seen};
+use base64::Engine;
+use invariants::outcomes::FILES;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What one run of a recording shows.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Report {
+    /// In their order.
+    pub requests: Vec<Request>,
+    /// What isn't judged, and why.
+    pub notes: Vec<String>,
+    /// What no request has reached.
+    pub unreached: Unreached,
+    /// The number of experiments that a survey can make.
+    pub experiments: usize,
+    /// The recording as a Hurl file.
+    pub hurl: String,
+    /// The files that this names, in Base64.
+    pub uploads: BTreeMap<String, String>,
+    /// Its variables that stand for secrets.
+    pub secrets: BTreeSet<String>,
+}
+
+/// A request of a recording.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Request {
+    /// Its operation.
+    pub operation: String,
+    /// Its line in a Hurl file.
+    pub line: Option<usize>,
+    /// That of its answer.
+    pub status: Option<u16>,
+    /// What came of it.
+    pub outcome: Outcome,
+    /// What it changes.
+    pub effects: String,
+    /// Why it fails, or is of no use.
+    pub why: Option<String>,
+    /// The times of its sending, and of the end of its work.
+    pub during_ns: [u64; 2],
+}
+
+/// What came of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    /// It reads, has effects, or is refused as its file expects.
+    Works,
+    /// It is a write that is accepted, and changes nothing that can be seen.
+    NoEffect,
+    /// It is refused, gets no answer, or can't be sent.
+    Fails,
+}
+
+/// The parts of a system that no request has reached.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Unreached {
+    /// Those of the OpenAPI description that write; `None` without one.
+    pub operations: Option<Vec<String>>,
+    /// Those that no request changes.
+    pub tables: Vec<String>,
+    /// Those in which workers look for jobs, and never find one.
+    pub queues: Vec<String>,
+    /// The roles that do nothing for any request.
+    pub workers: Vec<String>,
+}
+
+fn request(exchange: &Exchange, name: &str) -> Request {
+    let Exchange { request, response, label, .. } = exchange;
+    let (outcome, why) = match operations::failure(exchange) {
+        Some(why) => (Outcome::Fails, Some(why)),
+        None if response.status >= 400 || requests::is_read(request) || !exchange.entries.is_empty() => {
+            (Outcome::Works, None)
+        }
+        // A login may only sign a token.
+        None if response.header("set-cookie").is_some() || !requests::given(response).is_empty() => {
+            (Outcome::Works, None)
+        }
+        None => {
+            let goal = response
+                .header("location")
+                .map(|url| format!(" to {}", url.split('?').next().unwrap_or(url)));
+            let answer =
+                goal.map_or_else(|| requests::brief(response), |goal| format!("{}{goal}", response.status));
+            (Outcome::NoEffect, Some(format!("it changes nothing that can be seen, and gets {answer}")))
+        }
+    };
+    let (operation, status) = (name.to_owned(), Some(requests::status(response)));
+    Request {
+        operation,
+        line: label.line,
+        status,
+        outcome,
+        effects: exchange.summary(),
+        why,
+        during_ns: label.during_ns,
+    }
+}
+
+/// Whether `path` ends like `template`, which has `{names}`.
+fn fits(template: &str, path: &str) -> bool {
+    let [template, path] =
+        [template, path].map(|path| Vec::from_iter(path.split('/').filter(|part| !part.is_empty()).rev()));
+    template.len() <= path.len()
+        && template.iter().zip(path).all(|(wanted, part)| *wanted == part || wanted.contains('{'))
+}
+
+impl Application {
+    pub(crate) async fn report(&self, operations: &Operations) -> Report {
+        let Operations { exchanges, names, unanswered, .. } = operations;
+        let mut requests =
+            Vec::from_iter(exchanges.iter().zip(names).map(|(exchange, name)| request(exchange, name)));
+        for Unanswered { position, name, line, why, at_ns } in unanswered.iter().rev().cloned() {
+            let (effects, why, during_ns) = (String::new(), Some(why), at_ns);
+            let request = Request {
+                operation: name,
+                line,
+                status: None,
+                outcome: Outcome::Fails,
+                effects,
+                why,
+                during_ns,
+            };
+            requests.insert(position.min(requests.len()), request);
+        }
+        let seen = Vec::from_iter(exchanges.iter().map(|one| Seen {
+            request: &one.request,
+            response: &one.response,
+            mails: &one.label.mails,
+            comment: one.summary(),
+            skipped: one.label.skipped,
+        }));
+        let port = crate::settings::published(&self.deployment).next().unwrap_or(self.front.addresses[0].1);
+        let hurl::Written { text, files, mut secrets } = hurl::write(&seen, &format!("localhost:{port}"));
+        // The secrets of the system itself may stand anywhere.
+        let mut hurl = sim::node::with_mask(|mask| mask.conceal(&text).into_owned());
+        for (reference, name) in sim::secrets::references(&hurl.clone()) {
+            let name = name.replace(|letter: char| !letter.is_alphanumeric(), "_");
+            hurl = hurl.replace(reference, &format!("{{{{{name}}}}}"));
+            secrets.insert(name);
+        }
+        let encoded =
+            |(path, content)| (path, base64::engine::general_purpose::STANDARD.encode::<Vec<u8>>(content));
+        let (uploads, unreached) =
+            (files.into_iter().map(encoded).collect(), self.unreached(operations).await);
+        Report { requests, unreached, hurl, uploads, secrets, ..Report::default() }
+    }
+
+    async fn unreached(&self, Operations { exchanges, catalogue, queues, .. }: &Operations) -> Unreached {
+        let is_sent = |operation: &users::Operation| {
+            let mut served = exchanges
+                .iter()
+                .filter(|exchange| exchange.response.status < 400)
+                .map(|exchange| &exchange.request);
+            served.any(|request| {
+                operation.name.starts_with(&request.method) && fits(operation.path(), requests::path(request))
+            })
+        };
+        let operations = self.description().await.ok().map(|api| {
+            api.operations
+                .iter()
+                .filter(|operation| operation.is_write && !is_sent(operation))
+                .map(|operation| operation.name.clone())
+                .collect()
+        });
+        let steps = || exchanges.iter().flat_map(|exchange| &exchange.path);
+        let changed =
+            exchanges.iter().flat_map(|exchange| &exchange.entries).map(|entry| entry.part.name().to_owned());
+        let written = steps()
+            .filter(|step| step.is_write && !step.objects.is_empty())
+            .flat_map(|step| step.targets(catalogue));
+        let reached = BTreeSet::from_iter(changed.chain(written));
+        let is_left = |(name, table): &(&String, &std::rc::Rc<crate::stores::Table>)| {
+            !table.role.is_empty()
+                && table.caveat.is_none()
+                && !name.starts_with(FILES)
+                && !reached.contains(*name)
+                && !queues.contains(*name)
+        };
+        let tables = catalogue
+            .iter()
+            .filter(is_left)
+            .map(|(name, _)| name.clone())
+            .filter(|name| !self.exempt.tables.contains_key(name));
+        let wire = self.wire.borrow();
+        let polls = || wire.idle.polls.values().map(|(poll, _)| poll);
+        let finds = |poll: &super::Step| {
+            steps().any(|step| {
+                step.to == poll.to && step.is_background && step.objects.first() == poll.objects.first()
+            })
+        };
+        let queues = polls().filter(|poll| !finds(poll)).filter_map(|poll| {
+            Some(format!("{}.{}", poll.to, poll.objects.first().filter(|name| !name.is_empty())?))
+        });
+        let running = (0..).zip(&wire.nodes).filter(|(index, node)| {
+            !node.is_client() && sim::control::process(sim::history::NodeIndex(*index)).is_some()
+        });
+        let workers = running
+            .map(|(_, node)| &node.role)
+            .filter(|role| wire.is_worker(role) && steps().all(|step| step.from != **role));
+        Unreached {
+            operations,
+            tables: tables.collect(),
+            queues: BTreeSet::from_iter(queues).into_iter().collect(),
+            workers: BTreeSet::from_iter(workers).into_iter().cloned().collect(),
+        }
+    }
+}

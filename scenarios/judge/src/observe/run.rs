@@ -1,0 +1,60 @@
+//! Work that no request starts, such as a line of a crontab: a command that runs inside a service, and is judged as a request is.
+
+use super::Application;
+use crate::requests;
+use decode::{HttpRequest, HttpResponse};
+use linux::{End, files};
+use sim::control;
+use sim::history::NodeIndex;
+use sim::time::timeout;
+use std::time::Duration;
+
+const RUN_MAX: Duration = Duration::from_secs(120);
+
+impl Application {
+    /// Runs the command of `request` in the next replica of its service. The answer has its output, and status 500 if it fails.
+    pub(super) async fn run(&self, request: &HttpRequest) -> Result<HttpResponse, String> {
+        let service = requests::path(request).trim_start_matches('/');
+        let named = self.deployment.nodes.iter().position(|node| node.role == service && !node.is_client());
+        let role = self.wire.borrow().nodes
+            [named.ok_or_else(|| format!("there is no service `{service}`"))?]
+        .role
+        .clone();
+        let (nodes, turn) = (self.nodes(&role), self.runs.replace(self.runs.get() + 1));
+        let (node, output) = (nodes[turn % nodes.len()], format!("/dev/shm/hogwash-output-{turn}"));
+        let line = String::from_utf8_lossy(&request.body);
+        let command = ["sh", "-c", r#"eval "$1" >"$2" 2>&1"#, "run", &line, &output].map(str::to_owned);
+        self.wire.borrow_mut().running.push(role.clone());
+        let running = control::spawn(node, linux::inside::execute_aloud(command.into()));
+        let abort = control::abort_handle(&running);
+        let end = timeout(RUN_MAX, running).await;
+        abort.abort();
+        let mut wire = self.wire.borrow_mut();
+        wire.running
+            .iter()
+            .position(|own| *own == role)
+            .into_iter()
+            .for_each(|at| drop(wire.running.remove(at)));
+        let body = control::on(node, || {
+            let body = files::get(&output).map(|file| file.content.into());
+            drop(files::put(&output, None));
+            body.unwrap_or_default()
+        });
+        match end {
+            Ok(Ok(Ok(end))) => Ok(HttpResponse {
+                status: if end == End::Exited(0) { 200 } else { 500 },
+                headers: Vec::new(),
+                body,
+            }),
+            Ok(Ok(Err(refusal))) => Err(refusal.to_string()),
+            Ok(Err(_)) => Err(format!("{service} is down")),
+            Err(_) => Err("it doesn't end within two minutes".to_owned()),
+        }
+    }
+
+    /// Sets all clocks ahead by `time`.
+    pub(super) fn skip(&self, time: Duration) {
+        let by_ns = i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);
+        (0..).zip(&self.deployment.nodes).for_each(|(index, _)| control::step_clock(NodeIndex(index), by_ns));
+    }
+}

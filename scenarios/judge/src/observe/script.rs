@@ -1,0 +1,117 @@
+//! Sends the requests of a Hurl file, and answers those for the mailbox.
+
+use super::Application;
+use super::recording::{Label, Recorder};
+use crate::requests::hurl::{Entry, Session};
+use crate::requests::{self, mail};
+use crate::{Failure, settings};
+use decode::{HttpRequest, HttpResponse};
+use sim::time::sleep;
+use std::time::Duration;
+
+const REDIRECTS_MAX: usize = 10;
+/// Hurl's own default.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How long no step must happen until all mails are sent.
+const MAILED: Duration = Duration::from_millis(2500);
+
+impl Application {
+    /// The answer and its bytes, if `request` is for the mailbox.
+    pub(super) async fn mailbox(&self, request: &HttpRequest) -> Option<(HttpResponse, Vec<u8>)> {
+        if !mail::is_asked(request) || self.service_ports().contains(&mail::PORT) {
+            return None;
+        }
+        self.until_quiet(MAILED + self.poll).await;
+        let response = mail::answer(&mut self.wire.borrow_mut().mails, request);
+        let head = format!(
+            "HTTP/1.1 {} \r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n",
+            response.status,
+            response.body.len()
+        );
+        let bytes = [head.as_bytes(), &response.body].concat();
+        Some((response, bytes))
+    }
+}
+
+impl Recorder<'_> {
+    pub(super) async fn of_script(&mut self) -> Result<(), Failure> {
+        let (entries, variables) =
+            settings::script(&self.application.deployment).map_err(Failure::Unusable)?;
+        for (name, value) in &variables {
+            sim::node::with_mask(|mask| mask.add(name, value, !sim::secrets::is_harmless(name, "0")));
+        }
+        let mut session = Session::new(variables);
+        for entry in
+            entries.iter().flat_map(|entry| std::iter::repeat_n(entry, entry.options.repeat.unwrap_or(1)))
+        {
+            self.application.skip(entry.options.skipped);
+            sleep(entry.options.delay).await;
+            let (first, mut result) = (self.recording.exchanges.len(), Ok(()));
+            for retry in 0..=entry.options.retries {
+                if !self.has_room() {
+                    return Ok(());
+                }
+                if retry > 0 {
+                    // A read that waits for a job is needed only once.
+                    self.recording
+                        .exchanges
+                        .pop_if(|last| last.label.line == Some(entry.line) && last.entries.is_empty());
+                    sleep(entry.options.retry_interval.unwrap_or(RETRY_INTERVAL)).await;
+                }
+                result = self.of_entry(&mut session, entry).await?;
+                if result.is_ok() {
+                    break;
+                }
+            }
+            let Err(why) = result else { continue };
+            match self.recording.exchanges.get_mut(first..).and_then(<[_]>::last_mut) {
+                Some(exchange) => exchange.label.problem = Some(why),
+                None if why.is_empty() => {}
+                None => self.recording.add_unanswered(entry.name(), Some(entry.line), why),
+            }
+        }
+        Ok(())
+    }
+
+    /// The inner error says why it has failed. It is empty if the recording says so already.
+    async fn of_entry(
+        &mut self,
+        session: &mut Session,
+        entry: &Entry,
+    ) -> Result<Result<(), String>, Failure> {
+        let mut request = match session.request(entry) {
+            Ok(request) => request,
+            Err(why) => return Ok(Err(format!("it isn't sent, since {why}"))),
+        };
+        for redirects in 0.. {
+            let mut answer = None;
+            self.label = Label {
+                line: Some(entry.line),
+                expected: entry.status,
+                skipped: entry.options.skipped,
+                ..Label::default()
+            };
+            self.add(request.clone(), |(response, _)| answer = Some(response)).await?;
+            let Some(response) = answer else { break };
+            if let Some(next) = session
+                .receive(&request, &response)
+                .filter(|_| entry.options.follows && redirects < REDIRECTS_MAX)
+            {
+                request = next;
+                continue;
+            }
+            let (status, captured) =
+                (requests::status(&response), session.capture(entry, &request, &response));
+            return Ok(match entry.status.filter(|expected| *expected != status) {
+                Some(expected) => {
+                    Err(format!("it gets {} instead of {expected}", requests::brief(&response)))
+                }
+                None if response.status >= 400 && captured.is_err() => {
+                    Err(format!("it gets {}", requests::brief(&response)))
+                }
+                None => captured,
+            });
+        }
+        Ok(Err(String::new()))
+    }
+}

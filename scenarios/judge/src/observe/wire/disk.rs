@@ -1,0 +1,254 @@
+//! Turns what programs do on their own disks into steps: SQLite's transactions, and the opening, moving and removing of files.
+//!
+//! SQLite's statements can't be seen, only its locks. So a write is known by its place among the writes of its request, and is
+//! named afterwards by the tables that it has changed.
+
+use super::{Held, Moment, Wire, habit};
+use crate::observe::now_ns;
+use crate::observe::step::{Kind, Step};
+use crate::stores::files::{self, Id};
+use crate::stores::{self, Snapshot};
+use invariants::outcomes::Change;
+use linux::files::{Action, Hold, Touch};
+use sim::history::NodeIndex;
+use sim::net::tap::{self, Stream};
+use std::collections::{BTreeMap, BTreeSet};
+use std::task::Waker;
+
+/// The bytes of a database that SQLite locks on its way to read, and to write.
+const PENDING: u64 = 0x4000_0000;
+const RESERVED: u64 = PENDING + 1;
+/// Those in the index of its log.
+const LOG_WRITER: u64 = 120;
+const LOG_READERS: std::ops::Range<u64> = 123..128;
+
+/// A transaction that writes, from its first attempt to get the lock.
+struct Writing {
+    step: Step,
+    /// Its place among all steps of the run.
+    logged: usize,
+    gate: Option<Stream>,
+}
+
+#[derive(Default)]
+pub(crate) struct Disks {
+    /// The kind of the latest request, and the number of transactions that have written since.
+    request: (String, usize),
+    /// By node and thread, those that wait for the lock.
+    waiting: BTreeMap<(NodeIndex, i32), Writing>,
+    /// By database, the one that has it, and the tables before it.
+    writing: BTreeMap<Id, (Writing, Snapshot)>,
+    /// The databases with a log.
+    logged: BTreeSet<Id>,
+    /// How often each kind of commit has come without requests.
+    idle: BTreeMap<String, usize>,
+    /// The roles that others call, and that write files for requests.
+    pub(crate) unread: BTreeSet<String>,
+}
+
+impl Disks {
+    pub(crate) fn begin_request(&mut self, kind: String) {
+        self.request = (kind, 0);
+        self.waiting.retain(|_, writing| writing.gate.and_then(tap::state) == Some(tap::Gate::Closed));
+    }
+}
+
+impl Wire {
+    pub(crate) fn touch(&mut self, touch @ Touch { path, action, .. }: Touch<'_>) -> Option<Hold> {
+        let (node, local) = (sim::control::current()?, self.local.clone());
+        if matches!(action, Action::ReadLock(PENDING)) {
+            local.borrow_mut().add_database(node, path);
+        }
+        let database = local.borrow().database_of(node, path);
+        if let Some(id) = database {
+            return self.lock(node, id, touch);
+        }
+        let verb = match action {
+            Action::Read => "READ",
+            Action::Write | Action::Append | Action::MakeFolder => "WRITE",
+            Action::Remove => "REMOVE",
+            Action::Replace(_) => "RENAME",
+            Action::ReadLock(_) | Action::WriteLock(_) | Action::WriteLocked(_) | Action::Unlocked(_) => {
+                return None;
+            }
+        };
+        let role = self.role(node).to_owned();
+        if self.is_service(&role) {
+            local.borrow_mut().files.forget_all(node);
+            let is_for_request =
+                self.open_requests > 0 && matches!(action, Action::Write | Action::Replace(_));
+            self.disks.unread.extend(is_for_request.then_some(role));
+            return None;
+        }
+        let table = local.borrow_mut().files.hear(node, path, action)?;
+        let mut step = self.on_disk(Step::of_file(&role, files::ROLE, verb, table, now_ns()));
+        step.is_unasked = step.is_background || self.open_requests == 0;
+        if self.is_learning_idle {
+            self.idle.noise.insert(habit(&step), step.clone());
+        }
+        if self.idle.noise.contains_key(&habit(&step)) {
+            return None;
+        }
+        self.log(&step);
+        match self.gate_before(node, &step) {
+            Some(gate) => Some(Hold::Before(gate)),
+            None => self.wants(&step, Moment::Answer).then(|| Hold::After(self.hold(node))),
+        }
+    }
+
+    /// Whether the application calls `role`, and users don't. Its files may be those of a store, which must stay as they are.
+    fn is_service(&self, role: &str) -> bool {
+        !self.serving.contains(role) && self.pairs.iter().any(|(_, to)| to == role)
+    }
+
+    fn on_disk(&self, step: Step) -> Step {
+        Step { is_background: !self.is_awaited(&step.from), ..step }
+    }
+
+    fn hold(&mut self, node: NodeIndex) -> Stream {
+        let stream = tap::gate();
+        self.held.push_back(Held { stream, caller: node, callee: node });
+        self.waker.take().into_iter().for_each(Waker::wake);
+        stream
+    }
+
+    fn gate_before(&mut self, node: NodeIndex, step: &Step) -> Option<Stream> {
+        if self.isolated == Some(node) || self.wants(step, Moment::Call) {
+            return Some(self.hold(node));
+        }
+        let is_parked =
+            self.parking.as_ref().is_some_and(|keys| step.is_background || keys.contains(&step.key));
+        let gate = is_parked.then(tap::gate);
+        self.parked.extend(gate);
+        gate
+    }
+
+    fn lock(
+        &mut self,
+        node: NodeIndex,
+        id: Id,
+        Touch { process, thread, path, action }: Touch<'_>,
+    ) -> Option<Hold> {
+        let (is_index, name) = (path.ends_with("-shm"), self.local.borrow().databases[&id].name.clone());
+        if is_index {
+            self.disks.logged.insert(id.clone());
+        }
+        let writer = if is_index { LOG_WRITER } else { RESERVED };
+        match action {
+            Action::ReadLock(at)
+                if if is_index {
+                    LOG_READERS.contains(&at)
+                } else {
+                    at == PENDING && !self.disks.logged.contains(&id)
+                } =>
+            {
+                let is_retry = self.disks.waiting.contains_key(&(node, thread));
+                (!is_retry).then(|| self.reads(node, process, &name));
+                None
+            }
+            Action::WriteLock(at) if at == writer => {
+                self.asks_to_write(node, thread, &name).map(Hold::Before)
+            }
+            Action::WriteLocked(at) if at == writer => {
+                let (writing, mut local) =
+                    (self.disks.waiting.remove(&(node, thread))?, self.local.borrow_mut());
+                let before = local.databases.get_mut(&id)?.read().unwrap_or_default();
+                local.locked.insert(id.clone());
+                self.disks.writing.insert(id, (writing, before));
+                None
+            }
+            Action::Unlocked(at)
+                if if is_index {
+                    at == LOG_WRITER
+                } else {
+                    !self.disks.logged.contains(&id) && [0, PENDING].contains(&at)
+                } =>
+            {
+                let (writing, before) = self.disks.writing.remove(&id)?;
+                self.local.borrow_mut().locked.remove(&id);
+                let after = self.local.borrow_mut().databases.get_mut(&id)?.read().unwrap_or_default();
+                let step = self.has_written(writing, &before, &after)?;
+                self.wants(&step, Moment::Answer).then(|| Hold::After(self.hold(node)))
+            }
+            _ => None,
+        }
+    }
+
+    /// A transaction begins. Without a request, it is taken for a look for jobs.
+    fn reads(&mut self, node: NodeIndex, process: i32, database: &str) {
+        let step = |tag: &str| self.on_disk(Step::of_sqlite(self.role(node), database, tag, now_ns()));
+        if self.is_learning_idle {
+            let poll = Step { kind: Kind::Take, ..step(&format!("poll {process}")) };
+            self.learn(&poll, node, true, poll.at_ns);
+        } else if self.open_requests > 0 {
+            let step = step("read");
+            let is_new = self.steps.last().is_none_or(|last| last.key != step.key);
+            (is_new && !step.is_background).then(|| self.log(&step));
+        }
+    }
+
+    /// SQLite asks again and again while the lock is taken.
+    fn asks_to_write(&mut self, node: NodeIndex, thread: i32, database: &str) -> Option<Stream> {
+        if let Some(known) = self.disks.waiting.get(&(node, thread)) {
+            return known.gate;
+        }
+        self.disks.request.1 += 1;
+        let tag = format!("{:?}", self.disks.request);
+        let mut step = self.on_disk(Step::of_sqlite(self.role(node), database, &tag, now_ns()));
+        step.is_unasked = step.is_background || self.open_requests == 0;
+        (step.words, step.is_write) = ("COMMIT".to_owned(), true);
+        let last_step_ns = self.last_step_ns;
+        let (logged, gate) = (self.log(&step), self.gate_before(node, &step));
+        if step.is_unasked {
+            // Only a change is work. A worker may take the lock for each look.
+            self.last_step_ns = last_step_ns;
+        }
+        self.disks.waiting.insert((node, thread), Writing { step, logged, gate });
+        gate
+    }
+
+    /// Names the step of a transaction that has ended, and returns it if it was work.
+    fn has_written(
+        &mut self,
+        Writing { mut step, logged, .. }: Writing,
+        before: &Snapshot,
+        after: &Snapshot,
+    ) -> Option<Step> {
+        let entries = stores::changes(before, after);
+        let words = entries.iter().filter_map(|entry| {
+            let verb = match entry.change {
+                Change::Added => "INSERT",
+                Change::Updated(_) => "UPDATE",
+                Change::Removed(_) => "DELETE",
+            };
+            Some(format!("{verb} {}", after.get(entry.part.name())?.object))
+        });
+        let key = step.key.clone();
+        step.commits(words);
+        step.key = key;
+        if self.is_learning_idle {
+            *self.disks.idle.entry(step.words.clone()).or_default() += 1;
+        }
+        let is_habit = step.is_unasked && self.disks.idle.get(&step.words).is_some_and(|count| *count > 1);
+        let (is_work, at) = (
+            !entries.is_empty() && !is_habit,
+            logged.checked_sub(self.cleared).filter(|at| *at < self.steps.len()),
+        );
+        if is_work {
+            self.last_step_ns = now_ns();
+        } else {
+            step = Step {
+                is_background: step.is_background,
+                is_unasked: step.is_unasked,
+                ..Step::of_sqlite(&step.from, &step.to, "read", step.at_ns)
+            };
+            self.disks.request.1 = self.disks.request.1.saturating_sub(usize::from(step.is_unasked));
+        }
+        match at {
+            Some(at) if !is_work && step.is_unasked && at + 1 == self.steps.len() => drop(self.steps.pop()),
+            Some(at) => self.steps[at] = step.clone(),
+            None => {}
+        }
+        is_work.then_some(step)
+    }
+}

@@ -1,0 +1,343 @@
+//! Reads a Hurl file. Assertions other than the status are skipped: the judge needs none.
+
+use super::capture::Capture;
+use super::template::{Template, unescaped};
+use super::{Body, CLEAR_COOKIES, Entry, Options};
+use crate::requests::RUN;
+use crate::requests::multipart::Part;
+use base64::Engine;
+use std::time::Duration;
+
+/// The most tries and repeats of one entry, which Hurl lets go on for ever.
+const TIMES_MAX: usize = 100;
+/// Options that change nothing in what the application gets here.
+const IGNORED: &str = "cacert cert compressed connect-timeout connect-to http1.0 http1.1 http2 http3 insecure ipv4 ipv6 key \
+    limit-rate max-redirs max-time output path-as-is pinnedpubkey proxy resolve verbose verbosity very-verbose";
+const MEDIA: [(&str, &str); 9] = [
+    ("gif", "image/gif"),
+    ("jpg", "image/jpeg"),
+    ("jpeg", "image/jpeg"),
+    ("png", "image/png"),
+    ("svg", "image/svg+xml"),
+    ("txt", "text/plain"),
+    ("html", "text/html"),
+    ("pdf", "application/pdf"),
+    ("xml", "application/xml"),
+];
+
+/// Reads the file with this name, which is relative to the Hurl file.
+pub(crate) type Reader<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
+
+struct Parser<'a> {
+    lines: std::iter::Peekable<std::str::Lines<'a>>,
+    /// The number of the last line that was taken.
+    number: usize,
+    read: Reader<'a>,
+}
+
+/// An error has the number of its line.
+pub(crate) fn parse(text: &str, read: Reader<'_>) -> Result<Vec<Entry>, String> {
+    let mut parser = Parser { lines: text.lines().peekable(), number: 0, read };
+    let entries = parser.entries().map_err(|why| format!("line {}: {why}", parser.number))?;
+    if entries.is_empty() { Err("it has no request".to_owned()) } else { Ok(entries) }
+}
+
+/// The method and the rest of a line that begins a request or its answer.
+fn opening(line: &str) -> Option<(&str, &str)> {
+    let (word, rest) = line.split_once([' ', '\t'])?;
+    let is_method = word.len() > 2 && word.bytes().all(|byte| byte.is_ascii_uppercase());
+    (is_method && !rest.trim_start().starts_with(':') || word.starts_with("HTTP/")).then_some((word, rest))
+}
+
+/// The place of the first `sign` in `text` that isn't escaped.
+fn plain_sign(text: &str, sign: char) -> Option<usize> {
+    let mut is_escaped = false;
+    text.find(|letter| {
+        !std::mem::replace(&mut is_escaped, false) && {
+            is_escaped = letter == '\\';
+            letter == sign
+        }
+    })
+}
+
+fn without_comment(text: &str) -> &str {
+    text[..plain_sign(text, '#').unwrap_or(text.len())].trim()
+}
+
+fn split(line: &str) -> Result<(&str, &str), String> {
+    let at = plain_sign(line, ':')
+        .ok_or("this is no request such as `GET http://localhost:8000/`, no `name: value`, and no body")?;
+    Ok((line[..at].trim(), without_comment(&line[at + 1..])))
+}
+
+fn pair(line: &str) -> Result<(Template, Template), String> {
+    let (name, value) = split(line)?;
+    Ok((Template::parse(name, unescaped)?, Template::parse(value, unescaped)?))
+}
+
+fn section(line: &str) -> Option<&str> {
+    let name = without_comment(line).strip_prefix('[')?.strip_suffix(']')?;
+    (name.starts_with(char::is_uppercase) && name.chars().all(char::is_alphabetic)).then_some(name)
+}
+
+fn is_body(line: &str) -> bool {
+    line.starts_with(['{', '[', '"', '<', '`']) && !line.starts_with("{{")
+        || ["base64,", "hex,", "file,"].iter().any(|start| line.starts_with(start))
+}
+
+impl Options {
+    fn set(&mut self, line: &str) -> Result<(), String> {
+        let (name, value) = split(line)?;
+        let wrong = || format!("`{value}` is no value for `{name}`");
+        let times = || {
+            value
+                .parse::<i64>()
+                .map(|times| usize::try_from(times).map_or(TIMES_MAX, |times| times.min(TIMES_MAX)))
+                .map_err(|_| wrong())
+        };
+        let time = || {
+            let unit = if value.ends_with(|last: char| last.is_ascii_digit()) { "ms" } else { "" };
+            sim::duration_text::parse(&format!("{value}{unit}"))
+                .map(Duration::from_nanos)
+                .map_err(|_| wrong())
+        };
+        match name {
+            "variable" => {
+                let (name, value) = value.split_once('=').ok_or_else(wrong)?;
+                self.variables.push((name.trim().to_owned(), Template::parse(value.trim(), unescaped)?));
+            }
+            "location" | "location-trusted" => self.follows = value.parse().map_err(|_| wrong())?,
+            "skip" if value.parse().map_err(|_| wrong())? => self.repeat = Some(0),
+            "repeat" if self.repeat != Some(0) => self.repeat = Some(times()?),
+            "skip" | "repeat" => {}
+            "delay" => self.delay = time()?,
+            "retry" => self.retries = times()?,
+            "retry-interval" => self.retry_interval = Some(time()?),
+            _ if IGNORED.split_whitespace().any(|own| own == name) => {}
+            _ => return Err(format!("the option `{name}` isn't supported")),
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Parser<'a> {
+    fn next(&mut self) -> Option<&'a str> {
+        let line = self.lines.next()?;
+        self.number += 1;
+        Some(line)
+    }
+
+    fn entries(&mut self) -> Result<Vec<Entry>, String> {
+        let (mut entries, mut part, mut is_answer, mut next) =
+            (Vec::<Entry>::new(), "", false, Options::default());
+        while let Some(line) = self.next().map(str::trim) {
+            if line.is_empty() || line.starts_with('#') {
+                self.comment(line.trim_start_matches(['#', ' ']), &mut entries, &mut next)?;
+                continue;
+            }
+            match (opening(line), entries.last_mut()) {
+                (Some((word, status)), Some(entry)) if word.starts_with("HTTP") => {
+                    let status = without_comment(status);
+                    entry.status = (status != "*")
+                        .then(|| status.parse())
+                        .transpose()
+                        .map_err(|_| format!("`{status}` is no status"))?;
+                    (part, is_answer) = ("", true);
+                }
+                (Some((method, url)), _) if !method.starts_with("HTTP") => {
+                    let (url, options) =
+                        (Template::parse(without_comment(url), unescaped)?, std::mem::take(&mut next));
+                    entries.push(Entry {
+                        line: self.number,
+                        method: method.to_owned(),
+                        url,
+                        options,
+                        ..Entry::default()
+                    });
+                    (part, is_answer) = ("", false);
+                }
+                (_, Some(Entry { method, .. })) if method == RUN => {
+                    return Err("only `# @capture` may follow `# @run`".to_owned());
+                }
+                (_, None) => {
+                    return Err(
+                        "a Hurl file begins with a request, such as `GET http://localhost:8000/`".to_owned()
+                    );
+                }
+                _ if section(line).is_some() => part = section(line).unwrap_or_default(),
+                (_, Some(entry)) if is_answer => self.of_answer(entry, part, line)?,
+                (_, Some(entry)) if is_body(line) => entry.body = self.body(line)?,
+                (_, Some(entry)) => self.of_request(entry, part, line)?,
+            }
+        }
+        Ok(entries)
+    }
+
+    /// Comments have what Hurl can't do, so that it still runs the rest. `next` has the options of the next entry.
+    fn comment(&self, text: &str, entries: &mut Vec<Entry>, next: &mut Options) -> Result<(), String> {
+        match text.split_once(' ').unwrap_or((text, "")) {
+            (CLEAR_COOKIES, _) => next.clears_cookies = true,
+            ("@after", time) => {
+                let time_ns = sim::duration_text::parse(time.trim())
+                    .map_err(|_| format!("`{time}` is no time such as `24h`"))?;
+                next.skipped = Duration::from_nanos(time_ns);
+            }
+            ("@run", rest) => {
+                let (service, line) =
+                    rest.split_once(':').ok_or("a command is written as `# @run SERVICE: COMMAND`")?;
+                let (url, body) = (
+                    Template::literal(&format!("/{}", service.trim())),
+                    Body::Text(Template::parse(line.trim(), str::to_owned)?, None),
+                );
+                entries.push(Entry {
+                    line: self.number,
+                    method: RUN.to_owned(),
+                    url,
+                    body,
+                    options: std::mem::take(next),
+                    ..Entry::default()
+                });
+            }
+            ("@capture", line) => {
+                let command = entries
+                    .last_mut()
+                    .filter(|entry| entry.method == RUN)
+                    .ok_or("`# @capture` must follow `# @run`")?;
+                command.captures.push(Capture::parse(line)?);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn of_request(&self, entry: &mut Entry, section: &str, line: &str) -> Result<(), String> {
+        match (section, &mut entry.body) {
+            ("", _) => entry.headers.push(pair(line)?),
+            ("Query" | "QueryStringParams", _) => entry.query.push(pair(line)?),
+            ("Cookies", _) => entry.cookies.push(pair(line)?),
+            ("BasicAuth", _) => entry.login = Some(pair(line)?),
+            ("Options", _) => entry.options.set(line)?,
+            ("Form" | "FormParams", Body::Form(pairs)) => pairs.push(pair(line)?),
+            ("Form" | "FormParams", body) => *body = Body::Form(vec![pair(line)?]),
+            ("Multipart" | "MultipartFormData", Body::Multipart(parts)) => parts.push(self.part(line)?),
+            ("Multipart" | "MultipartFormData", body) => *body = Body::Multipart(vec![self.part(line)?]),
+            ("Captures" | "Asserts", _) => {
+                return Err(format!("a line such as `HTTP 200` must come before `[{section}]`"));
+            }
+            _ => return Err(format!("a request has no section `[{section}]`")),
+        }
+        Ok(())
+    }
+
+    fn of_answer(&mut self, entry: &mut Entry, section: &str, line: &'a str) -> Result<(), String> {
+        match section {
+            _ if line.starts_with(['{', '[', '<']) || line.starts_with("```") => drop(self.body(line)?),
+            "Captures" => entry.captures.push(Capture::parse(line)?),
+            "" | "Asserts" if line.matches("```").count() == 1 => drop(self.fenced()?),
+            "" | "Asserts" => {}
+            _ => return Err(format!("`[{section}]` must come before the line with `HTTP`")),
+        }
+        Ok(())
+    }
+
+    fn part(&self, line: &str) -> Result<(Part, Option<Template>), String> {
+        let (name, value) = split(line)?;
+        let part = Part { name: unescaped(name), ..Part::default() };
+        let Some((path, media)) = value.strip_prefix("file,").and_then(|rest| rest.split_once(';')) else {
+            return Ok((part, Some(Template::parse(value, unescaped)?)));
+        };
+        let path = unescaped(path.trim());
+        let known =
+            MEDIA.iter().find(|(suffix, _)| path.rsplit('.').next() == Some(suffix)).map(|(_, media)| *media);
+        let media = Some(media.trim())
+            .filter(|media| !media.is_empty())
+            .or(known)
+            .unwrap_or("application/octet-stream");
+        let file = Some((path.rsplit('/').next().unwrap_or_default().to_owned(), media.to_owned()));
+        Ok((Part { file, content: (self.read)(&path)?, ..part }, None))
+    }
+
+    /// The lines up to the next three backticks.
+    fn fenced(&mut self) -> Result<String, String> {
+        let (first, mut text) = (self.number, String::new());
+        loop {
+            match self.next() {
+                Some(line) if line.trim_start().starts_with("```") => return Ok(text),
+                Some(line) => text.extend([line, "\n"]),
+                None => return Err(format!("the ``` of line {first} has no end")),
+            }
+        }
+    }
+
+    fn json(&mut self, mut line: &'a str) -> Result<String, String> {
+        let (first, mut text) = (self.number, String::new());
+        let (mut depth, mut is_in_string, mut is_escaped) = (0_usize, false, false);
+        loop {
+            for letter in line.chars() {
+                text.push(letter);
+                match letter {
+                    '"' if !is_escaped => is_in_string = !is_in_string,
+                    '{' | '[' if !is_in_string => depth += 1,
+                    '}' | ']' if !is_in_string => depth -= 1,
+                    _ => {}
+                }
+                is_escaped = letter == '\\' && !is_escaped;
+                if depth == 0 && !is_in_string {
+                    return Ok(text);
+                }
+            }
+            text.push('\n');
+            line = self.next().ok_or_else(|| format!("the JSON of line {first} has no end"))?;
+        }
+    }
+
+    fn body(&mut self, line: &'a str) -> Result<Body, String> {
+        let template = |text: &str| Template::parse(text, str::to_owned);
+        if let Some(kind) = line.strip_prefix("```") {
+            let text = self.fenced()?;
+            return Ok(match kind.trim() {
+                "" => Body::Text(template(&text)?, None),
+                "raw" => Body::Text(Template::literal(&text), None),
+                "json" => Body::Json(template(&text)?),
+                "xml" => Body::Text(template(&text)?, Some("application/xml")),
+                "graphql" => {
+                    let (query, values) = text
+                        .rsplit_once("\nvariables ")
+                        .map_or((&*text, None), |(query, values)| (query, Some(values)));
+                    Body::Graphql(
+                        template(query.trim())?,
+                        values.map(|values| template(values.trim())).transpose()?,
+                    )
+                }
+                other => return Err(format!("a body can't be of the kind `{other}`")),
+            });
+        }
+        let encoded = |start: &str| Some(line.strip_prefix(start)?.split(';').next()?.trim());
+        Ok(if let Some(text) = line.strip_prefix('`') {
+            Body::Text(Template::parse(text.rsplit_once('`').ok_or("the ` has no end")?.0, unescaped)?, None)
+        } else if let Some(path) = encoded("file,") {
+            Body::Bytes((self.read)(&unescaped(path))?)
+        } else if let Some(text) = encoded("base64,") {
+            Body::Bytes(
+                base64::engine::general_purpose::STANDARD.decode(text).map_err(|_| "this isn't Base64")?,
+            )
+        } else if let Some(text) = encoded("hex,") {
+            let byte = |at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
+            Body::Bytes(
+                (0..text.len())
+                    .step_by(2)
+                    .map(byte)
+                    .collect::<Option<_>>()
+                    .ok_or("this isn't hexadecimal")?,
+            )
+        } else if line.starts_with('<') {
+            let mut text = line.to_owned();
+            while self.lines.peek().is_some_and(|next| opening(next).is_none() && !next.starts_with('#')) {
+                text.extend(["\n", self.next().unwrap_or_default()]);
+            }
+            Body::Text(Template::literal(text.trim_end()), Some("application/xml"))
+        } else {
+            Body::Json(template(&self.json(line)?)?)
+        })
+    }
+}

@@ -1,0 +1,273 @@
+//! The files that programs write on their own disks. Those of one folder are a table.
+
+use super::{Row, Saved, Snapshot, Table};
+use invariants::outcomes::FILES;
+use linux::files::{self, Action, Entry};
+use sim::control;
+use sim::history::{Digest, NodeIndex};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+/// The callee of all steps with files.
+pub(crate) const ROLE: &str = "disk";
+/// The longest text that is compared value by value.
+const TEXT_MAX: usize = 1 << 16;
+const LOG: &str = "files are only appended to there, as to a log";
+const OPEN: &str = "a program keeps a file open there, so it can't be restored";
+pub(crate) const READS: &str = "reads write there too";
+/// The longest that a call may be held before it makes its file.
+const HELD_MAX: Duration = Duration::from_secs(60);
+
+/// A node and a path; or, in a volume that nodes share, only its name there.
+pub(crate) type Id = (Option<NodeIndex>, String);
+/// What each file was at one moment.
+pub(super) type Contents = BTreeMap<Id, Option<Rc<Entry>>>;
+
+struct File {
+    node: NodeIndex,
+    path: String,
+    /// The name of its table.
+    table: String,
+    /// What was there before any snapshot knew it.
+    original: Option<Rc<Entry>>,
+    stamp: Option<(u64, u64, Duration)>,
+    entry: Option<Rc<Entry>>,
+    row: Option<Row>,
+    /// Its contents in snapshots.
+    earlier: Vec<Weak<Entry>>,
+    touched: Duration,
+    /// Whether it was written under another name first.
+    is_renamed: bool,
+    is_log: bool,
+    /// Whether only the start has written it.
+    is_of_start: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Files {
+    all: BTreeMap<Id, File>,
+    /// The folders that programs have made.
+    made: BTreeSet<String>,
+    /// Whether a snapshot has been taken.
+    has_begun: bool,
+    /// By table, why it is neither judged nor restored.
+    caveats: BTreeMap<String, &'static str>,
+    /// The tables with files that were written in place. In the others, those are drafts.
+    direct: BTreeSet<String>,
+    /// Once the recording is made: the tables that its requests change, and whether reads do.
+    learned: Option<BTreeMap<String, bool>>,
+}
+
+/// A file's row, which is the same for an object in a bucket.
+pub(super) fn row(name: &str, content: &[u8]) -> Row {
+    let text = std::str::from_utf8(content).ok().filter(|text| text.len() <= TEXT_MAX);
+    let digest = || format!("{} bytes, {}", content.len(), &Digest::of(content).to_string()[..12]);
+    let fields = [("content", text.map_or_else(digest, str::to_owned)), ("name", name.to_owned())];
+    Row { raw: String::new(), fields: fields.map(|(column, value)| (column.to_owned(), Some(value))).into() }
+}
+
+impl File {
+    /// Reads it again if it has changed.
+    fn update(&mut self, is_read: bool) {
+        let stamp = files::stamp(&self.path);
+        if !files::is_ready() || std::mem::replace(&mut self.stamp, stamp) == stamp {
+            return;
+        }
+        let name =
+            self.path.get(self.table.len() - FILES.len()..).unwrap_or_default().trim_start_matches('/');
+        self.entry = is_read.then(|| files::get(&self.path)).flatten().map(Rc::new);
+        self.earlier.retain(|entry| entry.strong_count() > 0);
+        self.earlier.extend(self.entry.as_ref().map(Rc::downgrade));
+        self.row = match &self.entry {
+            _ if !is_read => stamp.map(|stamp| row(name, format!("{stamp:?}").as_bytes())),
+            entry
+                if *entry == self.original
+                    || entry.iter().chain(&self.original).all(|entry| entry.is_folder()) =>
+            {
+                None
+            }
+            Some(entry) => Some(row(name, &entry.content)),
+            None => Some(row(name, b"(removed)")),
+        };
+    }
+
+    /// Whether it exists, a snapshot has it, or a call may be about to make it.
+    fn matters(&self) -> bool {
+        self.stamp.is_some()
+            || self.original.is_some()
+            || self.earlier.iter().any(|entry| entry.strong_count() > 0)
+            || control::now() < self.touched + HELD_MAX
+    }
+}
+
+impl Files {
+    /// The table of `path`: its folder, up to the first part that was made for an ID, a date or a hash.
+    fn table(&self, path: &str) -> String {
+        let mut folder = "";
+        for (end, _) in path.match_indices('/').skip(1) {
+            let name = &path[folder.len() + 1..end];
+            if self.made.contains(&path[..end]) && (name.len() <= 2 || decode::pattern(name) != name) {
+                break;
+            }
+            folder = &path[..end];
+        }
+        // Rules name it as one word.
+        format!("{FILES}{}", if folder.is_empty() { "/" } else { folder }).replace(' ', "_")
+    }
+
+    /// That of `path` on the current `node`.
+    pub(super) fn id(node: NodeIndex, path: &str) -> Id {
+        files::shared_name(path).map_or_else(|| (Some(node), path.to_owned()), |name| (None, name))
+    }
+
+    /// Follows `path` from now on, and what is in it.
+    fn follow(&mut self, node: NodeIndex, path: &str, action: Action<'_>) {
+        let (table, has_begun) = (self.table(path), self.has_begun);
+        let is_log = action == Action::Append;
+        let file = self.all.entry(Self::id(node, path)).or_insert_with(|| {
+            let is_kept = has_begun && !is_log && files::stamp(path).is_some();
+            let original = is_kept.then(|| files::get(path)).flatten().map(Rc::new);
+            let (stamp, entry) = (original.as_ref().and_then(|_| files::stamp(path)), original.clone());
+            let (path, (row, earlier, touched, is_renamed)) = (path.to_owned(), Default::default());
+            File {
+                node,
+                path,
+                table,
+                original,
+                stamp,
+                entry,
+                row,
+                earlier,
+                touched,
+                is_renamed,
+                is_log,
+                is_of_start: true,
+            }
+        });
+        // The node that wrote it first may be one that runs only once.
+        if file.path == path {
+            file.node = node;
+        }
+        file.touched = control::now();
+        file.is_of_start &= !has_begun;
+        file.is_log |= is_log && file.entry.is_none();
+        file.is_renamed |= matches!(action, Action::Replace(_));
+        // A program may write it again before the clock moves.
+        file.stamp = file.stamp.map(|(inode, length, _)| (inode, length, Duration::MAX));
+        if let Action::Replace(source) = action {
+            self.follow(node, source, Action::Remove);
+            for name in files::names(source) {
+                self.follow(node, &format!("{path}/{name}"), Action::Replace(&format!("{source}/{name}")));
+            }
+        }
+    }
+
+    /// Takes note of a call on the current `node`. If it is a step, returns its table.
+    pub(crate) fn hear(&mut self, node: NodeIndex, path: &str, action: Action<'_>) -> Option<String> {
+        if action == Action::MakeFolder && files::stamp(path).is_none() {
+            self.made.insert(path.to_owned());
+        }
+        if action != Action::Read {
+            self.follow(node, path, action);
+        }
+        let file = self.all.get(&Self::id(node, path))?;
+        let is_folder =
+            action == Action::MakeFolder || file.entry.as_ref().is_some_and(|entry| entry.is_folder());
+        (self.has_begun && !is_folder && self.counts(file) && self.caveat(file).is_none())
+            .then(|| file.table.clone())
+    }
+
+    /// Stops to follow the files of a database.
+    pub(crate) fn forget(&mut self, node: NodeIndex, path: &str) {
+        self.all.remove(&Self::id(node, path));
+    }
+
+    pub(crate) fn forget_all(&mut self, node: NodeIndex) {
+        self.all.retain(|(own, _), _| *own != Some(node));
+    }
+
+    fn caveat(&self, file: &File) -> Option<&'static str> {
+        let is_of_reads = self.learned.as_ref().is_some_and(|all| all.get(&file.table) == Some(&true));
+        let own = file.is_log.then_some(LOG).or(self.caveats.get(&file.table).copied());
+        own.or(is_of_reads.then_some(READS))
+    }
+
+    fn counts(&self, file: &File) -> bool {
+        self.learned.as_ref().is_none_or(|all| all.contains_key(&file.table))
+    }
+
+    /// Whether its content is read and restored.
+    fn is_kept(&self, file: &File) -> bool {
+        self.caveat(file).is_none_or(|caveat| caveat == READS)
+    }
+
+    /// From now on, only these tables count, each with whether reads change it.
+    pub(crate) fn learn(&mut self, tables: BTreeMap<String, bool>) {
+        self.learned = Some(tables);
+    }
+
+    pub(crate) fn read(&mut self) -> Snapshot {
+        self.has_begun = true;
+        let mut all = std::mem::take(&mut self.all);
+        for File { node, path, table, .. } in
+            all.values().filter(|file| self.learned.is_none() && !file.is_log)
+        {
+            // An empty one is only a lock.
+            let is_open =
+                || files::is_open(path) && files::stamp(path).is_some_and(|(_, length, _)| length > 0);
+            self.caveats.extend(control::on(*node, is_open).then(|| (table.clone(), OPEN)));
+        }
+        all.retain(|_, file| self.counts(file));
+        for file in all.values_mut() {
+            let is_kept = self.is_kept(file);
+            control::on(file.node, || file.update(is_kept));
+        }
+        all.retain(|_, file| file.matters());
+        self.all = all;
+        let is_direct =
+            |file: &&File| file.row.is_some() && !file.is_renamed && !file.is_of_start && !file.is_log;
+        if self.learned.is_none() {
+            self.direct.extend(self.all.values().filter(is_direct).map(|file| file.table.clone()));
+        }
+        let is_draft =
+            |file: &&File| is_direct(file) && file.original.is_none() && !self.direct.contains(&file.table);
+        let mut tables = BTreeMap::<String, Table>::new();
+        for file in self.all.values().filter(|file| !is_draft(file)) {
+            let Some(row) = file.row.clone() else { continue };
+            let name = if file.is_log { format!("{FILES}{}", file.path) } else { file.table.clone() };
+            let (role, object, caveat) = (ROLE.to_owned(), name.clone(), self.caveat(file));
+            let table = tables.entry(name).or_insert(Table {
+                role,
+                object,
+                has_key: true,
+                caveat,
+                ..Table::default()
+            });
+            table.add(row.fields[1].1.clone().unwrap_or_default(), row);
+        }
+        let contents = self.all.iter().map(|(id, file)| (id.clone(), file.entry.clone())).collect();
+        let tables = tables.into_iter().map(|(name, table)| (name, Rc::new(table)));
+        tables.chain([Saved::Files(contents).entry(ROLE)]).collect()
+    }
+
+    /// It must just have been read.
+    pub(crate) fn restore(&self, wanted: &Snapshot) -> Result<(), String> {
+        let Some(Saved::Files(wanted)) = Saved::of(wanted, ROLE) else { return Ok(()) };
+        let changes = self.all.iter().filter(|(_, file)| self.counts(file) && self.is_kept(file)).filter_map(
+            |(id, file)| {
+                let entry = wanted.get(id).unwrap_or(&file.original);
+                (*entry != file.entry).then_some((file, entry))
+            },
+        );
+        let (gone, back): (Vec<_>, Vec<_>) = changes.partition(|(_, entry)| entry.is_none());
+        for (File { node, path, .. }, entry) in gone.into_iter().rev().chain(back) {
+            // A folder may hold what isn't restored.
+            let put = || {
+                (entry.is_some() || files::names(path).is_empty()).then(|| files::put(path, entry.as_deref()))
+            };
+            control::on(*node, put).transpose().map_err(|error| format!("`{path}`: {error}"))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,145 @@
+//! SQLite. It has no server to ask, so its files are read, and written back under the running programs.
+
+use super::sql::{ROWS_MAX, TOO_LARGE, keyed};
+use super::{NewIds, Saved, Snapshot, Table};
+use decode::sqlite::{Image, Schema, log_of_first_page};
+use linux::files;
+use sim::control;
+use sim::history::NodeIndex;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+/// The bytes at the start of the database, and of the index of its log, that change with each commit.
+const HEADERS: [usize; 2] = [100, 96];
+/// Where the first page counts commits, and where it says for which count its length is valid.
+const COUNTERS: [usize; 2] = [24, 92];
+/// Where it says whether the database has a log.
+const MODE: std::ops::Range<usize> = 18..20;
+const SHADOW: &str = "it is part of a full-text index";
+
+pub(crate) struct Database {
+    /// What the names of its tables begin with.
+    pub(crate) name: String,
+    pub(crate) node: NodeIndex,
+    pub(crate) path: String,
+    /// The headers at the last read, if they stand for its contents.
+    version: Option<[Option<Vec<u8>>; 2]>,
+    image: Option<Rc<Image>>,
+    /// By name, each with the pages that it was read from.
+    tables: BTreeMap<String, (Schema, Vec<usize>, Rc<Table>)>,
+    restores: u32,
+}
+
+impl Database {
+    pub(crate) fn new(name: String, node: NodeIndex, path: String) -> Self {
+        Self { name, node, path, version: None, image: None, tables: BTreeMap::new(), restores: 0 }
+    }
+
+    fn file(&self, suffix: &str) -> Vec<u8> {
+        files::get(&format!("{}{suffix}", self.path)).map(|file| file.content.into()).unwrap_or_default()
+    }
+
+    fn headers(&self) -> [Option<Vec<u8>>; 2] {
+        [files::part(&self.path, HEADERS[0]), files::part(&format!("{}-shm", self.path), HEADERS[1])]
+    }
+
+    /// Its tables after the last commit. An error says why they can't be read.
+    pub(crate) fn read(&mut self) -> Result<Snapshot, &'static str> {
+        control::on(self.node, || self.update())?;
+        let tables =
+            self.tables.iter().map(|(name, (.., table))| (format!("{}.{name}", self.name), table.clone()));
+        let saved = self.image.clone().map(|image| Saved::Sqlite(image).entry(&self.name));
+        Ok(tables.chain(saved).collect())
+    }
+
+    fn update(&mut self) -> Result<(), &'static str> {
+        let headers = self.headers();
+        if !files::is_ready() || self.version.as_ref() == Some(&headers) {
+            return Ok(());
+        }
+        let (main, log, journal) = (self.file(""), self.file("-wal"), self.file("-journal"));
+        if !log.is_empty() && headers[1].is_none() {
+            return Err("one program locks it for good");
+        }
+        // A commit that is under way has already changed the header.
+        let is_settled = journal.first().is_none_or(|byte| *byte == 0);
+        let (is_empty, image) = (main.is_empty(), Image::new(main, &log, &journal).map(Rc::new));
+        let mut tables = BTreeMap::new();
+        match &image {
+            Some(image) => {
+                for schema in image.tables().ok_or("it is damaged")? {
+                    tables.insert(schema.name.clone(), self.table(image, schema).ok_or("it is damaged")?);
+                }
+            }
+            None if is_empty || !is_settled => {}
+            None => return Err("it is encrypted, or has texts in UTF-16"),
+        }
+        (self.version, self.image, self.tables) = (is_settled.then_some(headers), image, tables);
+        Ok(())
+    }
+
+    fn table(&self, image: &Image, schema: Schema) -> Option<(Schema, Vec<usize>, Rc<Table>)> {
+        let is_same = |(known, pages, _): &&(Schema, Vec<usize>, _)| {
+            *known == schema
+                && self
+                    .image
+                    .as_ref()
+                    .is_some_and(|old| pages.iter().all(|page| old.page(*page) == image.page(*page)))
+        };
+        if let Some(known) = self.tables.get(&schema.name).filter(is_same) {
+            return Some(known.clone());
+        }
+        let rows = image.rows(&schema, if schema.is_shadow { 0 } else { ROWS_MAX })?;
+        let caveat = schema.is_shadow.then_some(SHADOW).or((rows.all.len() > ROWS_MAX).then_some(TOO_LARGE));
+        let columns = Vec::from_iter(schema.columns.iter().map(|column| (&*column.name, column.is_key)));
+        let all =
+            rows.all.into_iter().filter(|_| caveat.is_none()).map(|(_, values)| (String::new(), values));
+        let sources = schema.columns.iter().filter_map(|column| {
+            let own = column.is_row_id().then_some(&schema.name).or(column.references.as_ref());
+            let source = own.map(|table| format!("{}.{table}", self.name));
+            // A generic relation has no foreign key.
+            (source.is_some() || column.name.to_lowercase().ends_with("id"))
+                .then(|| (column.name.clone(), source))
+        });
+        let own = schema.columns.iter().find(|column| column.is_row_id()).map(|column| column.name.clone());
+        let new_ids = NewIds { own, sources: sources.collect() };
+        let table = Table { caveat, new_ids, ..keyed(&self.name, &schema.name, &columns, all) };
+        Some((schema, rows.pages, Rc::new(table)))
+    }
+
+    /// Writes `wanted` back so that each connection drops its cache. No transaction may be open.
+    pub(crate) fn restore(&mut self, wanted: &Snapshot) -> Result<(), String> {
+        let Some(Saved::Sqlite(wanted)) = Saved::of(wanted, &self.name) else { return Ok(()) };
+        self.read()?;
+        let is_equal =
+            |now: &Rc<Image>| Rc::ptr_eq(now, wanted) || now.pages().skip(1).eq(wanted.pages().skip(1));
+        if self.image.as_ref().is_none_or(is_equal) {
+            return Ok(());
+        }
+        self.restores += 1;
+        control::on(self.node, || self.write(wanted)).map_err(|error| error.to_string())
+    }
+
+    fn write(&self, wanted: &Image) -> std::io::Result<()> {
+        let (main, mut first) = (self.file(""), wanted.page(1).unwrap_or_default().to_vec());
+        // No connection has seen this count.
+        let count = self.restores << 16 | 1 << 31;
+        COUNTERS.into_iter().for_each(|at| first[at..at + 4].copy_from_slice(&count.to_be_bytes()));
+        main.get(MODE).into_iter().for_each(|mode| first[MODE].copy_from_slice(mode));
+        let pages = (0..).step_by(first.len()).zip([&first[..]].into_iter().chain(wanted.pages().skip(1)));
+        let changed = pages.filter(|(at, page)| main.get(*at..at + page.len()) != Some(page));
+        files::set_part(&self.path, &Vec::from_iter(changed.map(|(at, page)| (at as u64, page))), None)?;
+        let [journal, log, index] =
+            ["-journal", "-wal", "-shm"].map(|suffix| format!("{}{suffix}", self.path));
+        if files::stamp(&journal).is_some() {
+            files::set_part(&journal, &[], Some(0))?;
+        }
+        if files::stamp(&log).is_some() && files::stamp(&index).is_some() {
+            // Without its header, the index is made anew from the log, which is unlike any before.
+            let frames = log_of_first_page(&first, wanted.pages().count() as u32, count);
+            files::set_part(&log, &[(0, &frames)], Some(frames.len() as u64))?;
+            files::set_part(&index, &[(0, &[0; HEADERS[1]])], None)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,76 @@
+//! The run that only sends an application's requests, and says what they reach.
+
+use super::{Failure, reasons};
+use crate::logs::short;
+use crate::seen::Watching;
+use crate::system::System;
+use crate::{costs, roles};
+use anyhow::{Result, bail};
+use invariants::logs::Severity;
+use judge::Report;
+use judge::report::Outcome;
+use sim::history::Fact;
+use std::sync::Arc;
+
+/// The most lines of logs for one request.
+const LINES_MAX: usize = 3;
+
+/// What that run shows.
+pub struct Recorded {
+    /// That of the judge.
+    pub report: Report,
+    /// For each of its requests, the complaints that programs log for the first time while it fails.
+    pub logs: Vec<Vec<String>>,
+    /// The name of the stored run.
+    pub run: Option<String>,
+}
+
+impl System<'_> {
+    /// Sends the requests once, without faults.
+    pub fn record(&mut self) -> Result<Result<Recorded, Failure>> {
+        if !self.may_record() {
+            bail!("no service gets HTTP requests from users: name one in `target`, and its `port`");
+        }
+        let mut plan = judge::reporting(&costs::without(&self.plan));
+        plan.settings.remove(super::ports::OTHERS);
+        let (watching, report) =
+            self.run(&plan, Watching::for_script(&plan, &self.idle), &Arc::default(), true)?;
+        let run = report.stored.map(|stored| stored.name());
+        let report = watching.find(|fact| match fact {
+            Fact::Lesson { json } => serde_json::from_str::<Result<Report, judge::Failure>>(json).ok(),
+            _ => None,
+        });
+        let why = match report {
+            Some(Ok(report)) => {
+                let own = Vec::from_iter(roles::all(&plan).into_iter().map(|role| role.name));
+                let logs = report.requests.iter().map(|request| {
+                    let [from_ns, to_ns] = request.during_ns;
+                    let lines = watching
+                        .logs
+                        .first_logged(from_ns, to_ns)
+                        .into_iter()
+                        .filter(|_| request.outcome != Outcome::Works);
+                    let lines =
+                        lines.filter(|line| line.severity > Severity::Plain && own.contains(&line.role));
+                    lines
+                        .take(LINES_MAX)
+                        .map(|line| format!("{} logs: {}", line.role, short(&line.line)))
+                        .collect()
+                });
+                return Ok(Ok(Recorded { logs: logs.collect(), report, run }));
+            }
+            Some(Err(judge::Failure::Unusable(why))) => bail!(why),
+            Some(Err(judge::Failure::NoDescription)) => {
+                bail!(
+                    "nothing says which requests the application takes: name a Hurl file, a HAR file or an OpenAPI description in `description`, or a command in `traffic`"
+                )
+            }
+            Some(Err(judge::Failure::Down(why))) => [vec![why], reasons(&watching, &watching.all())].concat(),
+            Some(Err(why)) => vec![why.to_string()],
+            None => vec![
+                watching.all().error.unwrap_or_else(|| "the run with the requests didn't end".to_owned()),
+            ],
+        };
+        Ok(Err(Failure::new(why, &plan, &watching, run)))
+    }
+}
