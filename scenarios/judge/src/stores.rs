@@ -3,9 +3,13 @@
 mod changes;
 pub(crate) mod files;
 mod local;
+mod meilisearch;
+mod mongodb;
 mod mysql;
 mod postgres;
 mod redis;
+mod s3;
+pub(crate) mod services;
 mod sql;
 mod sqlite;
 
@@ -111,6 +115,12 @@ impl Stores {
             let role = server.role().to_owned();
             match databases(server).await {
                 Ok(all) => stores.all.extend(all.into_iter().map(|store| (role.clone(), store))),
+                Err(why) => reasons.push(format!("{role} isn't judged, since it can't be read: {why}")),
+            }
+        }
+        for (role, mut store) in services::all(deployment) {
+            match store.read(true).await {
+                Ok(_) => stores.all.push((role, store)),
                 Err(why) => reasons.push(format!("{role} isn't judged, since it can't be read: {why}")),
             }
         }

@@ -19,6 +19,8 @@ pub enum Protocol {
     Amqp,
     /// SMTP.
     Smtp,
+    /// MongoDB's `OP_MSG`.
+    Mongodb,
 }
 
 impl fmt::Display for Protocol {
@@ -30,6 +32,7 @@ impl fmt::Display for Protocol {
             Self::Redis => "Redis",
             Self::Amqp => "AMQP",
             Self::Smtp => "SMTP",
+            Self::Mongodb => "MongoDB",
         })
     }
 }

@@ -4,7 +4,7 @@ use super::Application;
 use super::recording::Exchange;
 use super::step::Kind;
 use super::wire::Wire;
-use crate::stores::files;
+use crate::stores::{files, services};
 use invariants::outcomes::FILES;
 use sim::history::NodeIndex;
 use sim::stack::Deployment;
@@ -14,14 +14,10 @@ use std::rc::Rc;
 
 /// Lets `wire` hear the programs that aren't the servers of stores.
 pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
-    let urls = ["workload.beside", "workload.cache-urls"]
-        .into_iter()
-        .flat_map(|key| deployment.setting(key).split_whitespace());
-    let hosts = urls
-        .filter_map(|url| url.rsplit_once('@').or(url.split_once("://"))?.1.split([':', '/', '?']).next());
-    let servers = BTreeSet::from_iter(hosts);
+    let mut servers = BTreeSet::from_iter(services::beside(deployment).map(|(_, role, _)| role.to_owned()));
+    servers.extend(services::products(deployment).into_keys());
     let is_own =
-        |(_, node): &(u32, &sim::plan::NodePlan)| !node.is_client() && !servers.contains(&*node.role);
+        |(_, node): &(u32, &sim::plan::NodePlan)| !node.is_client() && !servers.contains(&node.role);
     let nodes =
         BTreeSet::from_iter((0..).zip(&deployment.nodes).filter(is_own).map(|(index, _)| NodeIndex(index)));
     let roles = nodes.iter().map(|node| wire.borrow().nodes[node.0 as usize].role.clone()).collect();

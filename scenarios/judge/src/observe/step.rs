@@ -83,7 +83,7 @@ impl Step {
             Protocol::Http if call.verb == Verb::Read => Kind::HttpRead,
             Protocol::Http => Kind::HttpWrite,
             Protocol::Smtp => Kind::Mail,
-            Protocol::Postgres | Protocol::Mysql => Kind::Sql,
+            Protocol::Postgres | Protocol::Mysql | Protocol::Mongodb => Kind::Sql,
             Protocol::Redis | Protocol::Amqp => Kind::Message,
         };
         Self {
@@ -131,6 +131,14 @@ impl Step {
         let shape = if is_write { "insert file" } else { "read" }.to_owned();
         let step = Self::of_sqlite(from, to, &words, at_ns);
         Self { words, is_sql: false, is_write, is_lasting: is_write, objects: vec![table], shape, ..step }
+    }
+
+    /// Makes it a call to a store, about this table. The rest of its path is a value.
+    pub(super) fn is_about(&mut self, (table, is_read): (String, bool), method: &str) {
+        self.words = format!("{method} {table}").trim_end().to_owned();
+        self.shape = format!("{} {}", if is_read { "read" } else { "insert" }, self.words);
+        (self.key, self.objects) = (key(&self.to, &self.shape), vec![table]);
+        (self.kind, self.is_write, self.is_lasting) = (if is_read { Kind::HttpRead } else { Kind::HttpWrite }, !is_read, !is_read);
     }
 
     /// Makes it the commit of the writes with these words.

@@ -5,6 +5,7 @@ mod disk;
 use super::step::{Kind, Step};
 use crate::requests::mail::Mail;
 use crate::stores::Local;
+use crate::stores::services::{self, Product};
 use decode::{Call, Decoder, Message, Protocol, Reply, Side, Verb};
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Passage, Stream, Written};
@@ -92,6 +93,8 @@ pub(crate) struct Wire {
     pub(crate) nodes: Vec<NodePlan>,
     /// The role that stands in for outside services.
     outside: Option<String>,
+    /// By role, the stores that speak HTTP.
+    products: BTreeMap<String, Product>,
     links: BTreeMap<Stream, Link>,
     /// The roles that others connect to. All others fetch their work.
     called: BTreeSet<String>,
@@ -137,7 +140,7 @@ impl Wire {
     pub(crate) fn new(deployment: &Deployment) -> Self {
         let mut roles = deployment.nodes.iter().map(|node| node.role.clone());
         let outside = roles.find(|role| deployment.program(role, "outside") == Some("true"));
-        Self { nodes: super::twins::nodes(deployment), outside, ..Self::default() }
+        Self { nodes: super::twins::nodes(deployment), outside, products: services::products(deployment), ..Self::default() }
     }
 
     fn role(&self, node: NodeIndex) -> &str {
@@ -277,6 +280,9 @@ impl Wire {
             return Passage::Pass;
         }
         let mut step = Step::of(&call, self.role(link.caller), self.role(written.callee), written.at_ns);
+        if let Some((product, request)) = self.products.get(&step.to).zip(call.http.as_ref()) {
+            step.is_about(product.access(request), &request.method);
+        }
         match call.verb {
             Verb::Write if call.in_transaction => drop(link.written.insert(call.number, step.words.clone())),
             Verb::Commit if !link.written.is_empty() => {
