@@ -12,6 +12,7 @@ mod preconditions;
 mod promises;
 mod races;
 mod repeats;
+mod report;
 mod rivals;
 mod scene;
 mod screen;

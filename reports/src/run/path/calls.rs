@@ -254,7 +254,7 @@ impl Calls {
             {
                 action.clone()
             }
-            Protocol::Postgres | Protocol::Mysql | Protocol::Redis => text.clone(),
+            Protocol::Postgres | Protocol::Mysql | Protocol::Redis | Protocol::Mongodb => text.clone(),
             Protocol::Amqp => format!("{action} {} {text}", decoded.object),
             Protocol::Http | Protocol::Smtp => format!("{action} {text}"),
         });

@@ -32,7 +32,7 @@ impl Lab {
         let pairs = application.wire.borrow().pairs.clone();
         study.links = self.with_twins(pairs);
         study.notes.extend(application.store_roles.is_empty().then(|| {
-            "only calls to other services and reads are judged: stored values take PostgreSQL, MySQL or Redis".to_owned()
+            "only calls to other services and reads are judged, since no request writes to a store that hogwash reads".to_owned()
         }));
         let mut lost = BTreeSet::new();
         for (index, operation) in all.iter().enumerate() {
@@ -100,7 +100,7 @@ impl Lab {
             exchanges
                 .iter()
                 .zip(names)
-                .filter(|(one, _)| one.request.method != "GET" && one.response.status < 400)
+                .filter(|(one, _)| !crate::requests::is_read(&one.request) && one.response.status < 400)
         };
         let is_unseen = |name: &&String| writes().all(|(one, own)| own != *name || one.entries.is_empty());
         writes().map(|(_, name)| name).filter(is_unseen).collect()
