@@ -12,6 +12,8 @@ variables:
 hogwash-build:
   extends: .hogwash
   stage: build
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event" || ($SURVIVE && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH)
   cache:
     key:
       files: [Cargo.lock]
@@ -30,6 +32,21 @@ hogwash-fuzz:
   artifacts:
     when: always
     paths: [store-*]
+# Set SURVIVE to a compose file, and the merge request shows each finding at its line. The image needs the system's programs.
+hogwash-survive:
+  extends: .hogwash
+  stage: fuzz
+  needs: [hogwash-build]
+  rules:
+    - if: $SURVIVE && ($CI_PIPELINE_SOURCE == "merge_request_event" || $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH)
+  script:
+    - $HOGWASH survive $SURVIVE --time-limit 10min --code-quality findings.json --junit junit.xml --html survey.html
+  artifacts:
+    when: always
+    paths: [survey.html]
+    reports:
+      codequality: findings.json
+      junit: junit.xml
 hogwash-merge:
   extends: .hogwash
   stage: merge

@@ -87,6 +87,12 @@ impl<'a> Page<'a> {
 
     /// The complete file.
     pub fn html(&self) -> String {
+        let is_about_run = self.request.is_none();
+        if let Some(html) =
+            is_about_run.then(|| crate::survive::experiments::html(self.run, &self.reproduce)).flatten()
+        {
+            return html;
+        }
         let data = data::of(self);
         let mut body = Markup::default();
         sections::write(self, &data, &mut body);

@@ -1,11 +1,15 @@
 //! Shows a survey: its findings, and then all answers. For a terminal, as Markdown, as a page, and for other programs.
 
 pub(crate) mod builds;
+mod diagram;
+pub(crate) mod experiments;
 pub(crate) mod forms;
 pub(crate) mod markdown;
 pub(crate) mod origins;
 pub(crate) mod page;
 mod picture;
+pub(crate) mod scanning;
+mod story;
 pub(crate) mod text;
 mod words;
 
@@ -35,6 +39,8 @@ pub(crate) struct Survey<'a> {
     /// The command that runs hogwash, with its store, and the one that asks this system.
     pub(crate) call: String,
     pub(crate) again: String,
+    /// The file that describes the system.
+    file: Option<&'a std::path::Path>,
 }
 
 /// Answers with one outcome.
@@ -60,9 +66,21 @@ impl<'a> Survey<'a> {
         about: &'a About,
         call: String,
     ) -> Self {
-        let About { before, notes, rare, seconds, again } = about;
+        let About { before, notes, rare, seconds, again, file } = about;
         let (before, notes, again) = (before.as_deref(), notes.clone(), again.clone());
-        Self { plan, start, answers, before, notes, questions, rare: *rare, seconds: *seconds, call, again }
+        Self {
+            plan,
+            start,
+            answers,
+            before,
+            notes,
+            questions,
+            rare: *rare,
+            seconds: *seconds,
+            call,
+            again,
+            file: file.as_deref(),
+        }
     }
 
     fn findings(&self) -> Vec<Finding<'a>> {
@@ -194,6 +212,14 @@ impl<'a> Survey<'a> {
             None if answer.id == Start::ID => self.again.clone(),
             None => format!("{} --only {}", self.again, quoted(&answer.id)),
         }
+    }
+
+    /// The command that asks only about the cause of `finding`, also after a fix.
+    fn check(&self, finding: &Finding<'_>) -> String {
+        let names = survive::check::names(finding)
+            .into_iter()
+            .filter(|name| name != Start::ID || finding.story.is_some());
+        names.fold(self.again.clone(), |command, name| format!("{command} --check {}", quoted(&name)))
     }
 
     /// The lines below a row. A failure refers to its findings, which have the causes.

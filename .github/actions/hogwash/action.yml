@@ -13,12 +13,15 @@ inputs:
   comment:
     description: Whether to comment on the pull request, which needs the permission `pull-requests` to write
     default: "true"
+  code-scanning:
+    description: Whether to upload the findings as SARIF, which needs the permission `security-events` to write
+    default: "false"
   token:
     description: Downloads the release, and writes the comment
     default: ${{ github.token }}
 outputs:
   results:
-    description: A folder with the comment, a JUnit file, the stored runs and, of `survive`, `answers.jsonl`
+    description: A folder with the comment, a JUnit file, the stored runs and, of `survive`, `answers.jsonl` and `findings.sarif`
     value: ${{ steps.run.outputs.results }}
 runs:
   using: composite
@@ -39,6 +42,12 @@ runs:
         COMMAND: ${{ inputs.command }}
         ARGUMENTS: ${{ inputs.arguments }}
         BASELINE: ${{ inputs.baseline }}
+    - name: Upload to code scanning
+      if: ${{ !cancelled() && steps.run.outputs.sarif && inputs.code-scanning == 'true' }}
+      uses: github/codeql-action/upload-sarif@v3
+      with:
+        sarif_file: ${{ steps.run.outputs.sarif }}
+        token: ${{ inputs.token }}
     - name: Comment
       if: ${{ !cancelled() && steps.run.outputs.results && inputs.comment == 'true' && github.event.pull_request }}
       shell: bash
@@ -48,3 +57,4 @@ runs:
         PULL_REQUEST: ${{ github.event.pull_request.number }}
         COMMAND: ${{ inputs.command }}
         RESULTS: ${{ steps.run.outputs.results }}
+        MATRIX: ${{ toJSON(matrix) }}

@@ -45,6 +45,11 @@ impl Markup {
         self.element(name, attributes, |inside| inside.text(text));
     }
 
+    /// A style sheet of the program's own, in which a browser wouldn't undo an escape.
+    pub fn style(&mut self, parts: &[&'static str]) {
+        self.element("style", &[], |style| style.0.extend(parts.iter().copied()));
+    }
+
     /// Text.
     pub fn text(&mut self, text: impl Display) {
         self.0.push_str(&escape(&text.to_string()));

@@ -22,6 +22,10 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         [&arguments.json, &arguments.markdown, &arguments.html].iter().all(|path| path.is_none()),
         "`--json`, `--markdown` and `--html` are for the shards of a survey, and these stores have none"
     );
+    ensure!(
+        arguments.sarif.is_none() && arguments.code_quality.is_none(),
+        "`--sarif` and `--code-quality` are for the shards of a survey, and these stores have none"
+    );
     let merged = shards(&stores, arguments.batch.as_deref(), arguments.partial)?;
     if merged.builds_differ {
         eprintln!("note: different builds of this version ran these shards");

@@ -11,6 +11,7 @@ mod costs;
 mod described;
 mod experiments;
 mod files;
+mod fixes;
 mod progress;
 pub(super) mod shards;
 
@@ -52,6 +53,12 @@ pub struct SurviveArgs {
     /// Ask only the question with this ID, such as `crash:db`, or those with these words, such as `"loses power"`
     #[arg(long, value_name = "WORDS")]
     pub only: Vec<String>,
+    /// Check the fix of a finding, which prints this flag: ask about its cause, at the steps that the code has now
+    #[arg(long, value_name = "CAUSE")]
+    pub check: Vec<String>,
+    /// Don't make the second run that finds the lines of code of the findings
+    #[arg(long)]
+    pub no_lines: bool,
     /// Also ask the questions that seldom show what others don't
     #[arg(long)]
     pub all: bool,
@@ -88,6 +95,12 @@ pub struct SurviveArgs {
     /// Write an HTML page
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
+    /// Write the findings as SARIF, for code scanning
+    #[arg(long, value_name = "FILE")]
+    pub sarif: Option<PathBuf>,
+    /// Write the findings as a Code Quality report, for GitLab
+    #[arg(long, value_name = "FILE")]
+    pub code_quality: Option<PathBuf>,
     /// Judge by the rules in this file; if it doesn't exist, write what is learned there
     #[arg(long, value_name = "FILE")]
     pub rules: Option<PathBuf>,
@@ -128,11 +141,10 @@ fn say_notes(program: &Program, notes: &[String]) {
 pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit> {
     let story = import::Story::at(Path::new(&arguments.system)).map(|(story, _)| story);
     story.iter().for_each(|story| say(program, &story.why()));
-    let only = story
-        .filter(|_| arguments.only.is_empty() && !arguments.all)
-        .map(|story| vec![story.question.to_owned()]);
-    let arguments =
-        &SurviveArgs { only: only.unwrap_or_else(|| arguments.only.clone()), ..arguments.clone() };
+    let given = [arguments.only.clone(), arguments.check.clone()].concat();
+    let only =
+        story.filter(|_| given.is_empty() && !arguments.all).map(|story| vec![story.question.to_owned()]);
+    let arguments = &SurviveArgs { only: only.unwrap_or(given), ..arguments.clone() };
     let before = arguments.baseline.as_deref().map(read_baseline).transpose()?;
     let described = described(program, arguments)?;
     let plan = &described.plan;
@@ -362,7 +374,7 @@ fn run(
             Ok(whole) => whole,
             Err(exit) => return Ok(exit),
         };
-    let (notes, system) = (opened.notes(), opened.system);
+    let (notes, system, file) = (opened.notes(), opened.system, opened.described.file);
     let mut answers = Vec::from_iter(start.answer().into_iter().chain(got.answers.clone()));
     let patches =
         answers.iter_mut().flat_map(|answer| &mut answer.safeguards).flat_map(|tried| &mut tried.patch);
@@ -370,6 +382,7 @@ fn run(
         *patch = import::as_values(Path::new(&arguments.system), &arguments.compose.files, patch)
             .unwrap_or(patch.clone());
     }
+    fixes::locate(program, arguments, &system, file.as_deref(), &mut answers);
     let questions = usize::from(start.answer().is_some()) + asked.len();
     let about = About {
         before: before.map(<[Answer]>::to_vec),
@@ -377,6 +390,7 @@ fn run(
         rare: if arguments.only.is_empty() { rare } else { 0 },
         seconds: begun.elapsed().as_secs(),
         again: again(program, "survive", arguments),
+        file,
     };
     let survey = Survey::of(&system.plan, &start, &answers, questions, &about, call(program));
     // A full disk takes nothing from what is printed.
@@ -397,6 +411,7 @@ fn run(
     }
     // Other shards may have tested something.
     let exit = judge(&survey, arguments.shard.is_none(), arguments.strict);
+    let exit = fixes::checked(exit, arguments, &asked, &answers);
     Ok(despite(exit, got.error.into_iter().chain(unwritten)))
 }
 

@@ -108,7 +108,7 @@ pub(crate) fn sentence_with(fact: &Fact, values: &Values) -> String {
         }
         Fact::Submit { id, attempt: 1 } => format!("sends request {id}"),
         Fact::Submit { id, attempt } => format!("sends request {id} again, attempt {attempt}"),
-        Fact::Acknowledge { id } => format!("receives 202 Accepted for request {id}"),
+        Fact::Acknowledge { id } => format!("receives an acknowledgement for request {id}"),
         Fact::Refuse { id, status } => format!("is refused request {id}, status {status}"),
         Fact::Receive { id, .. } => format!("has the result of request {id}"),
         Fact::GiveUp { id } => format!("gives up on request {id}"),

@@ -5,6 +5,7 @@ use render::junit::{self, Case, Problem, Suite};
 use serde_json::{Value, json};
 use survive::answer::{Answer, Outcome};
 use survive::cluster::stand_ins;
+use survive::story::Story;
 
 /// The JSON line of an answer.
 pub(crate) fn line(answer: &Answer) -> Value {
@@ -21,6 +22,7 @@ pub(crate) fn findings(survey: &Survey<'_>) -> Vec<Value> {
         json!({"v": 1, "type": "finding", "rank": rank, "id": finding.cause.key(), "class": finding.class,
             "headline": finding.headline, "extent": finding.extent, "questions": questions, "evidence": finding.evidence,
             "safeguards": finding.safeguards, "command": survey.command(finding.answers[0]),
+            "story": finding.story, "location": finding.story.and_then(Story::location), "check": survey.check(&finding),
             "has-stand-ins": finding.answers.iter().all(|answer| answer.has_stand_ins),
             "is-new": finding.answers.iter().any(|answer| survey.fails(answer))})
     });

@@ -1,6 +1,6 @@
 //! A survey as Markdown, for a pull request.
 
-use super::{Survey, words};
+use super::{Survey, story, words};
 use render::markdown::{code, escaped, prose};
 use std::fmt::Write;
 
@@ -17,6 +17,13 @@ pub(crate) fn markdown(survey: &Survey<'_>) -> String {
             prose(&words::headline(&finding)),
             words::class(finding.class)
         );
+        if let Some(told) = finding.story {
+            // Indented code can't be ended by what it holds.
+            text.push('\n');
+            text.extend(story::lines(survey, &finding, told).iter().map(|line| format!("        {line}\n")));
+            text.push('\n');
+            continue;
+        }
         let tried = finding.safeguards.iter().map(words::tried);
         let details = [words::when(&finding)].into_iter().chain(finding.evidence.clone()).chain(tried);
         list(

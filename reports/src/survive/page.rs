@@ -1,7 +1,8 @@
 //! A survey as one HTML file, which needs no network.
 
-use super::{Group, Survey, picture, words};
+use super::{Group, Survey, diagram, picture, story, words};
 use render::markup::Markup;
+use std::collections::BTreeMap;
 use survive::answer::{Answer, Outcome};
 use survive::finding::Finding;
 
@@ -9,40 +10,88 @@ const STYLE: &str = include_str!("page.css");
 const METHOD: &str = "Each question was asked of the whole system in a simulation: its real programs, on simulated machines. Data is \
     kept if all confirmed writes were read again. The system is back when all its programs run and all requests succeed.";
 
-pub(crate) fn html(survey: &Survey<'_>) -> String {
-    let title = format!("What {} survives", survey.plan.scenario);
+/// A whole file, which begins with `title`.
+pub(super) fn document(title: &str, inside: impl FnOnce(&mut Markup)) -> String {
     let mut page = Markup::default();
     page.element("html", &[("lang", &"en")], |html| {
         html.element("head", &[], |head| {
             head.element("meta", &[("charset", &"utf-8")], |_| {});
             head.element("meta", &[("name", &"viewport"), ("content", &"width=device-width")], |_| {});
-            head.leaf("title", &[], &title);
-            head.leaf("style", &[], STYLE);
+            head.leaf("title", &[], title);
+            head.style(&[STYLE, diagram::STYLE]);
         });
         html.element("body", &[], |body| {
-            body.leaf("h1", &[], &title);
-            paragraph(body, "", &format!("{}. {}.", survey.title(), survey.effort()));
-            survey
-                .start
-                .warnings
-                .iter()
-                .for_each(|line| paragraph(body, "warning", &format!("Warning: {line}")));
-            list(body, "", &[survey.traffic(), survey.changes()].concat());
-            body.leaf("h2", &[], survey.verdict());
-            body.element("ol", &[], |list| {
-                survey.findings().iter().for_each(|one| finding(list, survey, one))
-            });
-            body.leaf("h2", &[], "roles and links");
-            picture::draw(body, survey);
-            body.leaf("h2", &[], "all questions");
-            counts(body, survey);
-            survey.groups().iter().enumerate().for_each(|(number, group)| table(body, survey, number, group));
-            body.leaf("h2", &[], "limits and targets");
-            list(body, "note", &survey.caveats());
-            paragraph(body, "note", METHOD);
+            body.leaf("h1", &[], title);
+            inside(body);
         });
     });
     format!("<!doctype html>\n{}\n", page.finish())
+}
+
+pub(crate) fn html(survey: &Survey<'_>) -> String {
+    document(&format!("What {} survives", survey.plan.scenario), |body| {
+        paragraph(body, "", &format!("{}. {}.", survey.title(), survey.effort()));
+        survey.start.warnings.iter().for_each(|line| paragraph(body, "warning", &format!("Warning: {line}")));
+        list(body, "", &[survey.traffic(), survey.changes()].concat());
+        body.leaf("h2", &[], survey.verdict());
+        body.element("ol", &[], |list| survey.findings().iter().for_each(|one| finding(list, survey, one)));
+        body.leaf("h2", &[], "roles and links");
+        body.element("div", &[("class", &"scroll")], |frame| picture::draw(frame, survey));
+        body.leaf("h2", &[], "all questions");
+        counts(body, survey);
+        operations(body, survey);
+        for (number, mut group) in survey.groups().into_iter().enumerate() {
+            group.answers.retain(|answer| !answer.is_aimed);
+            if !group.answers.is_empty() {
+                body.element("div", &[("class", &"scroll")], |frame| table(frame, survey, number, &group));
+            }
+        }
+        body.leaf("h2", &[], "limits and targets");
+        list(body, "note", &survey.caveats());
+        paragraph(body, "note", METHOD);
+    })
+}
+
+/// The experiments with each operation, those that fail first.
+fn operations(body: &mut Markup, survey: &Survey<'_>) {
+    let mut all = BTreeMap::<&str, Vec<&Answer>>::new();
+    for answer in survey.answers.iter().filter(|answer| answer.is_aimed) {
+        all.entry(answer.question.split_once(": ").map_or("the start", |(name, _)| name))
+            .or_default()
+            .push(answer);
+    }
+    let mut all = Vec::from_iter(all);
+    all.sort_by_key(|(_, answers)| !answers.iter().any(|answer| answer.has_failed()));
+    body.element("div", &[("id", &"operations")], |list| {
+        for (name, mut answers) in all {
+            answers.sort_by_key(|answer| (!answer.has_failed(), answer.outcome == Outcome::Survived));
+            let count = |outcome| answers.iter().filter(|answer| answer.outcome == outcome).count();
+            let (failed, survived) = (count(Outcome::Failed), count(Outcome::Survived));
+            let counts = [
+                (failed, "failed"),
+                (survived, "survived"),
+                (answers.len() - failed - survived, "not tested or undecided"),
+            ];
+            let counts =
+                counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}"));
+            let (class, sign) =
+                look(if failed == 0 && survived > 0 { Outcome::Survived } else { answers[0].outcome });
+            list.element("details", &[("class", &format!("operation {class}"))], |details| {
+                details.element("summary", &[], |summary| {
+                    summary.leaf("b", &[], format!("{sign} {name}"));
+                    summary.text(format_args!(" {}", Vec::from_iter(counts).join(", ")));
+                });
+                for answer in &answers {
+                    let (class, sign) = look(answer.outcome);
+                    let text =
+                        answer.question.split_once(": ").map_or(answer.question.as_str(), |(_, rest)| rest);
+                    details.element("div", &[("class", &class)], |row| {
+                        question(row, survey, answer, &format!("{sign} {text}"))
+                    });
+                }
+            });
+        }
+    });
 }
 
 fn paragraph(markup: &mut Markup, class: &str, text: &str) {
@@ -61,15 +110,23 @@ fn finding(list: &mut Markup, survey: &Survey<'_>, finding: &Finding<'_>) {
             heading.prose(&words::headline(finding));
             heading.leaf("small", &[], words::class(finding.class));
         });
-        paragraph(item, "", &words::when(finding));
-        finding.evidence.iter().for_each(|line| paragraph(item, "note", line));
+        if let Some(told) = finding.story {
+            diagram::draw(item, told, &story::all_conclusions(finding, told));
+        } else {
+            paragraph(item, "", &words::when(finding));
+            finding.evidence.iter().for_each(|line| paragraph(item, "note", line));
+        }
         for tried in finding.safeguards {
             paragraph(item, if tried.survived { "helps" } else { "" }, &words::tried(tried));
         }
         if let Some(patch) = words::patch(finding) {
             item.leaf("pre", &[], patch);
         }
-        item.leaf("code", &[("class", &"command")], survey.command(finding.answers[0]));
+        let page = finding.answers[0].run.as_ref().map(|_| ("Its page", survey.command(finding.answers[0])));
+        for (label, command) in [("Check a fix", survey.check(finding))].into_iter().chain(page) {
+            paragraph(item, "note", &format!("{label}:"));
+            item.leaf("code", &[("class", &"command")], command);
+        }
     });
 }
 
@@ -86,14 +143,12 @@ fn look(outcome: Outcome) -> (&'static str, &'static str) {
 fn counts(body: &mut Markup, survey: &Survey<'_>) {
     body.element("nav", &[], |counts| {
         for (number, group) in survey.groups().iter().enumerate() {
-            counts.element(
-                "a",
-                &[("class", &look(group.outcome).0), ("href", &format!("#group-{number}"))],
-                |count| {
-                    count.leaf("b", &[], group.answers.len());
-                    count.text(group.title);
-                },
-            );
+            let has_table = group.answers.iter().all(|answer| !answer.is_aimed);
+            let target = if has_table { format!("#group-{number}") } else { "#operations".to_owned() };
+            counts.element("a", &[("class", &look(group.outcome).0), ("href", &target)], |count| {
+                count.leaf("b", &[], group.answers.len());
+                count.text(group.title);
+            });
         }
     });
 }
@@ -112,17 +167,25 @@ fn table(body: &mut Markup, survey: &Survey<'_>, number: usize, group: &Group<'_
             }
             return;
         }
-        table.element("tr", &[], |row| {
-            [group.title]
+        let says = |column: &usize| {
+            group
+                .answers
                 .iter()
-                .chain(&words::COLUMNS)
-                .for_each(|head| row.leaf("th", &[("scope", &"col")], head));
+                .any(|answer| !["–", "not checked"].contains(&words::cells(answer)[*column].as_str()))
+        };
+        let columns = Vec::from_iter((0..words::COLUMNS.len()).filter(says));
+        table.element("tr", &[], |row| {
+            let heads = [group.title].into_iter().chain(columns.iter().map(|column| words::COLUMNS[*column]));
+            heads.for_each(|head| row.leaf("th", &[("scope", &"col")], head));
         });
         for answer in &group.answers {
             let are_wrong = [!answer.lost.is_empty(), !answer.is_back_in_time, answer.is_out_too_long, false];
             table.element("tr", &[], |row| {
-                row.element("td", &[], |cell| question(cell, survey, answer, sign));
-                for (cell, is_wrong) in words::cells(answer).iter().zip(are_wrong) {
+                row.element("td", &[], |cell| {
+                    question(cell, survey, answer, &format!("{sign} {}", answer.question))
+                });
+                let cells = words::cells(answer);
+                for (cell, is_wrong) in columns.iter().map(|column| (&cells[*column], are_wrong[*column])) {
                     row.leaf(
                         "td",
                         &[("class", &if is_wrong && answer.has_failed() { "wrong" } else { "" })],
@@ -137,9 +200,9 @@ fn table(body: &mut Markup, survey: &Survey<'_>, number: usize, group: &Group<'_
     }
 }
 
-fn question(cell: &mut Markup, survey: &Survey<'_>, answer: &Answer, sign: &str) {
+fn question(cell: &mut Markup, survey: &Survey<'_>, answer: &Answer, text: &str) {
     cell.element("details", &[], |details| {
-        details.leaf("summary", &[("title", &"Show the command")], format!("{sign} {}", answer.question));
+        details.leaf("summary", &[("title", &"Show the command")], text);
         details.leaf("code", &[], survey.command(answer));
     });
     survey.remarks(answer).iter().for_each(|remark| paragraph(cell, "", remark));

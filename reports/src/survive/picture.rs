@@ -9,13 +9,17 @@ use survive::roles::{self, Link, Role};
 use survive::stores;
 
 /// The size of a role's box, and of the cell that it is in.
-const BOX: (usize, usize) = (150, 44);
-const CELL: (usize, usize) = (260, 84);
+const BOX: (usize, usize) = (170, 44);
+const CELL: (usize, usize) = (330, 84);
 const MARGIN: usize = 16;
 /// The width of the column of users.
 const USERS: usize = 110;
 /// Number of letters that fit a box.
-const LETTERS_MOST: usize = 13;
+const LETTERS_MOST: usize = 15;
+/// Half the width of a mark, with some room.
+const MARK: usize = 15;
+
+type Point = (usize, usize);
 
 /// What the questions about a part showed.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,10 +66,12 @@ pub(super) fn draw(page: &mut Markup, survey: &Survey<'_>) {
     let places = places(&roles, &links);
     let width = places.values().map(|(x, _)| x + BOX.0 + MARGIN).max().unwrap_or(0).max(420);
     let bottom = places.values().map(|(_, y)| y + BOX.1).max().unwrap_or(0);
-    let size = format!("0 0 {width} {}", bottom + 2 * MARGIN);
+    let size = format!("0 0 {width} {}", bottom + 3 * MARGIN);
+    // It shrinks only as long as it can be read.
+    let style = format!("width:100%;max-width:{width}px;min-width:{}px", width * 2 / 3);
     let attributes: [(&str, &dyn Display); 4] = [
         ("viewBox", &size),
-        ("width", &width),
+        ("style", &style),
         ("role", &"img"),
         ("aria-label", &"Roles and links of the system"),
     ];
@@ -77,21 +83,18 @@ pub(super) fn draw(page: &mut Markup, survey: &Survey<'_>) {
                 .filter_map(|name| places.get(name.as_str()).copied())
                 .collect(),
         );
-        for link in &links {
-            if let (Some(from), Some(to)) = (places.get(link.from.as_str()), places.get(link.to.as_str())) {
-                let mark =
-                    Mark::of(survey.answers.iter().filter(|answer| answer.link.as_ref() == Some(link)));
-                part(svg, mark, &format!("{} to {}", link.from, link.to), |svg| arrow(svg, *from, *to, mark));
-            }
-        }
+        draw_links(svg, survey, &links, &places);
         for role in &roles {
-            let mark = Mark::of(survey.answers.iter().filter(|answer| answer.roles == [role.name.as_str()]));
+            let mark = Mark::of(survey.answers.iter().filter(|answer| {
+                answer.roles == [role.name.as_str()]
+                    || answer.is_aimed && answer.roles.first() == Some(&role.name)
+            }));
             part(svg, mark, &role.name, |svg| {
                 frame(svg, places[role.name.as_str()], &words::role(role), mark)
             });
         }
         for (index, mark) in [Mark::Failed, Mark::Survived, Mark::Untested].into_iter().enumerate() {
-            let (x, y) = (2 * MARGIN + 130 * index, bottom + MARGIN);
+            let (x, y) = (2 * MARGIN + 130 * index, bottom + 2 * MARGIN - 2);
             part(svg, mark, "legend", |svg| {
                 mark.draw(svg, (x, y));
                 svg.leaf("text", &[("x", &(x + 22)), ("y", &y)], mark.look()[2]);
@@ -143,19 +146,67 @@ fn users(svg: &mut Markup, entrances: Vec<(usize, usize)>) {
     }
 }
 
-/// A link from the box at one place to that at another, with its mark near the start.
-fn arrow(svg: &mut Markup, (left, from_y): (usize, usize), (to_x, to_y): (usize, usize), mark: Mark) {
+/// The corners of a link from the box at one place to that at another.
+fn route((left, from_y): Point, (to_x, to_y): Point) -> Vec<Point> {
     let (from_x, gap) = (left + BOX.0, CELL.0 - BOX.0);
     // A link that passes columns runs between their rows.
-    let (lane_x, lane_y) = (from_x + gap / 2, from_y + CELL.1 / 2);
-    let (route, middle) = if to_x == from_x + gap {
-        (String::new(), (from_x + gap * 7 / 20, (3 * from_y + 2 * to_y) / 5))
-    } else {
-        (format!("L{lane_x} {lane_y}H{}", to_x - gap / 2), (usize::midpoint(lane_x, to_x - gap / 2), lane_y))
+    let lane_y = from_y + CELL.1 / 2;
+    let lane = [(from_x + 14, lane_y), (to_x - gap.min(to_x - MARGIN) / 2, lane_y)];
+    let lane = lane.into_iter().filter(|_| to_x != from_x + gap);
+    [(from_x, from_y)].into_iter().chain(lane).chain([(to_x - 14, to_y)]).collect()
+}
+
+/// Where the mark of a link with these `corners` covers no box and no other mark, as near to its middle as can be.
+fn free_place(corners: &[Point], boxes: &[Point], marks: &[Point]) -> Option<Point> {
+    const PARTS: usize = 40;
+    let between = |one: usize, other: usize, part: usize| (one * (PARTS - part) + other * part) / PARTS;
+    let along = |ends: &[Point]| {
+        Vec::from_iter(
+            (0..=PARTS)
+                .map(|part| (between(ends[0].0, ends[1].0, part), between(ends[0].1, ends[1].1, part))),
+        )
     };
-    let path = format!("M{from_x} {from_y}{route}L{} {to_y}h14m-8 -5l8 5l-8 5", to_x - 14);
-    svg.leaf("path", &[("class", &"link"), ("d", &path)], "");
-    mark.draw(svg, middle);
+    let points = Vec::from_iter(corners.windows(2).flat_map(along));
+    let is_free = |(x, y): Point| {
+        let covers_box = |(left, middle): &Point| {
+            x + MARK > *left && x < left + BOX.0 + MARK && y.abs_diff(*middle) < BOX.1 / 2 + MARK
+        };
+        let covers_mark = |other: &Point| x.abs_diff(other.0) < 2 * MARK && y.abs_diff(other.1) < 2 * MARK;
+        !boxes.iter().any(covers_box) && !marks.iter().any(covers_mark)
+    };
+    let free = points.iter().enumerate().filter(|(_, point)| is_free(**point));
+    free.min_by_key(|(index, _)| index.abs_diff(points.len() / 2)).map(|(_, point)| *point)
+}
+
+/// Draws all links, and then their marks. Failures get a place first, and a link without one has only its line.
+fn draw_links(svg: &mut Markup, survey: &Survey<'_>, links: &[&Link], places: &BTreeMap<&str, Point>) {
+    let drawn = |link: &&Link| {
+        let corners = route(*places.get(link.from.as_str())?, *places.get(link.to.as_str())?);
+        let is_about = |answer: &&Answer| {
+            answer.link.as_ref() == Some(link)
+                || answer.is_aimed && answer.roles == [link.from.as_str(), &link.to]
+        };
+        Some((
+            Mark::of(survey.answers.iter().filter(is_about)),
+            format!("{} to {}", link.from, link.to),
+            corners,
+        ))
+    };
+    let mut links = Vec::from_iter(links.iter().filter_map(drawn));
+    links.sort_by_key(|(mark, ..)| *mark != Mark::Failed);
+    for (mark, name, corners) in links.iter().rev() {
+        let path = Vec::from_iter(corners.iter().map(|(x, y)| format!("{x} {y}"))).join("L");
+        part(svg, *mark, name, |svg| {
+            svg.leaf("path", &[("class", &"link"), ("d", &format!("M{path}h14m-8 -5l8 5l-8 5"))], "")
+        });
+    }
+    let (boxes, mut marks) = (Vec::from_iter(places.values().copied()), Vec::new());
+    for (mark, name, corners) in &links {
+        if let Some(place) = free_place(corners, &boxes, &marks) {
+            marks.push(place);
+            part(svg, *mark, name, |svg| mark.draw(svg, place));
+        }
+    }
 }
 
 fn frame(svg: &mut Markup, (x, y): (usize, usize), name: &str, mark: Mark) {

@@ -1,6 +1,6 @@
 //! A survey for a terminal.
 
-use super::{Group, Survey, words};
+use super::{Group, Survey, story, words};
 use render::terminal::Paint;
 use std::fmt::Write;
 use survive::answer::{Answer, Outcome};
@@ -14,6 +14,10 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
     for (rank, finding) in (1..).zip(survey.findings()) {
         let headline = paint.bad(&words::headline(&finding));
         let _ = writeln!(text, "{rank:2}. {headline}  [{}]", words::class(finding.class));
+        if let Some(told) = finding.story {
+            lines(&mut text, "      ", story::lines(survey, &finding, told));
+            continue;
+        }
         let tried = finding.safeguards.iter().map(words::tried);
         let details = [words::when(&finding)].into_iter().chain(finding.evidence.clone()).chain(tried);
         let patch = words::patch(&finding)

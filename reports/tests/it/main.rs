@@ -36,6 +36,8 @@ mod kept;
 mod kubernetes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod limits;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod lines;
 mod manual;
 mod object_store;
 mod oracles;

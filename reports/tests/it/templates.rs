@@ -54,7 +54,7 @@ fn the_templates_are_yaml_and_their_commands_are_ours() {
     for (name, verbs) in [
         ("github.yml", ["fuzz", "merge"].as_slice()),
         ("github-cluster.yml", &["fuzz"]),
-        ("gitlab.yml", &["fuzz", "merge"]),
+        ("gitlab.yml", &["fuzz", "survive", "merge"]),
         ("kubernetes.yaml", &["survive", "fuzz"]),
         ("slurm.sh", &["survive", "fuzz"]),
     ] {

@@ -147,7 +147,7 @@ impl Lab {
             sim::node::record(match result {
                 Ok(comparison) => Fact::Compare {
                     experiment,
-                    json: serde_json::to_string(&comparison).expect("it has no maps"),
+                    json: self.application.wire.borrow().recorder.json(&comparison),
                 },
                 Err(Obstacle::Spent(_)) if position > 0 => return,
                 Err(obstacle) => Fact::Untested {
@@ -163,6 +163,7 @@ impl Lab {
         let (operation, mut worst) = (&self.operations.all[*operation], races::Worst::default());
         let first = operation.exchanges[0];
         self.application.front.pinned.take();
+        self.application.wire.borrow_mut().recorder.begin_experiment();
         let ended = match kind {
             Kind::AtOnce => self.at_once(&mut worst, operation).await,
             Kind::OtherValues => self.with_other_values(&mut worst, operation).await,

@@ -20,6 +20,7 @@ mod requests;
 mod rules;
 mod settings;
 mod stores;
+pub mod timeline;
 
 use explore::Lab;
 use invariants::effects::AIMS;

@@ -120,6 +120,19 @@ impl Application {
         self.exchange(request).await.map(|(response, _)| response)
     }
 
+    /// Sends `request` for an actor of a timeline, which has taken the steps `path` in the recording.
+    pub(crate) async fn send_as(
+        &self,
+        actor: usize,
+        request: &HttpRequest,
+        path: &[Step],
+    ) -> Option<HttpResponse> {
+        self.wire.borrow_mut().recorder.request(actor, request, path);
+        let response = self.send(request).await.ok();
+        self.wire.borrow_mut().recorder.answer(actor, response.as_ref().map(|response| response.status));
+        response
+    }
+
     /// The answer, and its bytes.
     async fn exchange(&self, request: &HttpRequest) -> Result<(HttpResponse, Vec<u8>), String> {
         self.wire.borrow_mut().open_requests += 1;
@@ -215,6 +228,8 @@ impl Application {
             self.store_roles.iter().any(|store| wire.pairs.contains(&(role.clone(), store.clone())))
         };
         entries.extend(self.calls(|to| !has_store(to)));
+        drop(wire);
+        self.wire.borrow_mut().recorder.changes(&entries);
         entries
     }
 

@@ -64,6 +64,9 @@ pub struct Broken {
     pub is_transient: bool,
     /// Lines that show it.
     pub evidence: Vec<String>,
+    /// What happened, if an experiment shows it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub story: Option<Box<crate::story::Story>>,
     /// Number of requests that it happened to.
     pub count: usize,
     /// Number of requests that it could have happened to; 0 if that is unknown.

@@ -3,6 +3,7 @@
 use super::answer::{Answer, Broken, Tried, seconds};
 use super::cause::{Cause, Symptom};
 use super::question::Spare;
+use super::story::Story;
 use invariants::effects::Damage;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -43,6 +44,8 @@ pub struct Finding<'a> {
     pub answers: Vec<&'a Answer>,
     /// What the runs showed of the cause.
     pub evidence: Vec<String>,
+    /// What happened in the first answer, if that is an experiment.
+    pub story: Option<&'a Story>,
     /// The safeguards that were tried for the first answer.
     pub safeguards: &'a [Tried],
 }
@@ -57,6 +60,16 @@ struct Sign<'a> {
 impl<'a> Sign<'a> {
     fn damage(&self) -> Option<&'a (Damage, String)> {
         self.broken?.damage.as_ref()
+    }
+
+    fn story(&self) -> Option<&'a Story> {
+        self.broken?.story.as_deref()
+    }
+
+    /// Whether both go wrong at the same lines. A race needs another fix than a fault there.
+    fn has_lines_of(&self, other: &Self) -> bool {
+        let lines = |sign: &Self| sign.story().and_then(|story| Some((story.is_race, story.lines()?)));
+        lines(self).is_some_and(|own| Some(own) == lines(other))
     }
 
     /// The damage, and the fault that did it. Operations that one fault harms alike share the code that is to blame.
@@ -88,7 +101,17 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
             None => causes.push(group),
         }
     }
-    let mut findings: Vec<Finding<'_>> = causes.into_iter().map(finding).collect();
+    // Only now, since lines are looked for only in the first answer of each of these causes.
+    let mut places: Vec<Vec<Sign<'_>>> = Vec::new();
+    for cause in causes {
+        let has_lines =
+            |known: &&mut Vec<_>| known.iter().any(|sign| cause.iter().any(|own| own.has_lines_of(sign)));
+        match places.iter_mut().find(has_lines) {
+            Some(known) => known.extend(cause),
+            None => places.push(cause),
+        }
+    }
+    let mut findings: Vec<Finding<'_>> = places.into_iter().map(finding).collect();
     findings.sort_by_key(|finding| {
         (finding.class, finding.answers[0].is_tolerated(), !matches!(finding.cause, Cause::Law { .. }))
     });
@@ -114,6 +137,7 @@ fn finding(mut signs: Vec<Sign<'_>>) -> Finding<'_> {
         let is_mild = broken.map_or((false, false), |broken| (broken.needs_decision, broken.is_tolerated));
         (
             is_mild,
+            broken.is_none_or(|broken| broken.story.is_none()),
             answer.broken.len() + answer.symptoms.len(),
             !answer.safeguards.iter().any(|tried| tried.survived),
         )
@@ -149,7 +173,16 @@ fn finding(mut signs: Vec<Sign<'_>>) -> Finding<'_> {
     let is_of_others = |other: &Symptom| matches!(other.cause, Cause::Cluster { .. }) && other.cause != cause;
     let safeguards =
         if first.answer.symptoms.iter().any(is_of_others) { &[] } else { &first.answer.safeguards[..] };
-    Finding { cause, class, headline, extent: extent(first), answers, evidence, safeguards }
+    Finding {
+        cause,
+        class,
+        headline,
+        extent: extent(first),
+        answers,
+        evidence,
+        story: first.story(),
+        safeguards,
+    }
 }
 
 /// The class and the headline. `roles` are those of all causes with this key.

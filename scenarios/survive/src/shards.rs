@@ -55,6 +55,8 @@ pub struct About {
     pub seconds: u64,
     /// The command that asks the system again.
     pub again: String,
+    /// The file that describes the system, if it has one.
+    pub file: Option<std::path::PathBuf>,
 }
 
 impl Part {

@@ -22,6 +22,8 @@ pub mod inspect;
 mod machine;
 mod refusal;
 mod signal;
+#[cfg(not(live))]
+pub mod stacks;
 
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 use elsewhere as machine;

@@ -20,6 +20,7 @@ mod observe;
 mod page;
 mod process;
 mod pseudo;
+mod stacks;
 mod system;
 mod time;
 mod wait;
@@ -84,7 +85,7 @@ pub fn rehearse(
 }
 
 async fn live(
-    program: Program,
+    mut program: Program,
     names: Vec<String>,
     me: usize,
     say: Box<dyn Fn(Line<'_>)>,
@@ -94,6 +95,9 @@ async fn live(
     cores::settle();
     let disk = disk::Disk::of_this_node(&program).await?;
     disk.mount(&program)?;
+    if stacks::is_watched(me) {
+        stacks::add_probes(&mut program, &disk);
+    }
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     let running = Running(host.clone());

@@ -42,7 +42,7 @@ pub use cluster;
 pub use command::words;
 pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supported, supports_images};
 #[cfg(not(live))]
-pub use linux::{FileSystem, inspect};
+pub use linux::{FileSystem, inspect, stacks};
 #[cfg(not(live))]
 pub use probe::LIVENESS;
 #[cfg(not(live))]

@@ -144,6 +144,23 @@ pub fn run_inspected(
     run_on_thread(plan, stack, (None, observers), limits, move || inspection.begin())
 }
 
+/// Like [`run_within`], without a sink. `prepare` is called on the world's thread, before the world begins.
+///
+/// # Errors
+/// Those of [`run`].
+///
+/// # Panics
+/// Those of [`run`].
+pub fn run_prepared(
+    plan: &Plan,
+    stack: Arc<dyn Stack>,
+    observers: Vec<Box<dyn Observer>>,
+    limits: Limits,
+    prepare: Box<dyn FnOnce() + Send>,
+) -> Result<Outcome, SettingError> {
+    run_on_thread(plan, stack, (None, observers), limits, prepare)
+}
+
 /// `prepare` is called on the world's thread, before the world begins.
 fn run_on_thread(
     plan: &Plan,

@@ -144,6 +144,12 @@ pub struct MergeArgs {
     /// For a survey: write an HTML page
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
+    /// For a survey: write its findings as SARIF, for code scanning
+    #[arg(long, value_name = "FILE")]
+    pub sarif: Option<PathBuf>,
+    /// For a survey: write its findings as a Code Quality report, for GitLab
+    #[arg(long, value_name = "FILE")]
+    pub code_quality: Option<PathBuf>,
     /// Fail (exit 1) if a coverage mark of the service was never reached
     #[arg(long)]
     pub require_coverage: bool,

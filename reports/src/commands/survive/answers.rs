@@ -7,7 +7,7 @@ use crate::survive::forms;
 use sim::plan::Plan;
 use sim::text::counted;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use survive::answer::{Answer, Outcome};
@@ -54,8 +54,8 @@ pub(super) fn resumed(
     start: &Start,
     journal: Journal,
 ) -> Journal {
-    let outputs = [&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html];
-    let written = outputs.into_iter().flatten().chain([&program.common.store]).map(PathBuf::as_path);
+    let outputs = super::files_of(arguments).into_iter().map(|(path, _)| path);
+    let written = outputs.chain([program.common.store.as_path()]);
     let profile = start.costs.profile.as_ref().map(|(profile, _)| profile);
     let (journal, has_changed) = journal.for_files(profile, &Vec::from_iter(written));
     if arguments.fresh {

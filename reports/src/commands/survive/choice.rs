@@ -12,10 +12,11 @@ use survive::{baseline, questions};
 pub(super) fn named<'a>(questions: &'a [Question], words: &str) -> Vec<&'a Question> {
     let exact = questions.iter().find(|question| question.id == words || question.name == words);
     let exact = exact.or_else(|| questions.iter().find(|question| judge::is_alias(&question.aliases, words)));
-    exact.map_or_else(
-        || questions.iter().filter(|question| question.name.contains(words)).collect(),
-        |one| vec![one],
-    )
+    let mut found = exact.map_or_else(|| survive::check::questions(questions, words), |one| vec![one]);
+    if found.is_empty() {
+        found.extend(questions.iter().filter(|question| question.name.contains(words)));
+    }
+    found
 }
 
 /// Refuses `--only` before the system starts, if it can name no question.

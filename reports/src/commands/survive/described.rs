@@ -7,7 +7,7 @@ use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use survive::costs::Source;
 use survive::system;
 
@@ -17,6 +17,8 @@ pub(super) struct Described {
     /// What differs from the system as it is deployed.
     pub(super) notes: Vec<String>,
     pub(super) is_imported: bool,
+    /// The file that describes it, unless it is built in.
+    pub(super) file: Option<PathBuf>,
     /// The services whose Dockerfiles install something that `--build` hasn't.
     pub(super) unbuilt: Vec<String>,
     /// By service, the commands of its Dockerfile that no build runs.
@@ -31,7 +33,7 @@ pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<De
     let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
     let mut skipped = BTreeMap::new();
-    let mut is_guessed = false;
+    let (mut is_guessed, mut file) = (false, path.to_owned());
     let is_imported = import::is_compose(path) || import::is_kubernetes(path);
     let scenario = if is_imported {
         let mut project = arguments.compose.project(path, &program.images, !arguments.list)?;
@@ -47,7 +49,7 @@ pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<De
         let origin = project.scenario_path();
         let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
         skipped = project.skipped_steps();
-        is_guessed = !project.has_rate();
+        (is_guessed, file) = (!project.has_rate(), project.path.clone());
         let mut scenario = Scenario::parse(text.as_bytes(), &origin.display().to_string(), stack)?;
         project.fill_secrets(&mut scenario.secrets);
         (notes, missing_application) = (project.notes, project.missing_application);
@@ -78,6 +80,7 @@ pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<De
         plan: system::prepared(plan),
         notes,
         is_imported,
+        file: file.exists().then_some(file),
         unbuilt,
         skipped,
         missing_application,

@@ -1,7 +1,7 @@
 //! The files that a survey reads and writes.
 
 use super::SurviveArgs;
-use crate::survive::{Survey, forms, markdown, page};
+use crate::survive::{Survey, forms, markdown, page, scanning};
 use anyhow::{Context, Result, ensure};
 use std::path::{Path, PathBuf};
 use survive::answer::Answer;
@@ -21,14 +21,22 @@ pub(super) type Form = fn(&Survey<'_>) -> String;
 /// The files to write.
 pub(super) type Files<'a> = Vec<(&'a Path, Form)>;
 
-/// Those of the flags for JSON, Markdown, JUnit and HTML.
-pub(super) fn files(paths: [&Option<PathBuf>; 4]) -> Files<'_> {
-    let forms: [Form; 4] = [forms::json_lines, markdown::markdown, forms::junit, page::html];
+/// Those of the flags for JSON, Markdown, JUnit, HTML, SARIF and Code Quality.
+pub(super) fn files(paths: [&Option<PathBuf>; 6]) -> Files<'_> {
+    let forms: [Form; 6] = [
+        forms::json_lines,
+        markdown::markdown,
+        forms::junit,
+        page::html,
+        scanning::sarif,
+        scanning::code_quality,
+    ];
     paths.into_iter().zip(forms).filter_map(|(path, form)| Some((path.as_deref()?, form))).collect()
 }
 
 pub(super) fn files_of(arguments: &SurviveArgs) -> Files<'_> {
-    files([&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html])
+    let SurviveArgs { json, markdown, junit, html, sarif, code_quality, .. } = arguments;
+    files([json, markdown, junit, html, sarif, code_quality])
 }
 
 /// Makes the folders of the files now, since an error after the survey would waste it.

@@ -12,7 +12,8 @@ use survive::shards::Found;
 /// `hogwash merge`, for the shards of a survey. One that is lost takes nothing from the others.
 pub(crate) fn merge(program: &Program, arguments: &MergeArgs, found: Found) -> Result<Exit> {
     let (whole, lack) = found.join()?;
-    let files = files([&arguments.json, &arguments.markdown, &arguments.junit, &arguments.html]);
+    let MergeArgs { json, markdown, junit, html, sarif, code_quality, .. } = arguments;
+    let files = files([json, markdown, junit, html, sarif, code_quality]);
     make_folders(&files)?;
     let survey = Survey::of(
         &whole.plan,

@@ -101,6 +101,7 @@ impl Lab {
             application.open_trap();
             let (held, earlier) = (held?, scene.changes().await);
             sim::node::record(Fact::Strike { what: fault.describe(&path[at]) });
+            application.wire.borrow_mut().recorder.fault(fault.describe(&path[at]));
             if !is_staged || !self.stage_crash(held, &path[at..], &is_answered).await {
                 self.strike(path, at, fault, held).await;
             }

@@ -183,7 +183,8 @@ impl<'a> Scene<'a> {
     pub(super) async fn send(&self, actor: usize) -> Option<HttpResponse> {
         let (Actor { request, .. }, recorded) = (&self.actors[actor], self.recorded(actor));
         let traced = self.trace.as_ref().map(|trace| trace.borrow().apply(request));
-        let response = self.lab.application.send(traced.as_ref().unwrap_or(request)).await.ok()?;
+        let sent = traced.as_ref().unwrap_or(request);
+        let response = self.lab.application.send_as(actor, sent, &recorded.path).await?;
         self.trace.iter().for_each(|trace| trace.borrow_mut().learn(request, &recorded.response, &response));
         self.is_limited.set(self.is_limited.get() || response.status == 429);
         Some(response)

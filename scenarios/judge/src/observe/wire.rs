@@ -114,6 +114,7 @@ pub(crate) struct Wire {
     /// While it is set, the steps of workers and those with these keys wait.
     pub(crate) parking: Option<BTreeSet<String>>,
     pub(crate) parked: Vec<Stream>,
+    pub(crate) recorder: crate::timeline::Recorder,
 }
 
 impl Wire {
@@ -131,6 +132,7 @@ impl Wire {
     pub(crate) fn clear(&mut self) {
         self.cleared += std::mem::take(&mut self.steps).len();
         self.outgoing.clear();
+        self.recorder.begin_attempt();
         self.links.retain(|stream, _| tap::is_open(*stream));
     }
 
@@ -181,6 +183,9 @@ impl Wire {
         let (mut passage, first) =
             (if is_cut || is_delivery { Passage::Hold } else { Passage::Pass }, self.steps.len());
         for message in messages {
+            if let Message::Reply(reply) = &message {
+                self.recorder.reply(written.stream, reply);
+            }
             let wanted = match message {
                 Message::Call(_) if is_cut => Passage::Pass,
                 Message::Call(call) => self.call(&mut link, call, &written),
@@ -258,6 +263,9 @@ impl Wire {
         let logged = is_work.then(|| self.log(&step));
         let holds = is_work && self.wants(&step, Moment::Call);
         let is_held = is_work && !holds && self.wants(&step, Moment::Answer);
+        if is_work || step.kind == Kind::Take {
+            self.recorder.call((&call, &step), (link.caller, written), holds || is_held);
+        }
         // Most calls of AMQP get no answer.
         if call.protocol != Protocol::Amqp || is_held {
             link.open.insert(call.number, Open { call, step, logged, is_held });

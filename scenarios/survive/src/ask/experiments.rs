@@ -5,6 +5,7 @@ use crate::logs::short;
 use crate::question::Question;
 use crate::rounds::{self, Round};
 use crate::seen::Watching;
+use crate::story::Story;
 use invariants::effects::{Damage, LAW};
 use invariants::outcomes::{Circumstance, Class, Comparison, Disturbance, Verdict};
 use sim::history::Fact;
@@ -22,7 +23,9 @@ pub(super) fn answer(question: &Question, watching: &Watching) -> Answer {
             ..unasked.clone()
         }),
         Fact::Compare { experiment, json } if *experiment == question.id => {
-            Some(judged(&serde_json::from_str(json).ok()?, unasked.clone()))
+            let mut answer = judged(&serde_json::from_str(json).ok()?, unasked.clone());
+            answer.broken.iter_mut().for_each(|broken| broken.story = Story::of_json(json).map(Box::new));
+            Some(answer)
         }
         _ => None,
     });
@@ -71,6 +74,11 @@ fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
             ..answer
         },
     }
+}
+
+/// What goes wrong in `comparison`, as a sentence.
+pub(crate) fn headline(comparison: &Comparison, verdict: Verdict) -> String {
+    broken(comparison, verdict).headline
 }
 
 fn broken(

@@ -135,6 +135,8 @@ pub struct Slot {
     pub number: i64,
     pub args: [u64; 6],
     pub result: i64,
+    /// The instruction and stack pointers at the last call that was intercepted.
+    pub caller: [u64; 2],
     /// The simulated ids of the thread and its process.
     pub thread: i32,
     pub process: i32,

@@ -306,6 +306,7 @@ unsafe fn answer(context: &mut Context) -> isize {
     let a = [register::RDI, register::RSI, register::RDX, register::R10, register::R8, register::R9]
         .map(|register| context.registers[register]);
     unsafe {
+        (*slot()).caller = [context.registers[register::RIP], pointer];
         match number {
             call::rt_sigprocmask => {
                 let result = crate::call(number, a);

@@ -17,6 +17,10 @@ const KEPT: usize = 6;
 impl Process {
     /// Marks a descriptor as recently used.
     pub(crate) fn use_stream(&self, descriptor: i32) {
+        // What the page sends has no stack.
+        if crate::machine::stacks::is_watched(self.host.me) {
+            return;
+        }
         let mut streams = self.streams.borrow_mut();
         if (0..STREAMS as i32).contains(&descriptor) && !streams.contains(&descriptor) {
             streams.insert(0, descriptor);

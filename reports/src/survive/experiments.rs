@@ -1,0 +1,69 @@
+//! The page of a run that makes experiments. Its faults come at steps, and not by the clock, so it has stories and no timeline.
+
+use super::{diagram, page, story};
+use crate::run::past::PastRun;
+use invariants::outcomes::Comparison;
+use render::markup::Markup;
+use sim::history::Fact;
+use survive::story::{FILE, Story};
+
+/// The page of `run`, if it has the result of an experiment. `replay` is the command that repeats it.
+pub(crate) fn html(run: &PastRun, replay: &str) -> Option<String> {
+    let compared = run.events().filter_map(|event| match event.fact {
+        Fact::Compare { experiment, json } => Some((experiment, json)),
+        _ => None,
+    });
+    let (mut failed, mut held) = (Vec::new(), Vec::new());
+    for (experiment, json) in compared {
+        serde_json::from_str::<Comparison>(&json).ok()?;
+        match Story::of_json(&json) {
+            Some(story) => failed.push(story),
+            None => held.push(experiment),
+        }
+    }
+    if let [story] = &mut failed[..] {
+        *story = with_lines(run).filter(|kept| kept.calls == story.calls).unwrap_or(story.clone());
+    }
+    let others =
+        run.capsule.violations.iter().filter(|broken| broken.invariant != invariants::effects::LAW.name);
+    let others = Vec::from_iter(others.map(|broken| format!("{}: {}", broken.invariant, broken.message)));
+    let title = match (failed.first(), held.len()) {
+        (Some(story), _) => story.headline.clone(),
+        (None, 0) => return None,
+        (None, count) if others.is_empty() => {
+            format!("No finding in {}", sim::text::counted(count, "experiment"))
+        }
+        (None, _) => others[0].clone(),
+    };
+    Some(page::document(&title, |body| {
+        for (index, told) in failed.iter().enumerate() {
+            body.element("section", &[("class", &"story")], |section| {
+                (index > 0).then(|| section.leaf("h2", &[], &told.headline));
+                diagram::draw(section, told, &story::conclusions(told));
+            });
+        }
+        for (title, lines) in [("also violated", &others), ("experiments that held", &held)] {
+            if !lines.is_empty() {
+                body.leaf("h2", &[], title);
+                body.element("ul", &[], |list| lines.iter().for_each(|line| list.leaf("li", &[], line)));
+            }
+        }
+        again(body, run, replay);
+    }))
+}
+
+/// The story that the survey has stored with the run.
+#[expect(clippy::disallowed_methods, reason = "runs are stored on the host")]
+fn with_lines(run: &PastRun) -> Option<Story> {
+    serde_json::from_slice(&std::fs::read(run.folder.join(FILE)).ok()?).ok()
+}
+
+fn again(body: &mut Markup, run: &PastRun, replay: &str) {
+    body.leaf("h2", &[], "to run it again");
+    body.leaf("code", &[("class", &"command"), ("id", &"reproduce")], replay);
+    let about = format!(
+        "This is the run {}. It also records the requests and repeats the references, which this page leaves out.",
+        run.title()
+    );
+    body.leaf("p", &[("class", &"note")], about);
+}

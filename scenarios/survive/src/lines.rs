@@ -1,0 +1,125 @@
+//! Finds the lines of code of each story, in a second run whose programs are watched. That run decides nothing.
+
+mod sources;
+
+use crate::answer::Answer;
+use crate::seen::{Watcher, Watching};
+use crate::story::{self, Kind, Step, Story, Weight};
+use crate::system::{System, unshared};
+use crate::{finding, roles};
+use judge::timeline::{Timelines, Write};
+use programs::stacks::{Sent, Watch};
+use sim::history::Fact;
+use sources::{Sources, Stack};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+/// How long the stand-in for outside services may take to pass a call on.
+const PASSING_NS: u64 = 20_000_000;
+const DIFFERS: &str = "a second run with probes doesn't make the same calls";
+
+impl System<'_> {
+    /// Gives the story of each finding its lines, or the reason why it has none. `project` is the folder with the sources.
+    pub fn locate(&self, answers: &mut [Answer], project: &Path) {
+        let findings = finding::findings(answers);
+        let told =
+            findings.iter().filter(|finding| finding.story.is_some_and(|story| !story.steps.is_empty()));
+        let ids = Vec::from_iter(told.map(|finding| finding.answers[0].id.clone()));
+        let (sources, mut left) =
+            (Sources::new(&self.plan, project), Vec::from_iter(ids.iter().map(String::as_str)));
+        // One start serves all. An experiment that an earlier one has disturbed comes first in the next run.
+        while !left.is_empty() && !self.is_stopped() {
+            let (timelines, sent) = self.watch(&left).unwrap_or_default();
+            let (first, is_last) = (left[0], self.is_late() || timelines.is_empty());
+            left.retain(|id| {
+                let Some(answer) = answers.iter_mut().find(|answer| answer.id == *id) else { return false };
+                let Some(story) = answer.broken.iter_mut().find_map(|broken| broken.story.as_mut()) else {
+                    return false;
+                };
+                let same =
+                    timelines.get(*id).filter(|again| story::requests_digest(&again.timeline) == story.calls);
+                match same {
+                    Some(again) => add_lines(story, again, &sent, &sources),
+                    None if *id == first || is_last => story.no_lines = Some(DIFFERS.to_owned()),
+                    None => return true,
+                }
+                answer.run.iter().for_each(|run| self.keep(run, story));
+                false
+            });
+        }
+    }
+
+    /// The timelines of the experiments that fail again, and all that the application's programs send.
+    fn watch(&self, ids: &[&str]) -> Option<(BTreeMap<String, Timelines>, Vec<Sent>)> {
+        let plan = judge::experiments(&crate::costs::without(&self.plan), ids);
+        let own = roles::all(&plan).into_iter().filter(|role| role.instance.is_none() && !role.is_once);
+        let own = BTreeSet::from_iter(own.map(|role| role.name));
+        let nodes = plan.nodes.iter().enumerate().filter(|(_, node)| own.contains(&node.role));
+        let watch = Watch { nodes: nodes.map(|(index, _)| index).collect(), sent: Arc::default() };
+        let (watching, sent) =
+            (Arc::new(Mutex::new(Watching::for_script(&plan, &self.idle))), watch.sent.clone());
+        let run = |limits| {
+            let observers: Vec<Box<dyn sim::history::Observer>> = vec![Box::new(Watcher(watching.clone()))];
+            sim::world::run_prepared(&plan, self.stack.clone(), observers, limits, Box::new(|| watch.begin()))
+                .map(drop)
+        };
+        self.limited(&Arc::default(), run).ok()?.ok()?;
+        let watching = unshared(watching);
+        let timelines = |id: &&str| {
+            watching.find(|fact| match fact {
+                Fact::Compare { experiment, json } if experiment == id => {
+                    Some((experiment.clone(), serde_json::from_str(json).ok()?))
+                }
+                _ => None,
+            })
+        };
+        let sent = std::mem::take(&mut *sent.lock().ok()?);
+        Some((ids.iter().filter_map(timelines).collect(), sent))
+    }
+
+    /// Stores `story` with its run, for the page. That can do without it.
+    #[expect(clippy::disallowed_methods, reason = "runs are stored on the host")]
+    fn keep(&self, run: &str, story: &Story) {
+        if let (Ok(run), Ok(json)) = (self.store.find(run), serde_json::to_string(story)) {
+            let _ = std::fs::write(run.folder.join(story::FILE), json);
+        }
+    }
+}
+
+fn add_lines(story: &mut Story, again: &Timelines, sent: &[Sent], sources: &Sources) {
+    for (steps, events) in
+        [(&mut story.steps, &again.timeline), (&mut story.reference, &again.serial_timeline)]
+    {
+        let writes = BTreeMap::from_iter(story::ids(events).into_iter().zip(events));
+        let stack = |step: &Step| stack(writes.get(&step.id)?.call.as_ref()?.write, sent, sources);
+        let stacks = Vec::from_iter(steps.iter().map(stack));
+        let of_keys = steps.iter().zip(&stacks).filter(|(step, _)| step.weight < Weight::Context);
+        let of_keys = Vec::from_iter(of_keys.filter_map(|(_, stack)| stack.as_ref()));
+        for (step, stack) in steps.iter_mut().zip(&stacks) {
+            let Some(stack) = stack else { continue };
+            step.location.clone_from(&stack.own);
+            step.via = stack.via(if step.weight < Weight::Context { &of_keys } else { &[] });
+        }
+    }
+    let lacks = |step: &&Step| step.kind == Kind::Call && step.location.is_none() && step.via.is_empty();
+    if story.steps.iter().filter(|step| step.kind == Kind::Call).all(|step| lacks(&step)) {
+        story.no_lines = Some(match sent.iter().any(|sent| sent.frames().next().is_some()) {
+            true => "no source of the application makes these calls: it may be missing or minified, or not match its source map",
+            false => "hogwash reads the stacks of Python, Node, Ruby and Go only",
+        }.to_owned());
+    }
+}
+
+/// The stack that has made `write`, unless writes from different places may be that one.
+fn stack(write: Write, sent: &[Sent], sources: &Sources) -> Option<Stack> {
+    let until = &sent[..sent.partition_point(|sent| sent.at_ns <= write.at_ns)];
+    let from_ns = write.at_ns.saturating_sub(if write.length.is_some() { 0 } else { PASSING_NS });
+    let near = until.iter().rev().take_while(|sent| sent.at_ns >= from_ns);
+    let mut stacks = near
+        .filter(|sent| sent.nodes == write.nodes && write.length.is_none_or(|length| length == sent.length))
+        .map(|sent| sources.stack(sent))
+        .filter(|stack| write.length.is_some() || *stack != Stack::default());
+    let last = stacks.next()?;
+    stacks.all(|other| other == last).then_some(last)
+}

@@ -1,0 +1,228 @@
+//! Tells the application's own code from its libraries, and finds it on the host.
+#![expect(clippy::disallowed_methods, reason = "sources are files of the host")]
+
+use crate::story::Location;
+use programs::stacks::{Frame, Sent};
+use sim::plan::Plan;
+use sim::secrets::{Mask, password_fields};
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// The folders into which package managers install.
+const INSTALLED: [&str; 6] = ["site-packages", "dist-packages", "node_modules", "vendor", "gems", "mod"];
+/// Packages that only carry a call or a request, so that no story needs their lines. A name stands for those that begin with it and
+/// a dash or an underscore too. A missing one adds a line to a story, and changes nothing else.
+const CARRIERS: &str = "@drizzle @mikro-orm @prisma @redis @smithy @sqlalchemy aio aiohttp aiomysql aiormq aiosmtplib amqp amqplib anyio \
+    asgiref asyncpg axios backoff bluebird body boto3 botocore bunny click connection database databases django drizzle express \
+    faraday fastapi flask gevent got greenlet gunicorn http httpcore httpx ioredis knex koa kombu kysely mail mysql mysql2 \
+    MySQLdb net nodemailer peewee peewee.py pg pika postgres psycopg psycopg2 puma pymysql rack railties raw redis requests router rxjs \
+    sequel sequelize sinatra sqlalchemy sqlmodel starlette tarn tenacity tortoise trilogy tslib typeorm undici urllib3 uvicorn \
+    waitress webrick werkzeug actionpack activemodel activerecord activesupport";
+/// The most files of a project that are searched.
+const FILES_MAX: usize = 100_000;
+
+/// What a stack has to say.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Stack {
+    /// Its innermost call in the application's own code.
+    pub(super) own: Option<Location>,
+    /// The calls of libraries within that one, the outermost first.
+    libraries: Vec<Location>,
+}
+
+impl Stack {
+    /// The calls of libraries that are worth showing: those where it parts from `others`, since a fix must span both, and the last.
+    pub(super) fn via(&self, others: &[&Self]) -> Vec<Location> {
+        if others.is_empty() && self.own.is_some() {
+            return Vec::new();
+        }
+        let parting = |other: &&Self| {
+            let same = self.libraries.iter().zip(&other.libraries).take_while(|(one, other)| one == other);
+            if self.own == other.own { same.count() } else { 0 }
+        };
+        let mut shown = Vec::from_iter(others.iter().filter(|other| **other != self).map(parting));
+        shown.extend(self.libraries.len().checked_sub(1));
+        shown.sort_unstable();
+        shown.dedup();
+        shown.into_iter().filter_map(|at| self.libraries.get(at).cloned()).collect()
+    }
+}
+
+pub(super) struct Sources {
+    /// By node, its volumes: where each is on the host, and on the node.
+    volumes: Vec<Vec<(PathBuf, String)>>,
+    project: PathBuf,
+    /// The project's files by their name.
+    files: OnceCell<BTreeMap<String, Vec<PathBuf>>>,
+    mask: Mask,
+}
+
+/// The part of `file` below the folder into which it is installed, if it is.
+fn installed(file: &str) -> Option<&str> {
+    let below = |folder: &&str| {
+        let (above, rest) = file.rsplit_once(&format!("/{folder}/"))?;
+        (*folder != "mod" || above.ends_with("/pkg")).then_some(rest)
+    };
+    INSTALLED.iter().filter_map(below).min_by_key(|rest| rest.len())
+}
+
+fn is_carrier(file: &str) -> bool {
+    let is_listed = |folder: &str| {
+        let name = folder.split(['-', '_']).next().unwrap_or_default();
+        CARRIERS.split_whitespace().any(|carrier| carrier == folder || carrier == name && name != "django")
+    };
+    match installed(file) {
+        Some(rest) => rest.split('/').next().is_some_and(is_listed),
+        None => file.split('/').any(is_listed),
+    }
+}
+
+impl Sources {
+    pub(super) fn new(plan: &Plan, project: &Path) -> Self {
+        let volumes = |node: &sim::plan::NodePlan| {
+            let words =
+                programs::words(crate::setting(plan, &format!("{}.volumes", node.role))).unwrap_or_default();
+            let pairs = words.iter().filter_map(|volume| volume.rsplit_once(':'));
+            pairs.map(|(source, target)| (PathBuf::from(source), target.to_owned())).collect()
+        };
+        Self {
+            volumes: plan.nodes.iter().map(volumes).collect(),
+            project: project.to_owned(),
+            files: OnceCell::new(),
+            mask: Mask::of(&plan.secrets),
+        }
+    }
+
+    pub(super) fn stack(&self, sent: &Sent) -> Stack {
+        let mut stack = Stack::default();
+        for frame in sent.frames() {
+            let is_installed = installed(frame.file).is_some();
+            let found = self.find(sent.nodes[0], &frame).filter(|_| frame.line > 0);
+            match found {
+                Some((location, true)) => {
+                    stack.own = Some(location);
+                    break;
+                }
+                // Its caller would pass for the code that makes the call.
+                _ if frame.line == 0 && !is_installed => break,
+                // The libraries of Go are drivers and frameworks, and have no text to check a line by.
+                _ if frame.line == 0 || frame.code.starts_with('@') || is_carrier(frame.file) => {}
+                Some((location, _)) => stack.libraries.insert(0, location),
+                None => {
+                    stack.libraries.insert(0, self.location(&frame, frame.file.to_owned(), false, frame.code))
+                }
+            }
+        }
+        stack
+    }
+
+    /// Where the host has the line of `frame`, and whether that is the project's own code.
+    fn find(&self, node: usize, frame: &Frame<'_>) -> Option<(Location, bool)> {
+        let (file, below) = (Path::new(frame.file), installed(frame.file));
+        let mounted = self.volumes.get(node)?.iter().rev().filter_map(|(source, target)| {
+            let rest = file.strip_prefix(target).ok()?;
+            Some(if rest.as_os_str().is_empty() { source.clone() } else { source.join(rest) })
+        });
+        let is_own = |path: &Path| path.canonicalize().is_ok_and(|path| self.own_files(file).contains(&path));
+        let located = |path: &Path| Some(self.location(frame, shown(path)?, true, &line_of(path, frame)?));
+        let mounted =
+            mounted.into_iter().find_map(|path| Some((located(&path)?, below.is_none() && is_own(&path))));
+        if matches!(mounted, Some((_, true))) {
+            return mounted;
+        }
+        // An image or a build has a copy, maybe as an installed package.
+        let common = |path: &&PathBuf| {
+            path.iter().rev().zip(file.iter().rev()).take_while(|(one, other)| one == other).count()
+        };
+        let mut copies = Vec::from_iter(
+            self.own_files(file).iter().filter(|path| below.is_none_or(|below| path.ends_with(below))),
+        );
+        copies.retain(|path| line_of(path, frame).is_some());
+        copies.sort_by_key(|path| std::cmp::Reverse(common(path)));
+        match copies[..] {
+            [one, other, ..] if common(&one) == common(&other) => mounted,
+            [one, ..] => Some((located(one)?, true)),
+            // A volume from outside the project is the team's too, unless it has packages.
+            [] => mounted.map(|(location, _)| (location, below.is_none() && !is_carrier(frame.file))),
+        }
+    }
+
+    /// The project's own files with the name of `file`.
+    fn own_files(&self, file: &Path) -> &[PathBuf] {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        self.files.get_or_init(|| files(&self.project)).get(&*name).map_or(&[], Vec::as_slice)
+    }
+
+    fn location(&self, frame: &Frame<'_>, file: String, is_on_host: bool, code: &str) -> Location {
+        let clean = |text: &str| sim::text::harmless(&self.mask.conceal(text));
+        let is_literal =
+            |value: &&str| ['"', '\''].iter().any(|quote| code.contains(&format!("{quote}{value}{quote}")));
+        let secrets = password_fields(code)
+            .map(|(_, value)| value)
+            .filter(|value| !value.is_empty())
+            .filter(is_literal);
+        let code = secrets.fold(code.to_owned(), |code, secret| code.replace(secret, "***"));
+        let function = if frame.function.starts_with('<') { "" } else { frame.function };
+        Location {
+            file: clean(&file),
+            is_on_host,
+            line: frame.line,
+            function: clean(function),
+            code: clean(&code),
+        }
+    }
+}
+
+/// The text of the line of `frame` in `path`, if that is the file which the program was made from.
+fn line_of(path: &Path, frame: &Frame<'_>) -> Option<String> {
+    let bytes = path.is_file().then(|| std::fs::read(path).ok())??;
+    let text = String::from_utf8_lossy(&bytes);
+    let lines = Vec::from_iter(text.split('\n').take(frame.line).map(str::trim));
+    let line = lines.get(frame.line.checked_sub(1)?)?;
+    let is_same = match frame.code.strip_prefix('@').and_then(|declared| declared.parse::<usize>().ok()) {
+        Some(declared) => declares(&lines, declared, frame.function),
+        None => line.starts_with(frame.code.trim()),
+    };
+    is_same.then(|| line.chars().take(200).collect())
+}
+
+/// Whether the last of `lines` is in Go's `function`, which begins at the line `declared` unless that is 0.
+fn declares(lines: &[&str], declared: usize, function: &str) -> bool {
+    let names = || function.split('.').skip(1);
+    let has_name = |line: &&str| {
+        names().any(|name| line.contains(&format!(" {name}(")) || line.contains(&format!(" {name}[")))
+    };
+    let is_closure =
+        names().last().is_some_and(|name| name.starts_with("func") || name.parse::<u32>().is_ok());
+    match declared.checked_sub(1) {
+        Some(at) => lines.get(at).is_some_and(|line| line.contains("func") && (is_closure || has_name(line))),
+        None => lines.iter().rfind(|line| line.starts_with("func ")).is_some_and(has_name),
+    }
+}
+
+/// `path` from the current folder, if it is within that.
+fn shown(path: &Path) -> Option<String> {
+    let (path, here) = (path.canonicalize().ok()?, Path::new(".").canonicalize().ok()?);
+    Some(path.strip_prefix(here).unwrap_or(&path).display().to_string())
+}
+
+/// The files below `project` by name, but for packages, hidden folders and hogwash's own.
+fn files(project: &Path) -> BTreeMap<String, Vec<PathBuf>> {
+    let (mut files, mut count) = (BTreeMap::<_, Vec<_>>::new(), 0);
+    let mut folders = std::collections::VecDeque::from_iter(project.canonicalize());
+    while let Some(folder) = folders.pop_front().filter(|_| count < FILES_MAX) {
+        for entry in folder.read_dir().into_iter().flatten().flatten() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let is_foreign =
+                name.starts_with('.') || name == "target" || name != "mod" && INSTALLED.contains(&&*name);
+            count += 1;
+            match entry.file_type() {
+                Ok(kind) if kind.is_dir() => folders.extend((!is_foreign).then(|| entry.path())),
+                Ok(kind) if kind.is_file() => files.entry(name).or_default().push(entry.path()),
+                _ => {}
+            }
+        }
+    }
+    files
+}

@@ -1,0 +1,174 @@
+//! The story of a failed experiment: what was asked, what happened in order, what is wrong, and the usual fix.
+
+mod expected;
+mod fixes;
+mod steps;
+
+pub(crate) use steps::{ids, requests_digest};
+
+use invariants::outcomes::{Comparison, Disturbance, Verdict};
+pub use judge::timeline::Kind;
+use judge::timeline::Timelines;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// The file of a stored run with its story, once that has lines.
+pub const FILE: &str = "story.json";
+
+/// A line of code.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Location {
+    /// On the host, from the folder of the survey if it is within that. Otherwise on its node.
+    pub file: String,
+    /// Whether `file` is on the host.
+    pub is_on_host: bool,
+    /// Counts from 1.
+    pub line: usize,
+    /// Empty if it has no name.
+    pub function: String,
+    /// The start of the line's text.
+    pub code: String,
+}
+
+impl fmt::Display for Location {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let within = if self.function.is_empty() { "" } else { " in " };
+        write!(formatter, "{}:{}{within}{}", self.file, self.line, self.function)
+    }
+}
+
+/// How much a step has to do with the bug.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Weight {
+    /// Things go wrong here.
+    Cause,
+    /// The cause builds on it, or it does the damage.
+    Partner,
+    /// It helps to follow the story.
+    #[default]
+    Context,
+}
+
+/// One line of a story.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Step {
+    /// Names a call in any run that makes the same calls.
+    pub id: String,
+    /// What it is.
+    pub kind: Kind,
+    /// `A` or `B` in a race. Otherwise `user`, the role that calls, or `fault`.
+    pub actor: String,
+    /// The role that is called.
+    pub to: String,
+    /// What happens, with its values.
+    pub text: String,
+    /// How much it has to do with the bug.
+    pub weight: Weight,
+    /// The number of calls before it that are left out.
+    pub skipped: usize,
+    /// Where the application's own code makes the call.
+    pub location: Option<Location>,
+    /// Where libraries other than its ORM and driver pass it on, the outermost first.
+    pub via: Vec<Location>,
+}
+
+/// See [the module](self).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Story {
+    /// What goes wrong, in one sentence.
+    pub headline: String,
+    /// What was done to the requests.
+    pub summary: Vec<String>,
+    /// Whether two requests overlap.
+    pub is_race: bool,
+    /// What happened, in order.
+    pub steps: Vec<Step>,
+    /// What happens in one serial order without faults.
+    pub reference: Vec<Step>,
+    /// What is wrong now.
+    pub wrong: Vec<String>,
+    /// What it would be otherwise.
+    pub expected: Vec<String>,
+    /// The usual fix.
+    pub fix: String,
+    /// Why it lacks lines, if they were looked for.
+    pub no_lines: Option<String>,
+    /// The number of the first lines of evidence that it tells.
+    pub told: usize,
+    /// A digest of the calls that its users wait for.
+    pub calls: String,
+}
+
+impl Story {
+    /// The story of a [comparison](sim::history::Fact::Compare), if that fails.
+    pub fn of_json(json: &str) -> Option<Self> {
+        let comparison: Comparison = serde_json::from_str(json).ok()?;
+        let verdict =
+            comparison.verdict().filter(|verdict| verdict.class < invariants::outcomes::Class::Note)?;
+        Some(Self::of(&comparison, &verdict, &serde_json::from_str(json).ok()?))
+    }
+
+    fn of(comparison: &Comparison, verdict: &Verdict, timelines: &Timelines) -> Self {
+        let parts = expected::wrong_parts(comparison, verdict);
+        let calls = || timelines.timeline.iter().flat_map(|event| &event.call);
+        let named = |line: &String| {
+            calls().fold(line.clone(), |line, call| match &call.meaning {
+                Some(meaning) if call.words.starts_with("EVALSHA") => {
+                    line.replace(&call.words, &format!("\"{meaning}\""))
+                }
+                _ => line,
+            })
+        };
+        let teller = steps::Teller::new(comparison, &parts);
+        let (steps, reference) = teller.both(timelines);
+        // The steps have the requests and their answers.
+        let is_race = comparison.disturbance == Disturbance::Race;
+        let summary = match &comparison.story[..] {
+            [_, what, _] if is_race && !steps.is_empty() => std::slice::from_ref(what),
+            all => all,
+        };
+        Self {
+            headline: crate::ask::headline(comparison, verdict.clone()),
+            summary: summary.iter().map(named).collect(),
+            is_race,
+            steps,
+            reference,
+            wrong: verdict
+                .evidence
+                .iter()
+                .filter(|line| !line.starts_with("that is compared with"))
+                .cloned()
+                .collect(),
+            expected: expected::sentences(comparison, &parts),
+            fix: fixes::usual(comparison, verdict.damage, &parts, &timelines.timeline).to_owned(),
+            no_lines: None,
+            told: comparison.story.len() + verdict.evidence.len(),
+            calls: requests_digest(&timelines.timeline),
+        }
+    }
+
+    /// The cause and its partners, the cause first.
+    pub fn key_steps(&self) -> Vec<&Step> {
+        let mut steps = Vec::from_iter(self.steps.iter().rev().filter(|step| step.weight < Weight::Context));
+        steps.sort_by_key(|step| step.weight);
+        steps
+    }
+
+    /// The line to look at first: in the application's own code, if any of its key steps comes from there.
+    pub fn location(&self) -> Option<&Location> {
+        let steps = self.key_steps();
+        let own = steps.iter().find_map(|step| step.location.as_ref());
+        own.or_else(|| steps.iter().find_map(|step| step.via.first()))
+    }
+
+    /// The innermost line of each key step; none unless all have one. Stories with the same lines have one cause.
+    pub(crate) fn lines(&self) -> Option<BTreeSet<&Location>> {
+        let lines = self.key_steps().into_iter().map(|step| step.via.last().or(step.location.as_ref()));
+        lines.collect::<Option<BTreeSet<_>>>().filter(|lines| !lines.is_empty())
+    }
+}

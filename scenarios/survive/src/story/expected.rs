@@ -1,0 +1,103 @@
+//! Says what the references have where an outcome is wrong.
+
+use invariants::outcomes::{
+    Change, Comparison, Disturbance, Entry, Outcome, Part, Reference, Verdict, accepting,
+};
+use std::collections::BTreeSet;
+
+/// The most parts and orders that are told, the most values of a row, and letters of a value.
+const TOLD_MAX: usize = 2;
+const VALUES_MAX: usize = 3;
+const LETTERS_MAX: usize = 40;
+
+/// The parts in which `verdict` finds a difference. Reads count only if nothing else does.
+pub(super) fn wrong_parts<'a>(comparison: &'a Comparison, verdict: &Verdict) -> BTreeSet<&'a Part> {
+    let repeats = comparison.trial.references.iter().flat_map(|reference| &reference.repeats);
+    let entries = repeats.chain([&comparison.trial.observed]).flat_map(|outcome| &outcome.entries);
+    let mut parts = BTreeSet::from_iter(entries.map(|entry| &entry.part));
+    parts.retain(|part| {
+        verdict.accepting.contains(&accepting(verdict.damage.word(), part.name(), &comparison.operation))
+    });
+    if parts.iter().any(|part| !matches!(part, Part::Read(_))) {
+        parts.retain(|part| !matches!(part, Part::Read(_)));
+    }
+    parts
+}
+
+/// A sentence for each serial order of all requests.
+pub(super) fn sentences(comparison: &Comparison, parts: &BTreeSet<&Part>) -> Vec<String> {
+    let count = |reference: &Reference| reference.repeats[0].answers.iter().flatten().count();
+    let references = || comparison.trial.references.iter().filter(|reference| !reference.repeats.is_empty());
+    let most = references().map(count).max().unwrap_or(0);
+    let (mut orders, mut sentences) = (BTreeSet::new(), Vec::new());
+    for reference in references().filter(|one| count(one) == most && orders.insert(&one.order)).take(TOLD_MAX)
+    {
+        let when = match &comparison.disturbance {
+            Disturbance::Race if reference.order.starts_with(['A', 'B']) => {
+                format!("in the order {}", reference.order)
+            }
+            Disturbance::Race => "one after the other".to_owned(),
+            Disturbance::Fault { .. } => "without the fault".to_owned(),
+            Disturbance::Repeat { .. } => "if it is sent once".to_owned(),
+            Disturbance::Circumstance { .. } => "otherwise".to_owned(),
+        };
+        let answers =
+            Vec::from_iter(reference.repeats[0].answers.iter().flatten().map(|answer| answer.words()));
+        let answers = match &answers[..] {
+            [one] => Some(format!("the user gets {one}")),
+            [one, other] if one == other => Some(format!("both get {one}")),
+            [one, other] => Some(format!("A gets {one} and B gets {other}")),
+            _ => None,
+        };
+        let told =
+            parts.iter().take(TOLD_MAX).map(|part| of_part(part, reference, &comparison.trial.observed));
+        let all = Vec::from_iter(answers.into_iter().chain(told));
+        sentences.extend((!all.is_empty()).then(|| format!("{when}, {}", all.join("; "))));
+    }
+    sentences
+}
+
+/// What `reference` has in `part`, with the values that all its repeats have and `observed` lacks.
+fn of_part(part: &Part, reference: &Reference, observed: &Outcome) -> String {
+    let own = |outcome| entries(outcome, part);
+    let has =
+        |outcome, field: &(String, Option<String>)| own(outcome).any(|entry| entry.fields.contains(field));
+    let steady = own(&reference.repeats[0]).flat_map(|entry| &entry.fields).filter(|field| {
+        let is_steady =
+            reference.repeats.len() > 1 && reference.repeats.iter().all(|repeat| has(repeat, field));
+        is_steady && field.1.as_ref().is_some_and(|value| !value.is_empty()) && !has(observed, field)
+    });
+    let values =
+        Vec::from_iter(BTreeSet::from_iter(steady).into_iter().take(VALUES_MAX).map(|(path, value)| {
+            let value = value.as_deref().unwrap_or_default();
+            let short = String::from_iter(
+                value.chars().take(LETTERS_MAX).chain(value.chars().nth(LETTERS_MAX).map(|_| '…')),
+            );
+            if value.parse::<f64>().is_ok() {
+                format!("{path} = {short}")
+            } else {
+                format!("{path} = {short:?}")
+            }
+        }));
+    let count =
+        |is: fn(&Change) -> bool| own(&reference.repeats[0]).filter(|entry| is(&entry.change)).count();
+    let (added, removed) =
+        (count(|change| *change == Change::Added), count(|change| matches!(change, Change::Removed(_))));
+    let what = match (part, added) {
+        (Part::Call(_), 0) => "doesn't happen".to_owned(),
+        (Part::Call(_), 1) => "happens once".to_owned(),
+        (Part::Call(_), _) => format!("happens {added} times"),
+        (Part::Read(_), _) if values.is_empty() => "shows something else".to_owned(),
+        (Part::Read(_), _) => "shows it".to_owned(),
+        (_, 1..) => format!("gets {}", sim::text::counted(added, "new row")),
+        _ if removed > 0 => format!("loses {}", sim::text::counted(removed, "row")),
+        _ if count(|_| true) == 0 => "stays as it was".to_owned(),
+        _ => "is updated".to_owned(),
+    };
+    let with = if values.is_empty() { "" } else { ", with " };
+    format!("{} {what}{with}{}", part.name(), values.join(", "))
+}
+
+fn entries<'a>(outcome: &'a Outcome, part: &'a Part) -> impl Iterator<Item = &'a Entry> {
+    outcome.entries.iter().filter(move |entry| entry.part == *part)
+}

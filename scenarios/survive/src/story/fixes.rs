@@ -1,0 +1,86 @@
+//! The usual fix for each kind of bug.
+
+use invariants::effects::Damage;
+use invariants::outcomes::{Change, Circumstance, Comparison, Disturbance, Part};
+use judge::timeline::Event;
+use std::collections::BTreeSet;
+
+/// `parts` are those that are wrong.
+pub(super) fn usual(
+    comparison: &Comparison,
+    damage: Damage,
+    parts: &BTreeSet<&Part>,
+    events: &[Event],
+) -> &'static str {
+    let is_call = parts.iter().any(|part| matches!(part, Part::Call(_)));
+    let lasting = events.iter().flat_map(|event| &event.call).filter(|call| call.is_lasting);
+    let callees = BTreeSet::from_iter(lasting.map(|call| &call.to));
+    match (damage, &comparison.disturbance) {
+        (Damage::Race, _) => of_race(comparison, parts, events),
+        (Damage::HalfDone | Damage::Lost, Disturbance::Circumstance { what: Circumstance::Text, .. })
+        | (Damage::Fails, Disturbance::Circumstance { what: Circumstance::Text, .. }) => {
+            "refuse such text with status 400 before anything is stored, or let each later step accept it"
+        }
+        (Damage::HalfDone, _) if callees.len() > 1 || is_call => {
+            "store the work that is still due in the same transaction, and let a worker retry it until it is done (an outbox)"
+        }
+        (Damage::HalfDone, _) => "make these writes in one transaction",
+        (Damage::Lost, _) => {
+            "answer with success only after the write is committed and durable, and pass its errors on"
+        }
+        (Damage::DoneTwice, _) if is_call => {
+            "send an idempotency key that is the same in each attempt, such as the ID of the row"
+        }
+        (Damage::DoneTwice, _) => {
+            "store a unique key of the request or job in the same transaction as its effect, and skip the work if it is there"
+        }
+        (Damage::RefusedButDone, _) => "answer with status 5xx if it is unknown whether the work was done",
+        (Damage::ReplicasDisagree, _) => {
+            "keep this state in a shared store, and not in the memory of a process"
+        }
+        (Damage::Stale, _) => {
+            "invalidate the cache after the commit, retry that if it fails, and give its entries a short TTL"
+        }
+        (Damage::StartedTwice, _) => "write initial data under a lock, or with a unique key and an upsert",
+        (Damage::RetryStorm, _) => "retry with exponential backoff and jitter, and limit the attempts",
+        (Damage::OtherValues, _) => "build the call once, and send the same values in each attempt",
+        (Damage::GivenUp, _) => "retry for longer, or take back what the request has already done",
+        (Damage::Fails, Disturbance::Race) => {
+            "catch the conflict or deadlock, and retry or answer with status 409; take locks in one order"
+        }
+        (Damage::Fails, Disturbance::Circumstance { what: Circumstance::Stop(_), .. }) => {
+            "on SIGTERM, stop accepting connections and finish the open requests (graceful shutdown)"
+        }
+        (Damage::Fails, Disturbance::Circumstance { what: Circumstance::Burst, .. }) => {
+            "hold at most one pooled connection for each request, and none during a call to another service"
+        }
+        (Damage::Fails, _) => {
+            "check a pooled connection before it is used, replace broken ones, and release locks after errors"
+        }
+    }
+}
+
+fn of_race(comparison: &Comparison, parts: &BTreeSet<&Part>, events: &[Event]) -> &'static str {
+    let added = |outcome: &invariants::outcomes::Outcome| {
+        outcome
+            .entries
+            .iter()
+            .filter(|entry| entry.change == Change::Added && parts.contains(&entry.part))
+            .count()
+    };
+    let usual = comparison.trial.references.iter().flat_map(|reference| &reference.repeats).map(added).max();
+    let is_sql = |event: &Event| {
+        ["SELECT ", "UPDATE ", "INSERT "]
+            .iter()
+            .any(|verb| event.call.iter().any(|call| call.words.starts_with(verb)))
+    };
+    match (events.is_empty() || events.iter().any(is_sql), Some(added(&comparison.trial.observed)) > usual) {
+        (false, _) => "check and write in one atomic step: one command, a script, or WATCH with MULTI",
+        (true, true) => {
+            "add a unique constraint, or lock the row that the check reads (SELECT … FOR UPDATE) until the write is committed"
+        }
+        (true, false) => {
+            "lock the row when it is read (SELECT … FOR UPDATE, in one transaction), or check and change it in one UPDATE"
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! Chooses the few events of a timeline that tell a story.
+
+use super::{Kind, Step, Weight};
+use invariants::outcomes::{Comparison, Disturbance, Part};
+use judge::timeline::{Call, End, Event, Timelines};
+use sim::history::Digest;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most calls that a story shows beside its key steps.
+const CONTEXT_MAX: usize = 6;
+
+/// For each event, a name that its call has in any run with the same calls.
+pub(crate) fn ids(events: &[Event]) -> Vec<String> {
+    let mut counts = BTreeMap::<String, usize>::new();
+    let id = |Event { actor, call, .. }: &Event| {
+        let Some(call) = call else { return String::new() };
+        let name = format!("{}:{}", actor.map_or(call.from.clone(), |actor| actor.to_string()), call.key);
+        let count = counts.entry(name.clone()).and_modify(|count| *count += 1).or_default();
+        format!("{name}:{count}")
+    };
+    events.iter().map(id).collect()
+}
+
+/// A digest of the calls of each request until its first answer. Those of jobs vary with timing.
+pub(crate) fn requests_digest(events: &[Event]) -> String {
+    let of = |actor| {
+        let own = events.iter().filter(|event| event.actor == Some(actor));
+        let calls = own.take_while(|event| event.kind != Kind::Answer).flat_map(|event| &event.call);
+        let mut keys = Vec::from_iter(calls.map(|call| &call.key));
+        // Parallel calls end in any order.
+        keys.sort();
+        keys
+    };
+    Digest::of(format!("{:?}", [of(0), of(1)]).as_bytes()).to_string()[..12].to_owned()
+}
+
+pub(super) struct Teller<'a> {
+    comparison: &'a Comparison,
+    /// Those that are wrong.
+    parts: &'a BTreeSet<&'a Part>,
+}
+
+fn calls(events: &[Event]) -> impl DoubleEndedIterator<Item = (usize, &Call)> + Clone {
+    events.iter().enumerate().filter_map(|(index, event)| Some((index, event.call.as_ref()?)))
+}
+
+impl<'a> Teller<'a> {
+    pub(super) fn new(comparison: &'a Comparison, parts: &'a BTreeSet<&'a Part>) -> Self {
+        Self { comparison, parts }
+    }
+
+    /// The steps of what happened, and those of the reference.
+    pub(super) fn both(&self, Timelines { timeline, serial_timeline }: &Timelines) -> (Vec<Step>, Vec<Step>) {
+        let weights = self.weights(timeline);
+        let keys =
+            BTreeSet::from_iter(weights.keys().flat_map(|at| &timeline[*at].call).map(|call| &call.key));
+        let mut steps = self.steps(timeline, &weights, &keys);
+        // A crash that is only staged has another answer on the wire.
+        if let (Some(step), [Some(answer)]) = (
+            steps.iter_mut().find(|step| step.kind == Kind::Answer),
+            &self.comparison.trial.observed.answers[..],
+        ) && answer.status.is_none()
+        {
+            step.text = "gets no answer".to_owned();
+        }
+        (steps, self.steps(serial_timeline, &BTreeMap::new(), &keys))
+    }
+
+    fn touches_wrong(&self, call: &Call) -> bool {
+        self.parts.iter().any(|part| match part {
+            Part::Table(name) => call.objects.iter().any(|object| {
+                let table = name.split_once('.').map_or(name.as_str(), |(_, table)| table);
+                table.eq_ignore_ascii_case(object) || table.ends_with(&format!(".{object}"))
+            }),
+            Part::Call(name) => name.starts_with(&format!("{} to ", call.words)),
+            Part::Read(_) => false,
+        })
+    }
+
+    /// The key steps, by index.
+    fn weights(&self, events: &[Event]) -> BTreeMap<usize, Weight> {
+        let is_race = self.comparison.disturbance == Disturbance::Race;
+        let held = calls(events).filter(|(_, call)| call.is_held && !self.comparison.step.is_empty());
+        let held = held.min_by_key(|(_, call)| call.write.at_ns);
+        let writes = || calls(events).filter(|(_, call)| call.is_write && !call.is_commit);
+        let is_of_held =
+            |at: &usize| held.is_none_or(|(held, _)| !is_race || events[held].actor == events[*at].actor);
+        let harms = || writes().filter(|(at, call)| self.touches_wrong(call) && is_of_held(at));
+        let harm = harms().find(|(at, _)| held.is_some_and(|(held, _)| *at >= held)).or(harms().next_back());
+        let Some((cause, call)) = held.or(harm).or(writes().next_back().filter(|_| is_race)) else {
+            return BTreeMap::new();
+        };
+        let before = |at: usize| {
+            calls(&events[..at]).rev().filter(move |(other, _)| events[*other].actor == events[at].actor)
+        };
+        let written = |(at, call): (usize, &Call)| match call.is_commit {
+            true => before(at).find(|(_, call)| call.is_write).map_or(at, |(at, _)| at),
+            false => at,
+        };
+        let builds_on = |(at, call): (usize, &Call)| {
+            let same =
+                || before(at).filter(|(_, other)| other.objects.iter().any(|one| call.objects.contains(one)));
+            same().find(|(_, other)| !other.is_write).or(same().next()).map(|(at, _)| at)
+        };
+        let partners = match is_race {
+            true => [
+                builds_on((cause, call)).or(before(cause).next().map(|(at, _)| at)),
+                harm.map(|(at, _)| at),
+                harm.and_then(builds_on),
+            ],
+            false => {
+                let lasting =
+                    calls(&events[..cause]).rfind(|(_, call)| call.is_lasting && call.end == End::Done);
+                [lasting.map(written), Some(written((cause, call))), harm.map(|(at, _)| at)]
+            }
+        };
+        partners
+            .into_iter()
+            .flatten()
+            .map(|at| (at, Weight::Partner))
+            .chain([(cause, Weight::Cause)])
+            .collect()
+    }
+
+    /// `keys` are those of the key steps, which matter also where another actor takes them.
+    fn steps(
+        &self,
+        events: &[Event],
+        weights: &BTreeMap<usize, Weight>,
+        keys: &BTreeSet<&String>,
+    ) -> Vec<Step> {
+        let rank = |call: &Call| match () {
+            () if keys.contains(&call.key) => 0,
+            () if self.touches_wrong(call) => 1 + usize::from(!call.is_write),
+            () if call.is_lasting => 3,
+            () => 4,
+        };
+        let mut context = Vec::from_iter(calls(events).filter(|(at, _)| !weights.contains_key(at)));
+        let is_short = context.len() <= CONTEXT_MAX;
+        context.sort_by_key(|(_, call)| rank(call));
+        context.retain(|(_, call)| is_short || rank(call) < 4);
+        let room = CONTEXT_MAX + if weights.is_empty() { keys.len() } else { 0 };
+        let shown = BTreeSet::from_iter(context.iter().take(room).map(|(at, _)| at).chain(weights.keys()));
+        let (mut steps, mut skipped) = (Vec::<Step>::new(), 0);
+        for ((at, event), id) in events.iter().enumerate().zip(ids(events)) {
+            if event.kind == Kind::Call && !shown.contains(&at) {
+                skipped += 1;
+                continue;
+            }
+            let (to, weight) = (event.call.as_ref().map(|call| call.to.clone()), weights.get(&at).copied());
+            steps.push(Step {
+                id,
+                kind: event.kind,
+                actor: self.actor(event),
+                to: to.unwrap_or_default(),
+                text: text(event, &events[..at], events),
+                weight: weight.unwrap_or_default(),
+                skipped: std::mem::take(&mut skipped),
+                ..Step::default()
+            });
+            // A user may try many times until the system is back.
+            if let [.., sent, got, again, last] = &steps[..]
+                && (sent.kind, last.kind) == (Kind::Request, Kind::Answer)
+                && (&sent.text, &got.text) == (&again.text, &last.text)
+                && (&sent.actor, &got.actor) == (&again.actor, &last.actor)
+            {
+                steps.truncate(steps.len() - 2);
+            }
+        }
+        steps
+    }
+
+    fn actor(&self, Event { kind, actor, call, .. }: &Event) -> String {
+        match (actor, call) {
+            (Some(actor), _) if self.comparison.trial.observed.answers.len() > 1 => {
+                if *actor == 0 { "A" } else { "B" }.to_owned()
+            }
+            (_, Some(call)) => call.from.clone(),
+            _ if *kind == Kind::Fault => "fault".to_owned(),
+            _ => "user".to_owned(),
+        }
+    }
+}
+
+/// `earlier` are the events before `event`, of `all`.
+fn text(event: &Event, earlier: &[Event], all: &[Event]) -> String {
+    let Some(call) = &event.call else {
+        let same = earlier.iter().rfind(|other| other.kind == Kind::Request && other.text == event.text);
+        return match (event.kind, same, event.status) {
+            (Kind::Request, Some(same), _) if same.actor == event.actor => {
+                "sends the request again".to_owned()
+            }
+            (Kind::Request, Some(_), _) => "sends the same request".to_owned(),
+            (Kind::Request, ..) => format!("sends {}", event.text),
+            (Kind::Answer, _, Some(status)) => format!("gets status {status}"),
+            (Kind::Answer, ..) => "gets no answer".to_owned(),
+            _ => calls(all).fold(event.text.clone(), |text, (_, call)| match &call.meaning {
+                Some(meaning) if call.words.starts_with("EVALSHA") => {
+                    text.replace(&call.words, &format!("\"{meaning}\""))
+                }
+                _ => text,
+            }),
+        };
+    };
+    let what = match &call.meaning {
+        Some(meaning) if call.words.starts_with("EVALSHA") => meaning.clone(),
+        Some(meaning) => format!("{meaning} ({})", call.words),
+        None if call.is_commit => call.words.clone(),
+        None => event.text.clone(),
+    };
+    let is_hit = call.is_held && all.iter().any(|event| event.kind == Kind::Fault);
+    match &call.end {
+        End::Open if is_hit => format!("is about to send {what}"),
+        End::Open => format!("{what}: no answer"),
+        End::Empty if call.meaning.is_some() => what,
+        End::Empty if call.is_write => format!("{what}: changes nothing"),
+        End::Empty => format!("{what}: finds nothing"),
+        End::Failed(error) => format!("{what}: fails with {error}"),
+        End::Done => what,
+    }
+}

@@ -1,0 +1,186 @@
+//! Reads the stack of a goroutine with the tables that Go's runtime uses for its own tracebacks. Stripped programs have them too.
+
+use crate::machine::disk::read;
+use crate::machine::memory::bytes_at;
+use crate::machine::process::elf::word;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::os::unix::fs::MetadataExt;
+use std::rc::Rc;
+
+/// The first word of the tables of Go 1.18 and 1.19, and of those since 1.20.
+const MAGIC: [usize; 2] = [0xffff_fff0, 0xffff_fff1];
+const FRAMES_MAX: usize = 100;
+/// The type of an ELF file that is loaded at any address.
+const MOVABLE: usize = 3;
+/// The indexes of a function's table of inlined calls by address, and of its tree of them.
+const INLINED: [usize; 2] = [2, 3];
+
+thread_local! {
+    /// By the device and inode of a program. Addresses are equal in all its processes.
+    static TABLES: RefCell<BTreeMap<[u64; 2], Option<Rc<Tables>>>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+struct Tables {
+    /// The section `.gopclntab`.
+    bytes: Vec<u8>,
+    is_new: bool,
+    /// The addresses that offsets of code, and of data about functions, count from.
+    text: usize,
+    data: usize,
+}
+
+/// The stack of a thread of `pid` that makes a system call at `code`, with the stack pointer `top`.
+pub(super) fn stack(pid: i32, [code, top]: [u64; 2]) -> Option<String> {
+    let file = std::fs::metadata(format!("/proc/{pid}/exe")).ok()?;
+    let tables = TABLES.with_borrow_mut(|all| {
+        all.entry([file.dev(), file.ino()]).or_insert_with(|| Tables::of(pid).map(Rc::new)).clone()
+    })?;
+    let (mut code, mut top, mut frames) = (code as usize, top as usize, Vec::new());
+    while let Some(function) = tables.function(code.wrapping_sub(1)).filter(|_| frames.len() < FRAMES_MAX) {
+        let Some(size) = function.add_frames(pid, code - 1, &mut frames) else { break };
+        code = word(&bytes_at(pid, (top + size) as u64, 8), 0, 8);
+        top += size + 8;
+    }
+    // Each goroutine begins in the runtime, whose file shows where the standard library is.
+    let root = frames.last().and_then(|(file, ..)| Some(file.rsplit_once("/runtime/")?.0));
+    let mut stack = String::new();
+    for (file, line, name, declared) in &frames {
+        if root.is_none_or(|root| !file.starts_with(root)) {
+            let name = name.split('[').next().and_then(|name| name.rsplit('/').next()).unwrap_or_default();
+            let _ = writeln!(stack, "{file}\t{line}\t{name}\t@{declared}");
+        }
+    }
+    Some(stack)
+}
+
+/// The address and length of the section `name` of an ELF file.
+fn section(file: &[u8], name: &str) -> Option<(usize, usize)> {
+    let (table, size) = (word(file, 40, 8).min(file.len()), word(file, 58, 2));
+    let names = word(file, table + word(file, 62, 2) * size + 24, 8).min(file.len());
+    let mut headers = (0..word(file, 60, 2)).map(|index| table + index * size);
+    let header = headers.find(|header| text(file, names + word(file, *header, 4)).ends_with(name))?;
+    Some((word(file, header + 16, 8), word(file, header + 32, 8).min(file.len())))
+}
+
+fn text(bytes: &[u8], at: usize) -> &str {
+    let text = bytes.get(at..).and_then(|rest| rest.split(|byte| *byte == 0).next());
+    text.and_then(|text| std::str::from_utf8(text).ok()).unwrap_or_default()
+}
+
+impl Tables {
+    fn of(pid: i32) -> Option<Self> {
+        let file = read(format!("/proc/{pid}/exe").as_ref()).ok()?;
+        let maps = String::from_utf8_lossy(&read(format!("/proc/{pid}/maps").as_ref()).ok()?).into_owned();
+        let path = std::fs::read_link(format!("/proc/{pid}/exe")).ok()?;
+        let first = maps.lines().find(|line| line.ends_with(&*path.to_string_lossy()))?;
+        let loaded = usize::from_str_radix(first.split('-').next()?, 16).ok()?;
+        let linked = (0..word(&file, 56, 2))
+            .map(|index| word(&file, 32, 8).min(file.len()) + index * word(&file, 54, 2))
+            .find(|header| word(&file, *header, 4) == 1)
+            .map(|header| word(&file, header + 16, 8))?;
+        let shift = if word(&file, 16, 2) == MOVABLE { loaded.wrapping_sub(linked) } else { 0 };
+        let content = |name| {
+            let (at, length) = section(&file, name)?;
+            Some((at.wrapping_add(shift), bytes_at(pid, at.wrapping_add(shift) as u64, length)))
+        };
+        let (at, bytes) = content(".gopclntab")?;
+        let is_new = MAGIC.iter().position(|magic| *magic == word(&bytes, 0, 4))? == 1;
+        // The runtime's `moduledata` begins with the addresses of these tables and of their names.
+        let (_, data) = content(".go.module").or_else(|| content(".noptrdata"))?;
+        let start = [at, at.wrapping_add(word(&bytes, 32, 8))];
+        let module = (0..data.len())
+            .step_by(8)
+            .find(|place| [0, 8].map(|field| word(&data, place + field, 8)) == start)?;
+        let field = |index: usize| word(&data, module + 8 * index, 8);
+        Some(Self { is_new, text: field(22), data: field(if is_new { 40 } else { 38 }), bytes })
+    }
+
+    fn number(&self, at: usize) -> usize {
+        word(&self.bytes, at, 4)
+    }
+
+    /// Where a table begins: 0 has names, 1 units, 2 files, 3 values by address, 4 functions.
+    fn table(&self, index: usize) -> usize {
+        word(&self.bytes, 32 + 8 * index, 8).min(self.bytes.len())
+    }
+
+    fn function(&self, code: usize) -> Option<Function<'_>> {
+        let (offset, list) = (code.checked_sub(self.text)?, self.table(4));
+        let (mut low, mut high) = (0, word(&self.bytes, 8, 8).min(self.bytes.len()));
+        if offset >= self.number(list + 8 * high) {
+            return None;
+        }
+        while high - low > 1 {
+            let middle = usize::midpoint(low, high);
+            *if self.number(list + 8 * middle) <= offset { &mut low } else { &mut high } = middle;
+        }
+        let at = list + self.number(list + 8 * low + 4);
+        Some(Function { tables: self, at, entry: self.text.checked_add(self.number(at))? })
+    }
+}
+
+struct Function<'a> {
+    tables: &'a Tables,
+    /// Where its record is, and its first instruction.
+    at: usize,
+    entry: usize,
+}
+
+/// A file, a line, a function, and the line that declares that or 0.
+type Frame<'a> = (&'a str, usize, &'a str, usize);
+
+impl<'a> Function<'a> {
+    fn field(&self, index: usize) -> usize {
+        self.tables.number(self.at + 4 * index)
+    }
+
+    /// The value for `code` in the table that the field `index` names: changes of value and address, in turn.
+    fn value(&self, index: usize, code: usize) -> Option<usize> {
+        let start = Some(self.field(index)).filter(|offset| *offset != 0)?;
+        let mut bytes = self.tables.bytes.get(self.tables.table(3) + start..)?.iter();
+        let mut next = || {
+            let mut number = 0;
+            for shift in (0..35).step_by(7) {
+                let byte = *bytes.next()?;
+                number |= i64::from(byte & 0x7f) << shift;
+                if byte < 0x80 {
+                    break;
+                }
+            }
+            Some(number)
+        };
+        let (mut value, mut end) = (-1, self.entry);
+        while end <= code {
+            let change = next().filter(|change| *change != 0 || end == self.entry)?;
+            value += (change >> 1) ^ -(change & 1);
+            end += next()? as usize;
+        }
+        value.try_into().ok()
+    }
+
+    /// Adds the calls at `code`, the inlined ones first. Returns the size of its frame.
+    fn add_frames(&self, pid: i32, mut code: usize, frames: &mut Vec<Frame<'a>>) -> Option<usize> {
+        let (tables, size) = (self.tables, self.value(4, code)?);
+        let (lists, name) = (10 + usize::from(tables.is_new), |at| text(&tables.bytes, tables.table(0) + at));
+        while frames.len() < FRAMES_MAX {
+            let unit = tables.table(1) + 4 * (self.field(8) + self.value(5, code)?);
+            let (file, line) =
+                (text(&tables.bytes, tables.table(2) + tables.number(unit)), self.value(6, code)?);
+            let inlined =
+                (self.field(7) > INLINED[0]).then(|| self.value(lists + INLINED[0], code)).flatten();
+            let Some(index) = inlined else {
+                let declared = if tables.is_new { Some(self.field(9)) } else { self.value(6, self.entry) };
+                frames.push((file, line, name(self.field(1)), declared?));
+                break;
+            };
+            let tree = tables.data.checked_add(self.field(lists + self.field(7) + INLINED[1]))?;
+            let (length, name_at) = if tables.is_new { (16, 4) } else { (20, 12) };
+            let call = bytes_at(pid, tree.checked_add(index * length)? as u64, length);
+            frames.push((file, line, name(word(&call, name_at, 4)), word(&call, name_at + 8, 4)));
+            code = self.entry + word(call.get(..length)?, name_at + 4, 4);
+        }
+        Some(size)
+    }
+}

@@ -1,0 +1,141 @@
+// Tells hogwash the stack of each write to a socket, across promises and callbacks, and through source maps.
+"use strict";
+const hooks = require("async_hooks");
+const fs = require("fs");
+const { SourceMap } = require("module");
+const net = require("net");
+const path = require("path");
+const { fileURLToPath } = require("url");
+
+const DESCRIPTOR = 0x7fff57ac;
+const FRAMES_MAX = 100;
+const LINKS_MAX = 100;
+// A longer line is minified.
+const LINE_MAX = 500;
+// Each of these runs one callback, for the code that has made it.
+const ONCE = new Set(["PROMISE", "TickObject", "Immediate", "Microtask", "Timeout", "GETADDRINFOREQWRAP", "TCPCONNECTWRAP"]);
+// A connection works for the code that has opened it only during its handshake.
+const CONNECTIONS = new Set(["TCPWRAP", "TLSWRAP"]);
+const HANDSHAKE_MS = 250;
+
+const origins = new WeakMap();
+const files = new Map();
+const { writeSync, readFileSync } = fs;
+const now = Date.now;
+
+// The current stack, with the one that has led to it. It is read only if something is sent.
+function capture() {
+  const limit = Error.stackTraceLimit;
+  Error.stackTraceLimit = 40;
+  const error = new Error();
+  Error.stackTraceLimit = limit;
+  let origin = origins.get(hooks.executionAsyncResource());
+  if (origin?.until < now()) origin = undefined;
+  if (origin?.links > LINKS_MAX) callsOf(origin);
+  return { error, origin, links: (origin?.links ?? 0) + 1 };
+}
+
+function callsOf(captured) {
+  if (captured.calls) return captured.calls;
+  const prepare = Error.prepareStackTrace;
+  Error.prepareStackTrace = (_, sites) => sites;
+  const sites = captured.error.stack;
+  Error.prepareStackTrace = prepare;
+  const calls = [];
+  for (const site of Array.isArray(sites) ? sites : []) {
+    const name = site.getFileName() ?? "";
+    if (name === __filename || !/^(\/|file:)/.test(name)) continue;
+    const file = name.startsWith("file:") ? fileURLToPath(name) : name;
+    const id = `${file}:${site.getEnclosingLineNumber()}:${site.getEnclosingColumnNumber()}`;
+    calls.push({ id, file, line: site.getLineNumber(), column: site.getColumnNumber(), name: site.getFunctionName() ?? "" });
+  }
+  // A function that goes on after `await` is in both stacks, and the earlier one has its old line.
+  const earlier = captured.origin ? callsOf(captured.origin) : [];
+  const callers = earlier.slice(earlier.findLastIndex((one) => calls.some((call) => call.id === one.id)) + 1);
+  Object.assign(captured, { calls: calls.concat(callers).slice(0, FRAMES_MAX), error: null, origin: null, links: 0 });
+  return captured.calls;
+}
+
+function read(file) {
+  try {
+    return readFileSync(file, "utf8");
+  } catch {
+    return undefined;
+  }
+}
+
+// The lines of a file, and its source map if it names one that can be read.
+function load(file) {
+  if (files.has(file)) return files.get(file);
+  const text = read(file) ?? "";
+  const loaded = { lines: text.split("\n") };
+  const url = /\/\/# sourceMappingURL=(\S+)\s*$/.exec(text.slice(Math.max(0, text.lastIndexOf("//# sourceMappingURL="))))?.[1];
+  files.set(file, loaded);
+  // A package is best read as it is installed.
+  if (!url || file.includes("/node_modules/")) return loaded;
+  try {
+    const isInline = url.startsWith("data:");
+    const place = isInline ? file : path.resolve(path.dirname(file), decodeURIComponent(url));
+    const payload = JSON.parse(isInline ? Buffer.from(url.split(",")[1], "base64").toString() : read(place));
+    Object.assign(loaded, { map: new SourceMap(payload), payload, folder: path.dirname(place) });
+  } catch {
+    // The generated file is all there is.
+  }
+  return loaded;
+}
+
+// The file, line and text of a call. Line 0 says that none can be trusted.
+function place({ file, line, column }) {
+  const { lines, map, payload, folder } = load(file);
+  const generated = lines[line - 1] ?? "";
+  if (!map) return generated && generated.length <= LINE_MAX ? [file, line, generated] : [file, 0, ""];
+  const entry = map.findEntry(line - 1, column - 1);
+  if (entry.generatedLine !== line - 1 || entry.originalSource === undefined) return [file, 0, ""];
+  const original = path.resolve(folder, payload.sourceRoot ?? "", entry.originalSource.replace(/^\w+:\/\/[^/]*\//, ""));
+  const content = payload.sourcesContent?.[payload.sources.indexOf(entry.originalSource)] ?? read(original);
+  const text = content?.split("\n")[entry.originalLine] ?? "";
+  // A map of another build points at other words. A renamed one is among the map's names.
+  const word = (rest) => /[\w$]+/.exec(rest)?.[0];
+  const found = word(text.slice(entry.originalColumn));
+  const called = generated.slice(entry.generatedColumn, entry.generatedColumn + 200);
+  const imported = /^\(0, ?[\w$]+\.([\w$]+)\)/.exec(called)?.[1];
+  const before = /\.([\w$]+)\)$/.exec(generated.slice(Math.max(0, column - 100), column - 1))?.[1];
+  const isRight =
+    (found && [word(called), imported, entry.name].includes(found)) ||
+    (found === "await" && word(called) === "yield") ||
+    (before && text.includes(`${before}(`));
+  return isRight ? [original, entry.originalLine + 1, text] : [file, 0, ""];
+}
+
+function describe(call) {
+  const [file, line, code] = place(call);
+  return `${file}\t${line}\t${call.name.replace(/\s/g, " ")}\t${code.trim().slice(0, 200)}\n`;
+}
+
+const hook = hooks.createHook({
+  init(_, type, __, resource) {
+    if (ONCE.has(type)) origins.set(resource, capture());
+    else if (CONNECTIONS.has(type)) origins.set(resource, { ...capture(), until: now() + HANDSHAKE_MS });
+  },
+});
+
+const { connect, _writeGeneric: write } = net.Socket.prototype;
+net.Socket.prototype.connect = function (...parameters) {
+  hook.enable();
+  return connect.apply(this, parameters);
+};
+net.Socket.prototype._writeGeneric = function (...parameters) {
+  if (this.server || !this.remotePort) return write.apply(this, parameters);
+  let stack = "";
+  try {
+    stack = callsOf(capture()).map(describe).join("");
+  } catch {
+    // The program must go on, with or without lines.
+  }
+  writeSync(DESCRIPTOR, `${stack}\n`);
+  try {
+    return write.apply(this, parameters);
+  } finally {
+    writeSync(DESCRIPTOR, "\n");
+  }
+};

@@ -1,0 +1,66 @@
+//! Finds the code that sends on each connection of unmodified programs.
+//!
+//! Python, Node and Ruby get a probe through their environment, and Go's stacks are read from memory. A probe takes simulated
+//! time, so a run that is watched has another history: never judge it.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+/// One write of a program to a TCP connection.
+#[derive(Clone, Debug)]
+pub struct Sent {
+    /// The indexes of its node and of the peer's.
+    pub nodes: [usize; 2],
+    /// True time.
+    pub at_ns: u64,
+    /// The number of bytes.
+    pub length: usize,
+    /// A line for each frame, with tabs between its fields.
+    pub(crate) stack: Arc<str>,
+}
+
+/// A call on a stack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Frame<'a> {
+    /// Its source file on the node; for Go, where that was built.
+    pub file: &'a str,
+    /// Counts from 1; 0 if the file has no line that can be trusted.
+    pub line: usize,
+    /// Empty if it has no name.
+    pub function: &'a str,
+    /// The start of that line. For Go, `@` and the number of the line that declares the function, if that is known.
+    pub code: &'a str,
+}
+
+impl Sent {
+    /// The innermost first, without those of the standard library. None for a runtime that isn't known.
+    pub fn frames(&self) -> impl Iterator<Item = Frame<'_>> {
+        self.stack.lines().filter_map(|text| {
+            let mut fields = text.splitn(4, '\t');
+            let (file, line) = (fields.next()?, fields.next()?.parse().ok()?);
+            Some(Frame { file, line, function: fields.next()?, code: fields.next()? })
+        })
+    }
+}
+
+/// The nodes that a run watches, and what they send.
+#[derive(Clone, Default)]
+pub struct Watch {
+    /// Their indexes.
+    pub nodes: BTreeSet<usize>,
+    /// In the order of time.
+    pub sent: Arc<Mutex<Vec<Sent>>>,
+}
+
+thread_local! {
+    /// Each world has its own thread.
+    pub(crate) static WATCH: RefCell<Option<Watch>> = const { RefCell::new(None) };
+}
+
+impl Watch {
+    /// Applies it to the world that begins on this thread: see [`sim::world::run_prepared`].
+    pub fn begin(self) {
+        WATCH.set(Some(self));
+    }
+}
