@@ -20,10 +20,12 @@ mod observe;
 mod page;
 mod process;
 mod pseudo;
+mod stacks;
 mod system;
 mod time;
 mod wait;
 
+pub(crate) use disk::tapped;
 pub use image::{
     check as check_in_image, command as command_in_image, complete as complete_in_image,
     enter as enter_image, open as open_image,
@@ -84,7 +86,7 @@ pub fn rehearse(
 }
 
 async fn live(
-    program: Program,
+    mut program: Program,
     names: Vec<String>,
     me: usize,
     say: Box<dyn Fn(Line<'_>)>,
@@ -94,6 +96,9 @@ async fn live(
     cores::settle();
     let disk = disk::Disk::of_this_node(&program).await?;
     disk.mount(&program)?;
+    if stacks::is_watched(me) {
+        stacks::add_probes(&mut program, &disk);
+    }
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     let running = Running(host.clone());

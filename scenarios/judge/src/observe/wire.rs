@@ -1,19 +1,29 @@
 //! Turns the calls between services into steps, and holds back those that an experiment asks for.
 
+mod disk;
+
 use super::step::{Kind, Step};
+use crate::requests::mail::Mail;
+use crate::stores::Local;
+use crate::stores::services::{self, Product};
 use decode::{Call, Decoder, Message, Protocol, Reply, Side, Verb};
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Passage, Stream, Written};
 use sim::plan::NodePlan;
 use sim::stack::Deployment;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hasher};
+use std::rc::Rc;
 use std::task::Waker;
 
 /// The header of a user's request. Proxies pass it on, which tells their calls from the application's own.
 pub(crate) const USER_HEADER: &str = "x-hogwash";
 /// The start of the line with which the stand-in of outside services names the caller of a connection to itself.
 const PROXY: &str = "PROXY ";
+
+/// The most mails that the mailbox has.
+const MAILS_MAX: usize = 500;
 
 /// When a step is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,9 +93,17 @@ pub(crate) struct Wire {
     pub(crate) nodes: Vec<NodePlan>,
     /// The role that stands in for outside services.
     outside: Option<String>,
+    /// By role, the stores that speak HTTP.
+    products: BTreeMap<String, Product>,
     links: BTreeMap<Stream, Link>,
     /// The roles that others connect to. All others fetch their work.
     called: BTreeSet<String>,
+    /// The roles that get the requests of users.
+    serving: BTreeSet<String>,
+    /// The role of each command that runs in place of a request.
+    pub(super) running: Vec<String>,
+    pub(crate) local: Rc<RefCell<Local>>,
+    pub(crate) disks: disk::Disks,
     /// The role and port to which a proxy has last passed a request on, with its path unchanged.
     pub(crate) server: Option<(String, u16)>,
     /// All pairs of roles with a step.
@@ -101,6 +119,8 @@ pub(crate) struct Wire {
     /// The number of requests that wait for their answer.
     pub(super) open_requests: usize,
     pub(crate) outgoing: Vec<Outgoing>,
+    /// Those in the mailbox.
+    pub(super) mails: Vec<Mail>,
     pub(crate) trap: Option<Trap>,
     /// All that the first role sends to the second is held.
     pub(crate) cut: Option<(String, String)>,
@@ -114,23 +134,41 @@ pub(crate) struct Wire {
     /// While it is set, the steps of workers and those with these keys wait.
     pub(crate) parking: Option<BTreeSet<String>>,
     pub(crate) parked: Vec<Stream>,
+    pub(crate) recorder: crate::timeline::Recorder,
 }
 
 impl Wire {
     pub(crate) fn new(deployment: &Deployment) -> Self {
         let mut roles = deployment.nodes.iter().map(|node| node.role.clone());
         let outside = roles.find(|role| deployment.program(role, "outside") == Some("true"));
-        Self { nodes: super::twins::nodes(deployment), outside, ..Self::default() }
+        Self { nodes: super::twins::nodes(deployment), outside, products: services::products(deployment), ..Self::default() }
     }
 
     fn role(&self, node: NodeIndex) -> &str {
         &self.nodes[node.0 as usize].role
     }
 
+    /// Whether a user may be waiting for what `role` does.
+    fn is_awaited(&self, role: &String) -> bool {
+        self.called.contains(role) || self.running.contains(role)
+    }
+
+    /// Whether `role` uses others, and nobody calls it.
+    pub(super) fn is_worker(&self, role: &str) -> bool {
+        !self.called.contains(role) && self.links.values().any(|link| self.role(link.caller) == role)
+    }
+
+    /// Those since the log was last cleared.
+    pub(super) fn new_mails(&self) -> Vec<Mail> {
+        let calls = self.outgoing.iter().map(|outgoing| &outgoing.call);
+        calls.filter(|call| call.protocol == Protocol::Smtp).map(|call| Mail::of(&call.text)).collect()
+    }
+
     /// Forgets the steps and calls so far, and the connections that are over.
     pub(crate) fn clear(&mut self) {
         self.cleared += std::mem::take(&mut self.steps).len();
         self.outgoing.clear();
+        self.recorder.begin_attempt();
         self.links.retain(|stream, _| tap::is_open(*stream));
     }
 
@@ -181,6 +219,9 @@ impl Wire {
         let (mut passage, first) =
             (if is_cut || is_delivery { Passage::Hold } else { Passage::Pass }, self.steps.len());
         for message in messages {
+            if let Message::Reply(reply) = &message {
+                self.recorder.reply(written.stream, reply);
+            }
             let wanted = match message {
                 Message::Call(_) if is_cut => Passage::Pass,
                 Message::Call(call) => self.call(&mut link, call, &written),
@@ -218,6 +259,12 @@ impl Wire {
             if !self.called.contains(&callee.role) {
                 self.called.insert(callee.role.clone());
             }
+            if caller.is_client()
+                && !self.serving.contains(&callee.role)
+                && written.bytes.windows(USER_HEADER.len()).any(|word| word == USER_HEADER.as_bytes())
+            {
+                self.serving.insert(callee.role.clone());
+            }
             let is_watched =
                 !caller.is_client() && !callee.is_client() && !is_outside && !written.bytes.is_empty();
             return is_watched.then(|| (link(written.caller, &callee.role), false));
@@ -233,10 +280,14 @@ impl Wire {
         if let Some((request, path)) = passed_on {
             let role = self.role(written.callee).to_owned();
             self.pairs.insert((self.role(link.caller).to_owned(), role.clone()));
+            self.serving.insert(role.clone());
             self.server = (crate::requests::path(request) == path).then_some((role, written.port));
             return Passage::Pass;
         }
         let mut step = Step::of(&call, self.role(link.caller), self.role(written.callee), written.at_ns);
+        if let Some((product, request)) = self.products.get(&step.to).zip(call.http.as_ref()) {
+            step.is_about(product.access(request), &request.method);
+        }
         match call.verb {
             Verb::Write if call.in_transaction => drop(link.written.insert(call.number, step.words.clone())),
             Verb::Commit if !link.written.is_empty() => {
@@ -252,12 +303,15 @@ impl Wire {
         if self.idle.polls.contains_key(&habit(&step)) {
             step.kind = Kind::Take;
         }
-        step.is_background = step.kind == Kind::Take || !self.called.contains(&step.from);
+        step.is_background = step.kind == Kind::Take || !self.is_awaited(&step.from);
         step.is_unasked = step.is_background || self.open_requests == 0;
         let is_work = step.kind != Kind::Take && !self.idle.noise.contains_key(&habit(&step));
         let logged = is_work.then(|| self.log(&step));
         let holds = is_work && self.wants(&step, Moment::Call);
         let is_held = is_work && !holds && self.wants(&step, Moment::Answer);
+        if is_work || step.kind == Kind::Take {
+            self.recorder.call((&call, &step), (link.caller, written), holds || is_held);
+        }
         // Most calls of AMQP get no answer.
         if call.protocol != Protocol::Amqp || is_held {
             link.open.insert(call.number, Open { call, step, logged, is_held });
@@ -290,6 +344,9 @@ impl Wire {
             is_held = self.wants(&step, Moment::Answer);
         }
         if reply.is_ok && logged.is_some() && matches!(step.kind, Kind::HttpWrite | Kind::Mail) {
+            if step.kind == Kind::Mail && self.mails.len() < MAILS_MAX {
+                self.mails.push(Mail::of(&call.text));
+            }
             // Without TLS, only the request says which outside service it is for.
             let named = call.http.as_ref().and_then(|request| request.header("host"));
             let host = named.filter(|_| self.outside.as_ref() == Some(&link.host)).unwrap_or(&link.host);
@@ -315,7 +372,7 @@ impl Wire {
     /// Returns its place among all steps of the run.
     fn log(&mut self, step: &Step) -> usize {
         self.last_step_ns = step.at_ns;
-        self.pairs.insert((step.from.clone(), step.to.clone()));
+        self.pairs.extend((step.kind != Kind::Disk).then(|| (step.from.clone(), step.to.clone())));
         self.steps.push(step.clone());
         self.cleared + self.steps.len() - 1
     }

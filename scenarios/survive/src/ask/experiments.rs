@@ -5,6 +5,7 @@ use crate::logs::short;
 use crate::question::Question;
 use crate::rounds::{self, Round};
 use crate::seen::Watching;
+use crate::story::Story;
 use invariants::effects::{Damage, LAW};
 use invariants::outcomes::{Circumstance, Class, Comparison, Disturbance, Verdict};
 use sim::history::Fact;
@@ -25,7 +26,9 @@ pub(super) fn of_fact(question: &Question, fact: &Fact) -> Option<Answer> {
             ..unasked(question)
         }),
         Fact::Compare { experiment, json } if *experiment == question.id => {
-            Some(judged(&serde_json::from_str(json).ok()?, unasked(question)))
+            let mut answer = judged(&serde_json::from_str(json).ok()?, unasked(question));
+            answer.broken.iter_mut().for_each(|broken| broken.story = Story::of_json(json).map(Box::new));
+            Some(answer)
         }
         _ => None,
     }
@@ -79,6 +82,11 @@ fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
             ..answer
         },
     }
+}
+
+/// What goes wrong in `comparison`, as a sentence.
+pub(crate) fn headline(comparison: &Comparison, verdict: Verdict) -> String {
+    broken(comparison, verdict).headline
 }
 
 fn broken(
