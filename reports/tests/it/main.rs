@@ -53,6 +53,7 @@ mod programs;
 mod raft_store;
 mod rare_events;
 mod rare_runs;
+mod recordings;
 mod review;
 mod review_boards;
 mod review_claims;

@@ -239,6 +239,7 @@ fn commands_behind_scripts_are_adapted_too() {
         "# left out without `--build`: bundle install",
         "run = \"gunicorn c\"",
         "absent = \"maildev\"",
+        "aliases = \"maildev\"",
     ];
     assert_has(&imported(compose, &files), &lines);
 }

@@ -17,6 +17,7 @@ mod walk;
 pub(crate) mod wire;
 
 use crate::fields;
+use crate::requests::vary;
 use crate::stores::{self, Exempt, Snapshot, Stores};
 use decode::{HttpRequest, HttpResponse};
 use front::{Address, Front};
@@ -142,6 +143,9 @@ impl Application {
     async fn exchange(&self, request: &HttpRequest) -> Result<(HttpResponse, Vec<u8>), String> {
         self.wire.borrow_mut().open_requests += 1;
         self.wire.borrow_mut().disks.begin_request(crate::requests::kind(request));
+        let values =
+            vary::values(request).into_iter().filter(|(place, _)| !matches!(place, vary::Place::Segment(_)));
+        self.wire.borrow().local.borrow_mut().files.values = values.map(|(_, value)| value).collect();
         let exchange = async {
             match request.method == crate::requests::RUN {
                 true => self.run(request).await.map(|response| (response, Vec::new())),

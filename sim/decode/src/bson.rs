@@ -28,7 +28,7 @@ pub fn fields(document: &[u8]) -> impl Iterator<Item = (&str, Element<'_>)> {
         let (kind, more) = rest.split_first().filter(|(kind, _)| **kind != 0)?;
         let end = |bytes: &[u8]| bytes.iter().position(|byte| *byte == 0).map(|at| at + 1);
         let (name, more) = more.split_at(end(more)?);
-        let size = match kind {
+        let size = match *kind {
             6 | 10 | 0x7F | 0xFF => 0,
             8 => 1,
             16 => 4,
@@ -65,7 +65,11 @@ pub fn text(text: &str) -> Vec<u8> {
 fn quote(text: &str, json: &mut String) {
     json.push('"');
     for letter in text.chars() {
-        let _ = if letter < ' ' || "\"\\".contains(letter) { write!(json, "\\u{:04x}", u32::from(letter)) } else { json.write_char(letter) };
+        let _ = if letter < ' ' || "\"\\".contains(letter) {
+            write!(json, "\\u{:04x}", u32::from(letter))
+        } else {
+            json.write_char(letter)
+        };
     }
     json.push('"');
 }

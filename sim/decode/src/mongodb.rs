@@ -2,7 +2,9 @@
 
 use crate::bson::{self, DOCUMENT, Element};
 use crate::input::Input;
-use crate::{Call, Codec, MALFORMED, MAX_KEPT, Output, Protocol, Reply, Side, Step, Stop, Undecodable, Verb, enqueue};
+use crate::{
+    Call, Codec, MALFORMED, MAX_KEPT, Output, Protocol, Reply, Side, Step, Stop, Undecodable, Verb, enqueue,
+};
 use std::collections::VecDeque;
 
 const HEADER: usize = 16;
@@ -37,7 +39,8 @@ fn word(bytes: &[u8], index: usize) -> Option<u32> {
 fn frame(input: &mut Input) -> Step<Option<Frame<'_>>> {
     let header: [u8; HEADER] = input.peek()?;
     let [length, id, answers, kind] = [0, 1, 2, 3].map(|index| word(&header, index).unwrap_or(0));
-    let bytes = input.frame(Some(length as usize).filter(|length| *length >= HEADER).ok_or(MALFORMED)?, MAX_KEPT)?;
+    let bytes =
+        input.frame(Some(length as usize).filter(|length| *length >= HEADER).ok_or(MALFORMED)?, MAX_KEPT)?;
     match kind {
         OP_COMPRESSED => return Err(Stop::Failed(Undecodable::Unknown)),
         OP_MSG => {}
@@ -50,16 +53,24 @@ fn frame(input: &mut Input) -> Step<Option<Frame<'_>>> {
         (own, rest) = section.split_at(length.min(section.len()));
         match kind {
             0 => body = own,
-            _ => beside = own.get(4..).and_then(|named| named.splitn(2, |byte| *byte == 0).nth(1)).unwrap_or_default(),
+            _ => {
+                beside = own
+                    .get(4..)
+                    .and_then(|named| named.splitn(2, |byte| *byte == 0).nth(1))
+                    .unwrap_or_default()
+            }
         }
     }
-    let (has_answer, [body, beside]) = (flags[0] & MORE_TO_COME == 0, [body, beside].map(|bytes| Element(DOCUMENT, bytes)));
+    let (has_answer, [body, beside]) =
+        (flags[0] & MORE_TO_COME == 0, [body, beside].map(|bytes| Element(DOCUMENT, bytes)));
     Ok(Some(Frame { id, answers, has_answer, body, beside }))
 }
 
 /// Adds the names in `value`, which are the same for other values. Of a list, the first item stands for all.
 fn names(value: Element<'_>, depth: usize, shape: &mut String) {
-    for (name, inner) in value.items().take(if value.0 == DOCUMENT { usize::MAX } else { 1 }).filter(|_| depth < 6) {
+    for (name, inner) in
+        value.items().take(if value.0 == DOCUMENT { usize::MAX } else { 1 }).filter(|_| depth < 6)
+    {
         shape.extend([" ", &crate::pattern(name)].into_iter().filter(|_| value.0 == DOCUMENT));
         names(inner, depth + 1, shape);
     }
@@ -69,20 +80,29 @@ fn call(Frame { body, beside, .. }: &Frame<'_>) -> Option<Call> {
     let (command, first) = body.items().next()?;
     let stages = || body.get("pipeline").into_iter().flat_map(Element::items).map(|(_, stage)| stage);
     let verb = match command {
-        "insert" | "update" | "delete" | "findAndModify" | "findandmodify" | "bulkWrite" | "drop" => Verb::Write,
-        "aggregate" if stages().any(|stage| stage.get("$out").or(stage.get("$merge")).is_some()) => Verb::Write,
+        "insert" | "update" | "delete" | "findAndModify" | "findandmodify" | "bulkWrite" | "drop" => {
+            Verb::Write
+        }
+        "aggregate" if stages().any(|stage| stage.get("$out").or(stage.get("$merge")).is_some()) => {
+            Verb::Write
+        }
         "find" | "aggregate" | "count" | "distinct" => Verb::Read,
         "commitTransaction" => Verb::Commit,
         "abortTransaction" => Verb::Rollback,
         _ => Verb::Other,
     };
-    let (action, is_named) = (if verb == Verb::Commit { "COMMIT" } else { command }, first.0 == bson::TEXT && verb != Verb::Other);
+    let (action, is_named) =
+        (if verb == Verb::Commit { "COMMIT" } else { command }, first.0 == bson::TEXT && verb != Verb::Other);
     let object = first.show().filter(|_| is_named).unwrap_or_default();
     // A login has a password.
-    let text = [body, beside].map(|part| part.show().filter(|_| verb != Verb::Other && part.1.len() > 5).unwrap_or_default()).concat();
+    let text = [body, beside]
+        .map(|part| part.show().filter(|_| verb != Verb::Other && part.1.len() > 5).unwrap_or_default())
+        .concat();
     let mut call = Call::new(Protocol::Mongodb, verb, action, object, text);
     if verb != Verb::Other && command != "insert" {
-        let parts = ["filter", "query", "update", "updates", "deletes", "pipeline"].into_iter().filter_map(|name| body.get(name));
+        let parts = ["filter", "query", "update", "updates", "deletes", "pipeline"]
+            .into_iter()
+            .filter_map(|name| body.get(name));
         parts.chain([*beside]).for_each(|part| names(part, 0, &mut call.shape));
     }
     Some(call.within(body.get("autocommit").is_some()))
@@ -95,7 +115,8 @@ fn reply(call: u64, body: Element<'_>) -> Reply {
     }
     let count = body.get("n").or(body.get("lastErrorObject").and_then(|result| result.get("n")));
     let found = body.get("cursor").and_then(|cursor| cursor.get("firstBatch"));
-    let is_empty = count.and_then(Element::show).is_some_and(|count| count == "0") || found.is_some_and(|found| found.items().next().is_none());
+    let is_empty = count.and_then(Element::show).is_some_and(|count| count == "0")
+        || found.is_some_and(|found| found.items().next().is_none());
     Reply::ok(call, is_empty, found.or(count).and_then(Element::show).unwrap_or_default())
 }
 

@@ -9,6 +9,8 @@ import re
 import secrets
 import smtplib
 import sqlite3
+import sys
+import time
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -93,7 +95,7 @@ class Handler(BaseHTTPRequestHandler):
         cookies, token = self.headers.get("Cookie", ""), secrets.token_hex(12)
         if request == "GET /":
             page = f"<form method=post action=/setup><input value='{token}' type=hidden name=guard></form>"
-            return 200, page, {"Set-Cookie": f"guard={token}; Path=/"}
+            return 200, page, {"Content-Type": "text/html", "Set-Cookie": f"guard={token}; Path=/"}
         if request == "POST /setup":
             return set_up(db, dict(parse_qsl(body.decode())), cookies)
         if link := re.fullmatch("GET /confirm/(.*)", request):
@@ -123,6 +125,20 @@ class Handler(BaseHTTPRequestHandler):
     do_GET = do_POST = do_PUT = serve
 
 
+def tag_day() -> None:
+    """The nightly job."""
+    day = time.strftime("%F")
+    with database() as db:
+        if "tag-twice" not in BUGS:
+            db.execute("begin immediate")
+        if not db.execute("select 1 from tags where name = ?", (day,)).fetchall():
+            db.execute("insert into tags values (?)", (day,))
+        db.commit()
+
+
+if sys.argv[1:] == ["tag"]:
+    tag_day()
+    sys.exit()
 for folder in ["drafts", "photos", "settings"]:
     (DATA / folder).mkdir(exist_ok=True)
 with database() as first:

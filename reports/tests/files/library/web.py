@@ -29,6 +29,9 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         book = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         key = book.get("id") or uuid.uuid4().hex
+        if self.path != "/books" and not BOOKS.find_one(key):
+            self.send_error(404)
+            return
         if self.path == "/books":
             OBJECTS.put_object("texts", f"{key}.txt", io.BytesIO(b"Once upon"), 9)
             BOOKS.insert_one({"_id": key, "title": book["title"], "loans": 0})

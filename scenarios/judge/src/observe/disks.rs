@@ -16,8 +16,7 @@ use std::rc::Rc;
 pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
     let mut servers = BTreeSet::from_iter(services::beside(deployment).map(|(_, role, _)| role.to_owned()));
     servers.extend(services::products(deployment).into_keys());
-    let is_own =
-        |(_, node): &(u32, &sim::plan::NodePlan)| !node.is_client() && !servers.contains(&node.role);
+    let is_own = |(_, node): &(u32, &sim::plan::NodePlan)| !node.is_client() && !servers.contains(&node.role);
     let nodes =
         BTreeSet::from_iter((0..).zip(&deployment.nodes).filter(is_own).map(|(index, _)| NodeIndex(index)));
     let roles = nodes.iter().map(|node| wire.borrow().nodes[node.0 as usize].role.clone()).collect();

@@ -446,11 +446,19 @@ fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snaps
         .filter(|role| !application.store_roles.contains(*role))
         .map(|role| format!("the files of {role}"));
     reasons.entry("only the calls to that service are").or_default().extend(disks);
-    let stores = exchanges.iter().flat_map(|exchange| &exchange.path).filter(|step| step.kind == Kind::Sql && step.is_write);
-    let unread = BTreeSet::from_iter(stores.map(|step| step.to.clone()).filter(|role| !application.store_roles.contains(role)));
+    let stores = exchanges
+        .iter()
+        .flat_map(|exchange| &exchange.path)
+        .filter(|step| step.kind == Kind::Sql && step.is_write);
+    let unread = BTreeSet::from_iter(
+        stores.map(|step| step.to.clone()).filter(|role| !application.store_roles.contains(role)),
+    );
     // A pool of connections passes its calls on.
     let is_last = |role: &String| wire.pairs.iter().all(|(from, _)| from != role);
-    reasons.entry("hogwash can't log in there").or_default().extend(unread.into_iter().filter(is_last).map(|role| format!("all data of {role}")));
+    reasons
+        .entry("hogwash can't log in there")
+        .or_default()
+        .extend(unread.into_iter().filter(is_last).map(|role| format!("all data of {role}")));
     for name in BTreeSet::from_iter(written.chain(changed).chain(left_out)) {
         let exempt = &application.exempt;
         let columns =

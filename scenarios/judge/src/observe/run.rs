@@ -12,7 +12,8 @@ use std::time::Duration;
 const RUN_MAX: Duration = Duration::from_secs(120);
 
 impl Application {
-    /// Runs the command of `request` in the next replica of its service. The answer has its output, and status 500 if it fails.
+    /// Runs the command of `request` in the next replica of its service. The answer has its output; if it fails, status 500
+    /// and its last line.
     pub(super) async fn run(&self, request: &HttpRequest) -> Result<HttpResponse, String> {
         let service = requests::path(request).trim_start_matches('/');
         let named = self.deployment.nodes.iter().position(|node| node.role == service && !node.is_client());
@@ -23,7 +24,10 @@ impl Application {
         let (nodes, turn) = (self.nodes(&role), self.runs.replace(self.runs.get() + 1));
         let (node, output) = (nodes[turn % nodes.len()], format!("/dev/shm/hogwash-output-{turn}"));
         let line = String::from_utf8_lossy(&request.body);
-        let command = ["sh", "-c", r#"eval "$1" >"$2" 2>&1"#, "run", &line, &output].map(str::to_owned);
+        let folder =
+            self.deployment.program(service, "folder").filter(|folder| !folder.is_empty()).unwrap_or(".");
+        let command = ["sh", "-c", r#"cd "$3" && eval "$1" >"$2" 2>&1"#, "run", &line, &output, folder]
+            .map(str::to_owned);
         self.wire.borrow_mut().running.push(role.clone());
         let running = control::spawn(node, linux::inside::execute_aloud(command.into()));
         let abort = control::abort_handle(&running);
@@ -35,17 +39,17 @@ impl Application {
             .position(|own| *own == role)
             .into_iter()
             .for_each(|at| drop(wire.running.remove(at)));
-        let body = control::on(node, || {
+        let body: Vec<u8> = control::on(node, || {
             let body = files::get(&output).map(|file| file.content.into());
             drop(files::put(&output, None));
             body.unwrap_or_default()
         });
         match end {
-            Ok(Ok(Ok(end))) => Ok(HttpResponse {
-                status: if end == End::Exited(0) { 200 } else { 500 },
-                headers: Vec::new(),
-                body,
-            }),
+            Ok(Ok(Ok(End::Exited(0)))) => Ok(HttpResponse { status: 200, headers: Vec::new(), body }),
+            Ok(Ok(Ok(_))) => {
+                let last = body.trim_ascii().rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
+                Ok(HttpResponse { status: 500, headers: Vec::new(), body: last.to_vec() })
+            }
             Ok(Ok(Err(refusal))) => Err(refusal.to_string()),
             Ok(Err(_)) => Err(format!("{service} is down")),
             Err(_) => Err("it doesn't end within two minutes".to_owned()),

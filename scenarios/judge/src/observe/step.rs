@@ -138,7 +138,8 @@ impl Step {
         self.words = format!("{method} {table}").trim_end().to_owned();
         self.shape = format!("{} {}", if is_read { "read" } else { "insert" }, self.words);
         (self.key, self.objects) = (key(&self.to, &self.shape), vec![table]);
-        (self.kind, self.is_write, self.is_lasting) = (if is_read { Kind::HttpRead } else { Kind::HttpWrite }, !is_read, !is_read);
+        (self.kind, self.is_write, self.is_lasting) =
+            (if is_read { Kind::HttpRead } else { Kind::HttpWrite }, !is_read, !is_read);
     }
 
     /// Makes it the commit of the writes with these words.

@@ -140,7 +140,12 @@ impl Wire {
     pub(crate) fn new(deployment: &Deployment) -> Self {
         let mut roles = deployment.nodes.iter().map(|node| node.role.clone());
         let outside = roles.find(|role| deployment.program(role, "outside") == Some("true"));
-        Self { nodes: super::twins::nodes(deployment), outside, products: services::products(deployment), ..Self::default() }
+        Self {
+            nodes: super::twins::nodes(deployment),
+            outside,
+            products: services::products(deployment),
+            ..Self::default()
+        }
     }
 
     fn role(&self, node: NodeIndex) -> &str {

@@ -47,8 +47,10 @@ struct File {
 #[derive(Default)]
 pub(crate) struct Files {
     all: BTreeMap<Id, File>,
-    /// The folders that programs have made.
-    made: BTreeSet<String>,
+    /// The folders that programs have made, each with whether it is named by an ID, a date, a hash or a value of its request.
+    made: BTreeMap<String, bool>,
+    /// The values of the latest request.
+    pub(crate) values: Vec<String>,
     /// Whether a snapshot has been taken.
     has_begun: bool,
     /// By table, why it is neither judged nor restored.
@@ -102,12 +104,11 @@ impl File {
 }
 
 impl Files {
-    /// The table of `path`: its folder, up to the first part that was made for an ID, a date or a hash.
+    /// The table of `path`: its folder, up to the first part that was made for one thing.
     fn table(&self, path: &str) -> String {
         let mut folder = "";
         for (end, _) in path.match_indices('/').skip(1) {
-            let name = &path[folder.len() + 1..end];
-            if self.made.contains(&path[..end]) && (name.len() <= 2 || decode::pattern(name) != name) {
+            if self.made.get(&path[..end]) == Some(&true) {
                 break;
             }
             folder = &path[..end];
@@ -166,7 +167,15 @@ impl Files {
     /// Takes note of a call on the current `node`. If it is a step, returns its table.
     pub(crate) fn hear(&mut self, node: NodeIndex, path: &str, action: Action<'_>) -> Option<String> {
         if action == Action::MakeFolder && files::stamp(path).is_none() {
-            self.made.insert(path.to_owned());
+            let name = path.rsplit('/').next().unwrap_or_default();
+            let is_value = |value: &String| {
+                [name, name.split('.').next().unwrap_or(name)]
+                    .iter()
+                    .any(|own| own.eq_ignore_ascii_case(value))
+            };
+            let is_for_one =
+                name.len() <= 2 || decode::pattern(name) != name || self.values.iter().any(is_value);
+            self.made.entry(path.to_owned()).or_insert(is_for_one);
         }
         if action != Action::Read {
             self.follow(node, path, action);
@@ -194,7 +203,10 @@ impl Files {
     }
 
     fn counts(&self, file: &File) -> bool {
-        self.learned.as_ref().is_none_or(|all| all.contains_key(&file.table))
+        let is_above = |table: &String| {
+            self.made.contains_key(&file.path) && table[FILES.len()..].starts_with(&file.path)
+        };
+        self.learned.as_ref().is_none_or(|all| all.contains_key(&file.table) || all.keys().any(is_above))
     }
 
     /// Whether its content is read and restored.

@@ -21,11 +21,19 @@ fn text(value: &Value) -> Option<String> {
 impl Meilisearch {
     /// With a `body`, it is a POST. Returns the `results` of the answer.
     async fn ask(&self, target: String, body: Option<String>) -> Result<Vec<Value>, String> {
-        let key = self.0.setting(&["--master-key", "MEILI_MASTER_KEY"]).map(|key| ("authorization".to_owned(), format!("Bearer {key}")));
-        let headers = key.into_iter().chain([("content-type".to_owned(), "application/json".to_owned())]).collect();
+        let key = self
+            .0
+            .setting(&["--master-key", "MEILI_MASTER_KEY"])
+            .map(|key| ("authorization".to_owned(), format!("Bearer {key}")));
+        let headers =
+            key.into_iter().chain([("content-type".to_owned(), "application/json".to_owned())]).collect();
         let method = if body.is_some() { "POST" } else { "GET" }.to_owned();
-        let answer = self.0.ask(HttpRequest { method, target, headers, body: body.unwrap_or_default().into() }).await?;
-        let mut answer: Value = serde_json::from_slice(&answer.body).map_err(|error| format!("its answer isn't JSON: {error}"))?;
+        let answer = self
+            .0
+            .ask(HttpRequest { method, target, headers, body: body.unwrap_or_default().into() })
+            .await?;
+        let mut answer: Value = serde_json::from_slice(&answer.body)
+            .map_err(|error| format!("its answer isn't JSON: {error}"))?;
         Ok(answer.get_mut("results").and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default())
     }
 
@@ -45,13 +53,23 @@ impl Meilisearch {
         let mut snapshot = Snapshot::new();
         for index in self.ask("/indexes?limit=1000".to_owned(), None).await? {
             let [object, key] = ["uid", "primaryKey"].map(|name| text(&index[name]).unwrap_or_default());
-            let documents = self.ask(format!("/indexes/{object}/documents?limit={}", ROWS_MAX + 1), None).await?;
+            let documents =
+                self.ask(format!("/indexes/{object}/documents?limit={}", ROWS_MAX + 1), None).await?;
             let caveat = (documents.len() > ROWS_MAX).then_some(TOO_LARGE);
-            let mut table = Table { role: self.0.role.clone(), object, has_key: true, caveat, ..Table::default() };
+            let mut table =
+                Table { role: self.0.role.clone(), object, has_key: true, caveat, ..Table::default() };
             table.new_ids.sources.insert(key.clone(), None);
             for document in documents.iter().filter(|_| caveat.is_none()) {
-                let fields = document.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect();
-                table.add(text(&document[&key]).unwrap_or_default(), Row { raw: document.to_string(), fields });
+                let fields = document
+                    .as_object()
+                    .into_iter()
+                    .flatten()
+                    .map(|(name, value)| (name.clone(), text(value)))
+                    .collect();
+                table.add(
+                    text(&document[&key]).unwrap_or_default(),
+                    Row { raw: document.to_string(), fields },
+                );
             }
             snapshot.insert(format!("{}.{}", table.role, table.object), Rc::new(table));
         }
@@ -59,15 +77,24 @@ impl Meilisearch {
     }
 
     async fn put_back(&self, now: &Snapshot, wanted: &Snapshot) -> Result<(), String> {
-        for (name, table) in now.iter().filter(|(_, table)| table.role == self.0.role && table.caveat.is_none()) {
+        for (name, table) in
+            now.iter().filter(|(_, table)| table.role == self.0.role && table.caveat.is_none())
+        {
             let (old, documents) = (wanted.get(name), format!("/indexes/{}/documents", table.object));
-            let gone = Vec::from_iter(table.rows.keys().filter(|key| old.is_none_or(|old| !old.rows.contains_key(*key))));
+            let gone = Vec::from_iter(
+                table.rows.keys().filter(|key| old.is_none_or(|old| !old.rows.contains_key(*key))),
+            );
             if !gone.is_empty() {
-                self.ask(format!("{documents}/delete-batch"), Some(serde_json::json!(gone).to_string())).await?;
+                self.ask(format!("{documents}/delete-batch"), Some(serde_json::json!(gone).to_string()))
+                    .await?;
             }
             let [_, missing] = unequal([Some(table), old]);
             if !missing.is_empty() {
-                self.ask(documents, Some(format!("[{}]", Vec::from_iter(missing.iter().map(|row| &*row.raw)).join(",")))).await?;
+                self.ask(
+                    documents,
+                    Some(format!("[{}]", Vec::from_iter(missing.iter().map(|row| &*row.raw)).join(","))),
+                )
+                .await?;
             }
         }
         self.until_done().await

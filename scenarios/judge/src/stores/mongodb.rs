@@ -51,7 +51,10 @@ impl Mongodb {
         };
         stream.send(message.to_vec().into()).await?;
         let mut answer = Vec::new();
-        while answer.first_chunk().is_none_or(|length| answer.len() < HEAD.max(u32::from_le_bytes(*length) as usize)) {
+        while answer
+            .first_chunk()
+            .is_none_or(|length| answer.len() < HEAD.max(u32::from_le_bytes(*length) as usize))
+        {
             answer.extend_from_slice(&stream.receive().await?.ok_or(std::io::ErrorKind::UnexpectedEof)?);
         }
         self.stream = Some(stream);
@@ -70,7 +73,12 @@ impl Mongodb {
         }
         let answer = answer.map_err(|_| "it doesn't answer in time")?.map_err(|error| error.to_string())?;
         let whole = Element(DOCUMENT, &answer);
-        let error = whole.get("writeErrors").and_then(|errors| errors.get("0")).unwrap_or(whole).get("errmsg").and_then(Element::show);
+        let error = whole
+            .get("writeErrors")
+            .and_then(|errors| errors.get("0"))
+            .unwrap_or(whole)
+            .get("errmsg")
+            .and_then(Element::show);
         error.map_or(Ok(answer), Err)
     }
 
@@ -78,8 +86,15 @@ impl Mongodb {
         let all = self.ask("admin", &[("listDatabases", TRUE), ("nameOnly", TRUE)]).await?;
         let plain = bson::document([("type", Element(TEXT, &bson::text("collection")))]);
         for database in names(&all, &["databases"]).into_iter().filter(|name| !OWN.contains(&&**name)) {
-            let all = self.ask(&database, &[("listCollections", TRUE), ("nameOnly", TRUE), ("filter", Element(DOCUMENT, &plain))]).await?;
-            for name in names(&all, &["cursor", "firstBatch"]).into_iter().filter(|name| !name.starts_with("system.")) {
+            let all = self
+                .ask(
+                    &database,
+                    &[("listCollections", TRUE), ("nameOnly", TRUE), ("filter", Element(DOCUMENT, &plain))],
+                )
+                .await?;
+            for name in
+                names(&all, &["cursor", "firstBatch"]).into_iter().filter(|name| !name.starts_with("system."))
+            {
                 self.collections.insert(format!("{}.{database}.{name}", self.role), (database.clone(), name));
             }
         }
@@ -92,9 +107,18 @@ impl Mongodb {
         }
         let (mut snapshot, most) = (Snapshot::new(), (ROWS_MAX as u32 + 1).to_le_bytes());
         for (name, (database, collection)) in self.collections.clone() {
-            let answer = self.ask(&database, &[("find", Element(TEXT, &bson::text(&collection))), ("batchSize", Element(16, &most))]).await?;
+            let answer = self
+                .ask(
+                    &database,
+                    &[("find", Element(TEXT, &bson::text(&collection))), ("batchSize", Element(16, &most))],
+                )
+                .await?;
             let cursor = Element(DOCUMENT, &answer).get("cursor").ok_or("its answer has no cursor")?;
-            let table = self.last.remove(&name).filter(|(known, _)| known == cursor.1).map_or_else(|| Rc::new(self.table(&collection, cursor)), |(_, table)| table);
+            let table = self
+                .last
+                .remove(&name)
+                .filter(|(known, _)| known == cursor.1)
+                .map_or_else(|| Rc::new(self.table(&collection, cursor)), |(_, table)| table);
             self.last.insert(name.clone(), (cursor.1.to_vec(), table.clone()));
             snapshot.insert(name, table);
         }
@@ -104,10 +128,21 @@ impl Mongodb {
     fn table(&self, collection: &str, cursor: Element<'_>) -> Table {
         let is_whole = cursor.get("id").and_then(Element::show).is_some_and(|id| id == "0");
         let caveat = (!is_whole).then_some(TOO_LARGE);
-        let mut table = Table { role: self.role.clone(), object: collection.to_owned(), has_key: true, caveat, ..Table::default() };
-        for (_, document) in cursor.get("firstBatch").filter(|_| is_whole).into_iter().flat_map(Element::items) {
+        let mut table = Table {
+            role: self.role.clone(),
+            object: collection.to_owned(),
+            has_key: true,
+            caveat,
+            ..Table::default()
+        };
+        for (_, document) in
+            cursor.get("firstBatch").filter(|_| is_whole).into_iter().flat_map(Element::items)
+        {
             let fields = document.items().map(|(name, value)| (name.to_owned(), value.show())).collect();
-            table.add(document.get("_id").and_then(Element::show).unwrap_or_default(), Row { raw: STANDARD.encode(document.1), fields });
+            table.add(
+                document.get("_id").and_then(Element::show).unwrap_or_default(),
+                Row { raw: STANDARD.encode(document.1), fields },
+            );
         }
         table
     }
@@ -118,16 +153,24 @@ impl Mongodb {
             if tables.iter().flatten().any(|table| table.caveat.is_some()) {
                 continue;
             }
-            let [stale, missing] = unequal(tables).map(|rows| Vec::from_iter(rows.iter().filter_map(|row| STANDARD.decode(&row.raw).ok())));
+            let [stale, missing] = unequal(tables)
+                .map(|rows| Vec::from_iter(rows.iter().filter_map(|row| STANDARD.decode(&row.raw).ok())));
             let delete = |document: &Vec<u8>| {
                 let id = bson::document(bson::fields(document).filter(|(name, _)| *name == "_id"));
                 bson::document([("q", Element(DOCUMENT, &id)), ("limit", Element(16, &[1, 0, 0, 0]))])
             };
             let (collection, durable) = (bson::text(&collection), bson::document([("j", TRUE)]));
-            for (command, field, all) in [("delete", "deletes", Vec::from_iter(stale.iter().map(delete))), ("insert", "documents", missing)] {
+            for (command, field, all) in [
+                ("delete", "deletes", Vec::from_iter(stale.iter().map(delete))),
+                ("insert", "documents", missing),
+            ] {
                 if !all.is_empty() {
                     let all = list(all.into_iter());
-                    let fields = [(command, Element(TEXT, &collection)), (field, Element(LIST, &all)), ("writeConcern", Element(DOCUMENT, &durable))];
+                    let fields = [
+                        (command, Element(TEXT, &collection)),
+                        (field, Element(LIST, &all)),
+                        ("writeConcern", Element(DOCUMENT, &durable)),
+                    ];
                     self.ask(&database, &fields).await?;
                 }
             }

@@ -25,7 +25,13 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 fn encoded(text: &str) -> String {
-    let byte = |byte: u8| if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
+    let byte = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    };
     text.bytes().map(byte).collect()
 }
 
@@ -46,23 +52,38 @@ impl S3 {
 
     /// Sends `request` with a signature of version 4. Its query must be sorted.
     async fn ask(&self, mut request: HttpRequest) -> Result<HttpResponse, String> {
-        let setting = |names: &[&str], default: &str| self.server.setting(names).unwrap_or(default.to_owned());
+        let setting =
+            |names: &[&str], default: &str| self.server.setting(names).unwrap_or(default.to_owned());
         let user = setting(&["MINIO_ROOT_USER", "MINIO_ACCESS_KEY"], DEFAULT_LOGIN);
         let secret = format!("AWS4{}", setting(&["MINIO_ROOT_PASSWORD", "MINIO_SECRET_KEY"], DEFAULT_LOGIN));
-        let time = (jiff::Timestamp::UNIX_EPOCH + sim::time::wall_now()).strftime("%Y%m%dT%H%M%SZ").to_string();
-        let scope = format!("{}/{}/s3/aws4_request", &time[..8], setting(&["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"], "us-east-1"));
-        request.headers.extend([("x-amz-content-sha256".to_owned(), UNSIGNED.to_owned()), ("x-amz-date".to_owned(), time.clone())]);
-        let signed = BTreeMap::from_iter(request.headers.iter().cloned().chain([("host".to_owned(), self.server.host())]));
+        let time =
+            (jiff::Timestamp::UNIX_EPOCH + sim::time::wall_now()).strftime("%Y%m%dT%H%M%SZ").to_string();
+        let scope = format!(
+            "{}/{}/s3/aws4_request",
+            &time[..8],
+            setting(&["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"], "us-east-1")
+        );
+        request.headers.extend([
+            ("x-amz-content-sha256".to_owned(), UNSIGNED.to_owned()),
+            ("x-amz-date".to_owned(), time.clone()),
+        ]);
+        let signed = BTreeMap::from_iter(
+            request.headers.iter().cloned().chain([("host".to_owned(), self.server.host())]),
+        );
         let names = Vec::from_iter(signed.keys().map(String::as_str)).join(";");
         let lines = String::from_iter(signed.iter().map(|(name, value)| format!("{name}:{value}\n")));
         let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
-        let digest = Sha256::digest(format!("{}\n{path}\n{query}\n{lines}\n{names}\n{UNSIGNED}", request.method));
+        let digest =
+            Sha256::digest(format!("{}\n{path}\n{query}\n{lines}\n{names}\n{UNSIGNED}", request.method));
         let text = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", hex(&digest));
         let signature = scope.split('/').chain([&*text]).fold(secret.into_bytes(), |key, part| {
             let mac = Hmac::<Sha256>::new_from_slice(&key).expect("a key may have any length");
             mac.chain_update(part).finalize().into_bytes().to_vec()
         });
-        let login = format!("AWS4-HMAC-SHA256 Credential={user}/{scope}, SignedHeaders={names}, Signature={}", hex(&signature));
+        let login = format!(
+            "AWS4-HMAC-SHA256 Credential={user}/{scope}, SignedHeaders={names}, Signature={}",
+            hex(&signature)
+        );
         request.headers.push(("authorization".to_owned(), login));
         self.server.ask(request).await
     }
@@ -75,12 +96,15 @@ impl S3 {
     async fn objects(&self, bucket: &str) -> Result<Vec<(String, String)>, String> {
         let mut all: Vec<(String, String)> = Vec::new();
         loop {
-            let after = all.last().map(|(key, _)| format!("&start-after={}", encoded(key))).unwrap_or_default();
+            let after =
+                all.last().map(|(key, _)| format!("&start-after={}", encoded(key))).unwrap_or_default();
             let page = self.plain("GET", format!("/{bucket}?encoding-type=url&list-type=2{after}")).await?;
             let page = String::from_utf8_lossy(&page.body);
             for object in elements(&page, "Contents") {
                 let [key, tag] = ["Key", "ETag"].map(|name| elements(object, name).concat());
-                all.extend(form_urlencoded::parse(key.as_bytes()).next().map(|(key, _)| (key.into_owned(), tag)));
+                all.extend(
+                    form_urlencoded::parse(key.as_bytes()).next().map(|(key, _)| (key.into_owned(), tag)),
+                );
             }
             if elements(&page, "IsTruncated") != ["true"] {
                 return Ok(all);
@@ -90,15 +114,24 @@ impl S3 {
 
     async fn object(&self, path: &str, key: &str) -> Result<Row, String> {
         let HttpResponse { mut headers, body, .. } = self.plain("GET", path.to_owned()).await?;
-        headers.retain(|(name, _)| ["content-type", "content-encoding", "content-disposition"].contains(&&**name) || name.starts_with("x-amz-meta-"));
+        headers.retain(|(name, _)| {
+            ["content-type", "content-encoding", "content-disposition"].contains(&&**name)
+                || name.starts_with("x-amz-meta-")
+        });
         let raw = serde_json::json!([headers, STANDARD.encode(&body)]).to_string();
         Ok(Row { raw, ..files::row(key, &body) })
     }
 
     async fn snapshot(&mut self) -> Result<Snapshot, String> {
-        let (buckets, mut known, mut snapshot) = (self.plain("GET", "/".to_owned()).await?, BTreeMap::new(), Snapshot::new());
+        let (buckets, mut known, mut snapshot) =
+            (self.plain("GET", "/".to_owned()).await?, BTreeMap::new(), Snapshot::new());
         for bucket in elements(&String::from_utf8_lossy(&buckets.body), "Name") {
-            let mut table = Table { role: self.server.role.clone(), object: bucket.to_owned(), has_key: true, ..Table::default() };
+            let mut table = Table {
+                role: self.server.role.clone(),
+                object: bucket.to_owned(),
+                has_key: true,
+                ..Table::default()
+            };
             for (key, tag) in self.objects(bucket).await? {
                 let id = (path(bucket, &key), tag);
                 let row = match self.known.remove(&id) {
@@ -120,10 +153,19 @@ impl S3 {
             for key in table.rows.keys().filter(|key| rows.is_none_or(|rows| !rows.contains_key(*key))) {
                 self.plain("DELETE", path(&table.object, key)).await?;
             }
-            for (key, row) in rows.into_iter().flatten().filter(|(key, row)| table.rows.get(*key) != Some(row)) {
-                let (headers, content): (_, String) = serde_json::from_str(&row.raw).map_err(|error| error.to_string())?;
+            for (key, row) in
+                rows.into_iter().flatten().filter(|(key, row)| table.rows.get(*key) != Some(row))
+            {
+                let (headers, content): (_, String) =
+                    serde_json::from_str(&row.raw).map_err(|error| error.to_string())?;
                 let body = STANDARD.decode(content).map_err(|error| error.to_string())?;
-                self.ask(HttpRequest { method: "PUT".to_owned(), target: path(&table.object, key), headers, body }).await?;
+                self.ask(HttpRequest {
+                    method: "PUT".to_owned(),
+                    target: path(&table.object, key),
+                    headers,
+                    body,
+                })
+                .await?;
             }
         }
         Ok(())

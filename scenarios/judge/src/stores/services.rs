@@ -1,9 +1,9 @@
 //! Finds the stores that have no client for SQL or Redis, and asks those that speak HTTP.
 
+use super::Store;
 use super::meilisearch::Meilisearch;
 use super::mongodb::Mongodb;
 use super::s3::S3;
-use super::Store;
 use decode::{HttpRequest, HttpResponse};
 use sim::net::TcpStream;
 use sim::stack::Deployment;
@@ -38,7 +38,10 @@ impl Product {
             Self::Meilisearch => {
                 let index = parts.next().filter(|first| *first == "indexes").and_then(|_| parts.next());
                 let path = request.target.split('?').next().unwrap_or_default();
-                (index.unwrap_or_default().to_owned(), is_read || path.ends_with("search") || path.ends_with("/fetch"))
+                (
+                    index.unwrap_or_default().to_owned(),
+                    is_read || path.ends_with("search") || path.ends_with("/fetch"),
+                )
             }
         }
     }
@@ -49,7 +52,8 @@ impl Server {
     pub(super) fn setting(&self, names: &[&str]) -> Option<String> {
         names.iter().find_map(|name| {
             let next = self.words.windows(2).find(|pair| pair[0] == *name).map(|pair| pair[1].as_str());
-            next.or_else(|| self.words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('='))).map(str::to_owned)
+            next.or_else(|| self.words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('=')))
+                .map(str::to_owned)
         })
     }
 
@@ -58,9 +62,16 @@ impl Server {
     }
 
     /// The answer, if it is a success. HTTP/1.0 gets it whole, however large it is.
-    pub(super) async fn ask(&self, HttpRequest { method, target, headers, body }: HttpRequest) -> Result<HttpResponse, String> {
+    pub(super) async fn ask(
+        &self,
+        HttpRequest { method, target, headers, body }: HttpRequest,
+    ) -> Result<HttpResponse, String> {
         let headers = String::from_iter(headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")));
-        let head = format!("{method} {target} HTTP/1.0\r\nhost: {}\r\ncontent-length: {}\r\n{headers}\r\n", self.host(), body.len());
+        let head = format!(
+            "{method} {target} HTTP/1.0\r\nhost: {}\r\ncontent-length: {}\r\n{headers}\r\n",
+            self.host(),
+            body.len()
+        );
         let exchange = async {
             let (mut stream, mut answer) = (TcpStream::connect(&self.node, self.port).await?, Vec::new());
             stream.send([head.as_bytes(), &body].concat().into()).await?;
@@ -71,13 +82,21 @@ impl Server {
         };
         let answer = sim::time::timeout(TIMEOUT, exchange).await.map_err(|_| "it doesn't answer in time")?;
         let mut answer = answer.map_err(|error| error.to_string())?;
-        let body = answer.split_off(answer.windows(4).position(|end| end == b"\r\n\r\n").ok_or("its answer isn't HTTP")? + 4);
+        let body = answer.split_off(
+            answer.windows(4).position(|end| end == b"\r\n\r\n").ok_or("its answer isn't HTTP")? + 4,
+        );
         let head = String::from_utf8_lossy(&answer);
         let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).unwrap_or(0);
         if !(200..300).contains(&status) {
-            return Err(format!("{method} {target} gets {status} {}", String::from_iter(String::from_utf8_lossy(&body).chars().take(200))));
+            return Err(format!(
+                "{method} {target} gets {status} {}",
+                String::from_iter(String::from_utf8_lossy(&body).chars().take(200))
+            ));
         }
-        let headers = head.lines().filter_map(|line| line.split_once(": ")).map(|(name, value)| (name.to_lowercase(), value.to_owned()));
+        let headers = head
+            .lines()
+            .filter_map(|line| line.split_once(": "))
+            .map(|(name, value)| (name.to_lowercase(), value.to_owned()));
         Ok(HttpResponse { status, headers: headers.collect(), body })
     }
 }
@@ -85,22 +104,44 @@ impl Server {
 /// The servers that speak HTTP, known by their image or their command.
 fn of_http(deployment: &Deployment) -> Vec<(Product, Server)> {
     let mut roles = BTreeSet::new();
-    let nodes = deployment.nodes.iter().filter(|node| roles.insert(&node.role) && deployment.program(&node.role, "once") != Some("true"));
+    let nodes = deployment
+        .nodes
+        .iter()
+        .filter(|node| roles.insert(&node.role) && deployment.program(&node.role, "once") != Some("true"));
     let server = |node: &sim::plan::NodePlan| {
-        let words = |key| shell_words::split(deployment.program(&node.role, key).unwrap_or_default()).unwrap_or_default();
+        let words = |key| {
+            shell_words::split(deployment.program(&node.role, key).unwrap_or_default()).unwrap_or_default()
+        };
         // The command may be a line for a shell.
-        let command = Vec::from_iter(words("run").iter().flat_map(|word| word.split_whitespace()).map(|word| word.trim_matches(['"', '\'']).to_owned()));
-        let is = |word: &String, name: &str| word.rsplit('/').next().and_then(|last| last.split([':', '@']).next()) == Some(name);
+        let command = Vec::from_iter(
+            words("run")
+                .iter()
+                .flat_map(|word| word.split_whitespace())
+                .map(|word| word.trim_matches(['"', '\'']).to_owned()),
+        );
+        let is = |word: &String, name: &str| {
+            word.rsplit('/').next().and_then(|last| last.split([':', '@']).next()) == Some(name)
+        };
         let runs_minio = command.windows(2).any(|pair| is(&pair[0], "minio") && pair[1] == "server");
         let (product, port, flags) = match words("image").first() {
-            image if runs_minio || image.is_some_and(|image| is(image, "minio")) => (Product::S3, 9000, ["--address", "MINIO_ADDRESS"]),
+            image if runs_minio || image.is_some_and(|image| is(image, "minio")) => {
+                (Product::S3, 9000, ["--address", "MINIO_ADDRESS"])
+            }
             image if image.into_iter().chain(command.first()).any(|word| is(word, "meilisearch")) => {
                 (Product::Meilisearch, 7700, ["--http-addr", "MEILI_HTTP_ADDR"])
             }
             _ => return None,
         };
-        let server = Server { role: node.role.clone(), node: node.name.clone(), port, words: [command, words("env")].concat() };
-        let port = server.setting(&flags).and_then(|address| address.rsplit(':').next()?.parse().ok()).unwrap_or(port);
+        let server = Server {
+            role: node.role.clone(),
+            node: node.name.clone(),
+            port,
+            words: [command, words("env")].concat(),
+        };
+        let port = server
+            .setting(&flags)
+            .and_then(|address| address.rsplit(':').next()?.parse().ok())
+            .unwrap_or(port);
         Some((product, Server { port, ..server }))
     };
     nodes.filter_map(server).collect()
@@ -113,7 +154,9 @@ pub(crate) fn products(deployment: &Deployment) -> BTreeMap<String, Product> {
 
 /// The scheme, role and port of each URL of a store that hogwash's clients can use.
 pub(crate) fn beside(deployment: &Deployment) -> impl Iterator<Item = (&str, &str, Option<u16>)> {
-    let urls = ["workload.beside", "workload.cache-urls"].into_iter().flat_map(|key| deployment.setting(key).split_whitespace());
+    let urls = ["workload.beside", "workload.cache-urls"]
+        .into_iter()
+        .flat_map(|key| deployment.setting(key).split_whitespace());
     urls.filter_map(|url| {
         let (scheme, rest) = url.split_once("://")?;
         let mut parts = rest.rsplit('@').next()?.split([':', '/', '?']);
@@ -132,7 +175,10 @@ pub(super) fn all(deployment: &Deployment) -> Vec<(String, Box<dyn Store>)> {
     let mut all = Vec::from_iter(of_http(deployment).into_iter().map(store));
     for (_, role, port) in beside(deployment).filter(|(scheme, ..)| *scheme == "mongodb") {
         let node = deployment.nodes.iter().find(|node| node.role == role).map_or(role, |node| &node.name);
-        all.push((role.to_owned(), Box::new(Mongodb::new(role.to_owned(), (node.to_owned(), port.unwrap_or(27_017))))));
+        all.push((
+            role.to_owned(),
+            Box::new(Mongodb::new(role.to_owned(), (node.to_owned(), port.unwrap_or(27_017)))),
+        ));
     }
     all
 }

@@ -1,6 +1,7 @@
 //! Model-made conversations in each protocol, and properties that hold for all of them.
 
 mod conversations;
+mod sqlite;
 
 use conversations::ALL;
 use hogwash_decode::{Decoder, Message, Side, Undecodable, pattern};

@@ -22,6 +22,9 @@ const RESERVED: u64 = PENDING + 1;
 const LOG_WRITER: u64 = 120;
 const LOG_READERS: std::ops::Range<u64> = 123..128;
 
+/// The byte of that index which says that it can be used.
+const INDEX_READY: usize = 12;
+
 /// A transaction that writes, from its first attempt to get the lock.
 struct Writing {
     step: Step,
@@ -144,6 +147,14 @@ impl Wire {
             {
                 let is_retry = self.disks.waiting.contains_key(&(node, thread));
                 (!is_retry).then(|| self.reads(node, process, &name));
+                None
+            }
+            // After a restore or a crash, the first reader takes this lock to make the index anew.
+            Action::WriteLock(_)
+                if is_index
+                    && linux::files::part(path, INDEX_READY + 1)
+                        .is_none_or(|head| head.get(INDEX_READY) != Some(&1)) =>
+            {
                 None
             }
             Action::WriteLock(at) if at == writer => {

@@ -1,0 +1,136 @@
+//! Hurl files and `record`, and the stores that aren't SQL servers or Redis, on small systems whose bugs are switched on.
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test may panic, and has files")]
+
+use serde_json::{Value, json};
+use std::path::Path;
+use std::process::Command;
+use tempfile::TempDir;
+
+/// A copy of a system.
+fn system(name: &str) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    for file in Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files").join(name).read_dir().unwrap() {
+        let file = file.unwrap();
+        std::fs::copy(file.path(), folder.path().join(file.file_name())).unwrap();
+    }
+    folder
+}
+
+fn append(folder: &TempDir, text: &str) {
+    let path = folder.path().join("requests.hurl");
+    std::fs::write(&path, std::fs::read_to_string(&path).unwrap() + text).unwrap();
+}
+
+/// Asserts the exit code, and that the output has `words`.
+#[track_caller]
+fn run(folder: &TempDir, variables: &[(&str, &str)], arguments: &[&str], code: i32, words: &[&str]) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    let output =
+        command.current_dir(folder).envs(variables.iter().copied()).args(arguments).output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(code), "{text}");
+    words.iter().for_each(|words| assert!(text.contains(words), "no `{words}` in: {text}"));
+}
+
+fn survive<'a>(only: &[&'a str]) -> Vec<&'a str> {
+    ["survive", "--jobs=1"].into_iter().chain(only.iter().flat_map(|words| ["--only", words])).collect()
+}
+
+#[test]
+fn record_says_why_requests_fail_and_what_none_reaches() {
+    let album = system("album");
+    append(
+        &album,
+        "\nPOST http://localhost:8000/graphql\nAuthorization: Bearer {{key}}\n{\"query\": \"mutation { like }\", \"variables\": {\"id\": 9}}\n\
+         HTTP 200\n[Captures]\nliked: jsonpath \"$.data.like\"\n\nGET http://localhost:8000/{{liked}}\n\n\
+         POST http://localhost:8000/setup\n[Form]\nguard: old\n\nPOST http://localhost:8000/photos\nHTTP 401\n",
+    );
+    let words = [
+        "works      201  POST /photos  +1 row in album.db.photos; +1 row in files:/data/photos\n",
+        "FAILS      200  POST /graphql like",
+        "no such photo",
+        "it isn't sent, since `liked` has no value",
+        "it gets 403 The form has expired.",
+        "works      401  POST /photos",
+        "tables that no request changes: album.db.tags, album.db.views\n",
+    ];
+    run(&album, &[], &["record", "--json=out"], 1, &words);
+    let lines = std::fs::read_to_string(album.path().join("out")).unwrap();
+    let end: Value = serde_json::from_str(lines.lines().last().unwrap()).unwrap();
+    assert_eq!(
+        json!([end["requests"], end["failed"], end["unreached"]["tables"][0]]),
+        json!([12, 3, "album.db.tags"])
+    );
+    append(&album, "\nGET http://localhost:8000/{{unset}}\n");
+    run(&album, &[], &["record"], 2, &["`unset` has no value", "HURL_VARIABLE_unset"]);
+}
+
+#[test]
+fn a_written_recording_works_in_another_run_and_has_no_secret() {
+    let (album, secret) = (system("album"), "correct-horse-7");
+    append(&album, "\nGET http://localhost:8000/\n[BasicAuth]\nann: {{password}}\n");
+    let variables = [("HURL_VARIABLE_password", secret)];
+    run(&album, &variables, &["record", "--output=copy.hurl"], 0, &["HURL_VARIABLE_password"]);
+    run(&album, &variables, &["record", "--output=copy.hurl"], 2, &["add `--force`"]);
+    let stored = Command::new("grep").args(["-r", secret, "."]).current_dir(&album).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&stored.stdout), "");
+    std::fs::rename(album.path().join("copy.hurl"), album.path().join("requests.hurl")).unwrap();
+    // Each token is another one now.
+    let program = std::fs::read_to_string(album.path().join("web.py")).unwrap();
+    std::fs::write(album.path().join("web.py"), program.replace("token_hex(12)", "token_hex(13)")).unwrap();
+    run(&album, &variables, &["record"], 0, &["9 of 9 requests work"]);
+}
+
+#[test]
+fn sqlite_and_files_are_judged_with_either_journal() {
+    let only = survive(&[
+        "like: equal requests come at once",
+        "photos: web crashes before its RENAME",
+        "theme: web crashes after its WRITE",
+    ]);
+    for journal in ["wal", "delete"] {
+        let album = system("album");
+        run(&album, &[("JOURNAL", journal)], &only, 0, &["no finding\n"]);
+        let findings = [
+            "album.db.photos, row 1: likes is 1 instead of 2",
+            "POST /photos stays half done  [wrong result]",
+        ];
+        run(&album, &[("JOURNAL", journal), ("BUGS", "lost-update,row-first")], &only, 1, &findings);
+    }
+}
+
+#[test]
+fn a_file_without_its_row_is_for_the_team_to_decide() {
+    let only = survive(&["crashes before its COMMIT of INSERT photos"]);
+    run(&system("album"), &[], &only, 0, &["[for you to decide]", "files:/data/photos"]);
+}
+
+#[test]
+fn a_scheduled_command_is_raced_with_itself() {
+    let album = system("album");
+    append(&album, "\n# @after 24h\n# @run web: python3 -S /app/web.py tag\n");
+    let only = survive(&["web.py tag: equal requests come at once"]);
+    run(
+        &album,
+        &[],
+        &only,
+        0,
+        &["RUN /web python3 -S /app/web.py tag  +1 row in album.db.tags", "no finding\n"],
+    );
+    run(&album, &[("BUGS", "tag-twice")], &only, 1, &["album.db.tags"]);
+}
+
+#[test]
+#[ignore = "needs mongod, minio and meilisearch, and Python's pymongo and minio in PYTHONPATH"]
+fn mongodb_minio_and_meilisearch_are_judged() {
+    let (library, loans) = (system("library"), "loans: equal requests come at once");
+    run(
+        &library,
+        &[],
+        &survive(&[loans]),
+        0,
+        &["+1 row in db.library.books", "+1 row in files:objects/texts", "no finding\n"],
+    );
+    let only = survive(&[loans, "titles: two come at once"]);
+    run(&library, &[("BUGS", "lost-update")], &only, 1, &["loans is 1 instead of 2", "search.books"]);
+}
