@@ -70,7 +70,7 @@ pub struct FuzzArgs {
     /// The variant of each to run
     #[arg(long)]
     pub variant: Option<String>,
-    /// Strike each scenario at one moment after another: crashes and power losses at its system calls, also during recovery, clock steps and damaged files
+    /// Inject faults at one moment after another: crashes and power losses at its system calls, also during recovery, clock steps and damaged files
     #[arg(long, requires = "scenarios", conflicts_with_all = ["shard", "publish"])]
     pub sweep: bool,
     /// Seeds per scenario; with --sweep, each is a whole sweep, and the default is 1
@@ -144,6 +144,12 @@ pub struct MergeArgs {
     /// For a survey: write an HTML page
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
+    /// For a survey: write its findings as SARIF, for code scanning
+    #[arg(long, value_name = "FILE")]
+    pub sarif: Option<PathBuf>,
+    /// For a survey: write its findings as a Code Quality report, for GitLab
+    #[arg(long, value_name = "FILE")]
+    pub code_quality: Option<PathBuf>,
     /// Fail (exit 1) if a coverage mark of the service was never reached
     #[arg(long)]
     pub require_coverage: bool,
