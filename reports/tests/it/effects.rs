@@ -15,7 +15,8 @@ fn hogwash(folder: &Path, verb: &str, arguments: &[&str]) -> (i32, String) {
 fn of_system(file: &str, folder: &Path, verb: &str, arguments: &[&str]) -> (i32, String) {
     let scenario = Path::new(FILES).join(file);
     let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
-    let output = command.current_dir(folder).arg(verb).arg(scenario).args(arguments).output().unwrap();
+    command.current_dir(folder).arg(verb).arg(scenario).args(arguments);
+    let output = command.args((verb == "survive").then_some("--no-lines")).output().unwrap();
     (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 

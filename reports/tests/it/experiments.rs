@@ -36,7 +36,9 @@ fn survive(folder: &Path, bugs: &str, only: &[&str], more: &[&str]) -> (i32, Str
     hogwash(
         folder,
         bugs,
-        &Vec::from_iter(["survive", "--jobs=1"].into_iter().chain(only).chain(more.iter().copied())),
+        &Vec::from_iter(
+            ["survive", "--jobs=1", "--no-lines"].into_iter().chain(only).chain(more.iter().copied()),
+        ),
     )
 }
 

@@ -9,17 +9,15 @@ use tempfile::TempDir;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/lines");
 const RACE: &str = "POST /visits:at-once";
-const PYTHON: &str = "python3 -S visits.py";
 
 /// A counter of visits in one language.
 struct Project {
     folder: TempDir,
-    command: &'static str,
 }
 
 impl Project {
     /// `driver` is where its driver is installed. `None` if the host lacks `program`.
-    fn new(program: &str, ending: &str, driver: &str, command: &'static str) -> Option<Self> {
+    fn new(program: &str, ending: &str, driver: &str, command: &str) -> Option<Self> {
         if Command::new(program).arg("--help").output().is_err() {
             crate::skip::skip(format_args!("there is no {program}"));
             return None;
@@ -35,11 +33,13 @@ impl Project {
             std::fs::create_dir_all(target.parent().unwrap()).unwrap();
             std::fs::copy(Path::new(FILES).join(source), target).unwrap();
         }
-        (!is_missing("redis")).then_some(Self { folder, command })
+        let project = Self { folder };
+        project.change("compose.yaml", "COMMAND", command);
+        (!is_missing("redis")).then_some(project)
     }
 
     fn python() -> Option<Self> {
-        Self::new("python3", "py", "site-packages/redis_driver.py", PYTHON)
+        Self::new("python3", "py", "site-packages/redis_driver.py", "python3 -S visits.py")
     }
 
     fn read(&self, file: &str) -> String {
@@ -55,7 +55,7 @@ impl Project {
     fn shell(&self, line: &str) -> (i32, String) {
         let line = format!("hogwash() {{ \"$HOGWASH_PROGRAM\" \"$@\"; }}; {line}");
         let mut command = Command::new("sh");
-        command.args(["-c", &line]).current_dir(self.folder.path()).env("COMMAND", self.command);
+        command.args(["-c", &line]).current_dir(self.folder.path());
         let output = command.env("HOGWASH_PROGRAM", env!("CARGO_BIN_EXE_hogwash")).output().unwrap();
         (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     }
@@ -98,9 +98,9 @@ fn a_race_in_python_is_told_in_order_and_its_lines_are_in_each_form() {
     let told = Vec::from_iter(text.lines().map(words)).join("\n");
     let story = [
         "at app/visits.py:10 in count_visit\n",
-        "A sends POST /visits page=home\nA GET visits: finds nothing app/visits.py:9 in count_visit\nB sends the same request\n",
-        "B gets status 200\n> A SET visits 1 app/visits.py:10 in count_visit\n",
-        "Expected: one after the other, both get status 200; redis.visits gets 1 new row, with value = 2\n",
+        "A sends POST /visits page=home\nA GET visits app/visits.py:9 in count_visit\nB sends the same request\n",
+        "B gets status 200\n> A SET visits 2 app/visits.py:10 in count_visit\n",
+        "Expected: one after the other, both get status 200; redis.visits is updated, with value = 3\n",
         "Usual fix: check and write in one atomic step",
     ];
     story.iter().for_each(|part| assert!(told.contains(part), "no `{part}` in: {text}"));

@@ -5,6 +5,7 @@ mod command;
 pub(crate) mod front;
 pub(crate) mod idle;
 pub(crate) mod operations;
+mod recorder;
 pub(crate) mod recording;
 pub(crate) mod step;
 mod timers;

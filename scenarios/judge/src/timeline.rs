@@ -1,11 +1,5 @@
 //! What the actors of an experiment did, in order. It is recorded beside a comparison that fails, and decides nothing.
 
-mod queues;
-mod recorder;
-mod text;
-
-pub(crate) use recorder::Recorder;
-
 use serde::{Deserialize, Serialize};
 
 /// The part of [`Fact::Compare`](sim::history::Fact::Compare) that the oracle doesn't read. Older histories have none.

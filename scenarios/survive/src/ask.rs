@@ -8,8 +8,6 @@ mod limits;
 mod operated;
 mod order;
 
-pub(crate) use experiments::headline;
-
 use super::answer::{Answer, Outcome};
 use super::capacity::Study;
 use super::cause::Case;

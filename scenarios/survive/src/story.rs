@@ -124,6 +124,8 @@ impl Story {
                 _ => line,
             })
         };
+        let mut headline = verdict.damage.sentence(&comparison.operation);
+        headline.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
         let teller = steps::Teller::new(comparison, &parts);
         let (steps, reference) = teller.both(timelines);
         // The steps have the requests and their answers.
@@ -133,7 +135,7 @@ impl Story {
             all => all,
         };
         Self {
-            headline: crate::ask::headline(comparison, verdict.clone()),
+            headline,
             summary: summary.iter().map(named).collect(),
             is_race,
             steps,

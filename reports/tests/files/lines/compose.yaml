@@ -5,7 +5,7 @@ services:
   api:
     image: example/visits
     working_dir: /app
-    command: ${COMMAND}
+    command: COMMAND
     volumes: ["./app:/app"]
     environment: { PYTHONPATH: /app/site-packages }
     ports: ["8000"]

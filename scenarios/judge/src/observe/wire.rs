@@ -114,7 +114,7 @@ pub(crate) struct Wire {
     /// While it is set, the steps of workers and those with these keys wait.
     pub(crate) parking: Option<BTreeSet<String>>,
     pub(crate) parked: Vec<Stream>,
-    pub(crate) recorder: crate::timeline::Recorder,
+    pub(crate) recorder: super::recorder::Recorder,
 }
 
 impl Wire {

@@ -27,7 +27,10 @@ pub(super) fn of_fact(question: &Question, fact: &Fact) -> Option<Answer> {
         }),
         Fact::Compare { experiment, json } if *experiment == question.id => {
             let mut answer = judged(&serde_json::from_str(json).ok()?, unasked(question));
-            answer.broken.iter_mut().for_each(|broken| broken.story = Story::of_json(json).map(Box::new));
+            for broken in &mut answer.broken {
+                let headline = broken.headline.clone();
+                broken.story = Story::of_json(json).map(|story| Box::new(Story { headline, ..story }));
+            }
             Some(answer)
         }
         _ => None,
@@ -82,11 +85,6 @@ fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
             ..answer
         },
     }
-}
-
-/// What goes wrong in `comparison`, as a sentence.
-pub(crate) fn headline(comparison: &Comparison, verdict: Verdict) -> String {
-    broken(comparison, verdict).headline
 }
 
 fn broken(

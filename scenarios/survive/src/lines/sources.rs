@@ -32,20 +32,23 @@ pub(super) struct Stack {
 }
 
 impl Stack {
-    /// The calls of libraries that are worth showing: those where it parts from `others`, since a fix must span both, and the last.
-    pub(super) fn via(&self, others: &[&Self]) -> Vec<Location> {
-        if others.is_empty() && self.own.is_some() {
-            return Vec::new();
-        }
+    /// The calls of libraries that are worth showing: where it parts from `others`, since a fix must span both, and for a key step
+    /// also what is called there.
+    pub(super) fn via(&self, others: &[&Self], is_key: bool) -> Vec<Location> {
+        // Without a line of the application, two stacks may be known up to different callers.
         let parting = |other: &&Self| {
-            let same = self.libraries.iter().zip(&other.libraries).take_while(|(one, other)| one == other);
-            if self.own == other.own { same.count() } else { 0 }
+            let shared = |one: &Location| other.libraries.iter().any(|other| other == one);
+            if self.own == other.own {
+                self.libraries.iter().take_while(|one| shared(one)).count()
+            } else {
+                0
+            }
         };
-        let mut shown = Vec::from_iter(others.iter().filter(|other| **other != self).map(parting));
-        shown.extend(self.libraries.len().checked_sub(1));
-        shown.sort_unstable();
-        shown.dedup();
-        shown.into_iter().filter_map(|at| self.libraries.get(at).cloned()).collect()
+        let last = self.libraries.len().saturating_sub(1);
+        let first = others.iter().filter(|other| **other != self).map(parting).min();
+        let first = first.unwrap_or(if self.own.is_some() { 0 } else { last }).min(last);
+        let count = if is_key { 2 } else { usize::from(self.own.is_none()) };
+        self.libraries.iter().skip(first).take(count).cloned().collect()
     }
 }
 
@@ -124,6 +127,14 @@ impl Sources {
             let rest = file.strip_prefix(target).ok()?;
             Some(if rest.as_os_str().is_empty() { source.clone() } else { source.join(rest) })
         });
+        // A node uses some folders around its volumes in place, under a name of their own.
+        let in_place = frame.file.strip_prefix("/.checkout-").and_then(|rest| rest.split_once('/'));
+        let around = self.volumes[node]
+            .iter()
+            .map(|(source, _)| source)
+            .chain([&self.project])
+            .flat_map(|folder| folder.ancestors());
+        let mounted = mounted.chain(around.filter_map(|folder| Some(folder.join(in_place?.1))));
         let is_own = |path: &Path| path.canonicalize().is_ok_and(|path| self.own_files(file).contains(&path));
         let located = |path: &Path| Some(self.location(frame, shown(path)?, true, &line_of(path, frame)?));
         let mounted =

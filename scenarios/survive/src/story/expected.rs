@@ -1,7 +1,7 @@
 //! Says what the references have where an outcome is wrong.
 
 use invariants::outcomes::{
-    Change, Comparison, Disturbance, Entry, Outcome, Part, Reference, Verdict, accepting,
+    Change, Comparison, Disturbance, Entry, Fields, Outcome, Part, Reference, Verdict, accepting,
 };
 use std::collections::BTreeSet;
 
@@ -30,11 +30,13 @@ pub(super) fn sentences(comparison: &Comparison, parts: &BTreeSet<&Part>) -> Vec
     let references = || comparison.trial.references.iter().filter(|reference| !reference.repeats.is_empty());
     let most = references().map(count).max().unwrap_or(0);
     let (mut orders, mut sentences) = (BTreeSet::new(), Vec::new());
-    for reference in references().filter(|one| count(one) == most && orders.insert(&one.order)).take(TOLD_MAX)
+    for reference in references()
+        .filter(|one| count(one) == most && orders.insert(one.order.split(',').next()))
+        .take(TOLD_MAX)
     {
         let when = match &comparison.disturbance {
             Disturbance::Race if reference.order.starts_with(['A', 'B']) => {
-                format!("in the order {}", reference.order)
+                format!("if {} comes first", &reference.order[..1])
             }
             Disturbance::Race => "one after the other".to_owned(),
             Disturbance::Fault { .. } => "without the fault".to_owned(),
@@ -52,33 +54,21 @@ pub(super) fn sentences(comparison: &Comparison, parts: &BTreeSet<&Part>) -> Vec
         let told =
             parts.iter().take(TOLD_MAX).map(|part| of_part(part, reference, &comparison.trial.observed));
         let all = Vec::from_iter(answers.into_iter().chain(told));
-        sentences.extend((!all.is_empty()).then(|| format!("{when}, {}", all.join("; "))));
+        sentences.extend((!all.is_empty()).then(|| (when, all.join("; "))));
     }
-    sentences
+    match &sentences[..] {
+        [(_, one), (_, other)] if one == other && comparison.disturbance == Disturbance::Race => {
+            vec![format!("in either order, {one}")]
+        }
+        all => all.iter().map(|(when, what)| format!("{when}, {what}")).collect(),
+    }
 }
 
-/// What `reference` has in `part`, with the values that all its repeats have and `observed` lacks.
+/// What `reference` has in `part`.
 fn of_part(part: &Part, reference: &Reference, observed: &Outcome) -> String {
     let own = |outcome| entries(outcome, part);
-    let has =
-        |outcome, field: &(String, Option<String>)| own(outcome).any(|entry| entry.fields.contains(field));
-    let steady = own(&reference.repeats[0]).flat_map(|entry| &entry.fields).filter(|field| {
-        let is_steady =
-            reference.repeats.len() > 1 && reference.repeats.iter().all(|repeat| has(repeat, field));
-        is_steady && field.1.as_ref().is_some_and(|value| !value.is_empty()) && !has(observed, field)
-    });
     let values =
-        Vec::from_iter(BTreeSet::from_iter(steady).into_iter().take(VALUES_MAX).map(|(path, value)| {
-            let value = value.as_deref().unwrap_or_default();
-            let short = String::from_iter(
-                value.chars().take(LETTERS_MAX).chain(value.chars().nth(LETTERS_MAX).map(|_| '…')),
-            );
-            if value.parse::<f64>().is_ok() {
-                format!("{path} = {short}")
-            } else {
-                format!("{path} = {short:?}")
-            }
-        }));
+        Vec::from_iter(values(part, reference, observed).into_iter().take(VALUES_MAX).map(assignment));
     let count =
         |is: fn(&Change) -> bool| own(&reference.repeats[0]).filter(|entry| is(&entry.change)).count();
     let (added, removed) =
@@ -96,6 +86,37 @@ fn of_part(part: &Part, reference: &Reference, observed: &Outcome) -> String {
     };
     let with = if values.is_empty() { "" } else { ", with " };
     format!("{} {what}{with}{}", part.name(), values.join(", "))
+}
+
+/// The values that all repeats of `reference` have in `part`, and `observed` lacks.
+fn values<'a>(
+    part: &'a Part,
+    reference: &'a Reference,
+    observed: &'a Outcome,
+) -> BTreeSet<(&'a str, &'a str)> {
+    let fields = |outcome: &'a Outcome, of: fn(&Entry) -> &Fields| {
+        let all = entries(outcome, part)
+            .flat_map(|entry| of(entry).iter().map(move |field| (&entry.change, field)));
+        BTreeSet::from_iter(
+            all.filter_map(|(row, (path, value))| Some((row, path.as_str(), value.as_deref()?))),
+        )
+    };
+    let repeats =
+        Vec::from_iter(reference.repeats.iter().map(|repeat| fields(repeat, |entry| &entry.fields)));
+    let steady =
+        repeats[0].iter().filter(|field| repeats.len() > 1 && repeats.iter().all(|all| all.contains(field)));
+    // An update lists only the columns that it has changed.
+    let mut kept = fields(observed, |entry| &entry.before);
+    kept.retain(|(row, path, _)| !repeats.iter().flatten().any(|other| (other.0, other.1) == (*row, *path)));
+    let found = fields(observed, |entry| &entry.fields);
+    let lacking = steady.chain(&kept).filter(|field| !found.contains(field) && !field.2.is_empty());
+    lacking.map(|(_, path, value)| (*path, *value)).collect()
+}
+
+fn assignment((path, value): (&str, &str)) -> String {
+    let short =
+        String::from_iter(value.chars().take(LETTERS_MAX).chain(value.chars().nth(LETTERS_MAX).map(|_| '…')));
+    if value.parse::<f64>().is_ok() { format!("{path} = {short}") } else { format!("{path} = {short:?}") }
 }
 
 fn entries<'a>(outcome: &'a Outcome, part: &'a Part) -> impl Iterator<Item = &'a Entry> {

@@ -16,6 +16,9 @@ pub(super) fn usual(
     let lasting = events.iter().flat_map(|event| &event.call).filter(|call| call.is_lasting);
     let callees = BTreeSet::from_iter(lasting.map(|call| &call.to));
     match (damage, &comparison.disturbance) {
+        (Damage::HalfDone | Damage::Lost, _) if super::steps::is_overtaken(events) => {
+            "a job has overtaken its request: queue it only after these writes, or check its state and write in one atomic step"
+        }
         (Damage::Race, _) => of_race(comparison, parts, events),
         (Damage::HalfDone | Damage::Lost, Disturbance::Circumstance { what: Circumstance::Text, .. })
         | (Damage::Fails, Disturbance::Circumstance { what: Circumstance::Text, .. }) => {
@@ -40,6 +43,9 @@ pub(super) fn usual(
         }
         (Damage::Stale, _) => {
             "invalidate the cache after the commit, retry that if it fails, and give its entries a short TTL"
+        }
+        (Damage::TornRead, _) => {
+            "read all in one statement or one snapshot (REPEATABLE READ), and write all in one transaction"
         }
         (Damage::StartedTwice, _) => "write initial data under a lock, or with a unique key and an upsert",
         (Damage::RetryStorm, _) => "retry with exponential backoff and jitter, and limit the attempts",

@@ -44,6 +44,16 @@ fn calls(events: &[Event]) -> impl DoubleEndedIterator<Item = (usize, &Call)> + 
     events.iter().enumerate().filter_map(|(index, event)| Some((index, event.call.as_ref()?)))
 }
 
+/// Whether the fault only delays a call while others go on, which makes a race.
+pub(super) fn is_overtaken(events: &[Event]) -> bool {
+    let mut later =
+        events.iter().skip_while(|event| event.kind != Kind::Fault).filter(|event| event.call.is_some());
+    let is_held =
+        |event: &Event| event.call.as_ref().is_some_and(|call| call.is_held && call.end == End::Done);
+    later.next().is_some_and(|first| first.actor.is_none() && !is_held(first))
+        && later.any(|event| is_held(event) && event.actor.is_some())
+}
+
 impl<'a> Teller<'a> {
     pub(super) fn new(comparison: &'a Comparison, parts: &'a BTreeSet<&'a Part>) -> Self {
         Self { comparison, parts }
@@ -87,7 +97,9 @@ impl<'a> Teller<'a> {
             |at: &usize| held.is_none_or(|(held, _)| !is_race || events[held].actor == events[*at].actor);
         let harms = || writes().filter(|(at, call)| self.touches_wrong(call) && is_of_held(at));
         let harm = harms().find(|(at, _)| held.is_some_and(|(held, _)| *at >= held)).or(harms().next_back());
-        let Some((cause, call)) = held.or(harm).or(writes().next_back().filter(|_| is_race)) else {
+        let Some((cause, call)) =
+            held.or(harm).or(writes().rfind(|(at, _)| is_race && events[*at].actor.is_some()))
+        else {
             return BTreeMap::new();
         };
         let before = |at: usize| {
@@ -102,8 +114,11 @@ impl<'a> Teller<'a> {
                 || before(at).filter(|(_, other)| other.objects.iter().any(|one| call.objects.contains(one)));
             same().find(|(_, other)| !other.is_write).or(same().next()).map(|(at, _)| at)
         };
-        let partners = match is_race {
+        // The last read may only belong to the write, and the first is the check.
+        let check = before(cause).rfind(|(_, other)| !other.is_write && other.objects == call.objects);
+        let partners = match is_race || is_overtaken(events) {
             true => [
+                check.map(|(at, _)| at),
                 builds_on((cause, call)).or(before(cause).next().map(|(at, _)| at)),
                 harm.map(|(at, _)| at),
                 harm.and_then(builds_on),
@@ -111,7 +126,7 @@ impl<'a> Teller<'a> {
             false => {
                 let lasting =
                     calls(&events[..cause]).rfind(|(_, call)| call.is_lasting && call.end == End::Done);
-                [lasting.map(written), Some(written((cause, call))), harm.map(|(at, _)| at)]
+                [lasting.map(written), Some(written((cause, call))), harm.map(|(at, _)| at), None]
             }
         };
         partners
@@ -137,7 +152,14 @@ impl<'a> Teller<'a> {
         };
         let mut context = Vec::from_iter(calls(events).filter(|(at, _)| !weights.contains_key(at)));
         let is_short = context.len() <= CONTEXT_MAX;
-        context.sort_by_key(|(_, call)| rank(call));
+        let cause = weights.iter().find(|(_, weight)| **weight == Weight::Cause).map_or(0, |(at, _)| *at);
+        context.sort_by_key(|(at, call)| (rank(call), at.abs_diff(cause)));
+        // A retry takes the steps that are told already.
+        let is_retry = |at: &usize| {
+            events[*at].kind == Kind::Request && events[..*at].iter().any(|event| event.kind == Kind::Fault)
+        };
+        let retry = (0..events.len()).find(is_retry).unwrap_or(events.len());
+        context.retain(|(at, call)| *at < retry || rank(call) < 2 && call.is_write && !call.is_commit);
         context.retain(|(_, call)| is_short || rank(call) < 4);
         let room = CONTEXT_MAX + if weights.is_empty() { keys.len() } else { 0 };
         let shown = BTreeSet::from_iter(context.iter().take(room).map(|(at, _)| at).chain(weights.keys()));

@@ -17,9 +17,11 @@ const ONCE = new Set(["PROMISE", "TickObject", "Immediate", "Microtask", "Timeou
 // A connection works for the code that has opened it only during its handshake.
 const CONNECTIONS = new Set(["TCPWRAP", "TLSWRAP"]);
 const HANDSHAKE_MS = 250;
+const DECLARATION = /^(?:export )?(?:default )?(?:async )?(?:const|let|var|function|class) ([\w$]+)/;
 
 const origins = new WeakMap();
 const files = new Map();
+const described = new Map();
 const { writeSync, readFileSync } = fs;
 const now = Date.now;
 
@@ -84,16 +86,17 @@ function load(file) {
   return loaded;
 }
 
-// The file, line and text of a call. Line 0 says that none can be trusted.
+// The file of a call, its lines, and the number of its line. Line 0 says that none can be trusted.
 function place({ file, line, column }) {
   const { lines, map, payload, folder } = load(file);
   const generated = lines[line - 1] ?? "";
-  if (!map) return generated && generated.length <= LINE_MAX ? [file, line, generated] : [file, 0, ""];
+  if (!map) return generated && generated.length <= LINE_MAX ? [file, lines, line] : [file, [], 0];
   const entry = map.findEntry(line - 1, column - 1);
-  if (entry.generatedLine !== line - 1 || entry.originalSource === undefined) return [file, 0, ""];
+  if (entry.generatedLine !== line - 1 || entry.originalSource === undefined) return [file, [], 0];
   const original = path.resolve(folder, payload.sourceRoot ?? "", entry.originalSource.replace(/^\w+:\/\/[^/]*\//, ""));
   const content = payload.sourcesContent?.[payload.sources.indexOf(entry.originalSource)] ?? read(original);
-  const text = content?.split("\n")[entry.originalLine] ?? "";
+  const originalLines = content?.split("\n") ?? [];
+  const text = originalLines[entry.originalLine] ?? "";
   // A map of another build points at other words. A renamed one is among the map's names.
   const word = (rest) => /[\w$]+/.exec(rest)?.[0];
   const found = word(text.slice(entry.originalColumn));
@@ -104,12 +107,19 @@ function place({ file, line, column }) {
     (found && [word(called), imported, entry.name].includes(found)) ||
     (found === "await" && word(called) === "yield") ||
     (before && text.includes(`${before}(`));
-  return isRight ? [original, entry.originalLine + 1, text] : [file, 0, ""];
+  return isRight ? [original, originalLines, entry.originalLine + 1] : [file, [], 0];
 }
 
+// A function without a name, or with a minified one, gets that of the declaration at the top level that it is in.
 function describe(call) {
-  const [file, line, code] = place(call);
-  return `${file}\t${line}\t${call.name.replace(/\s/g, " ")}\t${code.trim().slice(0, 200)}\n`;
+  const key = `${call.file}:${call.line}:${call.column}`;
+  if (described.has(key)) return described.get(key);
+  const [file, lines, line] = place(call);
+  const above = lines.slice(0, line);
+  const isNamed = call.name && (file === call.file || (call.name.length > 2 && above.some((text) => text.includes(call.name))));
+  const name = isNamed ? call.name : (DECLARATION.exec(above.findLast((text) => /^[\w$]/.test(text)) ?? "")?.[1] ?? "");
+  described.set(key, `${file}\t${line}\t${name.replace(/\s/g, " ")}\t${(above.at(-1) ?? "").trim().slice(0, 200)}\n`);
+  return described.get(key);
 }
 
 const hook = hooks.createHook({

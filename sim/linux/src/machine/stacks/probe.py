@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 sources: dict[str, list[str]] = {}
 patched: set[str] = set()
+# By the ID of a task, the calls that have started it.
+origins: dict[int, Stack] = {}
 
 
 class Loaded(Warning):
@@ -34,7 +36,7 @@ def stack(frame: FrameType | None) -> Stack:
             return calls + frame.f_locals["origin"][:FRAMES_MAX]
         if code.co_filename == STANDARD + "asyncio/events.py" and code.co_name == "_run":
             task = sys.modules["asyncio"].current_task()
-            return calls + getattr(task, "hogwash_origin", [])[:FRAMES_MAX]
+            return calls + origins.get(id(task), [])[:FRAMES_MAX]
         is_standard = code.co_filename.startswith((STANDARD, "<", __file__)) and "-packages/" not in code.co_filename
         if not is_standard:
             name = getattr(code, "co_qualname", code.co_name).replace(".<locals>", "")
@@ -52,8 +54,8 @@ def patch_tasks(module: Any) -> None:
 
     def create_task(*arguments: Any, **keywords: Any) -> Any:
         task = original(*arguments, **keywords)
-        if hasattr(task, "__dict__"):
-            task.hogwash_origin = stack(sys._getframe(1))
+        origins[id(task)] = stack(sys._getframe(1))
+        __import__("weakref").finalize(task, origins.pop, id(task), None).atexit = False
         return task
 
     module.BaseEventLoop.create_task = create_task

@@ -1,7 +1,10 @@
 //! Keeps the events of each attempt of an experiment, and finds those that belong to an outcome.
 
-use super::{Call, End, Event, Kind, Timelines, Write, queues, text};
-use crate::observe::step::{Kind as StepKind, Step};
+mod queues;
+mod text;
+
+use super::step::{Kind as StepKind, Step};
+use crate::timeline::{Call, End, Event, Kind, Timelines, Write};
 use decode::{HttpRequest, Protocol, Reply};
 use invariants::outcomes::{Class, Comparison, Entry, Outcome, Part};
 use serde::Serialize;
@@ -136,26 +139,27 @@ impl Recorder {
                 length: (written.caller == caller && written.is_callers).then_some(written.bytes.len()),
             },
         };
-        let actor = self.actor(step, written.stream);
+        let actor = self.actor(step, written.stream, own.write);
         let event = Event { actor, text: text::of_call(call), call: Some(own), ..Event::default() };
         let open = if is_poll { Err(event) } else { Ok(self.add(event)) };
         self.open.insert((written.stream, call.number), open);
     }
 
-    /// The request that takes `step`: one that has such a step and waits for no other, if it can the one that has used `stream` last.
-    fn actor(&mut self, step: &Step, stream: Stream) -> Option<usize> {
+    /// The request that takes `step`: one that waits for no other call and has such a step, at best after one on `stream`.
+    fn actor(&mut self, step: &Step, stream: Stream, write: Write) -> Option<usize> {
         let has = |sender: &Sender, is_awaited| sender.keys.contains(&(step.key.clone(), is_awaited));
         let any = |is_awaited| self.senders.iter().any(|sender| has(sender, is_awaited));
         if step.is_background || any(false) && !any(true) {
             return None;
         }
         let rank = |sender: &Sender| {
-            let waits =
-                self.open.iter().any(|((other, _), open)| *other != stream && *open == Ok(sender.last));
-            (waits, !has(sender, true), sender.stream != Some(stream), sender.last)
+            let last =
+                self.attempts.last().and_then(|attempt| attempt.events.get(&sender.last)?.call.as_ref());
+            let waits = last.is_some_and(|call| call.end == End::Open);
+            let is_pipeline = waits && last.is_some_and(|call| call.write == write && call.key != step.key);
+            (!is_pipeline, waits, !has(sender, true), sender.stream != Some(stream), sender.last)
         };
         let first = (0..self.senders.len()).min_by_key(|index| rank(&self.senders[*index]))?;
-        self.senders.iter_mut().for_each(|sender| _ = sender.stream.take_if(|own| *own == stream));
         self.senders[first].stream = Some(stream);
         Some(self.senders[first].actor)
     }

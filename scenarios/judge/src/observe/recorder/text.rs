@@ -1,6 +1,6 @@
 //! Makes calls and requests short enough to read, with the values that matter, and without secrets.
 
-use super::{End, Event};
+use crate::timeline::{End, Event};
 use decode::{Call, Protocol};
 use sim::secrets::password_fields;
 use std::collections::BTreeSet;
@@ -122,15 +122,20 @@ fn plain_names(text: &str, has_join: bool) -> String {
 
 /// Those of `all` whose column the `evidence` names, or else the first.
 fn assignments(all: &str, evidence: &str) -> String {
-    let is_named =
-        |one: &&str| one.split_once(" = ").is_some_and(|(name, _)| evidence.contains(&format!(" {name} ")));
-    let named = Vec::from_iter(all.split(", ").filter(is_named));
-    let kept = if named.is_empty() {
-        all.split(", ").next().unwrap_or_default().to_owned()
-    } else {
-        named.join(", ")
+    let (mut depth, mut is_quoted) = (0, false);
+    let is_end = |letter| {
+        is_quoted ^= letter == '\'';
+        depth += if is_quoted { 0 } else { i32::from(letter == '(') - i32::from(letter == ')') };
+        letter == ',' && depth == 0 && !is_quoted
     };
-    if kept == all { kept } else { format!("{kept}, …") }
+    let all = Vec::from_iter(all.split(is_end).map(str::trim));
+    let is_named = |one: &&str| {
+        one.split_once('=').is_some_and(|(name, _)| evidence.contains(&format!(" {} ", name.trim())))
+    };
+    let mut kept = Vec::from_iter(all.iter().copied().filter(is_named));
+    kept.extend(all.first().filter(|_| kept.is_empty()));
+    kept.extend((kept.len() < all.len()).then_some("…"));
+    kept.join(", ")
 }
 
 #[cfg(test)]
