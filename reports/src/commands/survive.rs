@@ -13,6 +13,7 @@ mod experiments;
 mod files;
 mod fixes;
 mod progress;
+pub(crate) mod record;
 pub(super) mod shards;
 
 use crate::cli::ComposeArgs;

@@ -4,15 +4,19 @@
 //! The protocol is recognised from the first bytes. Memory is bounded for each connection, and time is linear.
 
 mod amqp;
+pub mod bson;
+mod compression;
 mod http;
 mod input;
 mod mail;
 mod message;
+mod mongodb;
 mod mysql;
 mod postgres;
 mod redis;
 mod smtp;
 mod sql;
+pub mod sqlite;
 mod text;
 
 pub use http::is_idempotency_key;
@@ -29,6 +33,7 @@ const PROTOCOLS: &[Entry] = &[
     entry::<mysql::Mysql>(Protocol::Mysql),
     entry::<amqp::Amqp>(Protocol::Amqp),
     entry::<smtp::Smtp>(Protocol::Smtp),
+    entry::<mongodb::Mongodb>(Protocol::Mongodb),
     entry::<redis::Redis>(Protocol::Redis),
 ];
 
