@@ -15,7 +15,9 @@ pub(super) fn of_call(call: &Call) -> String {
     match call.protocol {
         Protocol::Postgres | Protocol::Mysql => with_parameters(&call.text),
         Protocol::Redis => call.text.clone(),
-        Protocol::Http | Protocol::Amqp | Protocol::Smtp => format!("{} {}", call.action, call.text),
+        Protocol::Http | Protocol::Amqp | Protocol::Smtp | Protocol::Mongodb => {
+            format!("{} {}", call.action, call.text)
+        }
     }
 }
 
