@@ -193,7 +193,7 @@ impl Lister<'_> {
         if has_values || self.operation.exchanges.len() > 1 {
             self.add(
                 Kind::OtherValues,
-                later + 3,
+                later + 1 + usize::from(self.operation.exchanges.len() == 1),
                 "other-values",
                 "two come at once, with different values",
             )

@@ -29,8 +29,11 @@ impl Lab {
             })
         };
         let (body, told) = (String::from_utf8_lossy(&made.response.body), requests::given(&made.response));
+        let is_old = |value: &String| {
+            self.operations.exchanges[..maker].iter().any(|earlier| requests::gives(&earlier.response, value))
+        };
         let is_given = |value: &String| match value.len() {
-            DISTINCT.. => body.contains(value.as_str()),
+            DISTINCT.. => body.contains(value.as_str()) && !is_old(value),
             // A key of Redis has its ID at its end.
             _ => told.contains(value) && made.entries.iter().any(|entry| has_key_of(entry, value)),
         };

@@ -338,7 +338,8 @@ impl Wire {
                 reply.is_ok && !(step.kind == Kind::Sql && reply.is_empty && !step.is_commit());
             step.answer = link.answers.finish();
         }
-        if step.kind == Kind::Take && reply.is_empty {
+        // The commit of an empty poll is no habit, also before the poll is known as one.
+        if (step.kind == Kind::Take || self.is_learning_idle) && reply.is_empty {
             link.written.remove(&reply.call);
         }
         if self.is_learning_idle {

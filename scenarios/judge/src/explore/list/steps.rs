@@ -104,7 +104,7 @@ impl<'a> Lister<'a> {
         let all = [
             (Fault::Stop, 6, step.is_sql && !is_background || is_call, from),
             // A broker's client often has no other clock than its own, and a role that serves would take sessions for expired.
-            (Fault::ClockAhead, 7, step.is_sql && !serves, from),
+            (Fault::ClockAhead, 7, step.is_sql && step.is_lasting && !serves, from),
             (Fault::CalleeCrashes, 5, is_queued, to),
             (Fault::UnreachableCrash, 6, is_queued && !is_background, to),
             (Fault::Silent, 5, is_call, &step.key),
