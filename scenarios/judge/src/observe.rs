@@ -6,6 +6,7 @@ mod disks;
 pub(crate) mod front;
 pub(crate) mod idle;
 pub(crate) mod operations;
+mod recorder;
 pub(crate) mod recording;
 pub mod report;
 mod run;
