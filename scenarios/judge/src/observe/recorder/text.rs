@@ -14,7 +14,7 @@ const SECRET_MIN: usize = 4;
 pub(super) fn of_call(call: &Call) -> String {
     match call.protocol {
         Protocol::Postgres | Protocol::Mysql => with_parameters(&call.text),
-        Protocol::Redis => call.text.clone(),
+        Protocol::Redis | Protocol::Mongodb => call.text.clone(),
         Protocol::Http | Protocol::Amqp | Protocol::Smtp => format!("{} {}", call.action, call.text),
     }
 }
