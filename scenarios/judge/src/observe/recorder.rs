@@ -35,6 +35,8 @@ struct Sender {
     /// The number of its last event.
     last: u64,
     stream: Option<Stream>,
+    /// The thread of its last step on a disk.
+    thread: Option<(NodeIndex, i32)>,
 }
 
 #[derive(Default)]
@@ -85,7 +87,7 @@ impl Recorder {
     /// `actor` sends `request`, which has taken the steps `path` in the recording.
     pub(crate) fn request(&mut self, actor: usize, request: &HttpRequest, path: &[Step]) {
         let keys = path.iter().map(|step| (step.key.clone(), !step.is_background)).collect();
-        self.senders.push(Sender { actor, keys, last: 0, stream: None });
+        self.senders.push(Sender { actor, keys, last: 0, stream: None, thread: None });
         let body = std::str::from_utf8(&request.body).unwrap_or_default();
         let text = format!("{} {} {body}", request.method, request.target);
         self.add(Event { kind: Kind::Request, actor: Some(actor), text, ..Event::default() });
@@ -143,6 +145,35 @@ impl Recorder {
         let event = Event { actor, text: text::of_call(call), call: Some(own), ..Event::default() };
         let open = if is_poll { Err(event) } else { Ok(self.add(event)) };
         self.open.insert((written.stream, call.number), open);
+    }
+
+    /// A step of `thread` on its own disk. It belongs to the request that this thread has served, or else to the newest.
+    pub(crate) fn on_disk(&mut self, step: &Step, thread: (NodeIndex, i32), is_held: bool) {
+        if self.attempts.is_empty() || self.senders.is_empty() && !step.is_unasked {
+            return;
+        }
+        let senders = self.senders.iter_mut().filter(|_| !step.is_background);
+        let sender = senders.max_by_key(|sender| (sender.thread == Some(thread), sender.thread.is_none()));
+        let actor = sender.map(|sender| {
+            sender.thread = Some(thread);
+            sender.actor
+        });
+        let call = Call {
+            key: step.key.clone(),
+            from: step.from.clone(),
+            to: step.to.clone(),
+            words: step.words.clone(),
+            meaning: None,
+            objects: step.objects.clone(),
+            is_write: step.is_write,
+            is_lasting: step.is_lasting,
+            // The writes of SQLite's commit have no events of their own.
+            is_commit: false,
+            is_held,
+            end: End::Done,
+            write: Write { nodes: [thread.0.0 as usize; 2], at_ns: step.at_ns, length: None },
+        };
+        self.add(Event { actor, text: step.words.clone(), call: Some(call), ..Event::default() });
     }
 
     /// The request that takes `step`: one that waits for no other call and has such a step, at best after one on `stream`.

@@ -1,7 +1,7 @@
 //! The usual fix for each kind of bug.
 
 use invariants::effects::Damage;
-use invariants::outcomes::{Change, Circumstance, Comparison, Disturbance, Part};
+use invariants::outcomes::{Change, Circumstance, Comparison, Disturbance, FILES, Part};
 use judge::timeline::Event;
 use std::collections::BTreeSet;
 
@@ -23,6 +23,11 @@ pub(super) fn usual(
         (Damage::HalfDone | Damage::Lost, Disturbance::Circumstance { what: Circumstance::Text, .. })
         | (Damage::Fails, Disturbance::Circumstance { what: Circumstance::Text, .. }) => {
             "refuse such text with status 400 before anything is stored, or let each later step accept it"
+        }
+        (Damage::HalfDone, _)
+            if parts.iter().all(|part| part.name().starts_with(FILES)) && !parts.is_empty() =>
+        {
+            "write a file under another name and rename it, then commit its row; delete in the opposite order, and sweep up files without a row"
         }
         (Damage::HalfDone, _) if callees.len() > 1 || is_call => {
             "store the work that is still due in the same transaction, and let a worker retry it until it is done (an outbox)"
@@ -75,6 +80,15 @@ fn of_race(comparison: &Comparison, parts: &BTreeSet<&Part>, events: &[Event]) -
             .count()
     };
     let usual = comparison.trial.references.iter().flat_map(|reference| &reference.repeats).map(added).max();
+    let has =
+        |start: &str| events.iter().flat_map(|event| &event.call).any(|call| call.words.starts_with(start));
+    // Only SQLite's statements have no words.
+    if has("read") {
+        return "begin the transaction with BEGIN IMMEDIATE before the read, or add a unique constraint";
+    }
+    if has("find ") {
+        return "check and change the document in one update, or add a unique index";
+    }
     let is_sql = |event: &Event| {
         ["SELECT ", "UPDATE ", "INSERT "]
             .iter()

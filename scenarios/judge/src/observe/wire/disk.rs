@@ -41,6 +41,8 @@ pub(crate) struct Disks {
     waiting: BTreeMap<(NodeIndex, i32), Writing>,
     /// By database, the one that has it, and the tables before it.
     writing: BTreeMap<Id, (Writing, Snapshot)>,
+    /// The thread of the last read.
+    reader: Option<(NodeIndex, i32)>,
     /// The databases with a log.
     logged: BTreeSet<Id>,
     /// How often each kind of commit has come without requests.
@@ -93,7 +95,11 @@ impl Wire {
             return None;
         }
         self.log(&step);
-        match self.gate_before(node, &step) {
+        let gate = self.gate_before(node, &step);
+        if gate.is_none() {
+            self.recorder.on_disk(&step, (node, touch.thread), false);
+        }
+        match gate {
             Some(gate) => Some(Hold::Before(gate)),
             None => self.wants(&step, Moment::Answer).then(|| Hold::After(self.hold(node))),
         }
@@ -146,7 +152,7 @@ impl Wire {
                 } =>
             {
                 let is_retry = self.disks.waiting.contains_key(&(node, thread));
-                (!is_retry).then(|| self.reads(node, process, &name));
+                (!is_retry).then(|| self.reads((node, thread), process, &name));
                 None
             }
             // After a restore or a crash, the first reader takes this lock to make the index anew.
@@ -178,7 +184,9 @@ impl Wire {
                 let (writing, before) = self.disks.writing.remove(&id)?;
                 self.local.borrow_mut().locked.remove(&id);
                 let after = self.local.borrow_mut().databases.get_mut(&id)?.read().unwrap_or_default();
+                let is_held = writing.gate.is_some();
                 let step = self.has_written(writing, &before, &after)?;
+                self.recorder.on_disk(&step, (node, thread), is_held);
                 self.wants(&step, Moment::Answer).then(|| Hold::After(self.hold(node)))
             }
             _ => None,
@@ -186,15 +194,19 @@ impl Wire {
     }
 
     /// A transaction begins. Without a request, it is taken for a look for jobs.
-    fn reads(&mut self, node: NodeIndex, process: i32, database: &str) {
+    fn reads(&mut self, thread @ (node, _): (NodeIndex, i32), process: i32, database: &str) {
         let step = |tag: &str| self.on_disk(Step::of_sqlite(self.role(node), database, tag, now_ns()));
         if self.is_learning_idle {
             let poll = Step { kind: Kind::Take, ..step(&format!("poll {process}")) };
             self.learn(&poll, node, true, poll.at_ns);
         } else if self.open_requests > 0 {
             let step = step("read");
-            let is_new = self.steps.last().is_none_or(|last| last.key != step.key);
-            (is_new && !step.is_background).then(|| self.log(&step));
+            let is_other = self.disks.reader.replace(thread) != Some(thread);
+            let is_new = is_other || self.steps.last().is_none_or(|last| last.key != step.key);
+            if is_new && !step.is_background {
+                self.log(&step);
+                self.recorder.on_disk(&step, thread, false);
+            }
         }
     }
 
