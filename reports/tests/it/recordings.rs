@@ -84,7 +84,7 @@ fn a_written_recording_works_in_another_run_and_has_no_secret() {
 #[test]
 fn sqlite_and_files_are_judged_with_either_journal() {
     let only = survive(&[
-        "like: equal requests come at once",
+        "POST /graphql like:at-once",
         "photos: web crashes before its RENAME",
         "theme: web crashes after its WRITE",
     ]);
@@ -109,7 +109,7 @@ fn a_file_without_its_row_is_for_the_team_to_decide() {
 fn a_scheduled_command_is_raced_with_itself() {
     let album = system("album");
     append(&album, "\n# @after 24h\n# @run web: python3 -S /app/web.py tag\n");
-    let only = survive(&["web.py tag: equal requests come at once"]);
+    let only = survive(&["RUN /web python3 -S /app/web.py tag:at-once"]);
     run(
         &album,
         &[],
