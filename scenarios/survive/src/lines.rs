@@ -23,8 +23,7 @@ impl System<'_> {
     /// Gives the story of each finding its lines, or the reason why it has none. `project` is the folder with the sources.
     pub fn locate(&self, answers: &mut [Answer], project: &Path) {
         let findings = finding::findings(answers);
-        let told =
-            findings.iter().filter(|finding| finding.story.is_some_and(|story| !story.steps.is_empty()));
+        let told = findings.iter().filter(|finding| finding.story.is_some_and(Story::has_calls));
         let ids = Vec::from_iter(told.map(|finding| finding.answers[0].id.clone()));
         let (sources, mut left) =
             (Sources::new(&self.plan, project), Vec::from_iter(ids.iter().map(String::as_str)));

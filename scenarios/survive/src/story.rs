@@ -154,6 +154,11 @@ impl Story {
         }
     }
 
+    /// Whether it has a step that a line of code can be found for.
+    pub fn has_calls(&self) -> bool {
+        self.steps.iter().any(|step| step.kind == Kind::Call)
+    }
+
     /// The cause and its partners, the cause first.
     pub fn key_steps(&self) -> Vec<&Step> {
         let mut steps = Vec::from_iter(self.steps.iter().rev().filter(|step| step.weight < Weight::Context));

@@ -6,6 +6,7 @@ use crate::program::Program;
 use std::path::Path;
 use survive::answer::Answer;
 use survive::question::Question;
+use survive::story::Story;
 use survive::system::System;
 use survive::{check, finding};
 
@@ -17,7 +18,9 @@ pub(super) fn locate(
     file: Option<&Path>,
     answers: &mut [Answer],
 ) {
-    if !arguments.no_lines && finding::findings(answers).iter().any(|finding| finding.story.is_some()) {
+    if !arguments.no_lines
+        && finding::findings(answers).iter().any(|finding| finding.story.is_some_and(Story::has_calls))
+    {
         say(program, "looking for the lines of code in a second run …");
         let folder = file.and_then(|file| if file.is_dir() { Some(file) } else { file.parent() });
         system.locate(answers, &Path::new(".").join(folder.unwrap_or(Path::new(""))));
