@@ -66,10 +66,8 @@ impl<'a> Sign<'a> {
         self.broken?.story.as_deref()
     }
 
-    /// Whether both go wrong at the same lines. A race needs another fix than a fault there.
     fn has_lines_of(&self, other: &Self) -> bool {
-        let lines = |sign: &Self| sign.story().and_then(|story| Some((story.is_race, story.lines()?)));
-        lines(self).is_some_and(|own| Some(own) == lines(other))
+        self.story().zip(other.story()).is_some_and(|(own, other)| own.has_cause_of(other))
     }
 
     /// The damage, and the fault that did it. Operations that one fault harms alike share the code that is to blame.

@@ -87,12 +87,19 @@ impl System<'_> {
 }
 
 fn add_lines(story: &mut Story, again: &Timelines, sent: &[Sent], sources: &Sources) {
-    for (steps, events) in
-        [(&mut story.steps, &again.timeline), (&mut story.reference, &again.serial_timeline)]
-    {
-        let writes = BTreeMap::from_iter(story::ids(events).into_iter().zip(events));
-        let stack = |step: &Step| stack(writes.get(&step.id)?.call.as_ref()?.write, sent, sources);
-        let stacks = Vec::from_iter(steps.iter().map(stack));
+    let [observed, serial] = [&again.timeline, &again.serial_timeline].map(|events| {
+        let calls = story::ids(events)
+            .into_iter()
+            .zip(events)
+            .filter_map(|(id, event)| Some((id, event.call.as_ref()?)));
+        BTreeMap::from_iter(
+            calls.filter_map(|(id, call)| Some((id, (call.key.as_str(), stack(call.write, sent, sources)?)))),
+        )
+    });
+    let all = Vec::from_iter(observed.values().chain(serial.values()).map(|(key, stack)| (*key, stack)));
+    for (steps, known) in [(&mut story.steps, &observed), (&mut story.reference, &serial)] {
+        let stacks =
+            Vec::from_iter(steps.iter().map(|step| Some(known.get(&step.id)?.1.outside_helpers(&all))));
         let of_keys = steps.iter().zip(&stacks).filter(|(step, _)| step.weight < Weight::Context);
         let of_keys = Vec::from_iter(of_keys.filter_map(|(_, stack)| stack.as_ref()));
         for (step, stack) in steps.iter_mut().zip(&stacks) {

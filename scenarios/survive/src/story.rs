@@ -173,9 +173,61 @@ impl Story {
         own.or_else(|| steps.iter().find_map(|step| step.via.first()))
     }
 
-    /// The innermost line of each key step; none unless all have one. Stories with the same lines have one cause.
-    pub(crate) fn lines(&self) -> Option<BTreeSet<&Location>> {
+    /// Whether both go wrong at the same lines, in a way that has the same fix.
+    pub(crate) fn has_cause_of(&self, other: &Self) -> bool {
+        // One line may be a helper's, which makes the calls of many.
+        let has_same_call = || self.key_steps()[0].id == other.key_steps()[0].id;
+        let lines = self.lines().filter(|lines| Some(lines) == other.lines().as_ref());
+        self.fix == other.fix && lines.is_some_and(|lines| lines.len() > 1 || has_same_call())
+    }
+
+    /// The innermost line of each key step; none unless all have one.
+    fn lines(&self) -> Option<BTreeSet<&Location>> {
         let lines = self.key_steps().into_iter().map(|step| step.via.last().or(step.location.as_ref()));
         lines.collect::<Option<BTreeSet<_>>>().filter(|lines| !lines.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::answer::{Answer, Broken, Outcome};
+
+    #[test]
+    fn findings_with_the_same_lines_and_fix_are_one() {
+        let failed = |(operation, fix, lines): (&str, &str, &[usize])| {
+            let step = |line: &usize| Step {
+                id: operation.to_owned(),
+                weight: Weight::Partner,
+                location: Some(Location { line: *line, ..Location::default() }),
+                ..Step::default()
+            };
+            let story =
+                Story { steps: lines.iter().map(step).collect(), fix: fix.to_owned(), ..Story::default() };
+            let broken =
+                Broken { cause: operation.to_owned(), story: Some(story.into()), ..Broken::default() };
+            Answer {
+                question: operation.to_owned(),
+                outcome: Outcome::Failed,
+                broken: vec![broken],
+                ..Answer::default()
+            }
+        };
+        let all: [(_, _, &[_]); 6] = [
+            ("a", "lock", &[1, 2]),
+            ("b", "lock", &[1, 3]),
+            ("c", "lock", &[2, 1]),
+            ("d", "key", &[1, 2]),
+            ("e", "lock", &[9]),
+            ("f", "lock", &[9]),
+        ];
+        let answers = all.map(failed);
+        let questions = |finding: &crate::finding::Finding<'_>| {
+            String::from_iter(finding.answers.iter().map(|answer| answer.question.as_str()))
+        };
+        assert_eq!(
+            Vec::from_iter(crate::finding::findings(&answers).iter().map(questions)),
+            ["ac", "b", "d", "e", "f"]
+        );
     }
 }

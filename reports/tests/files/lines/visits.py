@@ -2,13 +2,17 @@
 
 import asyncio
 
-from redis_driver import call
+import redis_driver
 
 
 async def count_visit() -> None:
     count = int(await call("GET", "visits") or 0)
     await call("SET", "visits", str(count + 1))  # </script><b>[x](y) {0}
     await call("RPUSH", "log", "visit")
+
+
+async def call(*words: str) -> str:
+    return await redis_driver.call(*words)
 
 
 async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -6,7 +6,7 @@ use programs::stacks::{Frame, Sent};
 use sim::plan::Plan;
 use sim::secrets::{Mask, password_fields};
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The folders into which package managers install.
@@ -22,16 +22,36 @@ const CARRIERS: &str = "@drizzle @mikro-orm @prisma @redis @smithy @sqlalchemy a
 /// The most files of a project that are searched.
 const FILES_MAX: usize = 100_000;
 
+/// The most helpers that a call may pass through.
+const CALLERS_MAX: usize = 4;
+
 /// What a stack has to say.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Stack {
     /// Its innermost call in the application's own code.
     pub(super) own: Option<Location>,
+    /// The calls in that code which have led to it, the innermost first.
+    callers: Vec<Location>,
     /// The calls of libraries within that one, the outermost first.
     libraries: Vec<Location>,
 }
 
 impl Stack {
+    /// The same from outside the application's own helpers, such as a `query` that all statements pass through. A line is a helper's
+    /// if the calls that it makes depend on its caller. `all` has each stack with the key of its call.
+    pub(super) fn outside_helpers(&self, all: &[(&str, &Self)]) -> Self {
+        let calls = |depth: usize| {
+            let is_same = |other: &Self| {
+                (&other.own, &other.libraries) == (&self.own, &self.libraries)
+                    && other.callers.starts_with(&self.callers[..depth])
+            };
+            BTreeSet::from_iter(all.iter().filter(|(_, other)| is_same(other)).map(|(key, _)| key)).len()
+        };
+        let helpers =
+            (0..self.callers.len()).take_while(|depth| calls(*depth) > calls(self.callers.len())).count();
+        Self { own: self.callers[..helpers].last().or(self.own.as_ref()).cloned(), ..self.clone() }
+    }
+
     /// The calls of libraries that are worth showing: where it parts from `others`, since a fix must span both, and for a key step
     /// also what is called there.
     pub(super) fn via(&self, others: &[&Self], is_key: bool) -> Vec<Location> {
@@ -103,10 +123,9 @@ impl Sources {
             let is_installed = installed(frame.file).is_some();
             let found = self.find(sent.nodes[0], &frame).filter(|_| frame.line > 0);
             match found {
-                Some((location, true)) => {
-                    stack.own = Some(location);
-                    break;
-                }
+                Some((location, true)) if stack.own.is_none() => stack.own = Some(location),
+                Some((location, true)) if stack.callers.len() < CALLERS_MAX => stack.callers.push(location),
+                _ if stack.own.is_some() => break,
                 // Its caller would pass for the code that makes the call.
                 _ if frame.line == 0 && !is_installed => break,
                 // The libraries of Go are drivers and frameworks, and have no text to check a line by.

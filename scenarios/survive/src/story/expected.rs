@@ -109,7 +109,7 @@ fn values<'a>(
     let mut kept = fields(observed, |entry| &entry.before);
     kept.retain(|(row, path, _)| !repeats.iter().flatten().any(|other| (other.0, other.1) == (*row, *path)));
     let found = fields(observed, |entry| &entry.fields);
-    let lacking = steady.chain(&kept).filter(|field| !found.contains(field) && !field.2.is_empty());
+    let lacking = steady.chain(&kept).filter(|field| !found.contains(field) && !["", "…"].contains(&field.2));
     lacking.map(|(_, path, value)| (*path, *value)).collect()
 }
 

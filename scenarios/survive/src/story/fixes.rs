@@ -12,7 +12,9 @@ pub(super) fn usual(
     parts: &BTreeSet<&Part>,
     events: &[Event],
 ) -> &'static str {
-    let is_call = parts.iter().any(|part| matches!(part, Part::Call(_)));
+    let mut held = events.iter().flat_map(|event| &event.call).filter(|call| call.is_held);
+    let is_call =
+        parts.iter().any(|part| matches!(part, Part::Call(_))) || held.any(|call| call.words.contains(" /"));
     let lasting = events.iter().flat_map(|event| &event.call).filter(|call| call.is_lasting);
     let callees = BTreeSet::from_iter(lasting.map(|call| &call.to));
     match (damage, &comparison.disturbance) {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from types import FrameType, ModuleType
+from types import CodeType, FrameType, ModuleType
 
 DESCRIPTOR = 0x7FFF57AC
 SIGNAL = 59
@@ -15,7 +15,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
-    Stack = list[tuple[str, int, str]]
+    Stack = list[tuple[CodeType, int]]
 
 sources: dict[str, list[str]] = {}
 patched: set[str] = set()
@@ -39,8 +39,7 @@ def stack(frame: FrameType | None) -> Stack:
             return calls + origins.get(id(task), [])[:FRAMES_MAX]
         is_standard = code.co_filename.startswith((STANDARD, "<", __file__)) and "-packages/" not in code.co_filename
         if not is_standard:
-            name = getattr(code, "co_qualname", code.co_name).replace(".<locals>", "")
-            calls.append((code.co_filename, frame.f_lineno or 0, name))
+            calls.append((code, frame.f_lineno or 0))
         frame = frame.f_back
     return calls
 
@@ -87,9 +86,13 @@ def tell(_: int) -> None:
             patched.add(name)
             patch(sys.modules[name])
     lines = []
-    for file, line, function in stack(sys._getframe()):
-        code = source(file, line)
-        lines.append(f"{os.path.abspath(file)}\t{line if code else 0}\t{function}\t{code}\n")
+    for code, line in stack(sys._getframe()):
+        file, name = code.co_filename, getattr(code, "co_qualname", code.co_name).replace(".<locals>", "")
+        # Python doesn't always check whether its bytecode is that of the source.
+        first = source(file, code.co_firstlineno)
+        is_current = code.co_name.startswith("<") or first.startswith("@") or code.co_name in first
+        text = source(file, line) if is_current else ""
+        lines.append(f"{os.path.abspath(file)}\t{line if text else 0}\t{name}\t{text}\n")
     os.write(DESCRIPTOR, "".join(lines).encode(errors="replace"))
 
 
