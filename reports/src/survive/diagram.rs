@@ -88,7 +88,7 @@ fn arrow(cell: &mut Markup, step: &Step, lanes: &[&str]) {
 }
 
 fn words(cell: &mut Markup, step: &Step) {
-    cell.leaf("b", &[], &step.actor);
+    cell.leaf("b", &[], if step.kind == Kind::Fault { "Fault:" } else { &step.actor });
     cell.text(" ");
     cell.leaf(if step.kind == Kind::Call { "code" } else { "span" }, &[], &step.text);
     let own = step.location.iter().map(|location| ("at", location));

@@ -15,7 +15,7 @@ const MARGIN: usize = 16;
 /// The width of the column of users.
 const USERS: usize = 110;
 /// Number of letters that fit a box.
-const LETTERS_MOST: usize = 15;
+const LETTERS_MOST: usize = 14;
 /// Half the width of a mark, with some room.
 const MARK: usize = 15;
 

@@ -278,8 +278,8 @@ fn what_expires_must_be_given_back_and_a_key_must_not_stay_in_use() {
 
 #[track_caller]
 fn ask_till(bugs: &str, only: &[&str], code: i32, words: &[&str]) {
-    let (bugs, only) = (format!("--set=api.env=BUG={bugs}"), only.iter().flat_map(|one| ["--only", one]));
     let traffic = format!("--set=workload.traffic=sh {FILES}/till.sh");
+    let (bugs, only) = (format!("--set=api.env=BUG={bugs}"), only.iter().flat_map(|one| ["--only", one]));
     let arguments = Vec::from_iter([bugs.as_str(), &traffic].into_iter().chain(only));
     expect_of("till.toml", "survive", &arguments, code, words);
 }

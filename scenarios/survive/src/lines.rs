@@ -105,7 +105,7 @@ fn add_lines(story: &mut Story, again: &Timelines, sent: &[Sent], sources: &Sour
         for (step, stack) in steps.iter_mut().zip(&stacks) {
             let Some(stack) = stack else { continue };
             step.location.clone_from(&stack.own);
-            step.via = stack.via(&of_keys, step.weight < Weight::Context);
+            step.via = stack.via(&of_keys, step.weight);
         }
     }
     let lacks = |step: &&Step| step.kind == Kind::Call && step.location.is_none() && step.via.is_empty();

@@ -1,7 +1,7 @@
 //! Tells the application's own code from its libraries, and finds it on the host.
 #![expect(clippy::disallowed_methods, reason = "sources are files of the host")]
 
-use crate::story::Location;
+use crate::story::{Location, Weight};
 use programs::stacks::{Frame, Sent};
 use sim::plan::Plan;
 use sim::secrets::{Mask, password_fields};
@@ -53,8 +53,8 @@ impl Stack {
     }
 
     /// The calls of libraries that are worth showing: where it parts from `others`, since a fix must span both, and for a key step
-    /// also what is called there.
-    pub(super) fn via(&self, others: &[&Self], is_key: bool) -> Vec<Location> {
+    /// also what is called there. The cause has its innermost one too.
+    pub(super) fn via(&self, others: &[&Self], weight: Weight) -> Vec<Location> {
         // Without a line of the application, two stacks may be known up to different callers.
         let parting = |other: &&Self| {
             let shared = |one: &Location| other.libraries.iter().any(|other| other == one);
@@ -65,10 +65,17 @@ impl Stack {
             }
         };
         let last = self.libraries.len().saturating_sub(1);
-        let first = others.iter().filter(|other| **other != self).map(parting).min();
+        let first = others
+            .iter()
+            .filter(|other| **other != self)
+            .map(parting)
+            .filter(|at| *at > 0 || self.own.is_some())
+            .min();
         let first = first.unwrap_or(if self.own.is_some() { 0 } else { last }).min(last);
-        let count = if is_key { 2 } else { usize::from(self.own.is_none()) };
-        self.libraries.iter().skip(first).take(count).cloned().collect()
+        let count = if weight < Weight::Context { 2 } else { usize::from(self.own.is_none()) };
+        let is_shown =
+            |at: &usize| (first..first + count).contains(at) || weight == Weight::Cause && *at == last;
+        (0..self.libraries.len()).filter(is_shown).map(|at| self.libraries[at].clone()).collect()
     }
 }
 
