@@ -1,9 +1,10 @@
 //! Makes what a rival needs, in the state of the request that it races with.
 
-use super::rivals::{DISTINCT, last_word};
+use super::rivals::{DISTINCT, PLACES_MAX, last_word, subjects};
 use super::scene::{Actor, Scene};
 use super::{Lab, Obstacle};
-use crate::requests::{self, Trace, vary};
+use crate::requests::vary::{self, Place};
+use crate::requests::{self, Trace};
 use crate::stores::Snapshot;
 use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry};
@@ -96,15 +97,33 @@ impl Lab {
         let (mut actors, mut is_new) = (Vec::new(), amount.is_none());
         for exchange in self.makers(&[index]) {
             let mut request = self.another(exchange).await?;
-            for (place, value) in self.amounts(exchange).await? {
-                if let Some(amount) = amount.filter(|amount| amount.parse().is_ok_and(|own: f64| own < value))
-                {
-                    (request, is_new) = (vary::with(&request, &place, amount), true);
-                }
+            for (place, amount) in self.lowered(exchange, amount).await? {
+                (request, is_new) = (vary::with(&request, &place, amount), true);
             }
             actors.push(Actor { exchange, request });
         }
         if actors.is_empty() || !is_new { Ok(None) } else { self.prepared(index, actors).await }
+    }
+
+    /// The places at which the request of an exchange works with `amount` in place of a larger number.
+    async fn lowered<'a>(
+        &self,
+        index: usize,
+        amount: Option<&'a str>,
+    ) -> Result<Vec<(Place, &'a str)>, Obstacle> {
+        let (exchange, mut all) = (self.exchange(index), Vec::new());
+        let Some(amount) = amount else { return Ok(all) };
+        let number = |text: &str| text.parse::<f64>().ok();
+        let is_larger = |(place, value): &(Place, String)| {
+            matches!(place, Place::Body(_))
+                && number(value) > number(amount)
+                && subjects(exchange).iter().all(|subject| subject.place != *place)
+        };
+        for (place, _) in vary::values(&exchange.request).into_iter().filter(is_larger).take(PLACES_MAX) {
+            let request = vary::with(&exchange.request, &place, amount);
+            all.extend(self.after(&exchange.before, index, request).await?.map(|_| (place, amount)));
+        }
+        Ok(all)
     }
 
     /// Sends `actors` in the state of the exchange `host`. `None` if one of them doesn't work.

@@ -16,7 +16,7 @@ use std::rc::Rc;
 /// The most recorded requests of one operation that are raced, scenes of a pair, and places of a request that are varied.
 const INSTANCES_MAX: usize = 3;
 const SCENES_MAX: usize = 3;
-const PLACES_MAX: usize = 6;
+pub(super) const PLACES_MAX: usize = 6;
 /// How often a request is repeated, or an amount doubled, in search of a limit.
 const TRIES_MAX: u32 = 12;
 /// From this length on, a value that is the key of a row names that row. A shorter one does if the request changes the row.
