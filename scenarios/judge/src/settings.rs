@@ -111,6 +111,7 @@ fn text_of(path: &str) -> Result<String, String> {
 }
 
 /// The entries of the team's Hurl file, and the variables that it takes from the environment, as Hurl does.
+#[expect(clippy::disallowed_methods, reason = "secrets are in the host's environment")]
 pub(crate) fn script(
     deployment: &Deployment,
 ) -> Result<(Vec<hurl::Entry>, BTreeMap<String, String>), String> {

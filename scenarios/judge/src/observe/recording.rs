@@ -309,12 +309,7 @@ impl<'a> Recorder<'a> {
         if may_write {
             self.state = application.snapshot(true).await.map_err(Failure::Down)?.into();
         }
-        let times = Vec::from_iter(
-            std::iter::once(answered_at)
-                .chain(path[answered..].iter().map(|step| Duration::from_nanos(step.at_ns))),
-        );
-        let longest_pause =
-            times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max().unwrap_or_default();
+        let longest_pause = longest_pause(answered_at, &path[answered..]);
         let entries = application.entries(&before, &self.state);
         (label.during_ns, label.mails) = ([sent_ns, now_ns()], application.wire.borrow().new_mails());
         self.recording.exchanges.push(Exchange {
@@ -331,4 +326,11 @@ impl<'a> Recorder<'a> {
         });
         Ok(())
     }
+}
+
+/// The longest time without a step, from `start` to the last of `steps`.
+fn longest_pause(start: Duration, steps: &[Step]) -> Duration {
+    let times =
+        Vec::from_iter([start].into_iter().chain(steps.iter().map(|step| Duration::from_nanos(step.at_ns))));
+    times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max().unwrap_or_default()
 }
