@@ -153,7 +153,7 @@ fn a_mailed_link_is_captured_from_the_mailbox() {
         ))
     };
     let (requests, nothing, mails) = (
-        play("POST http://h/in\nGET http://h/in?t=0123abcd", &[], &answers(1)),
+        play("POST http://h/in\nGET http://h/in?t=0123abcd", &[], &[answer(&[], ""), answer(&[], "")]),
         answer(&[], ""),
         [mail("0123abcd")],
     );
