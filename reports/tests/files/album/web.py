@@ -104,7 +104,8 @@ class Handler(BaseHTTPRequestHandler):
         if request == "POST /keys":
             found = db.execute("update owners set key = ? where instr(?, session)", (token, cookies)).rowcount
             return data({"key": token}, 201) if found else data({}, 403)
-        if not db.execute("select 1 from owners where 'Bearer ' || key = ?", (self.headers["Authorization"],)).fetchall():
+        login = self.headers["Authorization"]
+        if not db.execute("select 1 from owners where 'Bearer ' || key = ?", (login,)).fetchall():
             return data({"detail": "unknown key"}, 401)
         if request == "POST /photos":
             return add_photo(db, self.headers["Content-Type"], body)
