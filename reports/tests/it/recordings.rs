@@ -134,3 +134,28 @@ fn mongodb_minio_and_meilisearch_are_judged() {
     let only = survive(&[loans, "titles: two come at once"]);
     run(&library, &[("BUGS", "lost-update")], &only, 1, &["loans is 1 instead of 2", "search.books"]);
 }
+
+#[test]
+fn a_queue_and_a_worker_without_work_are_named() {
+    if crate::survive::is_missing("redis") {
+        return;
+    }
+    let (folder, scenario) = (
+        tempfile::tempdir().unwrap(),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/effects/tasks.toml"),
+    );
+    std::fs::write(folder.path().join("none.hurl"), "GET http://localhost:8000/tasks\nHTTP 404\n").unwrap();
+    let arguments = [
+        "record",
+        scenario,
+        "--set=workload.description=none.hurl",
+        "--set=api.env=BUG=none",
+        "--set=worker.env=BUG=none",
+    ];
+    let lists = [
+        "no request uses: POST /tasks, ",
+        "queues without a job: redis.jobs\n",
+        "workers without work: worker\n",
+    ];
+    run(&folder, &[], &arguments, 0, &lists);
+}
