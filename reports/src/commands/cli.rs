@@ -46,6 +46,7 @@ Exit codes: 0 all held, or failed as expected · 1 violation · 2 usage or scena
 
 /// What to do.
 #[derive(Debug, Subcommand)]
+#[cfg_attr(not(live), expect(clippy::large_enum_variant, reason = "there is only one"))]
 pub enum Verb {
     /// Ask what a system survives: faults of each part, alone and together
     #[cfg(not(live))]

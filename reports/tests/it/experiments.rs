@@ -118,7 +118,7 @@ fn requests_race_where_there_is_enough_for_only_one_and_the_run_replays_without_
     // A released ID selects the experiment that has replaced it.
     let survey =
         survive(folder.path(), "overdraft", &[&format!("{SPEND}:at-once"), &format!("{SPEND}:large")], &[]);
-    assert_has(&survey, 1, &["1 survived, 1 failed", "tokens is -92 instead of 4"]);
+    assert_has(&survey, 1, &["1 survived, 1 failed", "tokens is -3 instead of 0"]);
     let run = survey.1.split(" report ").nth(1).unwrap().lines().next().unwrap().trim_matches('\'');
     let replay = hogwash(folder.path(), "overdraft", &["replay", run]);
     assert_has(&replay, 1, &["VIOLATED", "db.wallets"]);
