@@ -490,7 +490,8 @@ pub(super) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -
     flags.extend(cpu_ns.map(|limit_ns| ("--cpu-limit", sim::duration_text::format(limit_ns))));
     flags.extend((arguments.seed != 0).then(|| ("--seed", arguments.seed.to_string())));
     let flags: String = flags.iter().map(|(flag, value)| format!(" {flag} {}", quoted(value))).collect();
-    format!("{} {command} {}{flags}", call(program), quoted(&arguments.system))
+    let build = if compose.build { " --build" } else { "" };
+    format!("{} {command} {}{flags}{build}", call(program), quoted(&arguments.system))
 }
 
 /// Says why the system can't be asked.

@@ -71,6 +71,8 @@ pub(crate) struct Lab {
     is_harmed: Cell<bool>,
     /// By exchange.
     probed: RefCell<BTreeMap<usize, rivals::Probed>>,
+    /// By exchange, the tables that a read asks for each time.
+    read_tables: RefCell<BTreeMap<usize, BTreeSet<String>>>,
     /// By operation, what makes the programs forget the state before a restore.
     forgetting: RefCell<BTreeMap<String, Forgetting>>,
     /// Whether its failures are confirmed by another run.
@@ -104,7 +106,7 @@ impl Lab {
             ..Lesson::default()
         });
         let operations = Operations::new(recording, &mut application);
-        let (silent, pause, is_harmed, probed) = Default::default();
+        let (silent, pause, is_harmed, probed, read_tables) = Default::default();
         Ok(Self {
             application,
             operations,
@@ -118,6 +120,7 @@ impl Lab {
             pause,
             is_harmed,
             probed,
+            read_tables,
             is_screening: false,
         })
     }

@@ -67,6 +67,24 @@ pub(crate) async fn persist<T, E>(
     }
 }
 
+/// Counts a request as open, until it has its answer or its sender gives up.
+struct OpenRequest<'a>(&'a RefCell<Wire>);
+
+impl<'a> OpenRequest<'a> {
+    fn new(wire: &'a RefCell<Wire>) -> Self {
+        wire.borrow_mut().open_requests += 1;
+        Self(wire)
+    }
+}
+
+impl Drop for OpenRequest<'_> {
+    fn drop(&mut self) {
+        if let Ok(mut wire) = self.0.try_borrow_mut() {
+            wire.open_requests -= 1;
+        }
+    }
+}
+
 pub(crate) struct Application {
     pub(crate) deployment: Arc<Deployment>,
     pub(crate) front: Front,
@@ -155,7 +173,7 @@ impl Application {
 
     /// The answer, and its bytes.
     async fn exchange(&self, request: &HttpRequest) -> Result<(HttpResponse, Vec<u8>), String> {
-        self.wire.borrow_mut().open_requests += 1;
+        let _open = OpenRequest::new(&self.wire);
         self.wire.borrow_mut().disks.begin_request(crate::requests::kind(request));
         let values =
             vary::values(request).into_iter().filter(|(place, _)| !matches!(place, vary::Place::Segment(_)));
@@ -173,7 +191,6 @@ impl Application {
                 exchange.await
             }
         };
-        self.wire.borrow_mut().open_requests -= 1;
         answer.map(|(response, bytes)| (crate::requests::unmasked(request, response), bytes))
     }
 
@@ -249,7 +266,8 @@ impl Application {
 
     /// The changes from `before` to `after`, and the calls in the log.
     pub(crate) fn entries(&self, before: &Snapshot, after: &Snapshot) -> Vec<Entry> {
-        let mut entries = stores::changes(before, after);
+        let before = self.wire.borrow().local.borrow().completed(before);
+        let mut entries = stores::changes(&before, after);
         entries.retain_mut(|entry| self.exempt.trim(entry));
         let wire = self.wire.borrow();
         self.usual.iter().for_each(|usual| usual.drop_timed(&mut entries, &wire.steps, after));

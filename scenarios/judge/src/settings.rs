@@ -191,6 +191,12 @@ fn accepted_in(rules: &str) -> BTreeSet<String> {
     accepted
 }
 
+/// Whether the variable `name` of a Hurl file is a secret, whatever its value.
+#[expect(clippy::disallowed_methods, reason = "secrets come from the host's environment")]
+pub(crate) fn is_secret_variable(name: &str) -> bool {
+    !sim::secrets::is_harmless(name, "0") || std::env::var(format!("HURL_SECRET_{name}")).is_ok()
+}
+
 #[cfg(test)]
 mod tests {
     #[test]

@@ -67,6 +67,8 @@ pub struct Call {
     pub is_commit: bool,
     /// Whether the experiment has held it, or its answer.
     pub is_held: bool,
+    /// Whether it goes to SQLite or a file, and over no connection.
+    pub is_on_disk: bool,
     /// What came of it.
     pub end: End,
     /// Where it was seen.

@@ -8,6 +8,9 @@ use crate::finding::Finding;
 use crate::question::Question;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The experiments whose IDs look like the name of a fault's check.
+const NO_FAULTS: [&str; 4] = ["after-restart", "before", "broken-often", "odd-text"];
+
 /// The operation, the kind of fault and the calling role in the ID of a fault at a step.
 fn fault(id: &str) -> Option<[&str; 3]> {
     let (start, _) = id.split_once('>')?;
@@ -51,13 +54,17 @@ fn chosen<'a>(ids: &[&'a str], name: &str) -> Vec<&'a str> {
         })
     };
     // Two operations that no longer conflict must both still be there.
-    let is_there = |operation: &str| ids.iter().any(|id| id.contains(operation));
+    let is_there = |operation: &str| {
+        let is_own = |id: &str| id.strip_prefix(operation).is_some_and(|rest| rest.starts_with(':'));
+        ids.iter().any(|id| is_own(id) || id.strip_suffix(operation).is_some_and(|rest| rest.ends_with(':')))
+    };
+    let is_fault = pair.is_none() && !NO_FAULTS.contains(&kinds);
     let has_pair = pair.is_some_and(|(one, other)| is_there(one) && is_there(other));
     let rules: [&dyn Fn(&str) -> bool; 4] = [
         &|id| id == name,
         &|id| faults(id, true, true) || races(id, true),
-        &|id| faults(id, true, false) || has_pair && races(id, false),
-        &|id| faults(id, false, false),
+        &|id| is_fault && faults(id, true, false) || has_pair && races(id, false),
+        &|id| is_fault && faults(id, false, false),
     ];
     let found = rules.iter().map(|rule| Vec::from_iter(ids.iter().copied().filter(|id| rule(id))));
     found.into_iter().find(|found| !found.is_empty()).unwrap_or_default()
@@ -72,7 +79,10 @@ pub fn questions<'a>(all: &'a [Question], name: &str) -> Vec<&'a Question> {
 /// Whether the check `name` has tested something, and each of the questions that it has `asked` is decided.
 pub fn is_tested(asked: &[Question], answers: &[Answer], name: &str) -> bool {
     let outcome = |question: &&Question| {
-        answers.iter().find(|answer| answer.id == question.id).map(|answer| (answer.outcome, answer.is_void))
+        // A step that a fault has missed may be the one with the bug.
+        let may_be_void = fault(&question.id).is_none();
+        let answer = answers.iter().find(|answer| answer.id == question.id);
+        answer.map(|answer| (answer.outcome, answer.is_void && may_be_void))
     };
     let outcomes = Vec::from_iter(questions(asked, name).iter().map(outcome));
     let is_decided = |one: &Option<_>| matches!(one, Some((Outcome::Survived | Outcome::Failed, _)));
@@ -98,7 +108,11 @@ mod tests {
         assert_eq!(chosen(&ids, "POST /a:b:late:worker"), ids[1..4]);
         assert_eq!(chosen(&ids, "POST /a:b:at-once"), [ids[0]]);
         assert_eq!(chosen(&ids, "POST /a:b:with:PUT /c"), [ids[0], ids[4]]);
-        for gone in ["POST /gone:late:api", "POST /gone:at-once", "PUT /c:with:POST /gone", ""] {
+        let pairs = ["POST /a:b:with:POST /gone", "PUT /c:with:POST /gone", "PUT /c:with:PUT /"];
+        for gone in ["POST /gone:late:api", "POST /gone:at-once", "POST /a:b:after-restart:db", ""]
+            .into_iter()
+            .chain(pairs)
+        {
             assert_eq!(chosen(&ids, gone), [""; 0], "{gone}");
         }
     }

@@ -17,6 +17,7 @@ use std::sync::{Arc, Mutex};
 
 /// How long the stand-in for outside services may take to pass a call on.
 const PASSING_NS: u64 = 20_000_000;
+const UNENDED: &str = "a second run with probes didn't end";
 const DIFFERS: &str = "a second run with probes doesn't make the same calls";
 
 impl System<'_> {
@@ -29,7 +30,9 @@ impl System<'_> {
             (Sources::new(&self.plan, project), Vec::from_iter(ids.iter().map(String::as_str)));
         // One start serves all. An experiment that an earlier one has disturbed comes first in the next run.
         while !left.is_empty() && !self.is_stopped() {
-            let (timelines, sent) = self.watch(&left).unwrap_or_default();
+            let watched = self.watch(&left);
+            let why = if watched.is_some() { DIFFERS } else { UNENDED };
+            let (timelines, sent) = watched.unwrap_or_default();
             let (first, is_last) = (left[0], self.is_late() || timelines.is_empty());
             left.retain(|id| {
                 let Some(answer) = answers.iter_mut().find(|answer| answer.id == *id) else { return false };
@@ -40,7 +43,7 @@ impl System<'_> {
                     timelines.get(*id).filter(|again| story::requests_digest(&again.timeline) == story.calls);
                 match same {
                     Some(again) => add_lines(story, again, &sent, &sources),
-                    None if *id == first || is_last => story.no_lines = Some(DIFFERS.to_owned()),
+                    None if *id == first || is_last => story.no_lines = Some(why.to_owned()),
                     None => return true,
                 }
                 answer.run.iter().for_each(|run| self.keep(run, story));

@@ -70,6 +70,8 @@ pub struct Step {
     pub weight: Weight,
     /// The number of calls before it that are left out.
     pub skipped: usize,
+    /// Whether it goes to SQLite or a file. Such a call has no line.
+    pub is_on_disk: bool,
     /// Where the application's own code makes the call.
     pub location: Option<Location>,
     /// Where libraries other than its ORM and driver pass it on, the outermost first.
@@ -156,7 +158,7 @@ impl Story {
 
     /// Whether it has a step that a line of code can be found for.
     pub fn has_calls(&self) -> bool {
-        self.steps.iter().any(|step| step.kind == Kind::Call)
+        self.steps.iter().any(|step| step.kind == Kind::Call && !step.is_on_disk)
     }
 
     /// The cause and its partners, the cause first.

@@ -23,7 +23,7 @@ impl Lab {
     /// The scene of one request, with the references of sending it and of not sending it.
     pub(super) async fn alone(&self, actor: Actor) -> Result<Scene<'_>, Obstacle> {
         let mut scene = Scene::new(self, self.exchange(actor.exchange).before.clone(), vec![actor]);
-        scene.spare_reads();
+        scene.spare_reads().await;
         for order in [&[0][..], &[], &[0]] {
             scene.refer(&Order::of(order), None).await?;
         }

@@ -4,10 +4,11 @@ use super::scene::{Actor, Order, Scene, elsewhere};
 use super::{Lab, Obstacle};
 use crate::lesson::Forgetting;
 use crate::observe::idle::START;
+use crate::observe::operations::Operation;
 use invariants::outcomes::Part;
 use sim::control;
 use sim::time::sleep;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The waits outlast the usual times of caches: ten seconds, a minute, and five minutes.
@@ -17,26 +18,33 @@ const WAYS: [Forgetting; 4] = [
     Forgetting::Wait(Duration::from_secs(310)),
     Forgetting::Restart,
 ];
+/// After this many operations that no way helps, the search ends. Each costs a restart.
+const HOPELESS_MAX: usize = 3;
 /// The time from a restarted program's first answer until it has started all its work.
 const WARM_UP: Duration = Duration::from_secs(3);
 
 impl Lab {
-    /// Checks that a request does again what it did in the recording, and finds the cheapest way to that.
-    pub(super) async fn make_repeatable(&self, exchange: usize) -> Result<(), Obstacle> {
-        let (name, mut ways) = (&self.operations.names[exchange], WAYS.into_iter());
-        loop {
-            // The first may have found its cache expired, and fills it.
-            let twice = async || self.replay(exchange).await.and(self.replay(exchange).await);
-            match (self.insist(twice).await, ways.next()) {
-                (Ok(()), _) => return Ok(()),
-                (Err(Obstacle::Spent(_)), Some(way)) => {
-                    self.forgetting.borrow_mut().insert(name.clone(), way);
+    /// Checks that a request does again what it did in the recording. The first may find its cache expired, and fill it.
+    pub(super) async fn check_repeatable(&self, exchange: usize) -> Result<(), Obstacle> {
+        self.insist(async || self.replay(exchange).await).await?;
+        self.insist(async || self.replay(exchange).await).await
+    }
+
+    /// Finds the cheapest way to make each of the `lost` operations repeatable, and takes those out for which there is one.
+    pub(super) async fn regain(&self, lost: &mut BTreeMap<usize, Obstacle>) {
+        let spent = lost.iter().filter(|(_, obstacle)| matches!(obstacle, Obstacle::Spent(_)));
+        let mut hopeless = 0;
+        for index in Vec::from_iter(spent.map(|(index, _)| *index)) {
+            let Operation { name, exchanges, .. } = &self.operations.all[index];
+            for way in WAYS.into_iter().filter(|_| hopeless < HOPELESS_MAX) {
+                self.forgetting.borrow_mut().insert(name.clone(), way);
+                if self.check_repeatable(exchanges[0]).await.is_ok() {
+                    lost.remove(&index);
+                    break;
                 }
-                (Err(obstacle), _) => {
-                    self.forgetting.borrow_mut().remove(name);
-                    return Err(obstacle);
-                }
+                self.forgetting.borrow_mut().remove(name);
             }
+            hopeless += usize::from(lost.contains_key(&index));
         }
     }
 

@@ -92,7 +92,7 @@ impl Worst {
         if self.is_final() {
             return Ok(());
         }
-        scene.spare_reads();
+        scene.spare_reads().await;
         let sides: &[[usize; 2]] = if scene.are_equal() { &[[0, 1]] } else { &[[0, 1], [1, 0]] };
         for order in sides {
             match scene.refer(&Order::of(order), None).await {
@@ -140,7 +140,7 @@ impl Worst {
 
     /// Holds the job of the first actor of `scene` while the second runs, which may name what the first has made.
     pub(super) async fn race_with_job(&mut self, mut scene: Scene<'_>) -> Result<(), Obstacle> {
-        scene.spare_reads();
+        scene.spare_reads().await;
         let orders = [Order::of(&[0, 1]), Order::deferring(&[0, 1])];
         for order in orders.iter().chain(&orders[..1]) {
             scene.refer(order, None).await?;

@@ -4,6 +4,7 @@ use super::Lab;
 use super::scene::Scene;
 use super::strikes::AWAY;
 use crate::observe::now;
+use crate::observe::operations::Operations;
 use crate::observe::step::Step;
 use crate::observe::wire::{Held, Moment};
 use sim::control;
@@ -16,6 +17,25 @@ use std::collections::BTreeSet;
 impl Lab {
     pub(crate) fn screening(self) -> Self {
         Self { is_screening: true, ..self }
+    }
+
+    /// The tables that a read asks for each time, and so doesn't keep in memory. None if it asks anything but SQL databases.
+    async fn always_read(&self, read: usize) -> BTreeSet<String> {
+        let (application, exchange) = (&self.application, self.exchange(read));
+        if let Some(known) = self.read_tables.borrow().get(&read) {
+            return known.clone();
+        }
+        let mut tables = BTreeSet::new();
+        if exchange.path.iter().all(|step| step.is_sql) && application.restore(&exchange.before).await.is_ok()
+        {
+            // The first may fill a cache.
+            drop(application.send(&exchange.request).await);
+            let sent = application.logged();
+            drop(application.send(&exchange.request).await);
+            tables = self.operations.access(&application.path(sent, sent), &[]).reads;
+        }
+        self.read_tables.borrow_mut().insert(read, tables.clone());
+        tables
     }
 
     /// Whether only the user would notice a crash at `step`. A proxy in between might try another replica.
@@ -65,12 +85,21 @@ impl Lab {
 }
 
 impl Scene<'_> {
-    /// In a screening, leaves out the reads that ask nothing but SQL databases, whose rows are compared anyway.
-    pub(super) fn spare_reads(&mut self) {
-        let lab = self.lab;
-        if lab.is_screening && lab.application.wire.borrow().undecodable.is_empty() {
-            let is_direct = |path: &[Step]| !path.is_empty() && path.iter().all(|step| step.is_sql);
-            self.reads.retain(|read| !is_direct(&lab.exchange(*read).path));
+    /// In a screening, leaves out the reads that can differ only if the rows do, which are compared anyway.
+    pub(super) async fn spare_reads(&mut self) {
+        let (lab, Operations { accesses, catalogue, .. }) = (self.lab, &self.lab.operations);
+        if !lab.is_screening || !lab.application.wire.borrow().undecodable.is_empty() {
+            return;
+        }
+        let written =
+            BTreeSet::from_iter(self.actors.iter().flat_map(|actor| &accesses[actor.exchange].writes));
+        for read in std::mem::take(&mut self.reads) {
+            let is_judged = |table: &String| catalogue.get(table).is_some_and(|table| table.caveat.is_none());
+            let mut shown = accesses[read].reads.iter().filter(|table| written.contains(table));
+            let fresh = lab.always_read(read).await;
+            if fresh.is_empty() || !shown.all(|table| fresh.contains(table) && is_judged(table)) {
+                self.reads.push(read);
+            }
         }
     }
 }

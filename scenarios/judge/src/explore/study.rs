@@ -5,7 +5,7 @@ use super::list::{self, Listed};
 use crate::lesson::{Lesson, Steady};
 use crate::observe::idle::START;
 use crate::observe::now;
-use crate::observe::operations::Operations;
+use crate::observe::operations::{Operation, Operations};
 use crate::{Failure, Study};
 use sim::time::sleep;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,28 +34,28 @@ impl Lab {
         study.notes.extend(application.store_roles.is_empty().then(|| {
             "only calls to other services and reads are judged, since no request writes to a store that hogwash reads".to_owned()
         }));
-        let mut lost = BTreeSet::new();
+        let mut lost = BTreeMap::new();
         for (index, operation) in all.iter().enumerate() {
-            let (name, exchange) = (&operation.name, operation.exchanges[0]);
-            match self.make_repeatable(exchange).await {
-                Ok(()) => study
-                    .operations
-                    .extend(operation.is_write.then(|| (name.clone(), exchanges[exchange].summary()))),
-                Err(obstacle) => {
-                    study.notes.push(format!("no experiment is made with {name}: {}", obstacle.words()));
-                    lost.insert(index);
+            lost.extend(self.check_repeatable(operation.exchanges[0]).await.err().map(|why| (index, why)));
+        }
+        // Only repeats tell whether a write without a stored effect shows in a read.
+        let steady =
+            if with_load || !self.unseen().is_empty() { self.steady().await } else { Steady::default() };
+        // This comes last, since tokens may expire in its waits.
+        self.regain(&mut lost).await;
+        for (index, Operation { name, exchanges: own, is_write }) in all.iter().enumerate() {
+            match lost.get(&index) {
+                Some(why) => study.notes.push(format!("no experiment is made with {name}: {}", why.words())),
+                None => {
+                    study.operations.extend(is_write.then(|| (name.clone(), exchanges[own[0]].summary())))
                 }
             }
         }
         let is_kept = |one: &Listed| {
-            !one.is_spare()
-                && !lost.contains(&one.operation)
-                && one.kind.other().is_none_or(|other| !lost.contains(&other))
+            let mut operations = [one.operation].into_iter().chain(one.kind.other());
+            !one.is_spare() && !operations.any(|operation| lost.contains_key(&operation))
         };
         study.experiments.extend(list::all(self).into_iter().filter(is_kept).map(|listed| listed.experiment));
-        // Only repeats tell whether a write without a stored effect shows in a read.
-        let steady =
-            if with_load || !self.unseen().is_empty() { self.steady().await } else { Steady::default() };
         study.loaded = self.loaded(&steady);
         for name in self.unseen() {
             let view =

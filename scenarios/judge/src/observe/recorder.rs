@@ -133,6 +133,7 @@ impl Recorder {
             is_lasting: step.is_lasting,
             is_commit: step.is_commit(),
             is_held,
+            is_on_disk: false,
             // Most calls of AMQP get no answer.
             end: if call.protocol == Protocol::Amqp && !is_held { End::Done } else { End::Open },
             write: Write {
@@ -170,6 +171,7 @@ impl Recorder {
             // The writes of SQLite's commit have no events of their own.
             is_commit: false,
             is_held,
+            is_on_disk: true,
             end: End::Done,
             write: Write { nodes: [thread.0.0 as usize; 2], at_ns: step.at_ns, length: None },
         };

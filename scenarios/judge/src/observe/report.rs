@@ -138,6 +138,7 @@ impl Application {
             response: &one.response,
             mails: &one.label.mails,
             comment: one.summary(),
+            has_failed: super::operations::failure(one).is_some(),
             skipped: one.label.skipped,
         }));
         let port = crate::settings::published(&self.deployment).next().unwrap_or(self.front.addresses[0].1);

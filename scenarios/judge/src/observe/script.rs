@@ -38,7 +38,7 @@ impl Recorder<'_> {
         let (entries, variables) =
             settings::script(&self.application.deployment).map_err(Failure::Unusable)?;
         for (name, value) in &variables {
-            sim::node::with_mask(|mask| mask.add(name, value, !sim::secrets::is_harmless(name, "0")));
+            sim::node::with_mask(|mask| mask.add(name, value, settings::is_secret_variable(name)));
         }
         let mut session = Session::new(variables);
         for entry in
@@ -56,6 +56,7 @@ impl Recorder<'_> {
                     self.recording
                         .exchanges
                         .pop_if(|last| last.label.line == Some(entry.line) && last.entries.is_empty());
+                    self.recording.unanswered.pop_if(|last| last.line == Some(entry.line));
                     sleep(entry.options.retry_interval.unwrap_or(RETRY_INTERVAL)).await;
                 }
                 result = self.of_entry(&mut session, entry).await?;
@@ -88,7 +89,7 @@ impl Recorder<'_> {
             self.label = Label {
                 line: Some(entry.line),
                 expected: entry.status,
-                skipped: entry.options.skipped,
+                skipped: if redirects == 0 { entry.options.skipped } else { Duration::ZERO },
                 ..Label::default()
             };
             self.add(request.clone(), |(response, _)| answer = Some(response)).await?;

@@ -2,9 +2,10 @@
 
 use super::files::{Files, Id};
 use super::sqlite::Database;
-use super::{Pending, Snapshot, Store};
+use super::{Pending, Saved, Snapshot, Store};
 use sim::control;
 use sim::history::NodeIndex;
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -39,9 +40,7 @@ impl Local {
         let (id, file) = (Files::id(node, path), path.rsplit('/').next().unwrap_or(path).replace(' ', "_"));
         if let Some(known) = self.databases.get_mut(&id) {
             // In a shared volume, the node that has made it may run only once.
-            if known.node != node {
-                *known = Database::new(known.name.clone(), node, path.to_owned());
-            }
+            known.move_to(node, path);
             return;
         }
         BESIDE.iter().chain(&[""]).for_each(|suffix| self.files.forget(node, &format!("{path}{suffix}")));
@@ -49,6 +48,17 @@ impl Local {
         let name =
             [file.clone()].into_iter().chain((2..).map(|count| format!("{file}#{count}"))).find(is_free);
         self.databases.insert(id, Database::new(name.unwrap_or(file), node, path.to_owned()));
+    }
+
+    /// `snapshot` with the databases that no program had opened then, as they were when one did.
+    pub(crate) fn completed<'a>(&self, snapshot: &'a Snapshot) -> Cow<'a, Snapshot> {
+        let mut whole = Cow::Borrowed(snapshot);
+        for database in self.databases.values() {
+            if !database.first.is_empty() && Saved::of(snapshot, &database.name).is_none() {
+                whole.to_mut().extend(database.first.clone());
+            }
+        }
+        whole
     }
 
     fn read(&mut self) -> Snapshot {
@@ -64,6 +74,7 @@ impl Local {
 
     fn restore(&mut self, wanted: &Snapshot) -> Result<(), String> {
         self.locked.clear();
+        let wanted = &*self.completed(wanted);
         self.databases.values_mut().try_for_each(|database| database.restore(wanted))?;
         self.files.restore(wanted)
     }

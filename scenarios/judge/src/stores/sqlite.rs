@@ -28,11 +28,23 @@ pub(crate) struct Database {
     /// By name, each with the pages that it was read from.
     tables: BTreeMap<String, (Schema, Vec<usize>, Rc<Table>)>,
     restores: u32,
+    /// Its tables when a program first opened it.
+    pub(super) first: Snapshot,
 }
 
 impl Database {
     pub(crate) fn new(name: String, node: NodeIndex, path: String) -> Self {
-        Self { name, node, path, version: None, image: None, tables: BTreeMap::new(), restores: 0 }
+        let (version, image, tables, restores, first) = Default::default();
+        let mut database = Self { name, node, path, version, image, tables, restores, first };
+        database.first = database.read().unwrap_or_default();
+        database
+    }
+
+    /// From now on, it is read at `path` of `node`.
+    pub(crate) fn move_to(&mut self, node: NodeIndex, path: &str) {
+        if self.node != node {
+            (self.node, self.path, self.version) = (node, path.to_owned(), None);
+        }
     }
 
     fn file(&self, suffix: &str) -> Vec<u8> {

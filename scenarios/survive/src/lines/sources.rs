@@ -193,13 +193,8 @@ impl Sources {
 
     fn location(&self, frame: &Frame<'_>, file: String, is_on_host: bool, code: &str) -> Location {
         let clean = |text: &str| sim::text::harmless(&self.mask.conceal(text));
-        let is_literal =
-            |value: &&str| ['"', '\''].iter().any(|quote| code.contains(&format!("{quote}{value}{quote}")));
-        let secrets = password_fields(code)
-            .map(|(_, value)| value)
-            .filter(|value| !value.is_empty())
-            .filter(is_literal);
-        let code = secrets.fold(code.to_owned(), |code, secret| code.replace(secret, "***"));
+        // The mask knows a secret that is cut only before an ellipsis.
+        let code = without_secrets(code) + if code.chars().count() >= LETTERS_MAX { "…" } else { "" };
         let function = if frame.function.starts_with('<') { "" } else { frame.function };
         Location {
             file: clean(&file),
@@ -209,6 +204,34 @@ impl Sources {
             code: clean(&code),
         }
     }
+}
+
+/// The most letters of a line, here and in the probes.
+const LETTERS_MAX: usize = 200;
+
+/// A line of `code` without the passwords and tokens in its literals.
+fn without_secrets(code: &str) -> String {
+    let is_quote = |letter| ['"', '\'', '`'].contains(&letter);
+    let is_quoted =
+        |value: &&str| ['"', '\''].iter().any(|quote| code.contains(&format!("{quote}{value}{quote}")));
+    let named = password_fields(code).filter(|(name, _)| *name != "key").map(|(_, value)| value);
+    let mut hidden = code.to_owned();
+    for value in named.filter(|value| !value.is_empty()).filter(is_quoted) {
+        hidden = hidden.replace(&format!("\"{value}\""), "\"***\"").replace(&format!("'{value}'"), "'***'");
+    }
+    for literal in code.split(is_quote).skip(1).step_by(2) {
+        let of_url =
+            literal.split_once("://").and_then(|(_, rest)| Some(rest.split_once('@')?.0.split_once(':')?.1));
+        let token = ["Bearer ", "Basic "].iter().find_map(|scheme| literal.strip_prefix(scheme));
+        let fields = password_fields(literal).filter(|(name, _)| *name != "key").map(|(_, value)| value);
+        let is_value = |value: &&str| !value.is_empty() && !value.starts_with(['{', '$', '%', '?', ':']);
+        let secrets = fields.chain(of_url).chain(token).filter(is_value);
+        let masked = secrets.fold(literal.to_owned(), |text, secret| text.replace(secret, "***"));
+        if masked != literal {
+            hidden = hidden.replace(literal, &masked);
+        }
+    }
+    hidden
 }
 
 /// The text of the line of `frame` in `path`, if that is the file which the program was made from.
@@ -221,7 +244,7 @@ fn line_of(path: &Path, frame: &Frame<'_>) -> Option<String> {
         Some(declared) => declares(&lines, declared, frame.function),
         None => line.starts_with(frame.code.trim()),
     };
-    is_same.then(|| line.chars().take(200).collect())
+    is_same.then(|| line.chars().take(LETTERS_MAX).collect())
 }
 
 /// Whether the last of `lines` is in Go's `function`, which begins at the line `declared` unless that is 0.
@@ -262,4 +285,23 @@ fn files(project: &Path) -> BTreeMap<String, Vec<PathBuf>> {
         }
     }
     files
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_line_keeps_its_code_and_loses_its_passwords() {
+        for (code, shown) in [
+            (r#"connect("postgres://app:hunter2@db")"#, r#"connect("postgres://app:***@db")"#),
+            ("connect('host=db password=hunter2')", "connect('host=db password=***')"),
+            (r#"login(name, password="name")"#, r#"login(name, password="***")"#),
+            (
+                r#"post(url, {"Authorization": "Bearer sk_7"})"#,
+                r#"post(url, {"Authorization": "Bearer ***"})"#,
+            ),
+            (r#"get(id, key="id", password=given)"#, r#"get(id, key="id", password=given)"#),
+        ] {
+            assert_eq!(super::without_secrets(code), shown);
+        }
+    }
 }

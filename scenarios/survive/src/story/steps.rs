@@ -178,6 +178,7 @@ impl<'a> Teller<'a> {
                 text: text(event, &events[..at], events),
                 weight: weight.unwrap_or_default(),
                 skipped: std::mem::take(&mut skipped),
+                is_on_disk: event.call.as_ref().is_some_and(|call| call.is_on_disk),
                 ..Step::default()
             });
             // A user may try many times until the system is back.
@@ -234,7 +235,12 @@ fn text(event: &Event, earlier: &[Event], all: &[Event]) -> String {
     match &call.end {
         End::Open if is_hit => format!("is about to send {what}"),
         End::Open => format!("{what}: no answer"),
-        End::Empty if call.meaning.is_some() => what,
+        // A script or a swap may write, and answer nothing.
+        End::Empty
+            if call.meaning.is_some() || ["EVAL", "GETSET"].iter().any(|one| call.words.starts_with(one)) =>
+        {
+            what
+        }
         End::Empty if call.is_write => format!("{what}: changes nothing"),
         End::Empty => format!("{what}: finds nothing"),
         End::Failed(error) => format!("{what}: fails with {error}"),

@@ -82,10 +82,15 @@ fn cut(text: &str) -> String {
 /// An SQL statement without what an ORM adds. Other texts stay as they are.
 fn statement(text: &str, evidence: &str) -> String {
     let verb = text.split(' ').next().unwrap_or_default().to_ascii_lowercase();
-    if !["select", "insert", "update", "delete"].contains(&verb.as_str()) || text.starts_with("DELETE /") {
+    // Those of HTTP and MongoDB begin alike.
+    let is_other = text[verb.len()..].trim_start().starts_with(['/', '{']);
+    if !["select", "insert", "update", "delete"].contains(&verb.as_str()) || is_other {
         return text.to_owned();
     }
-    let has_join = text.to_ascii_lowercase().contains(" join ");
+    let lower = text.to_ascii_lowercase();
+    let has_join = lower.contains(" join ")
+        || lower.contains("excluded.")
+        || lower.matches(" from ").count() > usize::from(verb != "update");
     let outside_values = |(index, part): (usize, &str)| match index % 2 {
         0 => plain_names(part, has_join),
         _ => part.to_owned(),
@@ -157,7 +162,14 @@ mod tests {
             "UPDATE t SET stock = 1, … WHERE id = 7"
         );
         assert_eq!(short("INSERT INTO t VALUES (?, ?) -- a, b, c"), "INSERT INTO t VALUES (?, ?)");
-        assert_eq!(short("DELETE /a.json"), "DELETE /a.json");
+        for whole in [
+            "DELETE /a.json",
+            r#"insert {"to": "ann@example.com"}"#,
+            "UPDATE a SET n = 1 FROM b WHERE a.id = b.id",
+            "INSERT INTO t VALUES (1) ON CONFLICT DO UPDATE SET n = t.n + EXCLUDED.n",
+        ] {
+            assert_eq!(short(whole), whole);
+        }
     }
 
     #[test]

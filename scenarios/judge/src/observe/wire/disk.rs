@@ -212,7 +212,9 @@ impl Wire {
 
     /// SQLite asks again and again while the lock is taken.
     fn asks_to_write(&mut self, node: NodeIndex, thread: i32, database: &str) -> Option<Stream> {
-        if let Some(known) = self.disks.waiting.get(&(node, thread)) {
+        // After a crash, a new thread has the number of the one that was held.
+        let is_alive = |known: &&Writing| known.gate.and_then(tap::state) != Some(tap::Gate::Reset);
+        if let Some(known) = self.disks.waiting.get(&(node, thread)).filter(is_alive) {
             return known.gate;
         }
         self.disks.request.1 += 1;

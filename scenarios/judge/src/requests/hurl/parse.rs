@@ -132,7 +132,7 @@ impl<'a> Parser<'a> {
             (Vec::<Entry>::new(), "", false, Options::default());
         while let Some(line) = self.next().map(str::trim) {
             if line.is_empty() || line.starts_with('#') {
-                self.comment(line.trim_start_matches(['#', ' ']), &mut entries, &mut next)?;
+                self.comment(line.strip_prefix('#').unwrap_or(line).trim_start(), &mut entries, &mut next)?;
                 continue;
             }
             match (opening(line), entries.last_mut()) {

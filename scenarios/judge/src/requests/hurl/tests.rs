@@ -130,6 +130,7 @@ fn a_written_file_has_the_values_of_its_own_run_and_no_secret() {
         response,
         mails: &[],
         comment: String::new(),
+        has_failed: false,
         skipped: Duration::ZERO,
     };
     let Written { text, files, secrets } = write(&Vec::from_iter(requests.iter().zip(&first).map(seen)), "h");
@@ -162,6 +163,7 @@ fn a_mailed_link_is_captured_from_the_mailbox() {
         response: &nothing,
         mails,
         comment: String::new(),
+        has_failed: false,
         skipped: Duration::ZERO,
     };
     let text = write(&Vec::from_iter(requests.iter().zip([&mails[..], &[]]).map(seen)), "h").text;

@@ -36,6 +36,7 @@ pub(crate) struct Seen<'a> {
     pub(crate) mails: &'a [Mail],
     /// What it leads to.
     pub(crate) comment: String,
+    pub(crate) has_failed: bool,
     /// How far the clocks were set ahead before it.
     pub(crate) skipped: std::time::Duration,
 }
@@ -58,6 +59,14 @@ struct Writer<'a> {
     secrets: BTreeMap<String, String>,
     files: BTreeMap<String, Vec<u8>>,
     jar: Jar,
+}
+
+/// Whether even a short and plain value with this name is a secret.
+fn is_password(name: &str) -> bool {
+    let name = name.to_lowercase();
+    let last = name.rsplit(['_', '-', '[']).next().unwrap_or_default().trim_end_matches(']');
+    ["password", "passwd", "passphrase", "secret"].iter().any(|word| name.contains(word))
+        || ["pass", "pwd", "pw", "pin"].contains(&last)
 }
 
 /// `host` is that of requests that name none.
@@ -87,6 +96,8 @@ pub(crate) fn write(seen: &[Seen<'_>], host: &str) -> Written {
         text.extend((!skipped.is_zero()).then(|| format!("# @after {}s\n", skipped.as_secs())));
         let answer = match one.request.method == requests::RUN {
             true => captures(None).lines().skip(1).map(|line| format!("# @capture {line}\n")).collect(),
+            // A failure is no expectation.
+            false if one.has_failed => format!("HTTP *\n{}", captures(None)),
             false => format!("HTTP {}\n{}", requests::status(response), captures(None)),
         };
         text += &format!("{comment}{request}{answer}\n");
@@ -177,9 +188,8 @@ impl Writer<'_> {
 
     /// The variable for all of `value`, if an answer gave it or it is a secret.
     fn variable(&mut self, name: &str, value: &str) -> Option<String> {
-        let is_password = name.to_lowercase().contains("pass") && requests::is_credential(name);
         let is_secret = !value.is_empty()
-            && (is_password
+            && (is_password(name)
                 || requests::is_credential(name) && !is_harmless("value", value)
                 || self.secrets.contains_key(value) && value.len() >= DISTINCT);
         self.captured(name, value, false).or_else(|| is_secret.then(|| self.secret(name, value)))
@@ -347,6 +357,7 @@ impl Writer<'_> {
     fn json(&mut self, name: &str, value: &Value) -> String {
         match value {
             Value::String(text) => format!("\"{}\"", self.text(name, text, in_json)),
+            Value::Number(_) if is_password(name) => self.secret(name, &template::text(value)),
             Value::Number(_) => {
                 self.captured(name, &template::text(value), false).unwrap_or_else(|| value.to_string())
             }
