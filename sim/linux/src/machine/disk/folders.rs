@@ -31,6 +31,9 @@ impl Thread {
                 }
             }
         }
+        // A glob may search from `/` for a file of a package.
+        let checkouts = (2..).zip(disk.lower.checkouts.names()).filter(|_| path == "/");
+        names.extend(checkouts.map(|(number, name)| (name.into_bytes(), (number, libc::S_IFDIR))));
         for (name, status) in volume::list(path).into_iter().flatten() {
             let attributes = &status.attributes;
             if attributes.mode == super::WHITEOUT
