@@ -91,8 +91,10 @@ fn write(path: &Path, content: &[u8]) -> Result<()> {
 
 fn write_recording(path: &Path, report: &Report, may_replace: bool) -> Result<()> {
     for (name, content) in &report.uploads {
-        let (upload, content) =
-            (path.with_file_name(name), base64::engine::general_purpose::STANDARD.decode(content)?);
+        let (upload, content) = (
+            path.with_file_name(name),
+            base64::engine::general_purpose::STANDARD.decode(content).map_err(anyhow::Error::msg)?,
+        );
         is_free(&upload, may_replace || std::fs::read(&upload).is_ok_and(|known| known == content))?;
         write(&upload, &content)?;
     }
