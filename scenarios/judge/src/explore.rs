@@ -125,7 +125,7 @@ impl Lab {
         })
     }
 
-    /// Makes the experiments that `ids` names, until the system no longer works or the load is over.
+    /// Makes the experiments that `ids` names, until the system no longer works. `all` ends with the load.
     pub(crate) async fn make_all(&self, ids: &str) {
         let all = list::all(self);
         let mut named = Vec::from_iter(ids.lines().map(str::trim).filter(|id| !id.is_empty()));
@@ -139,7 +139,8 @@ impl Lab {
             named.sort_by_cached_key(|_| rng.next_u64());
         }
         for (position, id) in named.into_iter().enumerate() {
-            if self.is_harmed.get() || sim::fault::are_over() {
+            // The recording may outlast a short scenario, and what is named must still be made.
+            if self.is_harmed.get() || ids == ALL_AIMS && sim::fault::are_over() {
                 return;
             }
             let listed = all.iter().find(|listed| listed.experiment.id == id);
