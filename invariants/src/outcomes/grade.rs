@@ -54,9 +54,18 @@ impl Masked<'_> {
                 Disturbance::Circumstance { what, .. } => self.under(what, one, &all),
                 Disturbance::Repeat { has_key } => self.after_repeat(one, *has_key),
             };
-            graded.extend(all.iter().map(|one| (class(one), one.clone())));
+            let worst = |one| if self.is_time_of_job(one) { Class::Decision } else { Class::WrongResult };
+            graded.extend(all.iter().map(|one| (class(one).max(worst(one)), one.clone())));
         }
         graded
+    }
+
+    /// Whether only times or IDs differ in a new row that workers poll. They may note a stage that a job can skip.
+    fn is_time_of_job(&self, difference: &Difference) -> bool {
+        let Difference::Changed(row, values) = difference else { return false };
+        row.change == Change::Added
+            && self.comparison.queues.contains(row.part.name())
+            && values.iter().all(Value::is_volatile)
     }
 
     fn is_input(&self, part: &Part) -> bool {

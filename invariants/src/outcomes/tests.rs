@@ -81,6 +81,17 @@ fn a_lost_update_is_wrong_if_writers_read_its_table() {
 }
 
 #[test]
+fn a_job_that_only_lacks_a_time_is_for_the_team() {
+    let class = |table: &str, values: &str| {
+        let references = vec![reference(&[200, 200], &[added(table, "state=done sent=#")])];
+        let observed = outcome(&[200, 200], &[added(table, values)]);
+        graded(&comparison(Disturbance::Race, observed, references)).map(|(class, _)| class)
+    };
+    assert_eq!(class("jobs", "state=done"), Some(Class::Decision));
+    assert_eq!([class("jobs", "state=open"), class("orders", "state=done")], [Some(Class::WrongResult); 2]);
+}
+
+#[test]
 fn a_request_that_loses_a_race_may_be_refused_and_the_team_decides_about_an_error() {
     assert_eq!(graded(&spending("wallets", &[200, 409], "7")), None);
     let mut error = spending("wallets", &[200, 500], "7");
