@@ -22,8 +22,9 @@ use std::mem::discriminant;
 const RARE: usize = 9;
 /// The rank of a fault that makes no difference in this run's recording. Another run may have listed it, since jobs vary in their steps.
 const SPARE: usize = 1000;
-/// The rank of the first experiment of a sort. So many experiments of an operation raise its ranks by one: its tenth is never earlier.
+/// The highest rank that the first experiment of a sort gets.
 const EARLY: usize = 3;
+/// The rank grows by one for this many experiments of an operation, so its tenth is never before `EARLY`.
 const PER_RANK: usize = 3;
 /// What the rank of an experiment grows by if it restarts programs.
 const RESTARTS: usize = 5;

@@ -5,7 +5,7 @@ use invariants::outcomes::{
 };
 use std::collections::BTreeSet;
 
-/// The most parts and orders that are told, the most values of a row, and letters of a value.
+/// The most parts and orders that a story shows, values of a row, and letters of a value.
 const TOLD_MAX: usize = 2;
 const VALUES_MAX: usize = 3;
 const LETTERS_MAX: usize = 40;

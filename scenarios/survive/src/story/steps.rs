@@ -154,7 +154,7 @@ impl<'a> Teller<'a> {
         let is_short = context.len() <= CONTEXT_MAX;
         let cause = weights.iter().find(|(_, weight)| **weight == Weight::Cause).map_or(0, |(at, _)| *at);
         context.sort_by_key(|(at, call)| (rank(call), at.abs_diff(cause)));
-        // A retry takes the steps that are told already.
+        // A retry repeats steps that the story already shows.
         let is_retry = |at: &usize| {
             events[*at].kind == Kind::Request && events[..*at].iter().any(|event| event.kind == Kind::Fault)
         };

@@ -56,7 +56,7 @@ pub(super) fn apply(main: &mut Vec<u8>, log: &[u8]) -> Option<()> {
     Some(())
 }
 
-/// A write-ahead log whose one commit writes the first `page` of a database with so many `pages`.
+/// A write-ahead log with one commit, which writes the first `page`. `pages` is the database's size.
 pub fn log_of_first_page(page: &[u8], pages: u32, salt: u32) -> Vec<u8> {
     let header = stored(&[LOG_MAGIC, LOG_VERSION, page.len() as u32, 0, salt, !salt]);
     let (first, head) = (checksum([0; 2], &header, false), stored(&[1, pages]));
