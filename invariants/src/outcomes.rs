@@ -14,7 +14,7 @@ pub use mask::VOLATILE;
 
 use crate::damage::Damage;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The first word of a line of the rules file that accepts a difference.
 pub const ACCEPT: &str = "accept";
@@ -81,6 +81,9 @@ pub struct Answer {
     pub status: Option<u16>,
     /// The top fields of its body, and where it redirects to. An error in an answer with status 200 has another shape.
     pub shape: BTreeSet<String>,
+    /// In a race, the short values with a digit in those fields, unless a request has them too.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub numbers: BTreeMap<String, String>,
 }
 
 /// All that some requests led to.
@@ -140,6 +143,9 @@ pub enum Disturbance {
     Repeat {
         /// Whether it has an idempotency key, which makes that a promise.
         has_key: bool,
+        /// Whether its body has an ID that its sender has made, which may be meant as such a key.
+        #[serde(default)]
+        has_id: bool,
     },
 }
 

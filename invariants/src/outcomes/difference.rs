@@ -85,7 +85,13 @@ fn values(found: &Entry, expected: &Entry) -> Vec<Value> {
     let paths: BTreeSet<&String> =
         found.fields.iter().chain(&expected.fields).map(|(path, _)| path).collect();
     let value = |path: &String| {
-        let (one, other) = (at(&found.fields, path), at(&expected.fields, path));
+        let (mut one, mut other) = (at(&found.fields, path), at(&expected.fields, path));
+        // Of a long list or a page, only what differs is worth telling.
+        if matches!(found.part, Part::Read(_)) && one.len() > SHOWN_VALUES {
+            one.retain(|value| {
+                other.iter().position(|own| own == value).map(|at| other.remove(at)).is_none()
+            });
+        }
         let before = joined(&at(&found.before, path)).or_else(|| joined(&at(&expected.before, path)));
         // An update lists only the columns that it has changed.
         let now = |entry: &Entry, values: &[Option<String>]| match values.is_empty() {

@@ -52,7 +52,7 @@ impl Masked<'_> {
                 }
                 Disturbance::Fault { .. } => self.after_fault(one, &all),
                 Disturbance::Circumstance { what, .. } => self.under(what, one, &all),
-                Disturbance::Repeat { has_key } => self.after_repeat(one, *has_key),
+                Disturbance::Repeat { has_key, has_id } => self.after_repeat(one, *has_key, *has_id),
             };
             let worst = |one| if self.is_time_of_job(one) { Class::Decision } else { Class::WrongResult };
             graded.extend(all.iter().map(|one| (class(one).max(worst(one)), one.clone())));
@@ -94,11 +94,13 @@ impl Masked<'_> {
         fitting.any(|repeat| of(repeat, part) == of(&self.observed, part))
     }
 
-    fn after_repeat(&self, difference: &Difference, has_key: bool) -> Class {
+    fn after_repeat(&self, difference: &Difference, has_key: bool, has_id: bool) -> Class {
         let class = match &difference.entry().part {
             Part::Call(_) => Class::Call,
             part @ Part::Table(_) if self.is_input(part) && !is_touch(difference) => Class::WrongResult,
-            Part::Table(_) if has_key && matches!(difference, Difference::Doubled(_)) => Class::WrongResult,
+            Part::Table(_) if (has_key || has_id) && matches!(difference, Difference::Doubled(_)) => {
+                Class::WrongResult
+            }
             Part::Table(_) | Part::Read(_) => Class::Note,
         };
         if has_key { class } else { class.max(Class::Decision) }
@@ -205,18 +207,43 @@ impl Masked<'_> {
 
     /// Whether the application has met the fault by storing another end than it ever reaches without one, such as `failed` for `paid`.
     pub(super) fn has_given_up(&self) -> bool {
-        let rows = self.observed.values().flatten().filter(|entry| matches!(entry.part, Part::Table(_)));
-        rows.flat_map(|row| row.fields.iter().map(move |field| (&row.part, field))).any(
-            |(part, (path, value))| {
-                let usual: BTreeSet<&str> =
-                    self.all_repeats().flat_map(|repeat| values_at(repeat, part, path)).collect();
-                value.as_deref().filter(is_word).is_some_and(|value| {
-                    usual.iter().any(is_word)
-                        && !values_at(&self.observed, part, path).any(|found| usual.contains(found))
-                        && !values_at(&self.earlier, part, path).any(|earlier| earlier == value)
+        self.observed.values().flatten().any(|row| self.records_failure(row))
+    }
+
+    fn records_failure(&self, Entry { part, fields, .. }: &Entry) -> bool {
+        let is_other_end = |(path, value): &(String, Option<String>)| {
+            let usual: BTreeSet<&str> =
+                self.all_repeats().flat_map(|repeat| values_at(repeat, part, path)).collect();
+            value.as_deref().filter(is_word).is_some_and(|value| {
+                usual.iter().any(is_word)
+                    && !values_at(&self.observed, part, path).any(|found| usual.contains(found))
+                    && !values_at(&self.earlier, part, path).any(|earlier| earlier == value)
+            })
+        };
+        matches!(part, Part::Table(_)) && fields.iter().any(is_other_end)
+    }
+
+    /// Whether the request itself is stored as failed, while an old row keeps a number as after its success, such as a balance.
+    pub(super) fn keeps_amount(&self) -> bool {
+        let is_job = |row: &&Entry| self.comparison.queues.contains(row.part.name());
+        let is_taken_anyway = |row: &Entry| matches!(&self.comparison.disturbance, Disturbance::Fault { of_refusals, .. } if of_refusals.contains(row.part.name()));
+        let is_kept = |row: &Entry| {
+            let is_amount = |(path, value): &(String, Option<String>)| {
+                value.as_deref().is_some_and(|value| {
+                    value.parse::<f64>().is_ok()
+                        && self
+                            .all_repeats()
+                            .any(|repeat| values_at(repeat, &row.part, path).any(|usual| usual == value))
                 })
-            },
-        )
+            };
+            matches!(row.change, Change::Updated(_))
+                && self.is_input(&row.part)
+                && !is_taken_anyway(row)
+                && row.fields.iter().any(is_amount)
+        };
+        let rows = self.observed.values().flatten().filter(|row| !is_job(row));
+        let (failed, others): (Vec<&Entry>, Vec<&Entry>) = rows.partition(|row| self.records_failure(row));
+        !failed.is_empty() && others.into_iter().any(is_kept)
     }
 
     /// Whether a usual call was made, and no other that could take it back.

@@ -87,10 +87,36 @@ impl Trial {
 impl Comparison {
     /// How the outcome differs from all references; `None` if it equals one.
     pub fn verdict(&self) -> Option<Verdict> {
-        [self.of_effects(), self.of_recovery(), self.of_failures(), self.of_retries()]
+        [self.of_effects(), self.of_numbers(), self.of_recovery(), self.of_failures(), self.of_retries()]
             .into_iter()
             .flatten()
             .min_by_key(|verdict| verdict.class)
+    }
+
+    /// Whether both requests of a race are told the same number, though they never are one after the other.
+    fn of_numbers(&self) -> Option<Verdict> {
+        let of = |outcome: &Outcome, path: &String| match &outcome.answers[..] {
+            [Some(one), Some(other)] => {
+                Some([one.numbers.get(path)?.clone(), other.numbers.get(path)?.clone()])
+            }
+            _ => None,
+        };
+        let Trial { observed, references } = &self.trial;
+        let first = observed.answers.first()?.as_ref().filter(|_| self.disturbance == Disturbance::Race)?;
+        let (path, value) = first.numbers.iter().find(|(path, _)| {
+            let told = references.iter().map(|reference| {
+                Vec::from_iter(reference.repeats.iter().filter_map(|repeat| of(repeat, path)))
+            });
+            let told = Vec::from_iter(told);
+            // A time differs between repeats, and may well be equal in a race.
+            of(observed, path).is_some_and(|[one, other]| one == other)
+                && told.iter().any(|repeats| repeats.len() > 1)
+                && told
+                    .iter()
+                    .all(|repeats| repeats.iter().all(|pair| pair[0] != pair[1] && *pair == repeats[0]))
+        })?;
+        let evidence = format!("both answers have {path} = {value}; one after the other, each gets its own");
+        self.of_answers(Class::Decision, Damage::Race, evidence)
     }
 
     fn of_effects(&self) -> Option<Verdict> {
@@ -222,7 +248,8 @@ impl Comparison {
                 .any(|(class, one)| *class < Class::Note && matches!(one, Difference::Doubled(_)));
         let damage = if has_given_up { Damage::GivenUp } else { self.damage(trial, masked, &graded) };
         if has_given_up {
-            let class = if masked.keeps_call() { Class::Call } else { Class::Decision };
+            let class =
+                if masked.keeps_call() || masked.keeps_amount() { Class::Call } else { Class::Decision };
             graded.iter_mut().for_each(|(own, _)| *own = class);
         }
         graded.retain(|(_, difference)| !self.is_accepted(damage, difference.entry().part.name()));

@@ -101,6 +101,38 @@ fn a_request_that_loses_a_race_may_be_refused_and_the_team_decides_about_an_erro
 }
 
 #[test]
+fn two_requests_that_are_told_one_number_are_for_the_team_unless_it_varies() {
+    let verdict = |found: [&str; 2], usual: [[&str; 2]; 2]| {
+        let mut race = spending("wallets", &[200, 200], "4");
+        let Trial { observed, references } = &mut race.trial;
+        for (outcome, numbers) in references[0].repeats.iter_mut().zip(usual).chain([(observed, found)]) {
+            for (answer, number) in outcome.answers.iter_mut().flatten().zip(numbers) {
+                answer.numbers.insert("ticket".to_owned(), number.to_owned());
+            }
+        }
+        race.verdict().map(|verdict| (verdict.class, verdict.evidence[0].clone()))
+    };
+    let evidence = "both answers have ticket = 2; one after the other, each gets its own".to_owned();
+    assert_eq!(verdict(["2", "2"], [["1", "2"]; 2]), Some((Class::Decision, evidence)));
+    assert_eq!(verdict(["2", "1"], [["1", "2"]; 2]), None);
+    assert_eq!(verdict(["2", "2"], [["2", "2"]; 2]), None);
+    assert_eq!(verdict(["9", "9"], [["1", "2"], ["3", "4"]]), None);
+}
+
+#[test]
+fn a_request_that_is_stored_as_failed_must_not_keep_its_price() {
+    let class = |entries: &[Entry]| {
+        let mut failed = order(201, entries, None);
+        let whole = [added("orders", "id=# state=paid"), updated("wallets", "tokens=10", "tokens=7")];
+        failed.trial.references[0] = reference(&[201], &whole);
+        graded(&failed)
+    };
+    let (failed, debit) = (added("orders", "id=9 state=failed"), updated("wallets", "tokens=10", "tokens=7"));
+    assert_eq!(class(std::slice::from_ref(&failed)), Some((Class::Decision, Damage::GivenUp)));
+    assert_eq!(class(&[failed, debit]), Some((Class::Call, Damage::GivenUp)));
+}
+
+#[test]
 fn an_error_in_an_answer_with_status_200_is_no_success() {
     let mut refused = spending("wallets", &[200, 200], "7");
     refused.trial.observed.answers[1].as_mut().unwrap().shape.insert("problems".to_owned());

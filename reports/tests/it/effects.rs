@@ -308,6 +308,46 @@ fn a_program_that_never_forgets_is_restarted_after_a_restore() {
     ask_till("lost-update,never-forgets", &TILL[..1], 1, &["sold is 1 instead of 2"]);
 }
 
+#[track_caller]
+fn ask_desk(bugs: &str, code: i32, words: &[&str]) {
+    let flags = [
+        format!("--set=workload.traffic=sh {FILES}/desk.sh"),
+        format!("--set=api.env=BUG={bugs}"),
+        format!("--set=worker.env=BUG={bugs}"),
+    ];
+    let only = [
+        "--only=POST /cases/{id}/send:during:POST /cases/{id}/send",
+        "--only=POST /cases/{id}/send:during:POST /cases/{id}/title",
+        "--only=POST /cases/{id}/calls:scarce",
+        "--only=POST /tickets:at-once",
+        "--only=POST /events:twice",
+    ];
+    expect_of(
+        "desk.toml",
+        "survive",
+        &Vec::from_iter(flags.iter().map(String::as_str).chain(only)),
+        code,
+        words,
+    );
+}
+
+#[test]
+fn a_correct_desk_has_no_finding() {
+    ask_desk("none", 0, &["no finding", "5 survived"]);
+}
+
+#[test]
+fn a_job_races_with_its_double_and_with_an_earlier_edit_and_requests_at_a_threshold_and_for_a_number() {
+    let findings = [
+        "0 survived, 5 failed",
+        r#"title is "no light at all" instead of"#,
+        r#"state is "open" instead of "urgent""#,
+        "both answers have ticket = 2",
+        "POST /events is done twice",
+    ];
+    ask_desk("checks-first,saves-all,counts-first,reads-number,takes-again", 1, &findings);
+}
+
 #[test]
 fn a_read_shows_what_no_store_has_and_a_crash_loses() {
     let only = ["--costs=none", "--only=crash:api"];

@@ -6,6 +6,8 @@ use sim::history::Digest;
 
 /// A longer value is kept as its start and its digest.
 const VALUE_MAX: usize = 200;
+/// The most texts of a page that are compared.
+const TEXTS_MAX: usize = 1000;
 
 /// The values of columns. JSON in a column has a value for each path.
 pub(crate) fn of_columns<'a>(columns: impl Iterator<Item = &'a (String, Option<String>)>) -> Fields {
@@ -29,6 +31,13 @@ pub(crate) fn of_body(body: &[u8]) -> Fields {
         None if body.is_empty() => {}
         None => add_text(&mut fields, "body", &String::from_utf8_lossy(body)),
     }
+    fields.sort();
+    fields
+}
+
+/// The values of a page with these texts.
+pub(crate) fn of_texts<'a>(texts: impl Iterator<Item = &'a str>) -> Fields {
+    let mut fields = Vec::from_iter(texts.take(TEXTS_MAX).map(|text| ("text".to_owned(), Some(short(text)))));
     fields.sort();
     fields
 }

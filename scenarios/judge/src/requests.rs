@@ -13,7 +13,7 @@ pub(crate) use trace::Trace;
 
 use base64::Engine;
 use decode::{HttpRequest, HttpResponse};
-use invariants::outcomes::{Answer, HIDDEN_ERROR};
+use invariants::outcomes::{Answer, Fields, HIDDEN_ERROR};
 use sim::history::Digest;
 use sim::secrets::{is_harmless, password_fields};
 
@@ -127,7 +127,17 @@ pub(crate) fn answer(response: Option<&HttpResponse>) -> Answer {
         .map(|(name, _)| name);
     let location =
         response.header("location").and_then(|url| url.split('?').next()).filter(|_| response.status >= 300);
-    Answer { status: Some(response.status), shape: fields.chain(location.map(decode::pattern)).collect() }
+    let shape = fields.chain(location.map(decode::pattern)).collect();
+    Answer { status: Some(response.status), shape, ..Answer::default() }
+}
+
+/// The values of an answer. A page has one for each text, so that a token or a time in it doesn't hide the others.
+pub(crate) fn values(response: &HttpResponse) -> Fields {
+    let text = String::from_utf8_lossy(&response.body);
+    match text.trim_start().starts_with('<') {
+        true => crate::fields::of_texts(html::Page::of(&text).texts()),
+        false => crate::fields::of_body(&response.body),
+    }
 }
 
 /// The header with its idempotency key.

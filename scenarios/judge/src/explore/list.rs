@@ -163,11 +163,11 @@ impl Lister<'_> {
         let own = &self.profiles[self.index];
         // A restart before each scene costs as much as many other experiments.
         let is_costly = [own].into_iter().chain(other).any(|profile| profile.needs_restarts);
-        let rank = if is_costly && rank < SPARE { rank + RESTARTS } else { rank };
+        let (is_rare, rank) = (rank >= RARE, if is_costly && rank < SPARE { rank + RESTARTS } else { rank });
         let experiment = Experiment {
             id: format!("{name}:{id}"),
             question: format!("{name}: {question}"),
-            is_rare: rank >= RARE,
+            is_rare,
             steps: own.digest(other),
             ..Experiment::default()
         };
@@ -208,7 +208,10 @@ impl Lister<'_> {
         );
         self.add(Kind::Scarce, later + 4, "scarce", "equal requests come at once, with enough for one")
             .aliases = old(&["large", "other-users", "last-credit"]);
-        if requests::key_header(request).is_some() || ["DELETE", requests::RUN].contains(&&*request.method) {
+        if requests::key_header(request).is_some()
+            || ["DELETE", requests::RUN].contains(&&*request.method)
+            || self.lab.has_own_id(self.operation.exchanges[0])
+        {
             self.add(Kind::Twice, 4, "twice", "it is sent again").aliases = old(&["repeated"]);
         }
     }

@@ -6,7 +6,6 @@ use crate::observe::now;
 use crate::observe::operations::Access;
 use crate::observe::step::{Address, Kind, Step, site};
 use crate::observe::wire::Moment;
-use crate::requests;
 use futures_util::future::{Either, join, select};
 use invariants::effects::Damage;
 use invariants::outcomes::{Answer, Class, Comparison, Disturbance};
@@ -18,7 +17,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 /// The most steps at which one actor is held.
-const HOLDS_MAX: usize = 6;
+const HOLDS_MAX: usize = 8;
 /// The time in which the parallel calls of a held actor arrive, and that of one turn.
 const TURN: Duration = Duration::from_millis(10);
 /// An actor without a step for the first time, or without an answer for the second, waits for the held one.
@@ -116,6 +115,7 @@ impl Worst {
                 points
                     .into_iter()
                     .filter(|at| !scene.is_unaffected(held, *at))
+                    .take(HOLDS_MAX)
                     .enumerate()
                     .map(|(rank, at)| (rank, Schedule::Hold(held, scene.paths[held].clone(), at))),
             );
@@ -151,6 +151,10 @@ impl Worst {
                 Some(Obstacle::Void("the second request doesn't work just after the first".to_owned()));
             return Ok(());
         }
+        // Equal jobs that are released together may race with each other.
+        if scene.are_equal() && scene.calls(&orders[1]) > scene.calls(&orders[0]) {
+            scene.discard(&orders[1]);
+        }
         self.scenes += 1;
         let points = hold_points(
             scene.lab,
@@ -158,8 +162,9 @@ impl Worst {
             &scene.lab.operations.access(&usual.path, &usual.entries),
             true,
         );
-        let schedules =
-            Vec::from_iter(points.into_iter().map(|at| Schedule::Hold(0, scene.paths[0].clone(), at)));
+        let schedules = Vec::from_iter(
+            points.into_iter().take(HOLDS_MAX).map(|at| Schedule::Hold(0, scene.paths[0].clone(), at)),
+        );
         self.try_all(&mut scene, schedules, &[Order::of(&[0])]).await
     }
 
@@ -244,7 +249,7 @@ pub(super) fn hold_points(
         (has_begun, is_due, has_committed) =
             (has_begun || is_conflict, is_due || is_conflict, has_committed || step.is_lasting);
     }
-    writes.into_iter().chain(reads).take(HOLDS_MAX).collect()
+    writes.into_iter().chain(reads).collect()
 }
 
 /// Sets the trap for the step at `address`.
@@ -282,7 +287,7 @@ async fn observe(
             let to_next_turn =
                 |now: Duration| TURN - Duration::from_nanos((now.as_nanos() % TURN.as_nanos()) as u64);
             let (one, other) = delayed(scene.lab, to_next_turn, join(scene.send(0), scene.send(1))).await;
-            let answers = [one, other].map(|response| requests::answer(response.as_ref()));
+            let answers = [one, other].map(|response| scene.answer(response.as_ref()));
             (answers, String::new(), vec!["A and B take their steps in turns".to_owned()])
         }
     };
@@ -356,7 +361,7 @@ async fn hold(
         scene.settle().await;
         return None;
     };
-    let mut answers = [own, other].map(|response| requests::answer(response.as_ref()));
+    let mut answers = [own, other].map(|response| scene.answer(response.as_ref()));
     answers.rotate_left(held);
     Some((answers, is_blocked))
 }

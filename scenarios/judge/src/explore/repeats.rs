@@ -1,9 +1,10 @@
 //! The same request again, as after a lost answer or a repeated delivery, and another one like it.
 
-use super::rivals::is_new_row;
+use super::rivals::{DISTINCT, is_new_row};
 use super::scene::{Actor, Order, Scene, is_right};
 use super::{Lab, Obstacle};
-use crate::requests::{self, vary};
+use crate::requests::vary::{self, Place};
+use crate::{fields, requests};
 use invariants::outcomes::{Circumstance, Comparison, Disturbance, Outcome, Reference, Trial};
 use std::time::Duration;
 
@@ -43,6 +44,28 @@ impl Lab {
         Ok(Comparison { story, ..scene.comparison(disturbance, trial) })
     }
 
+    /// Whether the sender has made an ID for the request, as for an event that may be delivered again.
+    pub(super) fn has_own_id(&self, index: usize) -> bool {
+        let (exchanges, exchange) = (&self.operations.exchanges, self.exchange(index));
+        let is_plain = |letter: u8| letter.is_ascii_alphanumeric() || b"-_".contains(&letter);
+        let is_stored = |value: &String| {
+            let rows = exchange.before.values().flat_map(|table| table.rows.values());
+            rows.flat_map(|row| &row.fields).any(|(_, own)| own.as_ref() == Some(value))
+        };
+        let is_own = |(place, value): (Place, String)| {
+            matches!(place, Place::Body(_))
+                && value.len() >= DISTINCT
+                && fields::is_id(&value)
+                && value.bytes().all(is_plain)
+                && value.bytes().any(|letter| letter.is_ascii_alphabetic())
+                && !requests::secrets(&exchange.request).contains(&value)
+                && !exchanges[..index].iter().any(|earlier| requests::gives(&earlier.response, &value))
+                && !is_stored(&value)
+        };
+        // A walk makes up all its texts.
+        self.lesson.api.is_none() && vary::values(&exchange.request).into_iter().any(is_own)
+    }
+
     /// Sends a request again that must act only once.
     pub(super) async fn twice(&self, exchange: usize) -> Result<Comparison, Obstacle> {
         let mut scene = Scene::new(
@@ -56,8 +79,9 @@ impl Lab {
         }
         let observed = scene.serial(&Order::of(&[0, 0])).await?;
         let has_key = requests::key_header(&scene.actors[0].request).is_some();
+        let has_id = self.has_own_id(exchange);
         let compared = |scene: &Scene<'_>| {
-            scene.comparison(Disturbance::Repeat { has_key }, scene.trial(&observed, |_| true))
+            scene.comparison(Disturbance::Repeat { has_key, has_id }, scene.trial(&observed, |_| true))
         };
         if !is_right(&compared(&scene)) {
             scene.complete(&[], Duration::ZERO).await?;

@@ -5,6 +5,7 @@ use super::scene::{Actor, Order, Scene};
 use super::{Lab, Obstacle};
 use crate::observe::operations::Operation;
 use crate::observe::recording::Exchange;
+use crate::observe::step::Step;
 use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};
 use crate::stores::Snapshot;
@@ -19,6 +20,8 @@ const SCENES_MAX: usize = 3;
 pub(super) const PLACES_MAX: usize = 6;
 /// How often a request is repeated, or an amount doubled, in search of a limit.
 const TRIES_MAX: u32 = 12;
+/// The same for one that adds a row. Quotas of 20 and 25 are usual.
+const ROWS_MAX: u32 = 26;
 /// From this length on, a value that is the key of a row names that row. A shorter one does if the request changes the row.
 pub(super) const DISTINCT: usize = 8;
 
@@ -292,6 +295,13 @@ impl Lab {
             .ok_or_else(|| Obstacle::Void("it is never refused for a limit".to_owned()))
     }
 
+    /// The kinds of writes of the last request, without those of its job.
+    fn writes(&self) -> BTreeSet<String> {
+        let steps = &self.application.wire.borrow().steps;
+        let is_own = |step: &&Step| step.is_write && !step.is_unasked && !self.operations.is_routine(step);
+        steps.iter().filter(is_own).map(|step| step.key.clone()).collect()
+    }
+
     async fn at_its_limit(&self, worst: &mut Worst, index: usize) -> Result<(), Obstacle> {
         let (Exchange { request, before, after, .. }, free) =
             (self.exchange(index), self.probe(index).await?.free);
@@ -300,7 +310,9 @@ impl Lab {
             Vec::from_iter(free.into_iter().filter(|place| amounts.iter().all(|(own, _)| own != place)));
         let nth = |turn| vary::varied(request, &texts, turn);
         let mut states = [before.clone(), after.clone()];
-        for turn in 1..=TRIES_MAX {
+        let adds = self.exchange(index).entries.iter().any(is_new_row);
+        let mut usual = None;
+        for turn in 1..=if adds { ROWS_MAX } else { TRIES_MAX } {
             let Some(state) = self.after(&states[1], index, nth(turn)).await? else {
                 // A lock on its user may be all that keeps two apart.
                 let earlier =
@@ -312,6 +324,14 @@ impl Lab {
                 }
                 break;
             };
+            // The one that reaches a threshold does more. Of two at once, both or neither may think that they are it.
+            let writes = self.writes();
+            if *usual.get_or_insert_with(|| writes.clone()) != writes {
+                for (state, turn) in states.iter().zip([turn - 1, turn]) {
+                    worst.race(self.scene(state, [turn + 1, turn].map(|turn| (index, nth(turn))))).await?;
+                }
+                break;
+            }
             states = [states[1].clone(), state];
         }
         for (place, value) in amounts.into_iter().take(2) {
@@ -382,7 +402,8 @@ impl Lab {
         })
     }
 
-    /// Races the job of `one` with a later request of `other`, or with its own variant.
+    /// Races the job of `one` with requests of `other`: later ones, and the variants of an earlier or the same one. A double
+    /// click makes two equal jobs.
     pub(super) async fn during(
         &self,
         worst: &mut Worst,
@@ -395,17 +416,17 @@ impl Lab {
             let mut rivals =
                 Vec::from_iter(later.map(|second| (second, self.exchange(second).request.clone())));
             rivals.extend(self.for_timed(first, other));
-            if one.name == other.name {
-                rivals
-                    .extend(self.variants(first).await?.into_iter().take(1).map(|variant| (first, variant)));
+            if let Some(earlier) = other.exchanges.iter().copied().rfind(|earlier| *earlier <= first) {
+                let aimed = aimed_at(self.exchange(earlier), own).into_iter();
+                let variant = self.variants(earlier).await?.into_iter().take(1);
+                let recorded = [self.exchange(earlier).request.clone()];
+                rivals.extend(aimed.chain(variant).chain(recorded).map(|request| (earlier, request)));
             }
             for rival in rivals {
-                if worst.scenes < SCENES_MAX && !worst.is_final() {
-                    worst
-                        .race_with_job(
-                            self.scene(&own.before, [(first, own.request.clone()), rival]).traced(),
-                        )
-                        .await?;
+                let is_equal = rival.1 == own.request;
+                if worst.scenes < SCENES_MAX + usize::from(is_equal) && !worst.is_final() {
+                    let scene = self.scene(&own.before, [(first, own.request.clone()), rival]);
+                    worst.race_with_job(if is_equal { scene } else { scene.traced() }).await?;
                 }
             }
         }

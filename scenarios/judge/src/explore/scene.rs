@@ -1,12 +1,11 @@
 //! A scene: some requests, the state in which they are sent, and what each serial order makes of them.
 
 use super::{Lab, Obstacle, PAUSES};
-use crate::fields;
 use crate::observe::recording::Exchange;
 use crate::observe::step::Step;
 use crate::observe::wire::Moment;
 use crate::observe::{now, persist};
-use crate::requests::{self, Trace};
+use crate::requests::{self, Trace, vary};
 use crate::stores::Snapshot;
 use decode::{HttpRequest, HttpResponse};
 use futures_util::future::{Either, select};
@@ -29,6 +28,8 @@ const SLOW: Duration = Duration::from_millis(30);
 const QUIET: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(300)];
 /// The most later reads of a scene.
 const READS_MAX: usize = 2;
+/// The longest value of an answer that may be a number, such as that of an invoice. A token is longer.
+const NUMBER_MAX: usize = 15;
 
 /// A request of a scene.
 #[derive(Clone)]
@@ -85,7 +86,7 @@ pub(super) fn letter(actor: usize) -> &'static str {
 
 /// What the request `name` shows.
 pub(super) fn shown(name: &str, response: Option<&HttpResponse>) -> Entry {
-    let mut fields = response.map(|response| fields::of_body(&response.body)).unwrap_or_default();
+    let mut fields = response.map(requests::values).unwrap_or_default();
     fields.push(("(status)".to_owned(), response.map(|response| response.status.to_string())));
     Entry { part: Part::Read(name.to_owned()), change: Change::Added, fields, before: Vec::new() }
 }
@@ -191,6 +192,21 @@ impl<'a> Scene<'a> {
         Some(response)
     }
 
+    /// What the oracle gets of an answer to one of its actors.
+    pub(super) fn answer(&self, response: Option<&HttpResponse>) -> Answer {
+        let mut answer = requests::answer(response);
+        let sent = Vec::from_iter(self.actors.iter().flat_map(|actor| vary::values(&actor.request)));
+        let values = response.filter(|_| self.actors.len() == 2).into_iter().flat_map(requests::values);
+        let is_number = |(path, value): &(String, String)| {
+            answer.shape.contains(path)
+                && value.len() <= NUMBER_MAX
+                && value.contains(|letter: char| letter.is_ascii_digit())
+                && sent.iter().all(|(_, own)| own != value)
+        };
+        answer.numbers = values.filter_map(|(path, value)| Some((path, value?))).filter(is_number).collect();
+        answer
+    }
+
     /// How long no step must happen until the work of all actors is over.
     pub(super) fn quiet(&self) -> Duration {
         let pauses =
@@ -289,7 +305,7 @@ impl<'a> Scene<'a> {
             } else if position == 1 && !order.defers_jobs {
                 self.later_paths[actor] = application.path(sent, answered);
             }
-            answers[actor] = Some(requests::answer(response.as_ref()));
+            answers[actor] = Some(self.answer(response.as_ref()));
         }
         Ok(answers)
     }
@@ -363,7 +379,18 @@ impl<'a> Scene<'a> {
         self.references.iter().find(|(other, ..)| other == order)?.1.repeats.first()
     }
 
-    /// The status of `actor` in it.
+    /// The number of its outgoing calls.
+    pub(super) fn calls(&self, order: &Order) -> usize {
+        let entries = self.reference(order).into_iter().flat_map(|outcome| &outcome.entries);
+        entries.filter(|entry| matches!(entry.part, Part::Call(_))).count()
+    }
+
+    /// Takes the reference of `order` away.
+    pub(super) fn discard(&mut self, order: &Order) {
+        self.references.retain(|(other, ..)| other != order);
+    }
+
+    /// The status of `actor` in the first repeat of `order`.
     pub(super) fn status(&self, order: &Order, actor: usize) -> Option<u16> {
         self.reference(order)?.answers[actor].as_ref()?.status
     }
@@ -435,18 +462,20 @@ pub(super) async fn delayed<T>(
     result
 }
 
-/// The reads that come next after the first actor, among those of a table that the actors write, or of a cache.
+/// The reads that come next after the first actor, among those of a table that the actors write, or else of a cache.
 fn reads(Lab { operations, .. }: &Lab, actors: &[Actor]) -> Vec<usize> {
     let written =
         BTreeSet::from_iter(actors.iter().flat_map(|actor| &operations.accesses[actor.exchange].writes));
+    let is_of_written =
+        |read: &usize| operations.accesses[*read].reads.iter().any(|table| written.contains(table));
     let is_of = |read: &usize| {
         let exchange = &operations.exchanges[*read];
-        let has_cache = exchange.path.iter().any(|step| !step.is_sql);
-        exchange.is_read()
-            && (has_cache || operations.accesses[*read].reads.iter().any(|table| written.contains(table)))
+        exchange.is_read() && (is_of_written(read) || exchange.path.iter().any(|step| !step.is_sql))
     };
     let first = actors.iter().map(|actor| actor.exchange).min().unwrap_or(0);
     let mut names = BTreeSet::new();
-    let next = (first..operations.exchanges.len()).chain((0..first).rev()).filter(is_of);
-    next.filter(|read| names.insert(&operations.names[*read])).take(READS_MAX).collect()
+    let mut next = Vec::from_iter((first..operations.exchanges.len()).chain((0..first).rev()).filter(is_of));
+    // With sessions in Redis, every read asks a cache.
+    next.sort_by_key(|read| !is_of_written(read));
+    next.into_iter().filter(|read| names.insert(&operations.names[*read])).take(READS_MAX).collect()
 }

@@ -39,7 +39,7 @@ pub(crate) struct Step {
     /// Whether the user doesn't wait for it.
     pub(crate) is_background: bool,
     /// Whether no request was open that could have led to it directly.
-    pub(super) is_unasked: bool,
+    pub(crate) is_unasked: bool,
     pub(crate) at_ns: u64,
     /// The tables or patterns of keys that it writes, or else the first that it reads.
     pub(crate) objects: Vec<String>,

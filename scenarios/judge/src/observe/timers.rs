@@ -4,6 +4,7 @@
 
 use super::recording::Exchange;
 use super::step::Step;
+use super::wire::Wire;
 use crate::stores::Snapshot;
 use invariants::outcomes::{Change, Entry};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,11 +34,11 @@ impl Usual {
         Self { keys, columns }
     }
 
-    /// Takes out what no request ever changes, in the tables that an unknown step has written while nobody waited for it.
-    pub(super) fn drop_timed(&self, entries: &mut Vec<Entry>, steps: &[Step], catalogue: &Snapshot) {
+    /// Takes out what no request ever changes, in the tables that a habit has written, or an unknown step while nobody waited for it.
+    pub(super) fn drop_timed(&self, entries: &mut Vec<Entry>, wire: &Wire, catalogue: &Snapshot) {
         let is_timed = |step: &&Step| step.is_write && step.is_unasked && !self.keys.contains(&step.key);
-        let timed =
-            BTreeSet::from_iter(steps.iter().filter(is_timed).flat_map(|step| step.targets(catalogue)));
+        let steps = wire.steps.iter().filter(is_timed).chain(wire.habitual.values());
+        let timed = BTreeSet::from_iter(steps.flat_map(|step| step.targets(catalogue)));
         entries.retain_mut(|entry| match (self.columns.get(entry.part.name()), &entry.change) {
             _ if !timed.contains(entry.part.name()) => true,
             (None, _) => false,

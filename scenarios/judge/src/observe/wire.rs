@@ -115,6 +115,8 @@ pub(crate) struct Wire {
     /// The steps since the log was last cleared, and how many came before.
     pub(crate) steps: Vec<Step>,
     cleared: usize,
+    /// The writes to SQL databases since then that are habits, and so not among the steps.
+    pub(super) habitual: BTreeMap<Habit, Step>,
     pub(crate) last_step_ns: u64,
     /// The number of requests that wait for their answer.
     pub(super) open_requests: usize,
@@ -175,6 +177,7 @@ impl Wire {
     pub(crate) fn clear(&mut self) {
         self.cleared += std::mem::take(&mut self.steps).len();
         self.outgoing.clear();
+        self.habitual.clear();
         self.recorder.begin_attempt();
         self.links.retain(|stream, _| tap::is_open(*stream));
     }
@@ -313,6 +316,9 @@ impl Wire {
         step.is_background = step.kind == Kind::Take || !self.is_awaited(&step.from);
         step.is_unasked = step.is_background || self.open_requests == 0;
         let is_work = step.kind != Kind::Take && !self.idle.noise.contains_key(&habit(&step));
+        if !is_work && step.kind == Kind::Sql && step.is_write {
+            self.habitual.entry(habit(&step)).or_insert_with(|| step.clone());
+        }
         let logged = is_work.then(|| self.log(&step));
         let holds = is_work && self.wants(&step, Moment::Call);
         let is_held = is_work && !holds && self.wants(&step, Moment::Answer);

@@ -127,6 +127,15 @@ impl Page {
         (self.elements[index].text.end, self.elements[index].end) = (self.text.len(), self.elements.len());
     }
 
+    /// The text between any two tags, and the value of each field.
+    pub(crate) fn texts(&self) -> impl Iterator<Item = &str> {
+        let mut ends = Vec::from_iter(self.elements.iter().flat_map(|one| [one.text.start, one.text.end]));
+        ends.sort_unstable();
+        let between = (1..ends.len()).map(move |at| &self.text[ends[at - 1]..ends[at]]);
+        let values = self.elements.iter().filter_map(|element| element.attribute("value"));
+        between.chain(values).map(str::trim).filter(|text| !text.is_empty())
+    }
+
     /// What a person would read first: its messages about errors, or else its title, or else all.
     pub(crate) fn gist(&self) -> String {
         let is_message = |element: &&Element| {
@@ -252,6 +261,12 @@ pub(crate) fn outside(text: &str, signs: &[char]) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_text_and_field_of_a_page_is_a_value() {
+        let page = Page::of("<p>Hello, <b>Ada</b>!</p> <input name=csrf value=x7><td>3 &lt; 4");
+        assert_eq!(Vec::from_iter(page.texts()), ["Hello,", "Ada", "!", "3 < 4", "x7"]);
+    }
 
     #[test]
     fn fields_and_links_are_found_however_the_page_is_written() {

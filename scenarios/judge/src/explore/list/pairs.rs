@@ -87,19 +87,22 @@ impl Lister<'_> {
     fn of_job_and(&mut self, index: usize) {
         let (lab, own, theirs) = (self.lab, self.operation, &self.profiles[index]);
         let other = &lab.operations.all[index];
-        let is_later = || {
-            other.exchanges.last() > own.exchanges.first()
-                || index == self.index
-                || lab.for_timed(own.exchanges[0], other).is_some()
-        };
         let mut jobs = own.exchanges.iter().map(|index| lab.exchange(*index)).filter(|one| one.has_job());
         if other.is_write
             && jobs.any(|exchange| !hold_points(lab, &exchange.path, &theirs.access, true).is_empty())
-            && is_later()
         {
+            let is_later = other.exchanges.last() > own.exchanges.first()
+                || lab.for_timed(own.exchanges[0], other).is_some();
+            let rank = match () {
+                () if index == self.index => 2,
+                () if theirs.only_adds => RARE,
+                () if is_later => 2,
+                () if self.profiles[self.index].rows.is_disjoint(&theirs.rows) => RARE,
+                () => 4,
+            };
             self.add(
                 Kind::During(index),
-                if theirs.only_adds && index != self.index { RARE } else { 2 },
+                rank,
                 &format!("during:{}", other.name),
                 &format!("{} comes while its job runs", other.name),
             )

@@ -73,7 +73,29 @@ impl<'a> Lister<'a> {
                 self.add_fault(Kind::Fault(exchange, at, fault), (step, &again), fault, rank);
             }
         }
+        self.of_lookups(exchange, &hit);
         self.of_links();
+    }
+
+    /// A read that fails may be taken for one that finds nothing, and a statement in a transaction for one that is done. `hit`
+    /// has the steps with faults of their own.
+    fn of_lookups(&mut self, exchange: usize, hit: &[usize]) {
+        let (lab, mut words) = (self.lab, BTreeSet::new());
+        let path = &lab.exchange(exchange).path;
+        words.extend(hit.iter().map(|at| &path[*at].words));
+        for (at, step) in path.iter().enumerate().filter(|_| self.operation.is_write) {
+            if matches!(step.kind, StepKind::Sql | StepKind::Message)
+                && words.insert(&step.words)
+                && self.is_first(&format!("lookup:{}", step.key))
+            {
+                self.add_fault(
+                    Kind::Fault(exchange, at, Fault::AnswerLost),
+                    (step, ""),
+                    Fault::AnswerLost,
+                    RARE,
+                );
+            }
+        }
     }
 
     /// `again` tells `step` from earlier ones with the same words.
