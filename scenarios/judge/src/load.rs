@@ -188,6 +188,7 @@ impl Load {
     /// Sends a request once, with the values that users have now.
     async fn ask(&self, request: &HttpRequest) -> io::Result<HttpResponse> {
         let request = self.trace.borrow().apply(request);
+        self.application.announce(&request);
         Ok(self.application.front.ask(&request, self.timeout).await?.0)
     }
 

@@ -171,13 +171,18 @@ impl Application {
         response
     }
 
+    /// Tells the watch of files which values a request has, since a folder may be named by one.
+    pub(crate) fn announce(&self, request: &HttpRequest) {
+        let values =
+            vary::values(request).into_iter().filter(|(place, _)| !matches!(place, vary::Place::Segment(_)));
+        self.wire.borrow().local.borrow_mut().files.note(values.map(|(_, value)| value));
+    }
+
     /// The answer, and its bytes.
     async fn exchange(&self, request: &HttpRequest) -> Result<(HttpResponse, Vec<u8>), String> {
         let _open = OpenRequest::new(&self.wire);
         self.wire.borrow_mut().disks.begin_request(crate::requests::kind(request));
-        let values =
-            vary::values(request).into_iter().filter(|(place, _)| !matches!(place, vary::Place::Segment(_)));
-        self.wire.borrow().local.borrow_mut().files.values = values.map(|(_, value)| value).collect();
+        self.announce(request);
         let exchange = async {
             match request.method == crate::requests::RUN {
                 true => self.run(request).await.map(|response| (response, Vec::new())),

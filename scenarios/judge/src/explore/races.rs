@@ -265,7 +265,7 @@ pub(super) fn aim(lab: &Lab, Address { key, mut earlier }: Address, wanted: Mome
     }));
 }
 
-/// `None` if the held actor doesn't come to its step.
+/// `None` if the held actor doesn't come to its step, or doesn't wait there.
 async fn observe(
     scene: &Scene<'_>,
     schedule: &Schedule,
@@ -315,6 +315,7 @@ async fn hold(
 ) -> Option<([Answer; 2], bool)> {
     let (application, is_job, is_answered) =
         (&scene.lab.application, path[at].is_background, Cell::new(false));
+    let has_timed_out = Cell::new(false);
     aim(scene.lab, Address::of(path, at), Moment::Call, !is_job);
     scene.park();
     let first = async {
@@ -337,7 +338,10 @@ async fn hold(
             sleep(TURN).await;
         }
         let waiting = Vec::from_iter([caught].into_iter().chain(application.open_trap()));
-        let release = || waiting.iter().for_each(|held| tap::release(held.stream));
+        let release = || {
+            has_timed_out.set(!is_job && is_answered.get());
+            waiting.iter().for_each(|held| tap::release(held.stream));
+        };
         let blocked = pin!(timeout(BLOCKED[1], application.until_quiet(BLOCKED[0])));
         Some(match select(pin!(scene.send(1 - held)), blocked).await {
             Either::Left((response, _)) => {
@@ -357,7 +361,8 @@ async fn hold(
         })
     };
     let (own, rest) = join(first, second).await;
-    let Some((other, is_blocked)) = rest else {
+    // A request that gives up while it is held has met a slow store, and no rival.
+    let Some((other, is_blocked)) = rest.filter(|_| !has_timed_out.get()) else {
         scene.settle().await;
         return None;
     };

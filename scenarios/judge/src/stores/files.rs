@@ -13,6 +13,8 @@ use std::time::Duration;
 pub(crate) const ROLE: &str = "disk";
 /// The longest text that is compared value by value.
 const TEXT_MAX: usize = 1 << 16;
+/// The longest name of a file in Linux.
+const NAME_MAX: usize = 255;
 const LOG: &str = "files are only appended to there, as to a log";
 const OPEN: &str = "a program keeps a file open there, so it can't be restored";
 pub(crate) const READS: &str = "reads write there too";
@@ -49,8 +51,8 @@ pub(crate) struct Files {
     all: BTreeMap<Id, File>,
     /// The folders that programs have made, each with whether it is named by an ID, a date, a hash or a value of its request.
     made: BTreeMap<String, bool>,
-    /// The values of the latest request.
-    pub(crate) values: Vec<String>,
+    /// The values of the requests, in lower case. Under load, many are under way at once.
+    values: BTreeSet<String>,
     /// Whether a snapshot has been taken.
     has_begun: bool,
     /// By table, why it is neither judged nor restored.
@@ -164,17 +166,19 @@ impl Files {
         }
     }
 
+    /// Takes note of the values of a request.
+    pub(crate) fn note(&mut self, values: impl Iterator<Item = String>) {
+        self.values
+            .extend(values.filter(|value| value.len() <= NAME_MAX).map(|value| value.to_ascii_lowercase()));
+    }
+
     /// Takes note of a call on the current `node`. If it is a step, returns its table.
     pub(crate) fn hear(&mut self, node: NodeIndex, path: &str, action: Action<'_>) -> Option<String> {
         if action == Action::MakeFolder && files::stamp(path).is_none() {
             let name = path.rsplit('/').next().unwrap_or_default();
-            let is_value = |value: &String| {
-                [name, name.split('.').next().unwrap_or(name)]
-                    .iter()
-                    .any(|own| own.eq_ignore_ascii_case(value))
-            };
-            let is_for_one =
-                name.len() <= 2 || decode::pattern(name) != name || self.values.iter().any(is_value);
+            let stems = [name, name.split('.').next().unwrap_or(name)];
+            let is_value = stems.iter().any(|own| self.values.contains(&own.to_ascii_lowercase()));
+            let is_for_one = name.len() <= 2 || decode::pattern(name) != name || is_value;
             self.made.entry(path.to_owned()).or_insert(is_for_one);
         }
         if action != Action::Read {
