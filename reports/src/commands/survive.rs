@@ -42,7 +42,7 @@ use survive::journal::Journal;
 use survive::question::Question;
 use survive::questions;
 use survive::shards::{About, Part, share};
-use survive::start::{Failure, Start, Studied};
+use survive::start::{Failure, News, Start, Studied};
 use survive::system::System;
 
 /// `survive`.
@@ -169,7 +169,7 @@ pub(super) fn started<'a>(
     arguments: &SurviveArgs,
 ) -> Result<Result<(Plan, Started<'a>), Exit>> {
     let described = described(program, arguments)?;
-    let journal = answers::journal(program, arguments, &described.plan);
+    let journal = answers::journal(program, arguments, &described.plan, "");
     let Some(mut opened) = open(program, arguments, described)? else { return Ok(Err(Exit::NothingRan)) };
     Ok(match opened.start(program, &journal)? {
         Ok(start) => {
@@ -207,9 +207,7 @@ fn open<'a>(
         unstored: OnceLock::new(),
         studied: match arguments.fresh {
             true => Studied::default(),
-            false => Studied::with_earlier(
-                files_of(arguments).into_iter().map(|(path, _)| path.to_owned()).collect(),
-            ),
+            false => Studied::with_earlier(files::written(arguments).map(Path::to_owned).collect()),
         },
     };
     let opened = Opened { system, described };
@@ -302,15 +300,20 @@ fn ask_all(
     if opened.system.may_record() {
         say(program, "recording the requests without faults …");
     }
+    let tell = |news: News<'_>| match news {
+        News::Operation(name, effects) => say(program, &format!("{name}: {effects}")),
+        News::Busy => say(program, "still recording …"),
+    };
     let study = match experiments::may_suffice(arguments, &opened.system.plan) {
-        true => opened.system.list_experiments(),
-        false => opened.system.study(),
+        true => opened.system.list_experiments(&tell),
+        false => opened.system.study(&tell),
     };
     let study = study.map_err(of_start).inspect_err(|_| say_notes(program, &opened.notes()))?;
-    let first = study.as_ref().and_then(|study| experiments::ask(program, arguments, opened, study, before));
+    let first =
+        study.map(|study| experiments::ask(program, arguments, opened, &study, before)).transpose()?;
     let is_over =
         opened.is_stopped() || opened.system.deadline.is_some_and(|deadline| deadline <= Instant::now());
-    if let Some(first) = first {
+    if let Some(mut first) = first.flatten() {
         let is_left = !first.is_all && (is_over || first.got.error.is_some());
         let started = (!first.is_all && !is_left).then(|| opened.start(program, &journal));
         let obstacle = match started.filter(|_| !opened.is_stopped()) {
@@ -319,13 +322,18 @@ fn ask_all(
                     .map(Ok);
             }
             Some(Ok(Err(failure))) => failure.reasons.first().cloned(),
-            Some(Err(error)) => Some(error.root_cause().to_string()),
+            Some(Err(error)) => {
+                let of_load =
+                    |cut| anyhow::Error::new::<Cut>(cut).context("a run with a steady load didn't end");
+                first.got.error = Some(error.downcast().map_or_else(|other| other, of_load));
+                None
+            }
             None => None,
         };
         let left = (!first.is_all).then(|| questions::guessed(&opened.system.plan));
-        return first
-            .alone(arguments, chosen(left.unwrap_or_default(), Vec::new(), arguments, before), obstacle)
-            .map(Ok);
+        return Ok(
+            Ok(first.alone(chosen(left.unwrap_or_default(), Vec::new(), arguments, before), obstacle)),
+        );
     }
     let start = match (!opened.is_stopped()).then(|| opened.start(program, &journal)).transpose()? {
         Some(Ok(start)) if !opened.is_stopped() => start,
@@ -371,7 +379,7 @@ fn run(
     before: Option<&[Answer]>,
 ) -> Result<Exit> {
     let begun = Instant::now();
-    let journal = answers::journal(program, arguments, &described.plan);
+    let journal = answers::journal(program, arguments, &described.plan, "");
     let Some(mut opened) = open(program, arguments, described)? else { return Ok(Exit::NothingRan) };
     let Whole { start, all, asked, rare, got, journals } =
         match ask_all(program, arguments, &mut opened, journal, before)? {
@@ -423,7 +431,7 @@ fn run(
 fn despite(mut exit: Exit, errors: impl IntoIterator<Item = anyhow::Error>) -> Exit {
     for error in errors {
         eprintln!("{}", crate::program::render(&error, false));
-        exit = if exit == Exit::Violation { exit } else { Exit::Usage };
+        exit = if exit == Exit::Violation { exit } else { crate::program::exit(&error) };
     }
     exit
 }
@@ -434,7 +442,9 @@ fn write_rules(arguments: &SurviveArgs, start: &Start) -> Result<()> {
         .rules
         .as_ref()
         .context("`--rules` needs an OpenAPI description or a HAR file, and an operation with an effect")?;
-    std::fs::write(path, rules).with_context(|| format!("`{}` can't be written", path.display()))
+    // The next call would judge by half a file.
+    let written = std::fs::write(path, rules).inspect_err(|_| drop(std::fs::remove_file(path)));
+    written.with_context(|| format!("`{}` can't be written", path.display()))
 }
 
 fn list(program: &Program, questions: Vec<Question>) {

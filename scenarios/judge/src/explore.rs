@@ -31,7 +31,7 @@ use list::{Kind, Listed};
 use sim::history::Fact;
 use sim::net::tap::{self, Stream};
 use sim::stack::{Deployment, Task};
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,6 +71,8 @@ pub(crate) struct Lab {
     is_harmed: Cell<bool>,
     /// By exchange.
     probed: RefCell<BTreeMap<usize, rivals::Probed>>,
+    /// By exchange, those that have made what it names.
+    sources: OnceCell<Vec<BTreeSet<usize>>>,
     /// By exchange, the tables that a read asks for each time.
     read_tables: RefCell<BTreeMap<usize, BTreeSet<String>>>,
     /// By operation, what makes the programs forget the state before a restore.
@@ -93,6 +95,7 @@ impl Lab {
             rules::read(&sim::node::with_mask(|mask| mask.reveal(&text))).map_err(Failure::Unusable)?;
         let within = settings::within(&deployment);
         let mut application = Application::new(deployment);
+        application.is_learning = lesson.is_none();
         if lesson.is_none() {
             application.start_in_turn().await;
         }
@@ -106,7 +109,7 @@ impl Lab {
             ..Lesson::default()
         });
         let operations = Operations::new(recording, &mut application);
-        let (silent, pause, is_harmed, probed, read_tables) = Default::default();
+        let (silent, pause, is_harmed, probed, sources, read_tables) = Default::default();
         Ok(Self {
             application,
             operations,
@@ -120,6 +123,7 @@ impl Lab {
             pause,
             is_harmed,
             probed,
+            sources,
             read_tables,
             is_screening: false,
         })

@@ -99,6 +99,8 @@ pub(crate) struct Application {
     usual: Option<timers::Usual>,
     /// The number of commands that have run in services.
     runs: Cell<usize>,
+    /// Whether the history tells each operation when it is first recorded.
+    pub(crate) is_learning: bool,
 }
 
 impl Application {
@@ -119,6 +121,7 @@ impl Application {
             poll,
             usual: None,
             runs: Cell::new(0),
+            is_learning: false,
         }
     }
 

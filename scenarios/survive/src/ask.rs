@@ -19,7 +19,7 @@ use super::system::System;
 use super::targets::Targets;
 use super::{questions, timetable};
 use anyhow::Result;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 /// A run to make.
@@ -71,7 +71,9 @@ impl System<'_> {
         start: &Start,
         on: &(dyn Fn(&Answer) + Sync),
     ) -> (Vec<Answer>, Option<anyhow::Error>) {
-        let is_open = |index: &usize| !known.iter().any(|answer| answer.id == questions[*index].id);
+        let places = BTreeMap::from_iter(questions.iter().enumerate().map(|(index, one)| (&one.id, index)));
+        let answered = BTreeSet::from_iter(known.iter().map(|answer| &answer.id));
+        let is_open = |index: &usize| !answered.contains(&questions[*index].id);
         let (skipped, open): (Vec<usize>, Vec<usize>) =
             (0..questions.len()).filter(is_open).partition(|index| questions[*index].is_skipped);
         let work = Work {
@@ -100,7 +102,7 @@ impl System<'_> {
         });
         let state = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
         let mut answers = state.answers;
-        let index = |answer: &Answer| questions.iter().position(|question| question.id == answer.id);
+        let index = |answer: &Answer| places.get(&answer.id).copied();
         answers.retain(|answer| index(answer).is_some());
         answers.sort_by_key(index);
         together(questions, &mut answers);

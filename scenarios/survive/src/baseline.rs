@@ -31,7 +31,7 @@ fn values(text: &str) -> Result<Vec<Value>> {
 /// longer recovers.
 pub fn is_worse(before: &[Answer], answer: &Answer) -> bool {
     answer.has_failed()
-        && earlier(before, answer).is_none_or(|earlier| {
+        && earlier(before, answer).map_or(!is_renamed(before, answer), |earlier| {
             !earlier.has_failed()
                 || earlier.is_tolerated() && !answer.is_tolerated()
                 || answer.broken.iter().any(|broken| is_new(earlier, broken))
@@ -40,6 +40,16 @@ pub fn is_worse(before: &[Answer], answer: &Answer) -> bool {
                 || (earlier.is_back_in_time && !answer.is_back_in_time)
                 || (earlier.back_ns.is_some() && answer.back_ns.is_none())
         })
+}
+
+/// Whether an experiment shows only what one did whose operation has other steps now. IDs name steps, so they change with them.
+fn is_renamed(before: &[Answer], answer: &Answer) -> bool {
+    let is_known = |broken: &Broken| {
+        let changed = before.iter().filter(|earlier| earlier.is_aimed && earlier.steps != answer.steps);
+        let mut known = changed.flat_map(|earlier| &earlier.broken);
+        known.any(|known| known.cause == broken.cause && known.is_tolerated <= broken.is_tolerated)
+    };
+    answer.is_aimed && !answer.broken.is_empty() && answer.broken.iter().all(is_known)
 }
 
 /// Baselines without IDs have a broken law only as a sentence among their causes.
@@ -103,6 +113,21 @@ mod tests {
         let mut questions = ["a", "b", "c", ""].map(question);
         changed_first(&["a", "x", "b"].map(|steps| Answer::untested(&question(steps))), &mut questions);
         assert_eq!(questions.map(|question| question.steps), ["c", "a", "b", ""]);
+    }
+
+    #[test]
+    fn a_known_failure_is_not_worse_if_its_step_has_other_words() {
+        let answer = |step: &str, cause: &str| Answer {
+            id: format!("POST /orders:crash-before:{step}"),
+            steps: step.to_owned(),
+            is_aimed: true,
+            outcome: Outcome::Failed,
+            broken: vec![Broken { cause: cause.to_owned(), ..Broken::default() }],
+            ..Answer::default()
+        };
+        let before = [answer("COMMIT of a", "half-done")];
+        assert!(!is_worse(&before, &answer("COMMIT of a, b", "half-done")));
+        assert!(is_worse(&before, &answer("COMMIT of a, b", "done-twice")));
     }
 
     #[test]

@@ -112,7 +112,7 @@ pub(crate) struct Watching {
     ends: Vec<(Vec<Ending>, Vec<Repeated>)>,
     now_ns: u64,
     stop: Arc<AtomicBool>,
-    /// Gets the result of each experiment as it comes, until the run has an error.
+    /// Gets the result of each experiment and each learned operation as it comes, until the run has an error.
     pub(crate) results: Option<std::sync::mpsc::Sender<Fact>>,
     /// Without slots: how long all requests must succeed, and when that is checked next.
     start: Option<(u64, u64)>,
@@ -189,7 +189,7 @@ impl Watching {
         self.rounds.observe(event);
         match (&event.fact, &self.results) {
             (Fact::RunError { .. }, _) => self.results = None,
-            (Fact::Compare { .. } | Fact::Untested { .. }, Some(results)) => {
+            (Fact::Compare { .. } | Fact::Untested { .. } | Fact::Rule { .. }, Some(results)) => {
                 drop(results.send(event.fact.clone()))
             }
             _ => {}

@@ -28,7 +28,7 @@ use std::sync::atomic::AtomicBool;
 use study::Learning;
 
 pub use record::Recorded;
-pub use study::Studied;
+pub use study::{News, Studied};
 
 /// How long a system may take to serve.
 const START_NS: u64 = 90 * SECOND_NS;

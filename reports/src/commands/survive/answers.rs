@@ -4,6 +4,7 @@ use super::progress::Progress;
 use super::{SurviveArgs, say};
 use crate::program::Program;
 use crate::survive::forms;
+use scenarios::sandbox::Cut;
 use sim::plan::Plan;
 use sim::text::counted;
 use std::collections::BTreeMap;
@@ -30,13 +31,13 @@ pub(super) struct Asked {
     pub(super) unkept: Option<String>,
 }
 
-/// The journal of this command. It depends on nothing that a start finds out or writes, since the next start may differ.
-pub(super) fn journal(program: &Program, arguments: &SurviveArgs, plan: &Plan) -> Journal {
+/// The journal of one `part` of this command. It depends on nothing that a start finds out or writes, since the next start may differ.
+pub(super) fn journal(program: &Program, arguments: &SurviveArgs, plan: &Plan, part: &str) -> Journal {
     let SurviveArgs { only, all, shard, costs, rules, .. } = arguments;
     Journal::of(
         &program.common.store,
         with_rules(plan, rules.as_deref()),
-        &format!("{only:?} {all} {shard:?} {costs:?}"),
+        &format!("{only:?} {all} {shard:?} {costs:?}{part}"),
     )
 }
 
@@ -54,8 +55,7 @@ pub(super) fn resumed(
     start: &Start,
     journal: Journal,
 ) -> Journal {
-    let outputs = super::files_of(arguments).into_iter().map(|(path, _)| path);
-    let written = outputs.chain([program.common.store.as_path()]);
+    let written = super::files::written(arguments).chain([program.common.store.as_path()]);
     let profile = start.costs.profile.as_ref().map(|(profile, _)| profile);
     let (journal, has_changed) = journal.for_files(profile, &Vec::from_iter(written));
     if arguments.fresh {
@@ -76,7 +76,8 @@ pub(super) fn ask(
     journal: &Journal,
     earlier: &[Answer],
 ) -> Asked {
-    let question = |answer: &Answer| questions.iter().find(|question| question.id == answer.id);
+    let by_id = BTreeMap::from_iter(questions.iter().map(|question| (&question.id, question)));
+    let question = |answer: &Answer| by_id.get(&answer.id).copied();
     let mut known = journal.answers();
     known.retain(|answer| question(answer).is_some());
     let count = known.len();
@@ -120,6 +121,7 @@ impl Asked {
         arguments: &SurviveArgs,
         questions: &[Question],
     ) -> Option<String> {
+        const HIGHER: (&str, &str) = ("a run reached its limit", " with a higher `--cpu-limit`");
         let is_whole = self.answers.len() == questions.len();
         if is_whole && self.answers.iter().all(|answer| answer.limit.is_none()) {
             return None;
@@ -130,8 +132,9 @@ impl Asked {
         let skipped = questions.iter().filter(|question| question.is_skipped).count();
         let (why, needs) = match () {
             () if system.stop.load(Ordering::Relaxed) => ("interrupted", ""),
+            () if self.error.as_ref().is_some_and(anyhow::Error::is::<Cut>) => HIGHER,
             () if self.error.is_some() => ("an error ended the survey", ""),
-            () if is_whole => ("a run reached its limit", " with a higher `--cpu-limit`"),
+            () if is_whole => HIGHER,
             () if self.answers.len() <= self.known.max(skipped) => {
                 ("the time limit is reached before the first question", " with a longer `--time-limit`")
             }

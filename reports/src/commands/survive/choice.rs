@@ -40,9 +40,11 @@ pub(super) fn chosen(
     before: Option<&[Answer]>,
 ) -> Vec<Question> {
     if arguments.only.is_empty() {
-        let is_known = |one: &Question| {
-            before.is_some_and(|before| baseline::find(before, &one.id, &one.name).is_some())
-        };
+        // Baselines without IDs have only sentences.
+        let known =
+            before.into_iter().flatten().map(|one| if one.id.is_empty() { &one.question } else { &one.id });
+        let known = BTreeSet::from_iter(known);
+        let is_known = |one: &Question| known.contains(&one.id) || known.contains(&one.name);
         all.retain(|question| arguments.all || !question.is_rare || is_known(question));
         before.into_iter().for_each(|before| baseline::changed_first(before, &mut all));
         return all;

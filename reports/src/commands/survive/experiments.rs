@@ -39,7 +39,7 @@ pub(super) fn ask(
     opened: &Opened<'_>,
     study: &Study,
     before: Option<&[Answer]>,
-) -> Option<First> {
+) -> Result<Option<First>> {
     let (system, start) = (&opened.system, Start::of(study));
     let all = questions::experiments(&start);
     let others = questions::possible(&system.plan, None);
@@ -47,30 +47,26 @@ pub(super) fn ask(
     let is_all = !arguments.only.is_empty() && arguments.only.iter().all(is_own);
     let (known, questions) = (all.len(), chosen(all, Vec::new(), arguments, before));
     if questions.is_empty() || arguments.shard.is_some() {
-        return None;
+        return Ok(None);
     }
-    start.effects.iter().for_each(|(operation, effects)| say(program, &format!("{operation}: {effects}")));
+    // The journal depends on that file, and an error later would waste the experiments.
+    write_rules(arguments, &start)?;
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("making {} with these requests …", counted(questions.len(), "experiment")));
-    let journal = answers::journal(program, arguments, &judge::experiments(&system.plan, &[]));
+    let part = format!(" experiments {:?}", system.studied.programs());
+    let journal = answers::journal(program, arguments, &opened.described.plan, &part);
     let journal = answers::resumed(program, arguments, &start, journal);
     let got = answers::ask(program, system, &questions, &start, &journal, &[]);
-    Some(First { rare: known - questions.len(), start, questions, got, journal, is_all })
+    Ok(Some(First { rare: known - questions.len(), start, questions, got, journal, is_all }))
 }
 
 impl First {
     /// A survey that ends with it. The questions in `left` have no answer yet, and an `obstacle` keeps all others from being asked.
-    pub(super) fn alone(
-        self,
-        arguments: &SurviveArgs,
-        left: Vec<Question>,
-        obstacle: Option<String>,
-    ) -> Result<Whole> {
+    pub(super) fn alone(self, left: Vec<Question>, obstacle: Option<String>) -> Whole {
         let Self { mut start, questions, rare, mut got, journal, .. } = self;
         got.is_unserved = obstacle.is_some();
-        write_rules(arguments, &start)?;
         start.warnings.extend(obstacle.map(|why| format!("no question is asked under a steady load: {why}")));
         let all = [questions, left].concat();
-        Ok(Whole { start, asked: all.clone(), all, rare, got, journals: vec![journal] })
+        Whole { start, asked: all.clone(), all, rare, got, journals: vec![journal] }
     }
 }

@@ -39,6 +39,11 @@ pub(super) fn files_of(arguments: &SurviveArgs) -> Files<'_> {
     files([json, markdown, junit, html, sarif, code_quality])
 }
 
+/// All that a survey may write beside its store. That is no input of the system, even in a folder that it mounts.
+pub(super) fn written(arguments: &SurviveArgs) -> impl Iterator<Item = &Path> {
+    files_of(arguments).into_iter().map(|(path, _)| path).chain(arguments.costs.as_deref().map(Path::new))
+}
+
 /// Makes the folders of the files now, since an error after the survey would waste it.
 pub(super) fn make_folders(files: &Files<'_>) -> Result<()> {
     files.iter().try_for_each(|(path, _)| {

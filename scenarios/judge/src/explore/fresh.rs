@@ -10,6 +10,7 @@ use decode::HttpResponse;
 use invariants::outcomes::{Circumstance, Comparison, Disturbance, Outcome, Reference, Trial};
 use sim::time::sleep;
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Makes things, updates them, and uses them.
@@ -27,12 +28,10 @@ struct Sequence<'a> {
 impl Lab {
     /// The exchanges that make what `users` name, in their order.
     pub(super) fn makers(&self, users: &[usize]) -> Vec<usize> {
-        let is_maker = |maker: &usize| {
-            !users.contains(maker) && users.iter().any(|user| maker < user && self.makes_for(*maker, *user))
-        };
+        let sources = BTreeSet::from_iter(users.iter().flat_map(|user| self.sources(*user)).copied());
         // An answer that only repeats an ID hasn't made it.
         let is_first = |maker: &usize| self.exchange(*maker).entries.iter().any(super::rivals::is_new_row);
-        (0..self.operations.exchanges.len()).filter(is_maker).filter(is_first).collect()
+        sources.into_iter().filter(|maker| !users.contains(maker)).filter(is_first).collect()
     }
 
     /// Compares what the `later` requests get after an update, if they came before it too and if they didn't.

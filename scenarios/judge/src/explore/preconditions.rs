@@ -3,43 +3,69 @@
 use super::rivals::{DISTINCT, PLACES_MAX, last_word, subjects};
 use super::scene::{Actor, Scene};
 use super::{Lab, Obstacle};
+use crate::observe::recording::Exchange;
 use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};
 use crate::stores::Snapshot;
 use decode::HttpRequest;
-use invariants::outcomes::{Change, Entry};
+use invariants::outcomes::Change;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// A state, and the values that its new rows have in place of the recorded ones.
 type Prepared = (Rc<Snapshot>, Trace);
 
-/// Whether `entry` is a new key whose last word is `id`.
-fn has_key_of(entry: &Entry, id: &str) -> bool {
-    let mut keys = entry.fields.iter().filter(|(path, _)| path == "(key)").flat_map(|(_, key)| key);
-    entry.change == Change::Added && keys.any(|key| last_word(key) == id)
+/// The keys of the rows that an exchange has made, and the short IDs in its answer that end a new key of Redis.
+fn made(exchange: &Exchange) -> Vec<String> {
+    let mut made = Vec::new();
+    for (name, table) in exchange.after.iter() {
+        let old = exchange.before.get(name);
+        if old.is_none_or(|old| !Rc::ptr_eq(old, table)) {
+            made.extend(
+                table.rows.keys().filter(|key| old.is_none_or(|old| !old.rows.contains_key(*key))).cloned(),
+            );
+        }
+    }
+    let added = exchange.entries.iter().filter(|entry| entry.change == Change::Added);
+    let keys =
+        added.flat_map(|entry| &entry.fields).filter(|(path, _)| path == "(key)").flat_map(|(_, key)| key);
+    let ids = BTreeSet::from_iter(keys.map(|key| last_word(key)).filter(|id| id.len() < DISTINCT));
+    made.extend(requests::given(&exchange.response).into_iter().filter(|id| ids.contains(id.as_str())));
+    made
+}
+
+/// For each of `exchanges`, its [sources](Lab::sources).
+fn sources(exchanges: &[Exchange]) -> Vec<BTreeSet<usize>> {
+    let (mut makers, mut all) = (BTreeMap::<String, Vec<usize>>::new(), Vec::new());
+    for (user, exchange) in exchanges.iter().enumerate() {
+        let giver = |value: &String| {
+            let first =
+                exchanges[..user].iter().position(|earlier| requests::gives(&earlier.response, value))?;
+            let Exchange { response, entries, .. } = &exchanges[first];
+            (!entries.is_empty() && String::from_utf8_lossy(&response.body).contains(value)).then_some(first)
+        };
+        let mut own = BTreeSet::new();
+        for (_, value) in vary::values(&exchange.request) {
+            own.extend(makers.get(&value).into_iter().flatten());
+            own.extend(Some(&value).filter(|value| value.len() >= DISTINCT).and_then(giver));
+        }
+        all.push(own);
+        if !exchange.entries.is_empty() {
+            made(exchange).into_iter().for_each(|key| makers.entry(key).or_default().push(user));
+        }
+    }
+    all
 }
 
 impl Lab {
     /// Whether the exchange `maker` has made something that the request of `user` names.
     pub(super) fn makes_for(&self, maker: usize, user: usize) -> bool {
-        let made = self.exchange(maker);
-        let is_new = |key: &String| {
-            made.after.iter().any(|(name, table)| {
-                table.rows.contains_key(key)
-                    && made.before.get(name).is_none_or(|old| !old.rows.contains_key(key))
-            })
-        };
-        let (body, told) = (String::from_utf8_lossy(&made.response.body), requests::given(&made.response));
-        let is_old = |value: &String| {
-            self.operations.exchanges[..maker].iter().any(|earlier| requests::gives(&earlier.response, value))
-        };
-        let is_given = |value: &String| match value.len() {
-            DISTINCT.. => body.contains(value.as_str()) && !is_old(value),
-            // A key of Redis has its ID at its end.
-            _ => told.contains(value) && made.entries.iter().any(|entry| has_key_of(entry, value)),
-        };
-        let mut named = vary::values(&self.exchange(user).request).into_iter().map(|(_, value)| value);
-        !made.entries.is_empty() && named.any(|value| is_new(&value) || is_given(&value))
+        self.sources(user).contains(&maker)
+    }
+
+    /// The earlier exchanges that have made something that the request of `user` names.
+    pub(super) fn sources(&self, user: usize) -> &BTreeSet<usize> {
+        &self.sources.get_or_init(|| sources(&self.operations.exchanges))[user]
     }
 
     /// The scene of two recorded requests, if the `first` had waited until the `second` has what it names. `None` if it has that anyway.

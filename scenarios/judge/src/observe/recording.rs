@@ -15,13 +15,15 @@ use crate::stores::Snapshot;
 use crate::{Failure, Shell, settings};
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::Entry;
+use sim::history::{Fact, Limit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 use users::Api;
 
-/// The most requests of a recording. Every run sends them all.
-const EXCHANGES_MAX: usize = 400;
+/// The most requests of a recording, and the most since the last of a new kind: a load script repeats itself. Every run sends them all.
+const EXCHANGES_MAX: usize = 4000;
+const REPEATS_MAX: usize = 400;
 /// How long no step must happen until the work of a request is over: for a read, a write, and one with a job. The command's
 /// next request waits that long, so it stays below the usual timeouts where it can.
 const QUIET: [Duration; 3] = [Duration::from_millis(20), Duration::from_millis(2500), Duration::from_secs(7)];
@@ -100,6 +102,11 @@ pub(super) struct Recorder<'a> {
     pub(super) label: Label,
     /// Set if the requests only prepare a steady load.
     pub(super) brisk: Option<Brisk<'a>>,
+    /// The kinds of the requests so far, and of those with effects.
+    kinds: BTreeSet<String>,
+    writes: BTreeSet<String>,
+    /// The number of requests since the last of a new kind.
+    repeats: usize,
 }
 
 impl Application {
@@ -162,7 +169,8 @@ impl Application {
 
 impl<'a> Recorder<'a> {
     pub(super) fn new(application: &'a Application, recording: Recording, brisk: Option<Brisk<'a>>) -> Self {
-        Self { application, state: Rc::default(), recording, label: Label::default(), brisk }
+        let (state, label, kinds, writes) = Default::default();
+        Self { application, state, recording, label, brisk, kinds, writes, repeats: 0 }
     }
 
     /// Sends the requests of the team's source.
@@ -246,10 +254,9 @@ impl<'a> Recorder<'a> {
     }
 
     pub(super) fn has_room(&mut self) -> bool {
-        let has_room = self.recording.exchanges.len() < EXCHANGES_MAX;
-        self.recording
-            .notes
-            .extend((!has_room).then(|| format!("only the first {EXCHANGES_MAX} requests are used")));
+        let count = self.recording.exchanges.len();
+        let has_room = count < EXCHANGES_MAX && self.repeats < REPEATS_MAX;
+        self.recording.notes.extend((!has_room).then(|| format!("only the first {count} requests are used")));
         has_room && self.brisk.as_ref().is_none_or(|brisk| !brisk.is_over)
     }
 
@@ -268,6 +275,7 @@ impl<'a> Recorder<'a> {
             &request,
             &Vec::from_iter(self.recording.exchanges.iter().map(|earlier| &earlier.response)),
         );
+        self.repeats = if self.kinds.insert(requests::kind(&request)) { 1 } else { self.repeats + 1 };
         if self.brisk.is_some() {
             self.add_briskly(request, hand_over).await;
             return Ok(());
@@ -312,7 +320,7 @@ impl<'a> Recorder<'a> {
         let longest_pause = longest_pause(answered_at, &path[answered..]);
         let entries = application.entries(&before, &self.state);
         (label.during_ns, label.mails) = ([sent_ns, now_ns()], application.wire.borrow().new_mails());
-        self.recording.exchanges.push(Exchange {
+        self.push(Exchange {
             request,
             response,
             before,
@@ -325,6 +333,20 @@ impl<'a> Recorder<'a> {
             server,
         });
         Ok(())
+    }
+
+    fn push(&mut self, exchange: Exchange) {
+        let operation = exchange.label.name.clone().unwrap_or_else(|| requests::kind(&exchange.request));
+        let is_write = !exchange.entries.is_empty() && exchange.response.status < 400;
+        if self.application.is_learning && is_write && self.writes.insert(operation.clone()) {
+            sim::node::record(Fact::Rule {
+                operation,
+                effect: exchange.summary(),
+                limit: Limit::Any,
+                amount: 0,
+            });
+        }
+        self.recording.exchanges.push(exchange);
     }
 }
 

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 const KEPT_MAX: usize = 16;
 
 /// The digests of the machine's files that a run has used, by path.
-type Programs = BTreeMap<String, String>;
+pub(super) type Programs = BTreeMap<String, String>;
 
 /// The file for one plan, one build of hogwash, and one content of the files that the plan names.
 pub(super) struct Slot(PathBuf);
@@ -32,9 +32,10 @@ impl Slot {
     }
 
     /// `None` if it is missing or damaged, or if a program has changed.
-    pub(super) fn read(&self) -> Option<Study> {
+    pub(super) fn read(&self) -> Option<(Programs, Study)> {
         let (programs, study): (Programs, Study) = serde_json::from_slice(&fs::read(&self.0).ok()?).ok()?;
-        (digests(&Vec::from_iter(programs.keys().map(PathBuf::from))) == programs).then_some(study)
+        (digests(&Vec::from_iter(programs.keys().map(PathBuf::from))) == programs)
+            .then_some((programs, study))
     }
 
     /// If that fails, as on a full disk, the next call records again.

@@ -1,6 +1,6 @@
 //! The run that records an application's requests, lists the experiments with them, and learns a steady load.
 
-use super::kept::Slot;
+use super::kept::{Programs, Slot};
 use super::{Failure, Start, health, reasons};
 use crate::roles::Link;
 use crate::seen::Watching;
@@ -9,11 +9,14 @@ use crate::{costs, setting, stores};
 use anyhow::{Result, bail};
 use judge::Study;
 use programs::effects;
+use scenarios::runner::RunReport;
 use scenarios::store::StoredRun;
-use sim::history::Fact;
+use sim::history::{Digest, Fact};
 use sim::plan::Plan;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 const CLIENT: &str = "workload.client";
 /// The most requests per second. Experiments do the fine work, so the load only has to show outages and keep workers busy.
@@ -21,6 +24,19 @@ const RATE_MAX: f64 = 6.0;
 
 /// Makes the plan of that run from that of the system.
 type Planning = fn(&Plan) -> Plan;
+
+/// The longest time without news of that run.
+const SILENCE_MAX: Duration = Duration::from_secs(20);
+
+/// How far that run is.
+pub enum News<'a> {
+    /// It has sent the first request of this operation, which has these effects.
+    Operation(&'a str, &'a str),
+    /// It has had nothing new for a while.
+    Busy,
+}
+
+type Listener<'a> = &'a (dyn Fn(News<'_>) + Sync);
 
 /// What that run has led to.
 #[derive(Clone)]
@@ -39,12 +55,22 @@ pub struct Studied {
     last: Mutex<Option<(Plan, Learning)>>,
     /// The files that the survey itself writes; `None` if it takes nothing from earlier calls.
     written: Option<Vec<PathBuf>>,
+    programs: OnceLock<Digest>,
 }
 
 impl Studied {
     /// It also takes what earlier calls have left in the store. The files in `written` are no input of the system.
     pub fn with_earlier(written: Vec<PathBuf>) -> Self {
         Self { written: Some(written), ..Self::default() }
+    }
+
+    /// A digest of the machine's programs and libraries that the system has used.
+    pub fn programs(&self) -> Option<Digest> {
+        self.programs.get().copied()
+    }
+
+    fn note(&self, programs: &Programs) {
+        self.programs.get_or_init(|| Digest::of(format!("{programs:?}").as_bytes()));
     }
 }
 
@@ -58,28 +84,28 @@ impl System<'_> {
 
     /// What the recording shows, which becomes part of the plan. `None` without one, or if the system doesn't serve, for which a
     /// [start](Self::start) finds the cause.
-    pub fn study(&mut self) -> Result<Option<Study>> {
-        self.study_by(judge::studying)
+    pub fn study(&mut self, on: Listener<'_>) -> Result<Option<Study>> {
+        self.study_by(judge::studying, on)
     }
 
     /// The same for a survey that makes only experiments.
-    pub fn list_experiments(&mut self) -> Result<Option<Study>> {
-        self.study_by(judge::listing)
+    pub fn list_experiments(&mut self, on: Listener<'_>) -> Result<Option<Study>> {
+        self.study_by(judge::listing, on)
     }
 
-    fn study_by(&mut self, planning: Planning) -> Result<Option<Study>> {
+    fn study_by(&mut self, planning: Planning, on: Listener<'_>) -> Result<Option<Study>> {
         // The start of a cluster may replace its programs.
         if crate::cluster::is_cluster(&self.plan) && !judge::has_recording(&self.plan) {
             return Ok(None);
         }
-        Ok(if let Learning::Done(study) = self.learn_by(planning)? { Some(*study) } else { None })
+        Ok(if let Learning::Done(study) = self.learn_by(planning, on)? { Some(*study) } else { None })
     }
 
     pub(super) fn learn(&mut self) -> Result<Learning> {
-        self.learn_by(judge::studying)
+        self.learn_by(judge::studying, &|_| {})
     }
 
-    fn learn_by(&mut self, planning: Planning) -> Result<Learning> {
+    fn learn_by(&mut self, planning: Planning, on: Listener<'_>) -> Result<Learning> {
         if !self.may_record() {
             return Ok(Learning::Skipped);
         }
@@ -88,7 +114,7 @@ impl System<'_> {
         let mut last = self.studied.last.lock().unwrap_or_else(PoisonError::into_inner);
         let learning = match last.take() {
             Some((known, learning)) if known == plan => learning,
-            _ => self.learn_in(&plan)?,
+            _ => self.learn_in(&plan, on)?,
         };
         *last = Some((plan, learning.clone()));
         if let Learning::Done(study) = &learning {
@@ -97,16 +123,37 @@ impl System<'_> {
         Ok(learning)
     }
 
-    fn learn_in(&self, plan: &Plan) -> Result<Learning> {
+    /// Makes that run, and tells how far it is.
+    fn run_telling(&self, plan: &Plan, on: Listener<'_>) -> Result<(Watching, RunReport)> {
+        let ((results, arriving), mut watching) = (mpsc::channel(), Watching::for_script(plan, &self.idle));
+        watching.results = Some(results);
+        std::thread::scope(|scope| {
+            scope.spawn(move || {
+                loop {
+                    match arriving.recv_timeout(SILENCE_MAX) {
+                        Ok(Fact::Rule { operation, effect, .. }) => on(News::Operation(&operation, &effect)),
+                        Ok(_) => {}
+                        Err(RecvTimeoutError::Timeout) => on(News::Busy),
+                        Err(RecvTimeoutError::Disconnected) => return,
+                    }
+                }
+            });
+            let (mut watching, report) = self.run(plan, watching, &Arc::default(), true)?;
+            watching.results = None;
+            Ok((watching, report))
+        })
+    }
+
+    fn learn_in(&self, plan: &Plan, on: Listener<'_>) -> Result<Learning> {
         let written = self.studied.written.as_deref();
         let slot_of = |plan: &Plan| Slot::new(self.store.folder(), plan, written.unwrap_or_default());
         let (slot, whole) = (slot_of(plan), judge::studying(plan));
         let of_whole = || Some(&whole).filter(|whole| *whole != plan).and_then(|whole| slot_of(whole).read());
-        if let Some(study) = written.and_then(|_| of_whole().or_else(|| slot.read())) {
+        if let Some((programs, study)) = written.and_then(|_| of_whole().or_else(|| slot.read())) {
+            self.studied.note(&programs);
             return Ok(Learning::Done(study.into()));
         }
-        let (watching, report) =
-            self.run(plan, Watching::for_script(plan, &self.idle), &Arc::default(), true)?;
+        let (watching, report) = self.run_telling(plan, on)?;
         let study = watching.find(|fact| match fact {
             Fact::Lesson { json } => serde_json::from_str::<Result<Study, judge::Failure>>(json).ok(),
             _ => None,
@@ -114,6 +161,7 @@ impl System<'_> {
         if let Some((Ok(study), Ok(summary))) =
             study.as_ref().zip(report.stored.as_ref().map(StoredRun::summary))
         {
+            self.studied.note(&summary.programs);
             slot.write(study, summary.programs);
         }
         let (is_asked, run) = (stores::has_app_users(&self.plan), report.stored.map(|stored| stored.name()));

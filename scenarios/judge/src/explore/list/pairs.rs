@@ -18,8 +18,8 @@ const PAIRS_MAX: usize = 10;
 pub(super) struct Profile<'a> {
     pub(super) access: Access,
     pub(super) needs_restarts: bool,
-    /// The keys of its steps, and whether each is lasting. Those of a queue library vary with timing, and are left out.
-    steps: BTreeSet<(&'a String, bool)>,
+    /// Of its steps in the order of their first use, and of whether each is lasting. Those of a queue library vary with timing.
+    steps: Digest,
     /// Whether it makes something of its own, from nothing that another has made.
     only_adds: bool,
     removes: bool,
@@ -35,13 +35,15 @@ impl<'a> Profile<'a> {
         let steps = exchanges()
             .flat_map(|exchange| &exchange.path)
             .filter(|step| !step.is_background || !matches!(step.kind, StepKind::Message | StepKind::Take));
+        let mut seen = BTreeSet::new();
+        let steps = steps.map(|step| (&step.key, step.is_lasting)).filter(|step| seen.insert(*step));
         Self {
             access: Access {
                 reads: accesses().flat_map(|one| one.reads.clone()).collect(),
                 writes: accesses().flat_map(|one| one.writes.clone()).collect(),
             },
             needs_restarts: lab.forgetting(indexes()) == Some(Forgetting::Restart),
-            steps: steps.map(|step| (&step.key, step.is_lasting)).collect(),
+            steps: Digest::of(format!("{:?}", Vec::from_iter(steps)).as_bytes()),
             only_adds: operation.is_write
                 && changes().all(|change| *change == Change::Added)
                 && indexes().all(|index| lab.makers(&[index]).is_empty()),
@@ -52,7 +54,8 @@ impl<'a> Profile<'a> {
 
     /// A digest of its steps and those of the `other`.
     pub(super) fn digest(&self, other: Option<&Self>) -> String {
-        let steps = BTreeSet::from_iter([self].into_iter().chain(other).flat_map(|profile| &profile.steps));
+        let steps =
+            BTreeSet::from_iter([self].into_iter().chain(other).map(|profile| profile.steps.to_string()));
         Digest::of(format!("{steps:?}").as_bytes()).to_string()[..8].to_owned()
     }
 

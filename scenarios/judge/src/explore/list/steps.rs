@@ -7,6 +7,9 @@ use crate::observe::step::{Address, Kind as StepKind, Step};
 use crate::requests;
 use std::collections::BTreeSet;
 
+/// What the rank of a fault grows by if its step has got it before.
+const AGAIN: usize = 2;
+
 impl<'a> Lister<'a> {
     /// `asked` has the steps that got their faults with another operation, each between its neighbours.
     pub(super) fn of_steps(&mut self, asked: &mut BTreeSet<[Option<&'a String>; 3]>) {
@@ -66,7 +69,11 @@ impl<'a> Lister<'a> {
             let own = faults(step, is_partial, is_last, has_replica)
                 .into_iter()
                 .chain(is_overtaken.then_some((Fault::Late, 1)));
-            let own = own.map(|(fault, rank)| (fault, if is_shared { RARE } else { rank }));
+            // Among other neighbours it may go wrong in another way, but steps that nobody has asked about come first.
+            let delay = if self.is_first(&format!("step:{}", step.key)) { 0 } else { AGAIN };
+            let own = own.map(|(fault, rank)| {
+                (fault, if is_shared || rank >= RARE { RARE } else { (rank + delay).min(RARE - 1) })
+            });
             let spare =
                 faults(step, is_partial, !is_last, has_replica).into_iter().map(|(fault, _)| (fault, SPARE));
             for (fault, rank) in own.chain(self.of_role(path, at)).chain(spare) {
