@@ -229,6 +229,11 @@ impl Opened<'_> {
 
     /// Runs it without faults, and measures its costs.
     fn start(&mut self, program: &Program, journal: &Journal) -> Result<Result<Start, Failure>> {
+        let Described { costs: (costs, is_guessed), .. } = &self.described;
+        let earlier = self.system.earlier(costs, *is_guessed);
+        if let Some(start) = earlier.take(&mut self.system) {
+            return Ok(Ok(start));
+        }
         say(program, "starting the system without faults …");
         let tell = |phase| match phase {
             survive::start::Phase::Learned => {
@@ -247,6 +252,7 @@ impl Opened<'_> {
         let Described { unbuilt, skipped, costs: (costs, is_guessed), .. } = &self.described;
         start.warnings.extend(builds::warnings(unbuilt, skipped));
         self.system.charge(&mut start, costs.clone(), *is_guessed, journal).map_err(of_start)?;
+        earlier.keep(&self.system, &start);
         Ok(Ok(start))
     }
 

@@ -3,8 +3,9 @@
 
 use crate::survive::is_missing;
 use serde_json::{Value, json};
+use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files");
@@ -221,6 +222,42 @@ fn jobs_in_redis_are_judged_by_their_calls() {
         1,
         &["POST /reports to receiver is missing", "POST /reports to receiver happens twice"],
     );
+}
+
+#[test]
+fn an_interrupted_survey_continues_after_it_has_written_its_rules() {
+    if is_missing("postgres") {
+        return;
+    }
+    let (folder, arguments) = (wallets(&[]), ["survive", "--jobs=1", "--rules=rules.txt", "--time-limit"]);
+    let mut first = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    first.current_dir(folder.path()).env("BUGS", "none").args(arguments).arg("1h");
+    let mut first = first.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(first.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let learned = Vec::from_iter(lines.by_ref().take_while(|line| !line.starts_with("   1/")));
+    assert!(learned.iter().any(|line| line.contains(": +1 row in db.wallets")), "{learned:?}");
+    assert!(Command::new("kill").args(["-INT", &first.id().to_string()]).status().unwrap().success());
+    lines.for_each(drop);
+    first.wait().unwrap();
+    let (_, text) = hogwash(folder.path(), "none", &[&arguments[..], &["1ms"]].concat());
+    assert!(text.contains("continuing after"), "{text}");
+}
+
+#[test]
+fn a_second_call_makes_no_start_without_faults_and_gives_the_same_answer() {
+    if is_missing("postgres") {
+        return;
+    }
+    let folder = wallets(&[]);
+    let ask = |bugs| {
+        let (_, text) =
+            survive(folder.path(), bugs, &["crash:api"], &["--costs=none", "--message-format=json"]);
+        let answer = text.lines().find(|line| line.contains(r#""id":"crash:api""#)).unwrap().to_owned();
+        (text.contains("starting the system"), answer)
+    };
+    let (first, second) = (ask("none"), ask("none"));
+    assert_eq!((first.0, second.0, &first.1), (true, false, &second.1));
+    assert!(ask("events").0);
 }
 
 #[test]

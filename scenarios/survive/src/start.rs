@@ -1,5 +1,6 @@
 //! The runs without faults: when the system serves, what its users do and depend on, and what is broken from the start.
 
+mod earlier;
 mod fallback;
 mod health;
 mod kept;
@@ -27,6 +28,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use study::Learning;
 
+pub use earlier::Earlier;
 pub use record::Recorded;
 pub use study::{News, Studied};
 
@@ -185,6 +187,8 @@ impl System<'_> {
             let stop = Arc::new(AtomicBool::new(false));
             let watching = Watching::new(&plan, Vec::new(), &self.idle, stop.clone());
             let (watching, report) = self.run(&plan, watching, &stop, true)?;
+            let summary = report.stored.as_ref().and_then(|stored| stored.summary().ok());
+            self.studied.used().extend(summary.into_iter().flat_map(|summary| summary.programs));
             let (seen, run) = (watching.all(), report.stored.map(|stored| stored.name()));
             if let Some(error) = &seen.error {
                 return Ok(Err(Failure::new(

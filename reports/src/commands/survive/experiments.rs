@@ -53,7 +53,7 @@ pub(super) fn ask(
     write_rules(arguments, &start)?;
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("making {} with these requests …", counted(questions.len(), "experiment")));
-    let part = format!(" experiments {:?}", system.studied.programs());
+    let part = format!(" experiments {}", system.studied.programs());
     let journal = answers::journal(program, arguments, &opened.described.plan, &part);
     let journal = answers::resumed(program, arguments, &start, journal);
     let got = answers::ask(program, system, &questions, &start, &journal, &[]);

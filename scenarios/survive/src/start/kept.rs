@@ -1,8 +1,9 @@
-//! Keeps what the recording has shown in the store, for later calls. It comes from a history, so it has no secret.
+//! Keeps what the runs without faults have shown in the store, for later calls. It comes from plans and histories, so it has no secret.
 #![expect(clippy::disallowed_methods, reason = "the store is the host's")]
 
-use judge::Study;
 use scenarios::store::{digests, plan_digest, program_digest};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use sim::history::Digest;
 use sim::plan::Plan;
 use std::cmp::Reverse;
@@ -10,8 +11,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The most that are kept. Each has some hundred kilobytes.
-const KEPT_MAX: usize = 16;
+/// The most that are kept. Each has some hundred kilobytes, and some megabytes for 500 operations.
+const KEPT_MAX: usize = 32;
 
 /// The digests of the machine's files that a run has used, by path.
 pub(super) type Programs = BTreeMap<String, String>;
@@ -20,10 +21,15 @@ pub(super) type Programs = BTreeMap<String, String>;
 pub(super) struct Slot(PathBuf);
 
 impl Slot {
-    pub(super) fn new(store: &Path, plan: &Plan, written: &[PathBuf]) -> Self {
+    /// `more` is what else its content depends on.
+    pub(super) fn new(store: &Path, plan: &Plan, written: &[PathBuf], more: &str) -> Self {
         let written = Vec::from_iter(written.iter().map(PathBuf::as_path).chain([store]));
-        let key =
-            format!("{}{}{}", plan_digest(plan), program_digest(), crate::inputs::digest(plan, &written));
+        let key = format!(
+            "{}{}{}{more}",
+            plan_digest(plan),
+            program_digest(),
+            crate::inputs::digest(plan, &written)
+        );
         Self(
             store
                 .join("survive/studies")
@@ -32,15 +38,15 @@ impl Slot {
     }
 
     /// `None` if it is missing or damaged, or if a program has changed.
-    pub(super) fn read(&self) -> Option<(Programs, Study)> {
-        let (programs, study): (Programs, Study) = serde_json::from_slice(&fs::read(&self.0).ok()?).ok()?;
+    pub(super) fn read<T: DeserializeOwned>(&self) -> Option<(Programs, T)> {
+        let (programs, content): (Programs, T) = serde_json::from_slice(&fs::read(&self.0).ok()?).ok()?;
         (digests(&Vec::from_iter(programs.keys().map(PathBuf::from))) == programs)
-            .then_some((programs, study))
+            .then_some((programs, content))
     }
 
-    /// If that fails, as on a full disk, the next call records again.
-    pub(super) fn write(&self, study: &Study, programs: Programs) {
-        let (Some(folder), Ok(json)) = (self.0.parent(), serde_json::to_vec(&(programs, study))) else {
+    /// If that fails, as on a full disk, the next call makes its runs again.
+    pub(super) fn write(&self, content: &impl Serialize, programs: Programs) {
+        let (Some(folder), Ok(json)) = (self.0.parent(), serde_json::to_vec(&(programs, content))) else {
             return;
         };
         let files = folder.read_dir().into_iter().flatten().flatten();

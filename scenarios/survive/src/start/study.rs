@@ -15,7 +15,7 @@ use sim::history::{Digest, Fact};
 use sim::plan::Plan;
 use std::path::PathBuf;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 const CLIENT: &str = "workload.client";
@@ -54,8 +54,9 @@ pub(super) enum Learning {
 pub struct Studied {
     last: Mutex<Option<(Plan, Learning)>>,
     /// The files that the survey itself writes; `None` if it takes nothing from earlier calls.
-    written: Option<Vec<PathBuf>>,
-    programs: OnceLock<Digest>,
+    pub(super) written: Option<Vec<PathBuf>>,
+    /// The machine's programs and libraries that the system has used.
+    programs: Mutex<Programs>,
 }
 
 impl Studied {
@@ -65,12 +66,12 @@ impl Studied {
     }
 
     /// A digest of the machine's programs and libraries that the system has used.
-    pub fn programs(&self) -> Option<Digest> {
-        self.programs.get().copied()
+    pub fn programs(&self) -> Digest {
+        Digest::of(format!("{:?}", self.used()).as_bytes())
     }
 
-    fn note(&self, programs: &Programs) {
-        self.programs.get_or_init(|| Digest::of(format!("{programs:?}").as_bytes()));
+    pub(super) fn used(&self) -> MutexGuard<'_, Programs> {
+        self.programs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -146,11 +147,12 @@ impl System<'_> {
 
     fn learn_in(&self, plan: &Plan, on: Listener<'_>) -> Result<Learning> {
         let written = self.studied.written.as_deref();
-        let slot_of = |plan: &Plan| Slot::new(self.store.folder(), plan, written.unwrap_or_default());
+        let slot_of = |plan: &Plan| Slot::new(self.store.folder(), plan, written.unwrap_or_default(), "");
         let (slot, whole) = (slot_of(plan), judge::studying(plan));
-        let of_whole = || Some(&whole).filter(|whole| *whole != plan).and_then(|whole| slot_of(whole).read());
+        let of_whole =
+            || Some(&whole).filter(|whole| *whole != plan).and_then(|whole| slot_of(whole).read::<Study>());
         if let Some((programs, study)) = written.and_then(|_| of_whole().or_else(|| slot.read())) {
-            self.studied.note(&programs);
+            self.studied.used().extend(programs);
             return Ok(Learning::Done(study.into()));
         }
         let (watching, report) = self.run_telling(plan, on)?;
@@ -161,7 +163,7 @@ impl System<'_> {
         if let Some((Ok(study), Ok(summary))) =
             study.as_ref().zip(report.stored.as_ref().map(StoredRun::summary))
         {
-            self.studied.note(&summary.programs);
+            self.studied.used().extend(summary.programs.clone());
             slot.write(study, summary.programs);
         }
         let (is_asked, run) = (stores::has_app_users(&self.plan), report.stored.map(|stored| stored.name()));
