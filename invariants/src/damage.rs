@@ -14,7 +14,7 @@ pub enum Damage {
     DoneTwice,
     /// A request has had all its effects, though its answer says that it had none.
     RefusedButDone,
-    /// Concurrent requests end as no order of them would.
+    /// Concurrent requests have a result that no serial order of them has.
     Race,
     /// Replicas answer the same read differently.
     ReplicasDisagree,
@@ -60,16 +60,16 @@ impl Damage {
             Self::Lost => format!("{operation} is acknowledged, and then lost"),
             Self::HalfDone => format!("{operation} stays half done"),
             Self::DoneTwice => format!("{operation} is done twice"),
-            Self::RefusedButDone => format!("{operation} is refused, and still done"),
-            Self::Race => format!("concurrent {operation} end as no order of them would"),
+            Self::RefusedButDone => format!("{operation} is refused, but takes effect"),
+            Self::Race => format!("concurrent requests to {operation} have a race condition"),
             Self::ReplicasDisagree => format!("replicas disagree after {operation}"),
             Self::Stale => format!("reads stay stale after {operation}"),
             Self::StartedTwice => "replicas that start together each write the initial data".to_owned(),
             Self::RetryStorm => format!("{operation} retries without backoff (retry storm)"),
             Self::Fails => format!("{operation} fails"),
-            Self::OtherValues => format!("{operation} is done with other values"),
-            Self::GivenUp => format!("{operation} is given up, and leaves a record of that"),
-            Self::TornRead => format!("a read during {operation} shows what is never true"),
+            Self::OtherValues => format!("{operation} is done with the wrong values"),
+            Self::GivenUp => format!("{operation} is abandoned, and recorded as such"),
+            Self::TornRead => format!("a read during {operation} shows a state that never existed"),
         }
     }
 }

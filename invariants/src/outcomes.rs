@@ -224,6 +224,8 @@ pub struct Verdict {
     pub class: Class,
     /// Its kind.
     pub damage: Damage,
+    /// Its worst difference in a few words; empty if only answers differ.
+    pub gist: String,
     /// The differences in words, the worst first.
     pub evidence: Vec<String>,
     /// The lines of the rules file that accept it.

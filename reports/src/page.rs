@@ -100,7 +100,7 @@ impl<'a> Page<'a> {
         title.text(format_args!("{}: {}", sections::headline(&data), self.run.title()));
         fill(&[
             ("TITLE", &title.finish()),
-            ("STYLE", STYLE),
+            ("STYLE", &[STYLE, crate::survive::diagram::STYLE].concat()),
             ("BODY", &body.finish()),
             ("DATA", &markup::json_in_script(&data)),
             ("SCRIPT", SCRIPT),

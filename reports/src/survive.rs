@@ -1,9 +1,10 @@
 //! Shows a survey: its findings, and then all answers. For a terminal, as Markdown, as a page, and for other programs.
 
 pub(crate) mod builds;
-mod diagram;
+pub(crate) mod diagram;
 pub(crate) mod experiments;
 pub(crate) mod forms;
+mod layout;
 pub(crate) mod markdown;
 pub(crate) mod origins;
 pub(crate) mod page;
@@ -218,7 +219,7 @@ impl<'a> Survey<'a> {
     fn check(&self, finding: &Finding<'_>) -> String {
         let names = survive::check::names(finding)
             .into_iter()
-            .filter(|name| name != Start::ID || finding.story.is_some());
+            .filter(|name| name != Start::ID || finding.answers[0].is_aimed);
         names.fold(self.again.clone(), |command, name| format!("{command} --check {}", quoted(&name)))
     }
 

@@ -266,7 +266,7 @@ impl Judge {
             let moves = |name: &&str| self.promises(name).any(|rule| rule.0 == effect);
             let operation = operations.iter().copied().filter(moves).collect::<Vec<_>>().join(" or ");
             let evidence =
-                format!("{effect}: {}, and the requests explain {}", signed(total), signed(nearest));
+                format!("{effect}: {}, but the requests account for {}", signed(total), signed(nearest));
             found.entry((damage, operation)).or_default().push(evidence);
         }
         found
@@ -427,8 +427,8 @@ impl Round {
             }
             Fact::Trace { id, effect, found } => {
                 let (state, evidence) = match found {
-                    true => (State::Done, format!("but its text is in {effect}")),
-                    false => (State::Missing, format!("its text isn't in {effect}")),
+                    true => (State::Done, format!("but its data is in {effect}")),
+                    false => (State::Missing, format!("its data is missing from {effect}")),
                 };
                 with(id, &|request| {
                     request.checks.push(Check { state, view: None, evidence: evidence.clone() })

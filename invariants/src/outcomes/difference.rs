@@ -133,6 +133,22 @@ impl Difference {
         if let Self::Changed(_, values) = self { values } else { &[] }
     }
 
+    /// Its sentence with one value at most.
+    pub(super) fn gist(&self) -> String {
+        let bare = Entry { fields: Vec::new(), ..self.entry().clone() };
+        match self {
+            Self::Changed(_, values) => {
+                let first = values.iter().min_by_key(|value| {
+                    (value.found == value.expected, value.is_volatile(), !value.is_number())
+                });
+                format!("{} in {}", listed(first.map_or(&[], std::slice::from_ref)), bare.part.name())
+            }
+            Self::Missing(_) => Self::Missing(bare).sentence(),
+            Self::Extra(_) => Self::Extra(bare).sentence(),
+            Self::Doubled(_) => Self::Doubled(bare).sentence(),
+        }
+    }
+
     pub(super) fn sentence(&self) -> String {
         let Entry { part, change, fields, .. } = self.entry();
         let name = part.name();

@@ -116,7 +116,7 @@ impl Comparison {
             Some(later) => {
                 verdict.class = verdict.class.max(later.class);
                 verdict.evidence.push(format!(
-                    "a retry gets {}, and leaves this: {}",
+                    "after a retry, which gets {}: {}",
                     answer.words(),
                     later.evidence[0]
                 ));
@@ -246,7 +246,8 @@ impl Comparison {
         let mut accepting = Vec::from_iter(graded.iter().map(line));
         accepting.sort();
         accepting.dedup();
-        Some((Verdict { class, damage, evidence, accepting }, graded.len()))
+        let gist = others.first().or(reads.first()).map(|(_, one)| one.gist()).unwrap_or_default();
+        Some((Verdict { class, damage, gist, evidence, accepting }, graded.len()))
     }
 
     /// `graded` begins with the worst.
@@ -281,6 +282,7 @@ impl Comparison {
         (!self.is_accepted(damage, ANSWERS)).then_some(Verdict {
             class,
             damage,
+            gist: String::new(),
             evidence: vec![evidence],
             accepting,
         })

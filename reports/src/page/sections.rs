@@ -11,6 +11,7 @@ use super::{Page, calls, picture};
 use crate::run::path::{self, Path};
 use crate::run::requests::brings_own_clients;
 use crate::run::words::{self, brief, loss, moment};
+use crate::survive::diagram;
 use render::markup::Markup;
 use sim::history::Id;
 use sim::plan::Arrivals;
@@ -76,6 +77,7 @@ fn what_users_lost(data: &Data<'_>) -> Option<String> {
 }
 
 pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
+    diagram::stored(page.run).iter().for_each(|story| diagram::section(markup, story, true));
     markup.element("header", &[], |markup| header(page, data, markup));
     markup.element("main", &[], |markup| {
         section("faults", "Faults and changes", markup, |markup| faults(page, data, markup));

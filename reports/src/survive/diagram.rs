@@ -1,10 +1,26 @@
 //! A story on a page: a sequence diagram of what happened, beside that of its reference.
 
-use super::story::skipped;
+use super::story::{conclusions, skipped};
+use crate::run::past::PastRun;
 use render::markup::Markup;
-use survive::story::{Kind, Step, Story, Weight};
+use survive::story::{FILE, Kind, Step, Story, Weight};
 
-pub(super) const STYLE: &str = include_str!("diagram.css");
+pub(crate) const STYLE: &str = include_str!("diagram.css");
+
+/// The stories that a survey has stored with `run`.
+#[expect(clippy::disallowed_methods, reason = "runs are stored on the host")]
+pub(crate) fn stored(run: &PastRun) -> Vec<Story> {
+    let bytes = std::fs::read(run.folder.join(FILE)).unwrap_or_default();
+    serde_json::from_slice(&bytes).unwrap_or_default()
+}
+
+/// A section of a run's page.
+pub(crate) fn section(page: &mut Markup, story: &Story, has_heading: bool) {
+    page.element("section", &[("class", &"told")], |section| {
+        has_heading.then(|| section.leaf("h2", &[], &story.headline));
+        draw(section, story, &conclusions(story));
+    });
+}
 
 /// All of `story`, which ends with `conclusions`.
 pub(super) fn draw(page: &mut Markup, story: &Story, conclusions: &[(&str, Vec<String>)]) {
@@ -18,7 +34,7 @@ pub(super) fn draw(page: &mut Markup, story: &Story, conclusions: &[(&str, Vec<S
     let titles = match story.is_race {
         true => ["At the same time", "One after the other"],
         false if story.steps.iter().any(|step| step.kind == Kind::Fault) => ["With the fault", "Without it"],
-        false => ["What happened", "The reference"],
+        false => ["What happened", "What normally happens"],
     };
     page.element("div", &[("class", &"diagrams")], |both| {
         for (title, steps) in titles.into_iter().zip([&story.steps, &story.reference]) {
@@ -39,7 +55,7 @@ pub(super) fn draw(page: &mut Markup, story: &Story, conclusions: &[(&str, Vec<S
 fn lanes(story: &Story) -> Vec<&str> {
     let steps = || story.steps.iter().chain(&story.reference).filter(|step| step.kind != Kind::Fault);
     let mut actors = Vec::from_iter(steps().map(|step| step.actor.as_str()));
-    actors.sort_by_key(|actor| (!["user", "A"].contains(actor), *actor != "B"));
+    actors.sort_by_key(|actor| (!["user", "users", "A"].contains(actor), *actor != "B"));
     let mut lanes = Vec::new();
     for name in actors.into_iter().chain(steps().map(|step| step.to.as_str())) {
         lanes.extend((!name.is_empty() && !lanes.contains(&name)).then_some(name));

@@ -1,11 +1,11 @@
 //! The page of a run that makes experiments. Its faults come at steps, and not by the clock, so it has stories and no timeline.
 
-use super::{diagram, page, story};
+use super::{diagram, page};
 use crate::run::past::PastRun;
 use invariants::outcomes::Comparison;
 use render::markup::Markup;
 use sim::history::Fact;
-use survive::story::{FILE, Story};
+use survive::story::Story;
 
 /// The page of `run`, if it has the result of an experiment. `replay` is the command that repeats it.
 pub(crate) fn html(run: &PastRun, replay: &str) -> Option<String> {
@@ -16,13 +16,14 @@ pub(crate) fn html(run: &PastRun, replay: &str) -> Option<String> {
     let (mut failed, mut held) = (Vec::new(), Vec::new());
     for (experiment, json) in compared {
         serde_json::from_str::<Comparison>(&json).ok()?;
-        match Story::of_json(&json) {
+        match Story::of_json(&json, &experiment) {
             Some(story) => failed.push(story),
             None => held.push(experiment),
         }
     }
     if let [story] = &mut failed[..] {
-        *story = with_lines(run).filter(|kept| kept.calls == story.calls).unwrap_or(story.clone());
+        *story =
+            diagram::stored(run).into_iter().find(|kept| kept.calls == story.calls).unwrap_or(story.clone());
     }
     let others =
         run.capsule.violations.iter().filter(|broken| broken.invariant != invariants::effects::LAW.name);
@@ -37,10 +38,7 @@ pub(crate) fn html(run: &PastRun, replay: &str) -> Option<String> {
     };
     Some(page::document(&title, |body| {
         for (index, told) in failed.iter().enumerate() {
-            body.element("section", &[("class", &"story")], |section| {
-                (index > 0).then(|| section.leaf("h2", &[], &told.headline));
-                diagram::draw(section, told, &story::conclusions(told));
-            });
+            diagram::section(body, told, index > 0);
         }
         for (title, lines) in [("also violated", &others), ("experiments that held", &held)] {
             if !lines.is_empty() {
@@ -50,12 +48,6 @@ pub(crate) fn html(run: &PastRun, replay: &str) -> Option<String> {
         }
         again(body, run, replay);
     }))
-}
-
-/// The story that the survey has stored with the run.
-#[expect(clippy::disallowed_methods, reason = "runs are stored on the host")]
-fn with_lines(run: &PastRun) -> Option<Story> {
-    serde_json::from_slice(&std::fs::read(run.folder.join(FILE)).ok()?).ok()
 }
 
 fn again(body: &mut Markup, run: &PastRun, replay: &str) {

@@ -22,7 +22,7 @@ pub(crate) fn findings(survey: &Survey<'_>) -> Vec<Value> {
         json!({"v": 1, "type": "finding", "rank": rank, "id": finding.cause.key(), "class": finding.class,
             "headline": finding.headline, "extent": finding.extent, "questions": questions, "evidence": finding.evidence,
             "safeguards": finding.safeguards, "command": survey.command(finding.answers[0]),
-            "story": finding.story, "location": finding.story.and_then(Story::location), "check": survey.check(&finding),
+            "story": finding.story, "location": finding.story.as_ref().and_then(Story::location), "check": survey.check(&finding),
             "has-stand-ins": finding.answers.iter().all(|answer| answer.has_stand_ins),
             "is-new": finding.answers.iter().any(|answer| survey.fails(answer))})
     });

@@ -17,7 +17,7 @@ pub(crate) fn markdown(survey: &Survey<'_>) -> String {
             prose(&words::headline(&finding)),
             words::class(finding.class)
         );
-        if let Some(told) = finding.story {
+        if let Some(told) = &finding.story {
             // Indented code can't be ended by what it holds.
             text.push('\n');
             text.extend(story::lines(survey, &finding, told).iter().map(|line| format!("        {line}\n")));

@@ -110,14 +110,14 @@ fn finding(list: &mut Markup, survey: &Survey<'_>, finding: &Finding<'_>) {
             heading.prose(&words::headline(finding));
             heading.leaf("small", &[], words::class(finding.class));
         });
-        if let Some(told) = finding.story {
+        if let Some(told) = &finding.story {
             diagram::draw(item, told, &story::all_conclusions(finding, told));
         } else {
             paragraph(item, "", &words::when(finding));
             finding.evidence.iter().for_each(|line| paragraph(item, "note", line));
-        }
-        for tried in finding.safeguards {
-            paragraph(item, if tried.survived { "helps" } else { "" }, &words::tried(tried));
+            for tried in finding.safeguards {
+                paragraph(item, if tried.survived { "helps" } else { "" }, &words::tried(tried));
+            }
         }
         if let Some(patch) = words::patch(finding) {
             item.leaf("pre", &[], patch);

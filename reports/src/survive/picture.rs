@@ -1,25 +1,22 @@
 //! A picture of the system: its roles and links, each marked as failed, survived or untested.
 
+use super::layout::{self, BOX, Layout, Point};
 use super::{Survey, words};
 use render::markup::Markup;
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use survive::answer::{Answer, Outcome};
 use survive::roles::{self, Link, Role};
 use survive::stores;
 
-/// The size of a role's box, and of the cell that it is in.
-const BOX: (usize, usize) = (170, 44);
-const CELL: (usize, usize) = (330, 84);
 const MARGIN: usize = 16;
-/// The width of the column of users.
-const USERS: usize = 110;
+/// The width of the word in the box of users.
+const USERS: usize = 48;
+/// The length of the level end of a link, which has its arrow.
+const END: usize = 14;
 /// Number of letters that fit a box.
 const LETTERS_MOST: usize = 14;
 /// Half the width of a mark, with some room.
 const MARK: usize = 15;
-
-type Point = (usize, usize);
 
 /// What the questions about a part showed.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,11 +59,17 @@ impl Mark {
 
 pub(super) fn draw(page: &mut Markup, survey: &Survey<'_>) {
     let roles: Vec<Role> = roles::all(survey.plan).into_iter().filter(|role| !role.is_once).collect();
-    let links: Vec<&Link> = survey.start.links.iter().filter(|link| link.from != link.to).collect();
-    let places = places(&roles, &links);
-    let width = places.values().map(|(x, _)| x + BOX.0 + MARGIN).max().unwrap_or(0).max(420);
-    let bottom = places.values().map(|(_, y)| y + BOX.1).max().unwrap_or(0);
-    let size = format!("0 0 {width} {}", bottom + 3 * MARGIN);
+    // Users have the first box.
+    let index = |name: &str| Some(1 + roles.iter().position(|role| role.name == name)?);
+    let ends = |link: &&Link| Some([index(&link.from)?, index(&link.to)?]).filter(|[from, to]| from != to);
+    let (links, mut all): (Vec<_>, Vec<_>) =
+        survey.start.links.iter().filter_map(|link| Some((link, ends(&link)?))).unzip();
+    all.extend(stores::entrances(survey.plan).iter().filter_map(|name| Some([0, index(name)?])));
+    let Layout { boxes, routes, height: bottom } = layout::of(1 + roles.len(), &all);
+    let is_alone = boxes[1..].iter().all(|(x, _)| *x > 0);
+    let left = if is_alone { BOX.0 - USERS } else { 0 };
+    let width = (boxes.iter().map(|(x, _)| x + BOX.0).max().unwrap_or(0) + 2 * MARGIN - left).max(420);
+    let size = format!("{} 0 {width} {}", left as isize - MARGIN as isize, bottom + 3 * MARGIN);
     // It shrinks only as long as it can be read.
     let style = format!("width:100%;max-width:{width}px;min-width:{}px", width * 2 / 3);
     let attributes: [(&str, &dyn Display); 4] = [
@@ -76,59 +79,26 @@ pub(super) fn draw(page: &mut Markup, survey: &Survey<'_>) {
         ("aria-label", &"Roles and links of the system"),
     ];
     page.element("svg", &attributes, |svg| {
-        users(
-            svg,
-            stores::entrances(survey.plan)
-                .iter()
-                .filter_map(|name| places.get(name.as_str()).copied())
-                .collect(),
-        );
-        draw_links(svg, survey, &links, &places);
-        for role in &roles {
+        if routes.len() > links.len() {
+            svg.leaf("text", &[("x", &(boxes[0].0 + BOX.0 - USERS)), ("y", &boxes[0].1)], "users");
+        }
+        routes[links.len()..].iter().for_each(|corners| line(svg, corners));
+        draw_links(svg, survey, links.into_iter().zip(&routes), &boxes);
+        for (role, place) in roles.iter().zip(&boxes[1..]) {
             let mark = Mark::of(survey.answers.iter().filter(|answer| {
                 answer.roles == [role.name.as_str()]
                     || answer.is_aimed && answer.roles.first() == Some(&role.name)
             }));
-            part(svg, mark, &role.name, |svg| {
-                frame(svg, places[role.name.as_str()], &words::role(role), mark)
-            });
+            part(svg, mark, &role.name, |svg| frame(svg, *place, &words::role(role), mark));
         }
         for (index, mark) in [Mark::Failed, Mark::Survived, Mark::Untested].into_iter().enumerate() {
-            let (x, y) = (2 * MARGIN + 130 * index, bottom + 2 * MARGIN - 2);
+            let (x, y) = (left + MARGIN + 130 * index, bottom + 2 * MARGIN - 2);
             part(svg, mark, "legend", |svg| {
                 mark.draw(svg, (x, y));
                 svg.leaf("text", &[("x", &(x + 22)), ("y", &y)], mark.look()[2]);
             });
         }
     });
-}
-
-/// The left middle of each role's box. A role stands to the right of all that call it, unless they call each other.
-fn places<'a>(roles: &'a [Role], links: &[&Link]) -> BTreeMap<&'a str, (usize, usize)> {
-    let mut columns: BTreeMap<&str, usize> = roles.iter().map(|role| (role.name.as_str(), 0)).collect();
-    let is_mutual = |link: &Link| links.iter().any(|back| back.from == link.to && back.to == link.from);
-    for _ in roles {
-        for link in links.iter().filter(|link| !is_mutual(link) || link.from < link.to) {
-            let right = (columns.get(link.from.as_str()).map_or(0, |column| column + 1)).min(roles.len() - 1);
-            columns.get_mut(link.to.as_str()).into_iter().for_each(|column| *column = right.max(*column));
-        }
-    }
-    // A worker stands next to what it calls, so that its links cross no column.
-    for role in roles.iter().filter(|role| links.iter().all(|link| link.to != role.name)) {
-        let called = links
-            .iter()
-            .filter(|link| link.from == role.name)
-            .filter_map(|link| columns.get(link.to.as_str()));
-        let left = called.min().map_or(0, |column| column.saturating_sub(1));
-        columns.insert(&role.name, left);
-    }
-    let mut rows: BTreeMap<usize, usize> = BTreeMap::new();
-    let place = |role: &'a Role| {
-        let column = columns[role.name.as_str()];
-        let row = *rows.entry(column).and_modify(|row| *row += 1).or_default();
-        (role.name.as_str(), (USERS + column * CELL.0, MARGIN + BOX.1 / 2 + row * CELL.1))
-    };
-    roles.iter().map(place).collect()
 }
 
 fn part(svg: &mut Markup, mark: Mark, name: &str, inside: impl FnOnce(&mut Markup)) {
@@ -138,27 +108,20 @@ fn part(svg: &mut Markup, mark: Mark, name: &str, inside: impl FnOnce(&mut Marku
     });
 }
 
-fn users(svg: &mut Markup, entrances: Vec<(usize, usize)>) {
-    let Some((_, level)) = entrances.first().copied() else { return };
-    svg.leaf("text", &[("x", &MARGIN), ("y", &level)], "users");
-    for (x, y) in entrances {
-        svg.leaf("path", &[("class", &"link"), ("d", &format!("M64 {level}L{x} {y}m-8 -5l8 5l-8 5"))], "");
-    }
+/// A link with these `corners`, which ends level and with an arrow.
+fn line(svg: &mut Markup, corners: &[Point]) {
+    let [rest @ .., (x, y)] = corners else { return };
+    let path = Vec::from_iter(rest.iter().map(|(x, y)| format!("{x} {y}"))).join("L");
+    let end = match rest.last().is_some_and(|(before, _)| before < x) {
+        true => format!("{} {y}H{x}m-7 -4l7 4l-7 4", x - END),
+        false => format!("{} {y}H{x}m7 -4l-7 4l7 4", x + END),
+    };
+    svg.leaf("path", &[("class", &"link"), ("d", &format!("M{path}L{end}"))], "");
 }
 
-/// The corners of a link from the box at one place to that at another.
-fn route((left, from_y): Point, (to_x, to_y): Point) -> Vec<Point> {
-    let (from_x, gap) = (left + BOX.0, CELL.0 - BOX.0);
-    // A link that passes columns runs between their rows.
-    let lane_y = from_y + CELL.1 / 2;
-    let lane = [(from_x + 14, lane_y), (to_x - gap.min(to_x - MARGIN) / 2, lane_y)];
-    let lane = lane.into_iter().filter(|_| to_x != from_x + gap);
-    [(from_x, from_y)].into_iter().chain(lane).chain([(to_x - 14, to_y)]).collect()
-}
-
-/// Where the mark of a link with these `corners` covers no box and no other mark, as near to its middle as can be.
-fn free_place(corners: &[Point], boxes: &[Point], marks: &[Point]) -> Option<Point> {
-    const PARTS: usize = 40;
+/// Points along the link with these `corners`.
+fn points(corners: &[Point]) -> Vec<Point> {
+    const PARTS: usize = 24;
     let between = |one: usize, other: usize, part: usize| (one * (PARTS - part) + other * part) / PARTS;
     let along = |ends: &[Point]| {
         Vec::from_iter(
@@ -166,43 +129,47 @@ fn free_place(corners: &[Point], boxes: &[Point], marks: &[Point]) -> Option<Poi
                 .map(|part| (between(ends[0].0, ends[1].0, part), between(ends[0].1, ends[1].1, part))),
         )
     };
-    let points = Vec::from_iter(corners.windows(2).flat_map(along));
+    corners.windows(2).flat_map(along).collect()
+}
+
+/// The one of a link's `own` points where its mark covers no box, no other mark, and as little of the `others` as can be.
+fn free_place(own: &[Point], others: &[Point], boxes: &[Point], marks: &[Point]) -> Option<Point> {
+    let is_near =
+        |one: Point, other: &Point, room| one.0.abs_diff(other.0) < room && one.1.abs_diff(other.1) < room;
     let is_free = |(x, y): Point| {
         let covers_box = |(left, middle): &Point| {
-            x + MARK > *left && x < left + BOX.0 + MARK && y.abs_diff(*middle) < BOX.1 / 2 + MARK
+            x + MARK + END > *left && x < left + BOX.0 + MARK && y.abs_diff(*middle) < BOX.1 / 2 + MARK
         };
-        let covers_mark = |other: &Point| x.abs_diff(other.0) < 2 * MARK && y.abs_diff(other.1) < 2 * MARK;
-        !boxes.iter().any(covers_box) && !marks.iter().any(covers_mark)
+        !boxes.iter().any(covers_box) && !marks.iter().any(|mark| is_near((x, y), mark, 2 * MARK))
     };
-    let free = points.iter().enumerate().filter(|(_, point)| is_free(**point));
-    free.min_by_key(|(index, _)| index.abs_diff(points.len() / 2)).map(|(_, point)| *point)
+    let covered = |point: Point| others.iter().filter(|other| is_near(point, other, MARK)).count();
+    let free = own.iter().copied().enumerate().filter(|(_, point)| is_free(*point));
+    free.min_by_key(|(index, point)| (covered(*point), index.abs_diff(own.len() / 2))).map(|(_, point)| point)
 }
 
 /// Draws all links, and then their marks. Failures get a place first, and a link without one has only its line.
-fn draw_links(svg: &mut Markup, survey: &Survey<'_>, links: &[&Link], places: &BTreeMap<&str, Point>) {
-    let drawn = |link: &&Link| {
-        let corners = route(*places.get(link.from.as_str())?, *places.get(link.to.as_str())?);
+fn draw_links<'a>(
+    svg: &mut Markup,
+    survey: &Survey<'_>,
+    links: impl Iterator<Item = (&'a Link, &'a Vec<Point>)>,
+    boxes: &[Point],
+) {
+    let drawn = |(link, corners): (&Link, _)| {
         let is_about = |answer: &&Answer| {
             answer.link.as_ref() == Some(link)
                 || answer.is_aimed && answer.roles == [link.from.as_str(), &link.to]
         };
-        Some((
-            Mark::of(survey.answers.iter().filter(is_about)),
-            format!("{} to {}", link.from, link.to),
-            corners,
-        ))
+        (Mark::of(survey.answers.iter().filter(is_about)), format!("{} to {}", link.from, link.to), corners)
     };
-    let mut links = Vec::from_iter(links.iter().filter_map(drawn));
+    let mut links: Vec<(_, _, &Vec<Point>)> = links.map(drawn).collect();
     links.sort_by_key(|(mark, ..)| *mark != Mark::Failed);
     for (mark, name, corners) in links.iter().rev() {
-        let path = Vec::from_iter(corners.iter().map(|(x, y)| format!("{x} {y}"))).join("L");
-        part(svg, *mark, name, |svg| {
-            svg.leaf("path", &[("class", &"link"), ("d", &format!("M{path}h14m-8 -5l8 5l-8 5"))], "")
-        });
+        part(svg, *mark, name, |svg| line(svg, corners));
     }
-    let (boxes, mut marks) = (Vec::from_iter(places.values().copied()), Vec::new());
-    for (mark, name, corners) in &links {
-        if let Some(place) = free_place(corners, &boxes, &marks) {
+    let (all, mut marks) = (Vec::from_iter(links.iter().map(|(.., corners)| points(corners))), Vec::new());
+    for (index, (mark, name, _)) in links.iter().enumerate() {
+        let others = [all[..index].concat(), all[index + 1..].concat()].concat();
+        if let Some(place) = free_place(&all[index], &others, boxes, &marks) {
             marks.push(place);
             part(svg, *mark, name, |svg| mark.draw(svg, place));
         }

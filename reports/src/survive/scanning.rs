@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use sim::history::Digest;
 use std::collections::BTreeSet;
 use std::path::Path;
+use survive::cause::Cause;
 use survive::finding::{Class, Finding};
 use survive::story::{Location, Step, Story};
 
@@ -24,9 +25,10 @@ fn file_of(location: &Location) -> Option<String> {
 }
 
 /// The file of a finding, and its line. One that has none is put on the file of the system.
-fn place<'a>(survey: &Survey<'_>, finding: &Finding<'a>) -> (String, Option<&'a Location>) {
+fn place<'a>(survey: &Survey<'_>, finding: &'a Finding<'_>) -> (String, Option<&'a Location>) {
     let own = finding
         .story
+        .as_ref()
         .and_then(Story::location)
         .and_then(|location| Some((file_of(location)?, Some(location))));
     own.unwrap_or_else(|| {
@@ -44,7 +46,7 @@ fn rule(finding: &Finding<'_>) -> String {
         .cause
         .key()
         .split(':')
-        .take(if finding.story.is_some() { 2 } else { 1 })
+        .take(if matches!(finding.cause, Cause::Law { .. }) { 2 } else { 1 })
         .collect::<Vec<_>>()
         .join("/")
 }
@@ -55,7 +57,7 @@ fn fails(survey: &Survey<'_>, finding: &Finding<'_>) -> bool {
 
 /// All of `finding` below its headline.
 fn details(survey: &Survey<'_>, finding: &Finding<'_>) -> Vec<String> {
-    finding.story.map_or_else(
+    finding.story.as_ref().map_or_else(
         || {
             let tried = finding.safeguards.iter().map(words::tried);
             let check = format!("Check fix: {}", survey.check(finding));
@@ -110,7 +112,7 @@ pub(crate) fn sarif(survey: &Survey<'_>) -> String {
             "locations": [location(&file, line)],
             "partialFingerprints": {"hogwashCause/v1": fingerprint(survey, finding)},
         });
-        if let Some(steps) = finding.story.map(flow).filter(|steps| !steps.is_empty()) {
+        if let Some(steps) = finding.story.as_ref().map(flow).filter(|steps| !steps.is_empty()) {
             result["codeFlows"] = json!([{"threadFlows": [{"locations": steps}]}]);
         }
         result
@@ -135,8 +137,10 @@ pub(crate) fn code_quality(survey: &Survey<'_>) -> String {
             Class::WrongResult | Class::NoRecovery => "critical",
             Class::Outage | Class::Transient | Class::Configuration | Class::Decision => "major",
         };
-        let told =
-            finding.story.map(|story| format!(": {}. Usual fix: {}", story.wrong.join("; "), story.fix));
+        let told = finding
+            .story
+            .as_ref()
+            .map(|story| format!(": {}. Usual fix: {}", story.wrong.join("; "), story.fix));
         json!({
             "description": words::headline(finding) + &told.unwrap_or_default(),
             "content": {"body": render::markdown::block(&details(survey, finding).join("\n"))},

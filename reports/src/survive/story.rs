@@ -1,7 +1,8 @@
 //! The story of a finding as plain text, and the sentences that its other forms share.
 
-use super::Survey;
+use super::{Survey, words};
 use sim::text::{counted, harmless};
+use survive::answer::Answer;
 use survive::finding::Finding;
 use survive::story::{Kind, Step, Story, Weight};
 
@@ -24,7 +25,15 @@ pub(super) fn conclusions(story: &Story) -> Vec<(&'static str, Vec<String>)> {
 /// Those, with what only the survey knows.
 pub(super) fn all_conclusions(finding: &Finding<'_>, story: &Story) -> Vec<(&'static str, Vec<String>)> {
     let others = &finding.answers[1..];
-    let mut also = Vec::from_iter(others.iter().take(NAMED_MOST).map(|answer| answer.question.clone()));
+    let question = |answer: &&Answer| {
+        answer
+            .broken
+            .iter()
+            .find_map(|broken| broken.story.as_ref())
+            .map_or(&answer.question, |own| &own.question)
+            .clone()
+    };
+    let mut also = Vec::from_iter(others.iter().take(NAMED_MOST).map(question));
     also.extend(
         (others.len() > NAMED_MOST)
             .then(|| format!("and in {}", counted(others.len() - NAMED_MOST, "more question"))),
@@ -32,7 +41,13 @@ pub(super) fn all_conclusions(finding: &Finding<'_>, story: &Story) -> Vec<(&'st
     let notes = finding.evidence.iter().skip(story.told).cloned().collect();
     let mut all = conclusions(story);
     all.extend(
-        [("Also when", also), ("Note", notes)].into_iter().filter(|(_, sentences)| !sentences.is_empty()),
+        [
+            ("Tried", finding.safeguards.iter().map(words::tried).collect()),
+            ("Also when", also),
+            ("Note", notes),
+        ]
+        .into_iter()
+        .filter(|(_, sentences)| !sentences.is_empty()),
     );
     all
 }
@@ -87,8 +102,11 @@ pub(super) fn lines(survey: &Survey<'_>, finding: &Finding<'_>, story: &Story) -
     let page =
         finding.answers[0].run.as_ref().map(|_| format!("Its page:  {}", survey.command(finding.answers[0])));
     let commands = [format!("Check fix: {}", survey.check(finding))].into_iter().chain(page);
+    let patch =
+        words::patch(finding).into_iter().flat_map(str::lines).map(|line| harmless(&format!("    {line}")));
     text(finding, story)
         .into_iter()
+        .chain(patch)
         .chain(commands.map(|line| harmless(&line.replace(['\n', '\r'], " "))))
         .collect()
 }

@@ -14,7 +14,7 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
     for (rank, finding) in (1..).zip(survey.findings()) {
         let headline = paint.bad(&words::headline(&finding));
         let _ = writeln!(text, "{rank:2}. {headline}  [{}]", words::class(finding.class));
-        if let Some(told) = finding.story {
+        if let Some(told) = &finding.story {
             lines(&mut text, "      ", story::lines(survey, &finding, told));
             continue;
         }

@@ -27,7 +27,7 @@ pub enum Kind {
     Answer,
 }
 
-/// One thing that happens. A call stands where its callee has done it.
+/// One thing that happens. A call stands where its callee has done it, or has begun to pass it on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Event {
@@ -39,8 +39,22 @@ pub struct Event {
     pub text: String,
     /// The status of an answer.
     pub status: Option<u16>,
+    /// For a request, how it differs from the other actor's.
+    pub difference: Option<Difference>,
+    /// In a burst, the number of events like it that it stands for. Otherwise 0.
+    pub times: usize,
     /// Set for a call.
     pub call: Option<Call>,
+}
+
+/// What tells a request from another to the same method and target.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Difference {
+    /// Its body.
+    Body,
+    /// The header with this name.
+    Header(String),
 }
 
 /// A call to a store or a service.
@@ -63,16 +77,18 @@ pub struct Call {
     pub is_write: bool,
     /// Whether its effect outlasts a crash of the caller.
     pub is_lasting: bool,
+    /// Whether it goes to a key-value store.
+    pub has_keys: bool,
     /// Whether it ends a transaction.
     pub is_commit: bool,
     /// Whether the experiment has held it, or its answer.
     pub is_held: bool,
-    /// Whether it goes to SQLite or a file, and over no connection.
-    pub is_on_disk: bool,
     /// What came of it.
     pub end: End,
     /// Where it was seen.
     pub write: Write,
+    /// If it stands for several reads of SQLite in a row, the last of the others.
+    pub later: Vec<Write>,
 }
 
 /// What came of a call.
@@ -90,7 +106,7 @@ pub enum End {
     Failed(String),
 }
 
-/// The write to a connection that completed a call.
+/// The write to a connection that completed a call, or the access to a file that began one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Write {
     /// The indexes of the nodes of caller and callee.
@@ -99,4 +115,6 @@ pub struct Write {
     pub at_ns: u64,
     /// Its bytes; `None` if the stand-in for outside services has passed it on, a little later.
     pub length: Option<usize>,
+    /// Set for SQLite and files: which of the accesses at that time it is.
+    pub access: Option<usize>,
 }

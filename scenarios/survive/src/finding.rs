@@ -3,7 +3,7 @@
 use super::answer::{Answer, Broken, Tried, seconds};
 use super::cause::{Cause, Symptom};
 use super::question::Spare;
-use super::story::Story;
+use super::story::{self, Story};
 use invariants::effects::Damage;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -44,8 +44,8 @@ pub struct Finding<'a> {
     pub answers: Vec<&'a Answer>,
     /// What the runs showed of the cause.
     pub evidence: Vec<String>,
-    /// What happened in the first answer, if that is an experiment.
-    pub story: Option<&'a Story>,
+    /// What happened in the first answer.
+    pub story: Option<Story>,
     /// The safeguards that were tried for the first answer.
     pub safeguards: &'a [Tried],
 }
@@ -109,11 +109,12 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
             None => places.push(cause),
         }
     }
-    let mut findings: Vec<Finding<'_>> = places.into_iter().map(finding).collect();
-    findings.sort_by_key(|finding| {
-        (finding.class, finding.answers[0].is_tolerated(), !matches!(finding.cause, Cause::Law { .. }))
+    let mut findings = Vec::from_iter(places.into_iter().map(finding));
+    findings.sort_by_key(|(finding, damage)| {
+        let is_of_law = matches!(finding.cause, Cause::Law { .. });
+        (finding.class, finding.answers[0].is_tolerated(), !is_of_law, *damage)
     });
-    findings
+    findings.into_iter().map(|(finding, _)| finding).collect()
 }
 
 fn signs(answer: &Answer) -> impl Iterator<Item = Sign<'_>> {
@@ -129,7 +130,8 @@ fn signs(answer: &Answer) -> impl Iterator<Item = Sign<'_>> {
     }))
 }
 
-fn finding(mut signs: Vec<Sign<'_>>) -> Finding<'_> {
+/// The finding of one cause, and the damage that its best example has.
+fn finding(mut signs: Vec<Sign<'_>>) -> (Finding<'_>, Option<Damage>) {
     // The best example has this cause alone, and a safeguard that helps.
     signs.sort_by_key(|Sign { answer, broken, .. }| {
         let is_mild = broken.map_or((false, false), |broken| (broken.needs_decision, broken.is_tolerated));
@@ -171,16 +173,13 @@ fn finding(mut signs: Vec<Sign<'_>>) -> Finding<'_> {
     let is_of_others = |other: &Symptom| matches!(other.cause, Cause::Cluster { .. }) && other.cause != cause;
     let safeguards =
         if first.answer.symptoms.iter().any(is_of_others) { &[] } else { &first.answer.safeguards[..] };
-    Finding {
-        cause,
-        class,
-        headline,
-        extent: extent(first),
-        answers,
-        evidence,
-        story: first.story(),
-        safeguards,
-    }
+    let under_load = || {
+        let story = story::under_load(first.answer, &cause, first.broken, &first.symptom.evidence)?;
+        Some(Story { headline: headline.clone(), ..story })
+    };
+    let (story, damage) =
+        (first.story().cloned().or_else(under_load), first.damage().map(|(damage, _)| *damage));
+    (Finding { cause, class, headline, extent: extent(first), answers, evidence, story, safeguards }, damage)
 }
 
 /// The class and the headline. `roles` are those of all causes with this key.
@@ -287,6 +286,20 @@ mod tests {
         let findings = findings(&answers);
         assert_eq!(Vec::from_iter(findings.iter().map(|finding| finding.answers.len())), [2, 1, 1]);
         assert_eq!(findings[0].evidence, ["the same happens to PUT /c"]);
+    }
+
+    #[test]
+    fn of_two_wrong_results_the_worse_damage_comes_first() {
+        let failed = |damage: Damage| {
+            let (cause, damage) = (damage.word().to_owned(), Some((damage, "POST /a".to_owned())));
+            let broken = vec![Broken { cause, damage, ..Broken::default() }];
+            Answer { outcome: Outcome::Failed, broken, ..Answer::default() }
+        };
+        let answers = [Damage::Stale, Damage::DoneTwice, Damage::Lost].map(failed);
+        assert_eq!(
+            Vec::from_iter(findings(&answers).iter().map(|finding| finding.cause.key())),
+            ["lost", "done-twice", "stale"]
+        );
     }
 
     #[test]

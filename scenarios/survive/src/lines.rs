@@ -7,7 +7,7 @@ use crate::seen::{Watcher, Watching};
 use crate::story::{self, Kind, Step, Story, Weight};
 use crate::system::{System, unshared};
 use crate::{finding, roles};
-use judge::timeline::{Timelines, Write};
+use judge::timeline::{Event, Timelines, Write};
 use programs::stacks::{Sent, Watch};
 use sim::history::Fact;
 use sources::{Sources, Stack};
@@ -24,7 +24,7 @@ impl System<'_> {
     /// Gives the story of each finding its lines, or the reason why it has none. `project` is the folder with the sources.
     pub fn locate(&self, answers: &mut [Answer], project: &Path) {
         let findings = finding::findings(answers);
-        let told = findings.iter().filter(|finding| finding.story.is_some_and(Story::has_calls));
+        let told = findings.iter().filter(|finding| finding.story.as_ref().is_some_and(Story::has_calls));
         let ids = Vec::from_iter(told.map(|finding| finding.answers[0].id.clone()));
         let (sources, mut left) =
             (Sources::new(&self.plan, project), Vec::from_iter(ids.iter().map(String::as_str)));
@@ -46,7 +46,6 @@ impl System<'_> {
                     None if *id == first || is_last => story.no_lines = Some(why.to_owned()),
                     None => return true,
                 }
-                answer.run.iter().for_each(|run| self.keep(run, story));
                 false
             });
         }
@@ -80,24 +79,29 @@ impl System<'_> {
         Some((ids.iter().filter_map(timelines).collect(), sent))
     }
 
-    /// Stores `story` with its run, for the page. That can do without it.
+    /// Stores the stories of the findings with their runs, for their pages. Those can do without them.
     #[expect(clippy::disallowed_methods, reason = "runs are stored on the host")]
-    fn keep(&self, run: &str, story: &Story) {
-        if let (Ok(run), Ok(json)) = (self.store.find(run), serde_json::to_string(story)) {
-            let _ = std::fs::write(run.folder.join(story::FILE), json);
+    pub fn keep_stories(&self, answers: &[Answer]) {
+        let mut by_run = BTreeMap::<_, Vec<_>>::new();
+        for finding in finding::findings(answers) {
+            if let Some((run, story)) = finding.answers[0].run.as_ref().zip(finding.story) {
+                by_run.entry(run).or_default().push(story);
+            }
+        }
+        for (run, stories) in by_run {
+            if let (Ok(run), Ok(json)) = (self.store.find(run), serde_json::to_string(&stories)) {
+                let _ = std::fs::write(run.folder.join(story::FILE), json);
+            }
         }
     }
 }
 
 fn add_lines(story: &mut Story, again: &Timelines, sent: &[Sent], sources: &Sources) {
     let [observed, serial] = [&again.timeline, &again.serial_timeline].map(|events| {
-        let calls = story::ids(events)
-            .into_iter()
-            .zip(events)
-            .filter_map(|(id, event)| Some((id, event.call.as_ref()?)));
-        BTreeMap::from_iter(
-            calls.filter_map(|(id, call)| Some((id, (call.key.as_str(), stack(call.write, sent, sources)?)))),
-        )
+        let of_call = |(at, id): (usize, String)| {
+            Some((id, (events[at].call.as_ref()?.key.as_str(), stack_of(&events[at..], sent, sources)?)))
+        };
+        BTreeMap::from_iter(story::ids(events).into_iter().enumerate().filter_map(of_call))
     });
     let all = Vec::from_iter(observed.values().chain(serial.values()).map(|(key, stack)| (*key, stack)));
     for (steps, known) in [(&mut story.steps, &observed), (&mut story.reference, &serial)] {
@@ -117,7 +121,31 @@ fn add_lines(story: &mut Story, again: &Timelines, sent: &[Sent], sources: &Sour
             true => "no source of the application makes these calls: it may be missing or minified, or not match its source map",
             false => "hogwash reads the stacks of Python, Node, Ruby and Go only",
         }.to_owned());
+    } else if let Some(step) = story.key_steps().into_iter().find(lacks) {
+        story.no_lines = Some(format!(
+            "the call of {} to {} comes from a thread or a runtime whose stack hogwash can't read",
+            step.actor, step.to
+        ));
     }
+}
+
+/// The stack of the first of `events`. Of several reads of SQLite, it is the last that doesn't belong to the actor's next call.
+fn stack_of(events: &[Event], sent: &[Sent], sources: &Sources) -> Option<Stack> {
+    let (event, rest) = events.split_first()?;
+    let (call, of) = (event.call.as_ref()?, |write: &Write| stack(*write, sent, sources));
+    let next = || {
+        of(&rest
+            .iter()
+            .filter(|other| other.actor == event.actor)
+            .find_map(|other| other.call.as_ref())?
+            .write)
+    };
+    call.later
+        .iter()
+        .rev()
+        .filter_map(of)
+        .find(|own| Some(own) != next().as_ref())
+        .or_else(|| of(&call.write))
 }
 
 /// The stack that has made `write`, unless writes from different places may be that one.
@@ -126,7 +154,10 @@ fn stack(write: Write, sent: &[Sent], sources: &Sources) -> Option<Stack> {
     let from_ns = write.at_ns.saturating_sub(if write.length.is_some() { 0 } else { PASSING_NS });
     let near = until.iter().rev().take_while(|sent| sent.at_ns >= from_ns);
     let mut stacks = near
-        .filter(|sent| sent.nodes == write.nodes && write.length.is_none_or(|length| length == sent.length))
+        .filter(|sent| {
+            (sent.nodes, sent.access) == (write.nodes, write.access)
+                && write.length.is_none_or(|length| length == sent.length)
+        })
         .map(|sent| sources.stack(sent))
         .filter(|stack| write.length.is_some() || *stack != Stack::default());
     let last = stacks.next()?;

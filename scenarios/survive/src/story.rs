@@ -1,19 +1,22 @@
-//! The story of a failed experiment: what was asked, what happened in order, what is wrong, and the usual fix.
+//! The story of a finding: what was asked, what happened in order, what is wrong, and the usual fix.
 
 mod expected;
 mod fixes;
+mod load;
 mod steps;
 
+pub(crate) use load::under_load;
 pub(crate) use steps::{ids, requests_digest};
 
-use invariants::outcomes::{Comparison, Disturbance, Verdict};
+use invariants::effects::Damage;
+use invariants::outcomes::{Circumstance, Comparison, Disturbance, Verdict};
 pub use judge::timeline::Kind;
 use judge::timeline::Timelines;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// The file of a stored run with its story, once that has lines.
+/// The file of a stored run with the stories of its findings, as the survey has told them.
 pub const FILE: &str = "story.json";
 
 /// A line of code.
@@ -60,7 +63,7 @@ pub struct Step {
     pub id: String,
     /// What it is.
     pub kind: Kind,
-    /// `A` or `B` in a race. Otherwise `user`, the role that calls, or `fault`.
+    /// `A` or `B` if two requests overlap. Otherwise `user`, `users`, `fault`, `system`, or the role that calls.
     pub actor: String,
     /// The role that is called.
     pub to: String,
@@ -70,8 +73,6 @@ pub struct Step {
     pub weight: Weight,
     /// The number of calls before it that are left out.
     pub skipped: usize,
-    /// Whether it goes to SQLite or a file. Such a call has no line.
-    pub is_on_disk: bool,
     /// Where the application's own code makes the call.
     pub location: Option<Location>,
     /// Where libraries other than its ORM and driver pass it on, the outermost first.
@@ -84,10 +85,14 @@ pub struct Step {
 pub struct Story {
     /// What goes wrong, in one sentence.
     pub headline: String,
+    /// The question that shows it.
+    pub question: String,
     /// What was done to the requests.
     pub summary: Vec<String>,
-    /// Whether two requests overlap.
+    /// Whether requests overlap.
     pub is_race: bool,
+    /// Whether its fault comes under a steady load, and at no particular call.
+    pub is_under_load: bool,
     /// What happened, in order.
     pub steps: Vec<Step>,
     /// What happens in one serial order without faults.
@@ -106,49 +111,90 @@ pub struct Story {
     pub calls: String,
 }
 
+/// What a finding is about, and its headline. A failure that any operation would have is about its role.
+pub(crate) fn headline<'a>(comparison: &'a Comparison, verdict: &Verdict) -> (&'a String, String) {
+    let Comparison { operation, disturbance, trial, .. } = comparison;
+    let what = if let Disturbance::Circumstance { what, .. } = disturbance { Some(what) } else { None };
+    let (subject, mut headline) = match (verdict.damage, what) {
+        (Damage::Fails, Some(Circumstance::Restart(role))) => {
+            (role, format!("the first request after a restart of {role} fails, though {role} is back"))
+        }
+        (Damage::Fails, Some(Circumstance::Stop(role))) => {
+            (role, format!("each deployment drops requests: {role} doesn't finish them after SIGTERM"))
+        }
+        (Damage::Fails, Some(Circumstance::Burst)) => {
+            (operation, format!("{operation} hangs or fails if many requests come at once"))
+        }
+        (Damage::Fails, Some(Circumstance::Text)) => {
+            (operation, format!("{operation} fails for unusual text"))
+        }
+        (Damage::Fails, None) if *disturbance == Disturbance::Race => {
+            (operation, format!("{operation} can fail if requests overlap"))
+        }
+        (Damage::Race, _) => {
+            let rivals = match trial.observed.answers.len() {
+                _ if operation.contains(" and ") => operation.clone(),
+                ..=2 => format!("two requests to {operation}"),
+                count => format!("{count} requests to {operation}"),
+            };
+            let gist = if verdict.gist.is_empty() {
+                "they get answers that no serial order gives"
+            } else {
+                &verdict.gist
+            };
+            (operation, format!("race between {rivals}: {}", plain(gist)))
+        }
+        (damage, _) => (operation, damage.sentence(operation)),
+    };
+    headline[..1].make_ascii_uppercase();
+    (subject, headline)
+}
+
+/// `sentence` with a name for the field that has the status of a read.
+fn plain(sentence: &str) -> String {
+    sentence.replace("(status)", "the HTTP status")
+}
+
 impl Story {
-    /// The story of a [comparison](sim::history::Fact::Compare), if that fails.
-    pub fn of_json(json: &str) -> Option<Self> {
+    /// The story of a [comparison](sim::history::Fact::Compare) that answers `question`, if it fails.
+    pub fn of_json(json: &str, question: &str) -> Option<Self> {
         let comparison: Comparison = serde_json::from_str(json).ok()?;
         let verdict =
             comparison.verdict().filter(|verdict| verdict.class < invariants::outcomes::Class::Note)?;
-        Some(Self::of(&comparison, &verdict, &serde_json::from_str(json).ok()?))
+        Some(Self::of(&comparison, &verdict, &serde_json::from_str(json).ok()?, question))
     }
 
-    fn of(comparison: &Comparison, verdict: &Verdict, timelines: &Timelines) -> Self {
+    fn of(comparison: &Comparison, verdict: &Verdict, timelines: &Timelines, question: &str) -> Self {
         let parts = expected::wrong_parts(comparison, verdict);
-        let calls = || timelines.timeline.iter().flat_map(|event| &event.call);
-        let named = |line: &String| {
-            calls().fold(line.clone(), |line, call| match &call.meaning {
-                Some(meaning) if call.words.starts_with("EVALSHA") => {
-                    line.replace(&call.words, &format!("\"{meaning}\""))
-                }
-                _ => line,
-            })
-        };
-        let mut headline = verdict.damage.sentence(&comparison.operation);
-        headline.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
         let teller = steps::Teller::new(comparison, &parts);
+        let events = [&timelines.timeline[..], &timelines.serial_timeline].concat();
+        let (named, worded) = (
+            |line: &str| steps::with_meanings(line, events.iter()),
+            |line: &String| teller.with_nouns(&plain(line), &events),
+        );
         let (steps, reference) = teller.both(timelines);
         // The steps have the requests and their answers.
         let is_race = comparison.disturbance == Disturbance::Race;
         let summary = match &comparison.story[..] {
             [_, what, _] if is_race && !steps.is_empty() => std::slice::from_ref(what),
+            _ if steps.first().is_some_and(|step| step.actor == steps::USERS) => &[],
             all => all,
         };
         Self {
-            headline,
-            summary: summary.iter().map(named).collect(),
-            is_race,
+            headline: worded(&headline(comparison, verdict).1),
+            question: named(question),
+            summary: summary.iter().map(|line| named(line)).collect(),
+            is_race: steps::has_overlap(comparison),
+            is_under_load: false,
             steps,
             reference,
             wrong: verdict
                 .evidence
                 .iter()
                 .filter(|line| !line.starts_with("that is compared with"))
-                .cloned()
+                .map(worded)
                 .collect(),
-            expected: expected::sentences(comparison, &parts),
+            expected: expected::sentences(comparison, &parts, &verdict.evidence).iter().map(worded).collect(),
             fix: fixes::usual(comparison, verdict.damage, &parts, &timelines.timeline).to_owned(),
             no_lines: None,
             told: comparison.story.len() + verdict.evidence.len(),
@@ -158,7 +204,7 @@ impl Story {
 
     /// Whether it has a step that a line of code can be found for.
     pub fn has_calls(&self) -> bool {
-        self.steps.iter().any(|step| step.kind == Kind::Call && !step.is_on_disk)
+        self.steps.iter().any(|step| step.kind == Kind::Call)
     }
 
     /// The cause and its partners, the cause first.

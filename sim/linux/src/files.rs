@@ -34,6 +34,8 @@ pub struct Touch<'a> {
     pub process: i32,
     /// Its thread id there.
     pub thread: i32,
+    /// The number of calls that were shown before it at the same instant.
+    pub number: usize,
     /// The file, without links in its path.
     pub path: &'a str,
     /// What it does.
@@ -63,6 +65,8 @@ pub enum Action<'a> {
     WriteLocked(u64),
     /// A lock has been given back.
     Unlocked(u64),
+    /// The call that has waited at this gate goes on. That isn't shown for locks.
+    Passed(Stream),
 }
 
 /// The [gate](sim::net::tap::gate) at which a call waits.

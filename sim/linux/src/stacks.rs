@@ -1,4 +1,4 @@
-//! Finds the code that sends on each connection of unmodified programs.
+//! Finds the code of unmodified programs that sends on a connection, or uses a file.
 //!
 //! Python, Node and Ruby get a probe through their environment, and Go's stacks are read from memory. A probe takes simulated
 //! time, so a run that is watched has another history: never judge it.
@@ -7,15 +7,17 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-/// One write of a program to a TCP connection.
+/// One write of a program to a TCP connection, or one call that [`crate::files`] shows.
 #[derive(Clone, Debug)]
 pub struct Sent {
     /// The indexes of its node and of the peer's.
     pub nodes: [usize; 2],
     /// True time.
     pub at_ns: u64,
-    /// The number of bytes.
+    /// The number of bytes; 0 for a file.
     pub length: usize,
+    /// For a file, the [number](crate::files::Touch::number) of the call.
+    pub access: Option<usize>,
     /// A line for each frame, with tabs between its fields.
     pub(crate) stack: Arc<str>,
 }

@@ -10,7 +10,7 @@ use survive::story::Story;
 use survive::system::System;
 use survive::{check, finding};
 
-/// Gives the stories of `answers` their lines. `file` describes the system.
+/// Gives the stories of `answers` their lines, and stores them. `file` describes the system.
 pub(super) fn locate(
     program: &Program,
     arguments: &SurviveArgs,
@@ -19,12 +19,15 @@ pub(super) fn locate(
     answers: &mut [Answer],
 ) {
     if !arguments.no_lines
-        && finding::findings(answers).iter().any(|finding| finding.story.is_some_and(Story::has_calls))
+        && finding::findings(answers)
+            .iter()
+            .any(|finding| finding.story.as_ref().is_some_and(Story::has_calls))
     {
         say(program, "looking for the lines of code in a second run …");
         let folder = file.and_then(|file| if file.is_dir() { Some(file) } else { file.parent() });
         system.locate(answers, &Path::new(".").join(folder.unwrap_or(Path::new(""))));
     }
+    system.keep_stories(answers);
 }
 
 /// `exit`, unless a check would pass without having tested its cause, or although that still shows.

@@ -94,12 +94,12 @@ impl Lab {
         for request in [&recorded.request, &request] {
             scene.begin().await?;
             scene.park();
-            answer = requests::answer(self.application.send(request).await.ok().as_ref());
+            answer = requests::answer(self.application.send_as(0, request, &recorded.path).await.as_ref());
             earlier.extend(scene.changes().await?);
             scene.settle().await;
         }
         let body = requests::cut(&String::from_utf8_lossy(&request.body), QUOTED_MOST);
-        let story = vec![format!("the request begins with {body}, and gets {}", answer.words())];
+        let story = vec![format!("the request has unusual text, {body}, and gets {}", answer.words())];
         Ok(Comparison { story, ..self.judge_under(scene, Circumstance::Text, answer, earlier).await? })
     }
 
@@ -112,8 +112,9 @@ impl Lab {
             for raise in 1..=RAISES_MAX {
                 scene.begin().await?;
                 let raised = (amount * f64::from(1 << (2 * raise))).to_string();
-                let response = self.application.send(&vary::with(&recorded.request, &place, &raised)).await;
-                let answer = requests::answer(response.ok().as_ref());
+                let request = vary::with(&recorded.request, &place, &raised);
+                let answer =
+                    requests::answer(self.application.send_as(0, &request, &recorded.path).await.as_ref());
                 scene.settle().await;
                 if answer.status == Some(429) {
                     return Err(Obstacle::Limited);

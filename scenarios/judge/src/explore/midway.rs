@@ -237,9 +237,10 @@ impl Overlap<'_> {
         rest: impl Future<Output = ()>,
     ) -> Option<Seen> {
         let (lab, application) = (self.scene.lab, &self.scene.lab.application);
-        let sent = application.logged();
+        let (sent, send) =
+            (application.logged(), application.send_as(1, request, &lab.exchange(self.read).path));
         let response = match gap {
-            None => timeout(BLOCKED, application.send(request)).await.ok()?,
+            None => timeout(BLOCKED, send).await.ok()?,
             Some(gap) => {
                 aim(lab, gap, Moment::Call, false);
                 let holding = async {
@@ -250,12 +251,13 @@ impl Overlap<'_> {
                     tap::release(stream);
                     Some(())
                 };
-                let (response, was_held) = join(application.send(request), holding).await;
+                let (response, was_held) = join(send, holding).await;
                 was_held?;
                 response
             }
         };
-        let entries = vec![shown(&lab.operations.names[self.read], Some(&response.ok()?))];
+        let entries = vec![shown(&lab.operations.names[self.read], Some(&response?))];
+        application.wire.borrow_mut().recorder.changes(&entries);
         let mut steps = application.path(sent, application.logged());
         steps.retain(|step| !step.is_background);
         Some((Outcome { answers: Vec::new(), entries }, steps))

@@ -283,7 +283,7 @@ async fn observe(
                 |now: Duration| TURN - Duration::from_nanos((now.as_nanos() % TURN.as_nanos()) as u64);
             let (one, other) = delayed(scene.lab, to_next_turn, join(scene.send(0), scene.send(1))).await;
             let answers = [one, other].map(|response| requests::answer(response.as_ref()));
-            (answers, String::new(), vec!["A and B take their steps in turns".to_owned()])
+            (answers, String::new(), vec!["A and B take turns, call by call".to_owned()])
         }
     };
     scene.settle().await;

@@ -1,11 +1,12 @@
 //! Keeps the events of each attempt of an experiment, and finds those that belong to an outcome.
 
+mod burst;
 mod queues;
 mod text;
 
 use super::step::{Kind as StepKind, Step};
-use crate::timeline::{Call, End, Event, Kind, Timelines, Write};
-use decode::{HttpRequest, Protocol, Reply};
+use crate::timeline::{Call, Difference, End, Event, Kind, Timelines, Write};
+use decode::{HttpRequest, Protocol, Reply, Verb};
 use invariants::outcomes::{Class, Comparison, Entry, Outcome, Part};
 use serde::Serialize;
 use sim::history::NodeIndex;
@@ -13,18 +14,48 @@ use sim::net::tap::{Stream, Written};
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// The most events of an attempt that are kept.
+/// The most events of an attempt that are kept, for two requests.
 const EVENTS_MAX: usize = 600;
+/// The headers that say who sends a request.
+const CREDENTIALS: [&str; 2] = ["authorization", "cookie"];
+
+/// The place of an event. The second number orders those that are put before another event.
+type Place = (u64, u64);
 
 /// All that happens between two restores.
 #[derive(Default)]
 struct Attempt {
-    /// By their number, which a call gets anew with its answer.
-    events: BTreeMap<u64, Event>,
-    /// Digests of the changes that were seen in it.
+    /// A call gets a new place with its answer.
+    events: BTreeMap<Place, Event>,
+    /// The last request of each actor.
+    requests: BTreeMap<usize, HttpRequest>,
+    /// By connection, the actor whose transaction is open.
+    transactions: BTreeMap<Stream, usize>,
+    /// By connection, what the calls of that transaction do.
+    meanings: BTreeMap<Stream, Vec<String>>,
+    /// Digests of the changes that were seen in it, or of what its read has shown.
     changes: BTreeSet<u64>,
     /// Whether it has a fault, or requests that overlap.
     is_disturbed: bool,
+}
+
+/// Who begins a step on a disk, and the number of that call among those of its instant.
+#[derive(Clone, Copy)]
+pub(crate) struct Access {
+    pub(crate) node: NodeIndex,
+    pub(crate) thread: i32,
+    pub(crate) number: usize,
+}
+
+impl Access {
+    fn write(self, step: &Step) -> Write {
+        Write {
+            nodes: [self.node.0 as usize; 2],
+            at_ns: step.at_ns,
+            length: Some(0),
+            access: Some(self.number),
+        }
+    }
 }
 
 /// A request without an answer yet.
@@ -32,8 +63,8 @@ struct Sender {
     actor: usize,
     /// The keys of its recorded steps, each with whether its user waits for it.
     keys: BTreeSet<(String, bool)>,
-    /// The number of its last event.
-    last: u64,
+    /// The place of its last event.
+    last: Place,
     stream: Option<Stream>,
     /// The thread of its last step on a disk.
     thread: Option<(NodeIndex, i32)>,
@@ -44,19 +75,31 @@ pub(crate) struct Recorder {
     /// Empty outside experiments.
     attempts: Vec<Attempt>,
     senders: Vec<Sender>,
-    /// The calls without an answer: the number of each, or a poll that counts only if it finds work.
-    open: BTreeMap<(Stream, u64), Result<u64, Event>>,
+    /// The calls without an answer: the place of each, or one that counts only if it happens, such as a poll that finds work.
+    open: BTreeMap<(Stream, u64), Result<Place, Event>>,
     /// What scripts say that they do, by their name.
     scripts: BTreeMap<String, String>,
     count: u64,
 }
 
-fn digest(entries: &[Entry]) -> u64 {
+fn digest<'a>(entries: impl Iterator<Item = &'a Entry>) -> u64 {
     let mut hasher = DefaultHasher::new();
-    for Entry { part, fields, .. } in entries.iter().filter(|entry| !matches!(entry.part, Part::Read(_))) {
+    for Entry { part, fields, .. } in entries {
         (part.name(), fields).hash(&mut hasher);
     }
     hasher.finish()
+}
+
+fn difference(one: &HttpRequest, other: &HttpRequest) -> Option<Difference> {
+    let names = one.headers.iter().chain(&other.headers).map(|(name, _)| name.as_str());
+    let header = CREDENTIALS.into_iter().chain(names).find(|name| one.header(name) != other.header(name));
+    match header {
+        _ if (&one.method, &one.target) != (&other.method, &other.target) => None,
+        Some(name) if CREDENTIALS.contains(&name) || one.body == other.body => {
+            Some(Difference::Header(name.to_owned()))
+        }
+        _ => (one.body != other.body).then_some(Difference::Body),
+    }
 }
 
 impl Recorder {
@@ -70,27 +113,38 @@ impl Recorder {
         self.senders.clear();
     }
 
-    fn add(&mut self, event: Event) -> u64 {
+    fn add(&mut self, event: Event) -> Place {
+        self.add_before(event, None)
+    }
+
+    /// Adds `event` before the one at `next`, or else at the end.
+    fn add_before(&mut self, event: Event, next: Option<Place>) -> Place {
         self.count += 1;
+        let place = next.map_or((self.count, u64::MAX), |(number, _)| (number, u64::MAX - self.count));
         if let Some(sender) = self.senders.iter_mut().find(|sender| Some(sender.actor) == event.actor) {
-            sender.last = self.count;
+            sender.last = sender.last.max(place);
         }
         if let Some(attempt) = self.attempts.last_mut() {
             attempt.is_disturbed |= event.kind == Kind::Fault || self.senders.len() > 1;
-            if attempt.events.len() < EVENTS_MAX || event.kind != Kind::Call {
-                attempt.events.insert(self.count, event);
+            let room = EVENTS_MAX * attempt.requests.len().div_ceil(2).max(1);
+            if attempt.events.len() < room || event.kind != Kind::Call {
+                attempt.events.insert(place, event);
             }
         }
-        self.count
+        place
     }
 
     /// `actor` sends `request`, which has taken the steps `path` in the recording.
     pub(crate) fn request(&mut self, actor: usize, request: &HttpRequest, path: &[Step]) {
         let keys = path.iter().map(|step| (step.key.clone(), !step.is_background)).collect();
-        self.senders.push(Sender { actor, keys, last: 0, stream: None, thread: None });
+        self.senders.push(Sender { actor, keys, last: Place::default(), stream: None, thread: None });
         let body = std::str::from_utf8(&request.body).unwrap_or_default();
         let text = format!("{} {} {body}", request.method, request.target);
-        self.add(Event { kind: Kind::Request, actor: Some(actor), text, ..Event::default() });
+        let difference = self.attempts.last_mut().and_then(|attempt| {
+            attempt.requests.insert(actor, request.clone());
+            difference(request, attempt.requests.iter().find(|(other, _)| **other != actor)?.1)
+        });
+        self.add(Event { kind: Kind::Request, actor: Some(actor), text, difference, ..Event::default() });
     }
 
     pub(crate) fn answer(&mut self, actor: usize, status: Option<u16>) {
@@ -103,7 +157,7 @@ impl Recorder {
     }
 
     pub(crate) fn changes(&mut self, entries: &[Entry]) {
-        self.attempts.last_mut().map(|attempt| attempt.changes.insert(digest(entries)));
+        self.attempts.last_mut().map(|attempt| attempt.changes.insert(digest(entries.iter())));
     }
 
     /// A call of `caller` that is work, or a poll.
@@ -127,32 +181,101 @@ impl Recorder {
             from: step.from.clone(),
             to: step.to.clone(),
             words: step.words.clone(),
-            meaning: queues::meaning(call, is_poll, self.scripts.get(&call.action)),
+            meaning: self.meaning(call, is_poll, written.stream),
+            has_keys: call.protocol == Protocol::Redis,
             objects: step.objects.clone(),
             is_write: step.is_write,
             is_lasting: step.is_lasting,
             is_commit: step.is_commit(),
             is_held,
-            is_on_disk: false,
             // Most calls of AMQP get no answer.
             end: if call.protocol == Protocol::Amqp && !is_held { End::Done } else { End::Open },
             write: Write {
                 nodes: [caller, written.callee].map(|node| node.0 as usize),
                 at_ns: written.at_ns,
                 length: (written.caller == caller && written.is_callers).then_some(written.bytes.len()),
+                access: None,
             },
+            later: Vec::new(),
         };
         let actor = self.actor(step, written.stream, own.write);
+        if let Some((attempt, actor)) = self.attempts.last_mut().zip(actor).filter(|_| call.in_transaction) {
+            attempt.transactions.insert(written.stream, actor);
+        }
+        if own.is_commit {
+            self.end_transaction(written.stream);
+        }
         let event = Event { actor, text: text::of_call(call), call: Some(own), ..Event::default() };
         let open = if is_poll { Err(event) } else { Ok(self.add(event)) };
         self.open.insert((written.stream, call.number), open);
     }
 
-    /// A step of `thread` on its own disk. It belongs to the request that this thread has served, or else to the newest.
-    pub(crate) fn on_disk(&mut self, step: &Step, thread: (NodeIndex, i32), is_held: bool) {
-        if self.attempts.is_empty() || self.senders.is_empty() && !step.is_unasked {
-            return;
+    pub(crate) fn end_transaction(&mut self, stream: Stream) {
+        if let Some(attempt) = self.attempts.last_mut() {
+            attempt.transactions.remove(&stream);
+            attempt.meanings.remove(&stream);
         }
+    }
+
+    /// What `call` does, if a queue library makes it. A commit does what its transaction does.
+    fn meaning(&mut self, call: &decode::Call, is_poll: bool, stream: Stream) -> Option<String> {
+        let own = queues::meaning(call, is_poll, self.scripts.get(&call.action));
+        let Some(attempt) = self.attempts.last_mut() else { return own };
+        if call.verb == Verb::Commit {
+            return queues::together(attempt.meanings.get(&stream)?);
+        } else if call.in_transaction && call.verb == Verb::Write {
+            attempt.meanings.entry(stream).or_default().extend(own.clone());
+        }
+        own
+    }
+
+    /// A step on a disk is done.
+    pub(crate) fn on_disk(&mut self, step: &Step, access: Access, is_held: bool) {
+        if let Some(event) = self.of_disk(step, access, is_held, End::Done) {
+            self.add(event);
+        }
+    }
+
+    /// A thread reads SQLite once more.
+    pub(crate) fn reads_again(&mut self, step: &Step, access: Access) {
+        let sender = self.senders.iter().find(|sender| sender.thread == Some((access.node, access.thread)));
+        let event = sender.and_then(|sender| self.attempts.last_mut()?.events.get_mut(&sender.last));
+        if let Some(call) = event.and_then(|event| event.call.as_mut()).filter(|call| call.key == step.key) {
+            // The very last may be the start of a write.
+            call.later = call.later.pop().into_iter().chain([access.write(step)]).collect();
+        }
+    }
+
+    /// Such a step waits at `gate`. Unless it `is_held` by the experiment, it counts only once it goes on.
+    pub(crate) fn waits(&mut self, step: &Step, access: Access, gate: Stream, is_held: bool) {
+        if let Some(event) = self.of_disk(step, access, is_held, End::Open) {
+            let open = if is_held { Ok(self.add(event)) } else { Err(event) };
+            self.open.insert((gate, 0), open);
+        }
+    }
+
+    /// The step that has waited at `gate` goes on, and comes to this `end`.
+    pub(crate) fn passes(&mut self, gate: Stream, end: &End) {
+        if let Some(mut event) = self.take_waiting(gate) {
+            event.call.iter_mut().for_each(|call| call.end = end.clone());
+            self.add(event);
+        }
+    }
+
+    /// Takes that step out of the timeline.
+    pub(crate) fn take_waiting(&mut self, gate: Stream) -> Option<Event> {
+        match self.open.remove(&(gate, 0))? {
+            Ok(place) => self.attempts.last_mut()?.events.remove(&place),
+            Err(event) => Some(event),
+        }
+    }
+
+    /// The event of a step on a disk. It belongs to the request that its thread has served, or else to the newest.
+    fn of_disk(&mut self, step: &Step, access: Access, is_held: bool, end: End) -> Option<Event> {
+        if self.attempts.is_empty() || self.senders.is_empty() && !step.is_unasked {
+            return None;
+        }
+        let thread = (access.node, access.thread);
         let senders = self.senders.iter_mut().filter(|_| !step.is_background);
         let sender = senders.max_by_key(|sender| (sender.thread == Some(thread), sender.thread.is_none()));
         let actor = sender.map(|sender| {
@@ -165,17 +288,42 @@ impl Recorder {
             to: step.to.clone(),
             words: step.words.clone(),
             meaning: None,
+            has_keys: false,
             objects: step.objects.clone(),
             is_write: step.is_write,
             is_lasting: step.is_lasting,
             // The writes of SQLite's commit have no events of their own.
             is_commit: false,
             is_held,
-            is_on_disk: true,
-            end: End::Done,
-            write: Write { nodes: [thread.0.0 as usize; 2], at_ns: step.at_ns, length: None },
+            end,
+            write: access.write(step),
+            later: Vec::new(),
         };
-        self.add(Event { actor, text: step.words.clone(), call: Some(call), ..Event::default() });
+        let text = match step.words.as_str() {
+            "read" => format!("read {}", step.to),
+            "COMMIT" => format!("write to {}", step.to),
+            words => words.to_owned(),
+        };
+        Some(Event { actor, text, call: Some(call), ..Event::default() })
+    }
+
+    /// The actor whose transaction is open on `stream`.
+    fn in_transaction(&mut self, stream: Stream) -> Option<usize> {
+        let attempt = self.attempts.last_mut()?;
+        let owner = *attempt.transactions.get(&stream)?;
+        let other = match &self.senders[..] {
+            all if all.iter().any(|sender| sender.actor == owner) => return Some(owner),
+            [other] if attempt.requests.len() == 2 => other,
+            _ => return None,
+        };
+        // A request that has its answer has no open transaction, so the calls that both make were taken for each other's.
+        let overlap = attempt.events.values_mut().rev().take_while(|event| event.kind != Kind::Request);
+        for event in overlap {
+            if event.call.as_ref().is_some_and(|call| other.keys.contains(&(call.key.clone(), true))) {
+                event.actor = event.actor.map(|actor| if actor == owner { other.actor } else { owner });
+            }
+        }
+        Some(other.actor)
     }
 
     /// The request that takes `step`: one that waits for no other call and has such a step, at best after one on `stream`.
@@ -184,6 +332,8 @@ impl Recorder {
         let any = |is_awaited| self.senders.iter().any(|sender| has(sender, is_awaited));
         if step.is_background || any(false) && !any(true) {
             return None;
+        } else if let Some(actor) = self.in_transaction(stream) {
+            return Some(actor);
         }
         let rank = |sender: &Sender| {
             let last =
@@ -198,8 +348,19 @@ impl Recorder {
     }
 
     pub(crate) fn reply(&mut self, stream: Stream, reply: &Reply) {
+        let mut next = None;
         let event = match self.open.remove(&(stream, reply.call)) {
-            Some(Ok(number)) => self.attempts.last_mut().and_then(|attempt| attempt.events.remove(&number)),
+            Some(Ok(place)) => self.attempts.last_mut().and_then(|attempt| {
+                let event = attempt.events.remove(&place)?;
+                // What its callee has done for it comes after it.
+                let is_caused = |other: &Event| {
+                    let calls = other.call.as_ref().zip(event.call.as_ref());
+                    calls.is_some_and(|(other, own)| other.from == own.to)
+                        && (other.actor == event.actor || other.actor.is_none())
+                };
+                next = attempt.events.range(place..).find(|(_, other)| is_caused(other)).map(|(at, _)| *at);
+                Some(event)
+            }),
             Some(Err(poll)) if !reply.is_empty => Some(poll),
             _ => None,
         };
@@ -212,7 +373,7 @@ impl Recorder {
                 _ => End::Done,
             }
         });
-        self.add(event);
+        self.add_before(event, next);
     }
 
     /// The attempt that has led to `outcome`. Of several, the first that is held at `step`.
@@ -228,8 +389,16 @@ impl Recorder {
                 held.min_by_key(|call| call.write.at_ns).is_some_and(|call| step.starts_with(&call.words));
             (attempt.is_disturbed == is_disturbed, has_answers, is_at_step)
         };
-        let changes = digest(&outcome.entries);
-        self.attempts.iter().rev().filter(|attempt| attempt.changes.contains(&changes)).max_by_key(fit)
+        // Later reads are no part of an attempt, but one that overlaps a write is all of its outcome.
+        let counts = |entry: &&Entry| outcome.answers.is_empty() || !matches!(entry.part, Part::Read(_));
+        let changes = digest(outcome.entries.iter().filter(counts));
+        // The outcome of a burst in which requests fail has only their answers.
+        let is_candidate = |attempt: &&Attempt| match is_disturbed && outcome.answers.len() > 2 {
+            true => attempt.is_disturbed,
+            false => attempt.changes.contains(&changes),
+        };
+        let mut candidates = self.attempts.iter().rev().filter(is_candidate);
+        if outcome.answers.is_empty() { candidates.next() } else { candidates.max_by_key(fit) }
     }
 
     /// `comparison` as JSON, with its timelines if it fails.
@@ -244,10 +413,16 @@ impl Recorder {
         let timelines = comparison.verdict().filter(|verdict| verdict.class < Class::Note).map(|verdict| {
             let events = |attempt: Option<&Attempt>| {
                 let events = attempt.into_iter().flat_map(|attempt| attempt.events.values().cloned());
-                text::shortened(events.collect(), &verdict.evidence.join(" "))
+                let is_burst = comparison.trial.observed.answers.len() > 2;
+                let events = if is_burst { burst::folded(events) } else { events.collect() };
+                text::shortened(events, &verdict.evidence.join(" "))
             };
             let outcomes = comparison.trial.references.iter().rev().flat_map(|one| one.repeats.first());
-            let serial = outcomes.max_by_key(|outcome| outcome.answers.iter().flatten().count());
+            // The last reference of a read is the one after the write.
+            let serial = match comparison.trial.observed.answers.is_empty() {
+                true => outcomes.clone().next(),
+                false => outcomes.max_by_key(|outcome| outcome.answers.iter().flatten().count()),
+            };
             let serial = serial.and_then(|outcome| self.attempt(outcome, false, ""));
             Timelines {
                 timeline: events(self.attempt(&comparison.trial.observed, true, &comparison.step)),

@@ -302,6 +302,7 @@ impl Wire {
             }
             Verb::Begin | Verb::Rollback | Verb::Commit => {
                 link.written.clear();
+                self.recorder.end_transaction(written.stream);
                 return Passage::Pass;
             }
             Verb::Other => return Passage::Pass,

@@ -5,9 +5,9 @@ use crate::logs::short;
 use crate::question::Question;
 use crate::rounds::{self, Round};
 use crate::seen::Watching;
-use crate::story::Story;
+use crate::story::{self, Story};
 use invariants::effects::{Damage, LAW};
-use invariants::outcomes::{Circumstance, Class, Comparison, Disturbance, Verdict};
+use invariants::outcomes::{Class, Comparison, Verdict};
 use sim::history::Fact;
 
 fn unasked(question: &Question) -> Answer {
@@ -28,8 +28,8 @@ pub(super) fn of_fact(question: &Question, fact: &Fact) -> Option<Answer> {
         Fact::Compare { experiment, json } if *experiment == question.id => {
             let mut answer = judged(&serde_json::from_str(json).ok()?, unasked(question));
             for broken in &mut answer.broken {
-                let headline = broken.headline.clone();
-                broken.story = Story::of_json(json).map(|story| Box::new(Story { headline, ..story }));
+                broken.story = Story::of_json(json, &question.name).map(Box::new);
+                broken.story.iter().for_each(|story| broken.headline.clone_from(&story.headline));
             }
             Some(answer)
         }
@@ -87,31 +87,10 @@ fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
     }
 }
 
-fn broken(
-    Comparison { operation, step, story, disturbance, .. }: &Comparison,
-    Verdict { class, damage, evidence, accepting }: Verdict,
-) -> Broken {
-    let what = if let Disturbance::Circumstance { what, .. } = disturbance { Some(what) } else { None };
-    // A failure that any operation would have is one finding, about its role.
-    let (subject, mut headline) = match (damage, what) {
-        (Damage::Fails, Some(Circumstance::Restart(role))) => {
-            (role, format!("the first request after a restart of {role} fails, though {role} is back"))
-        }
-        (Damage::Fails, Some(Circumstance::Stop(role))) => {
-            (role, format!("each deployment drops requests: {role} doesn't finish them after SIGTERM"))
-        }
-        (Damage::Fails, Some(Circumstance::Burst)) => {
-            (operation, format!("{operation} hangs or fails if many come at once"))
-        }
-        (Damage::Fails, Some(Circumstance::Text)) => {
-            (operation, format!("{operation} fails for unusual text"))
-        }
-        (Damage::Fails, None) if *disturbance == Disturbance::Race => {
-            (operation, format!("{operation} can fail if requests overlap"))
-        }
-        _ => (operation, damage.sentence(operation)),
-    };
-    headline[..1].make_ascii_uppercase();
+fn broken(comparison: &Comparison, verdict: Verdict) -> Broken {
+    let (subject, headline) = story::headline(comparison, &verdict);
+    let (Comparison { operation, step, story, .. }, Verdict { class, damage, evidence, accepting, .. }) =
+        (comparison, verdict);
     let needs_decision = class != Class::WrongResult;
     let advice = accepting
         .iter()

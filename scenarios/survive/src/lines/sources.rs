@@ -53,28 +53,25 @@ impl Stack {
     }
 
     /// The calls of libraries that are worth showing: where it parts from `others`, since a fix must span both, and for a key step
-    /// also what is called there. The cause has its innermost one too.
+    /// also what is called there. The cause has its innermost one too, and a caller if the application has none.
     pub(super) fn via(&self, others: &[&Self], weight: Weight) -> Vec<Location> {
         // Without a line of the application, two stacks may be known up to different callers.
         let parting = |other: &&Self| {
             let shared = |one: &Location| other.libraries.iter().any(|other| other == one);
-            if self.own == other.own {
-                self.libraries.iter().take_while(|one| shared(one)).count()
-            } else {
-                0
-            }
+            self.libraries.iter().take_while(|one| shared(one)).count()
         };
         let last = self.libraries.len().saturating_sub(1);
         let first = others
             .iter()
-            .filter(|other| **other != self)
+            .filter(|other| **other != self && other.own == self.own)
             .map(parting)
             .filter(|at| *at > 0 || self.own.is_some())
             .min();
         let first = first.unwrap_or(if self.own.is_some() { 0 } else { last }).min(last);
         let count = if weight < Weight::Context { 2 } else { usize::from(self.own.is_none()) };
+        let is_of_cause = |at: usize| at == last || self.own.is_none() && at + 1 == first;
         let is_shown =
-            |at: &usize| (first..first + count).contains(at) || weight == Weight::Cause && *at == last;
+            |at: &usize| (first..first + count).contains(at) || weight == Weight::Cause && is_of_cause(*at);
         (0..self.libraries.len()).filter(is_shown).map(|at| self.libraries[at].clone()).collect()
     }
 }

@@ -1,7 +1,8 @@
 //! Says what the references have where an outcome is wrong.
 
 use invariants::outcomes::{
-    Change, Comparison, Disturbance, Entry, Fields, Outcome, Part, Reference, Verdict, accepting,
+    Change, Circumstance, Comparison, Disturbance, Entry, Fields, Outcome, Part, Reference, Verdict,
+    accepting,
 };
 use std::collections::BTreeSet;
 
@@ -24,8 +25,12 @@ pub(super) fn wrong_parts<'a>(comparison: &'a Comparison, verdict: &Verdict) -> 
     parts
 }
 
-/// A sentence for each serial order of all requests.
-pub(super) fn sentences(comparison: &Comparison, parts: &BTreeSet<&Part>) -> Vec<String> {
+/// A sentence for each serial order of all requests. It has the values that the `evidence` names, if any.
+pub(super) fn sentences(
+    comparison: &Comparison,
+    parts: &BTreeSet<&Part>,
+    evidence: &[String],
+) -> Vec<String> {
     let count = |reference: &Reference| reference.repeats[0].answers.iter().flatten().count();
     let references = || comparison.trial.references.iter().filter(|reference| !reference.repeats.is_empty());
     let most = references().map(count).max().unwrap_or(0);
@@ -41,7 +46,7 @@ pub(super) fn sentences(comparison: &Comparison, parts: &BTreeSet<&Part>) -> Vec
             Disturbance::Race => "one after the other".to_owned(),
             Disturbance::Fault { .. } => "without the fault".to_owned(),
             Disturbance::Repeat { .. } => "if it is sent once".to_owned(),
-            Disturbance::Circumstance { .. } => "otherwise".to_owned(),
+            Disturbance::Circumstance { what, .. } => without(what).to_owned(),
         };
         let answers =
             Vec::from_iter(reference.repeats[0].answers.iter().flatten().map(|answer| answer.words()));
@@ -49,10 +54,13 @@ pub(super) fn sentences(comparison: &Comparison, parts: &BTreeSet<&Part>) -> Vec
             [one] => Some(format!("the user gets {one}")),
             [one, other] if one == other => Some(format!("both get {one}")),
             [one, other] => Some(format!("A gets {one} and B gets {other}")),
+            [one, rest @ ..] if rest.iter().all(|other| other == one) => Some(format!("all get {one}")),
             _ => None,
         };
-        let told =
-            parts.iter().take(TOLD_MAX).map(|part| of_part(part, reference, &comparison.trial.observed));
+        let told = parts
+            .iter()
+            .take(TOLD_MAX)
+            .map(|part| of_part(part, reference, &comparison.trial.observed, evidence));
         let all = Vec::from_iter(answers.into_iter().chain(told));
         sentences.extend((!all.is_empty()).then(|| (when, all.join("; "))));
     }
@@ -64,11 +72,35 @@ pub(super) fn sentences(comparison: &Comparison, parts: &BTreeSet<&Part>) -> Vec
     }
 }
 
+/// When the reference of a circumstance holds.
+fn without(circumstance: &Circumstance) -> &'static str {
+    match circumstance {
+        Circumstance::Restart(_) => "without the restart",
+        Circumstance::Stop(_) => "without the deployment",
+        Circumstance::Requests => "without the earlier requests",
+        Circumstance::Reads => "without the earlier read",
+        Circumstance::Replica => "at the replica that gets the request",
+        Circumstance::Midway => "without the overlap",
+        Circumstance::Burst => "one after the other",
+        Circumstance::Text => "with ordinary text",
+        Circumstance::Start => "if one replica starts first",
+    }
+}
+
 /// What `reference` has in `part`.
-fn of_part(part: &Part, reference: &Reference, observed: &Outcome) -> String {
+fn of_part(part: &Part, reference: &Reference, observed: &Outcome, evidence: &[String]) -> String {
     let own = |outcome| entries(outcome, part);
-    let values =
-        Vec::from_iter(values(part, reference, observed).into_iter().take(VALUES_MAX).map(assignment));
+    let mut values = values(part, reference, observed);
+    let is_named = |(path, _): &(&str, &str)| {
+        evidence.iter().any(|line| {
+            line.contains(part.name())
+                && [" is ", " has "].iter().any(|verb| line.contains(&format!(" {path}{verb}")))
+        })
+    };
+    if values.iter().any(is_named) {
+        values.retain(is_named);
+    }
+    let values = Vec::from_iter(values.into_iter().take(VALUES_MAX).map(assignment));
     let count =
         |is: fn(&Change) -> bool| own(&reference.repeats[0]).filter(|entry| is(&entry.change)).count();
     let (added, removed) =
@@ -78,7 +110,13 @@ fn of_part(part: &Part, reference: &Reference, observed: &Outcome) -> String {
         (Part::Call(_), 1) => "happens once".to_owned(),
         (Part::Call(_), _) => format!("happens {added} times"),
         (Part::Read(_), _) if values.is_empty() => "shows something else".to_owned(),
-        (Part::Read(_), _) => "shows it".to_owned(),
+        (Part::Read(_), _) => {
+            return format!(
+                "{} shows {}",
+                part.name(),
+                values.join(", ").replace("(status) =", "HTTP status")
+            );
+        }
         (_, 1..) => format!("gets {}", sim::text::counted(added, "new row")),
         _ if removed > 0 => format!("loses {}", sim::text::counted(removed, "row")),
         _ if count(|_| true) == 0 => "stays as it was".to_owned(),

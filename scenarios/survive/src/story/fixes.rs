@@ -35,29 +35,15 @@ pub(super) fn usual(
             "store the work that is still due in the same transaction, and let a worker retry it until it is done (an outbox)"
         }
         (Damage::HalfDone, _) => "make these writes in one transaction",
-        (Damage::Lost, _) => {
-            "answer with success only after the write is committed and durable, and pass its errors on"
-        }
         (Damage::DoneTwice, _) if is_call => {
             "send an idempotency key that is the same in each attempt, such as the ID of the row"
         }
         (Damage::DoneTwice, _) => {
             "store a unique key of the request or job in the same transaction as its effect, and skip the work if it is there"
         }
-        (Damage::RefusedButDone, _) => "answer with status 5xx if it is unknown whether the work was done",
-        (Damage::ReplicasDisagree, _) => {
-            "keep this state in a shared store, and not in the memory of a process"
+        (Damage::TornRead, _) if !events.is_empty() && !has_sql(events) => {
+            "read all keys in one atomic step (MULTI, or a script), and write them in one too"
         }
-        (Damage::Stale, _) => {
-            "invalidate the cache after the commit, retry that if it fails, and give its entries a short TTL"
-        }
-        (Damage::TornRead, _) => {
-            "read all in one statement or one snapshot (REPEATABLE READ), and write all in one transaction"
-        }
-        (Damage::StartedTwice, _) => "write initial data under a lock, or with a unique key and an upsert",
-        (Damage::RetryStorm, _) => "retry with exponential backoff and jitter, and limit the attempts",
-        (Damage::OtherValues, _) => "build the call once, and send the same values in each attempt",
-        (Damage::GivenUp, _) => "retry for longer, or take back what the request has already done",
         (Damage::Fails, Disturbance::Race) => {
             "catch the conflict or deadlock, and retry or answer with status 409; take locks in one order"
         }
@@ -67,10 +53,45 @@ pub(super) fn usual(
         (Damage::Fails, Disturbance::Circumstance { what: Circumstance::Burst, .. }) => {
             "hold at most one pooled connection for each request, and none during a call to another service"
         }
-        (Damage::Fails, _) => {
+        (damage, _) => general(damage),
+    }
+}
+
+/// The fix if nothing is known but the kind of damage.
+pub(super) fn general(damage: Damage) -> &'static str {
+    match damage {
+        Damage::Lost => {
+            "answer with success only after the write is committed and durable, and pass its errors on"
+        }
+        Damage::HalfDone => {
+            "commit a request's writes and its pending jobs in one transaction (an outbox), and acknowledge a job only when it is done"
+        }
+        Damage::DoneTwice => {
+            "give each request and job an idempotency key, store it with the effect, and send it with each call"
+        }
+        Damage::RefusedButDone => "answer with status 5xx if it is unknown whether the work was done",
+        Damage::Race => "lock what is read until the write is committed, or check and write in one statement",
+        Damage::ReplicasDisagree => "keep this state in a shared store, and not in the memory of a process",
+        Damage::Stale => {
+            "invalidate the cache after the commit, retry that if it fails, and give its entries a short TTL"
+        }
+        Damage::TornRead => {
+            "read everything in one statement or one snapshot (REPEATABLE READ), and write it in one transaction"
+        }
+        Damage::StartedTwice => "write initial data under a lock, or with a unique key and an upsert",
+        Damage::RetryStorm => "retry with exponential backoff and jitter, and limit the attempts",
+        Damage::OtherValues => "build the call once, and send the same values in each attempt",
+        Damage::GivenUp => "retry for longer, or undo what the request has already done",
+        Damage::Fails => {
             "check a pooled connection before it is used, replace broken ones, and release locks after errors"
         }
     }
+}
+
+fn has_sql(events: &[Event]) -> bool {
+    let mut calls = events.iter().flat_map(|event| &event.call);
+    calls
+        .any(|call| ["SELECT ", "UPDATE ", "INSERT ", "read"].iter().any(|verb| call.words.starts_with(verb)))
 }
 
 fn of_race(comparison: &Comparison, parts: &BTreeSet<&Part>, events: &[Event]) -> &'static str {
@@ -91,12 +112,7 @@ fn of_race(comparison: &Comparison, parts: &BTreeSet<&Part>, events: &[Event]) -
     if has("find ") {
         return "check and change the document in one update, or add a unique index";
     }
-    let is_sql = |event: &Event| {
-        ["SELECT ", "UPDATE ", "INSERT "]
-            .iter()
-            .any(|verb| event.call.iter().any(|call| call.words.starts_with(verb)))
-    };
-    match (events.is_empty() || events.iter().any(is_sql), Some(added(&comparison.trial.observed)) > usual) {
+    match (events.is_empty() || has_sql(events), Some(added(&comparison.trial.observed)) > usual) {
         (false, _) => "check and write in one atomic step: one command, a script, or WATCH with MULTI",
         (true, true) => {
             "add a unique constraint, or lock the row that the check reads (SELECT … FOR UPDATE) until the write is committed"

@@ -1,13 +1,16 @@
 //! Chooses the few events of a timeline that tell a story.
 
 use super::{Kind, Step, Weight};
-use invariants::outcomes::{Comparison, Disturbance, Part};
-use judge::timeline::{Call, End, Event, Timelines};
+use invariants::outcomes::{Circumstance, Comparison, Disturbance, FILES, Part};
+use judge::timeline::{Call, Difference, End, Event, Timelines};
 use sim::history::Digest;
+use sim::text::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most calls that a story shows beside its key steps.
 const CONTEXT_MAX: usize = 6;
+/// The actor that stands for many requests.
+pub(super) const USERS: &str = "users";
 
 /// For each event, a name that its call has in any run with the same calls.
 pub(crate) fn ids(events: &[Event]) -> Vec<String> {
@@ -34,6 +37,33 @@ pub(crate) fn requests_digest(events: &[Event]) -> String {
     Digest::of(format!("{:?}", [of(0), of(1)]).as_bytes()).to_string()[..12].to_owned()
 }
 
+fn is_midway(comparison: &Comparison) -> bool {
+    matches!(comparison.disturbance, Disturbance::Circumstance { what: Circumstance::Midway, .. })
+}
+
+/// Whether requests overlap in it.
+pub(super) fn has_overlap(comparison: &Comparison) -> bool {
+    is_midway(comparison)
+        || matches!(
+            comparison.disturbance,
+            Disturbance::Race | Disturbance::Circumstance { what: Circumstance::Burst, .. }
+        )
+}
+
+/// `text` with what the scripts and transactions of queue libraries among `events` do, in place of their names.
+pub(super) fn with_meanings<'a>(text: &str, events: impl Iterator<Item = &'a Event>) -> String {
+    let mut calls = Vec::from_iter(events.flat_map(|event| &event.call));
+    // One name may begin with another.
+    calls.sort_by_key(|call| std::cmp::Reverse(call.words.len()));
+    calls.into_iter().fold(text.to_owned(), |text, call| match &call.meaning {
+        Some(meaning) if call.words.starts_with("EVALSHA") => {
+            text.replace(&call.words, &format!("script \"{meaning}\""))
+        }
+        Some(meaning) if call.is_commit => text.replace(&call.words, &format!("transaction \"{meaning}\"")),
+        _ => text,
+    })
+}
+
 pub(super) struct Teller<'a> {
     comparison: &'a Comparison,
     /// Those that are wrong.
@@ -42,6 +72,17 @@ pub(super) struct Teller<'a> {
 
 fn calls(events: &[Event]) -> impl DoubleEndedIterator<Item = (usize, &Call)> + Clone {
     events.iter().enumerate().filter_map(|(index, event)| Some((index, event.call.as_ref()?)))
+}
+
+fn touches(call: &Call, part: &Part) -> bool {
+    match part {
+        Part::Table(name) => call.objects.iter().any(|object| {
+            let table = name.split_once('.').map_or(name.as_str(), |(_, table)| table);
+            name == object || table.eq_ignore_ascii_case(object) || table.ends_with(&format!(".{object}"))
+        }),
+        Part::Call(name) => name.starts_with(&format!("{} to ", call.words)),
+        Part::Read(_) => false,
+    }
 }
 
 /// Whether the fault only delays a call while others go on, which makes a race.
@@ -76,29 +117,50 @@ impl<'a> Teller<'a> {
         (steps, self.steps(serial_timeline, &BTreeMap::new(), &keys))
     }
 
+    /// `sentence` with the right word for the rows of a folder or of a key-value store, if it is only about those.
+    pub(super) fn with_nouns(&self, sentence: &str, events: &[Event]) -> String {
+        let noun = |part: &Part| match part.name().starts_with(FILES) {
+            true => " file",
+            false if calls(events).any(|(_, call)| call.has_keys && touches(call, part)) => " key",
+            false => " row",
+        };
+        let named =
+            self.parts.iter().filter(|part| matches!(part, Part::Table(_)) && sentence.contains(part.name()));
+        let [noun] = Vec::from_iter(BTreeSet::from_iter(named.map(|part| noun(part))))[..] else {
+            return sentence.to_owned();
+        };
+        let outside_values = |(index, text): (usize, &str)| match index % 2 {
+            0 => [" new", " has a", ",", " has", " lacks", " lost"]
+                .iter()
+                .fold(text.replace("(key)", "key"), |text, before| {
+                    text.replace(&format!("{before} row"), &format!("{before}{noun}"))
+                }),
+            _ => text.to_owned(),
+        };
+        Vec::from_iter(sentence.split('"').enumerate().map(outside_values)).join("\"")
+    }
+
     fn touches_wrong(&self, call: &Call) -> bool {
-        self.parts.iter().any(|part| match part {
-            Part::Table(name) => call.objects.iter().any(|object| {
-                let table = name.split_once('.').map_or(name.as_str(), |(_, table)| table);
-                table.eq_ignore_ascii_case(object) || table.ends_with(&format!(".{object}"))
-            }),
-            Part::Call(name) => name.starts_with(&format!("{} to ", call.words)),
-            Part::Read(_) => false,
-        })
+        self.parts.iter().any(|part| touches(call, part))
     }
 
     /// The key steps, by index.
     fn weights(&self, events: &[Event]) -> BTreeMap<usize, Weight> {
-        let is_race = self.comparison.disturbance == Disturbance::Race;
+        let is_race = has_overlap(self.comparison);
         let held = calls(events).filter(|(_, call)| call.is_held && !self.comparison.step.is_empty());
-        let held = held.min_by_key(|(_, call)| call.write.at_ns);
+        // A read waits after the write that it overlaps.
+        let held = held.min_by_key(|(at, call)| {
+            (is_midway(self.comparison) && events[*at].actor != Some(1), call.write.at_ns)
+        });
+        let failed = calls(events)
+            .find(|(at, call)| matches!(call.end, End::Failed(_)) && events[*at].actor.is_some());
         let writes = || calls(events).filter(|(_, call)| call.is_write && !call.is_commit);
         let is_of_held =
             |at: &usize| held.is_none_or(|(held, _)| !is_race || events[held].actor == events[*at].actor);
         let harms = || writes().filter(|(at, call)| self.touches_wrong(call) && is_of_held(at));
         let harm = harms().find(|(at, _)| held.is_some_and(|(held, _)| *at >= held)).or(harms().next_back());
         let Some((cause, call)) =
-            held.or(harm).or(writes().rfind(|(at, _)| is_race && events[*at].actor.is_some()))
+            held.or(harm).or(failed).or(writes().rfind(|(at, _)| is_race && events[*at].actor.is_some()))
         else {
             return BTreeMap::new();
         };
@@ -144,15 +206,22 @@ impl<'a> Teller<'a> {
         weights: &BTreeMap<usize, Weight>,
         keys: &BTreeSet<&String>,
     ) -> Vec<Step> {
+        let cause = weights.iter().find(|(_, weight)| **weight == Weight::Cause).map_or(0, |(at, _)| *at);
+        let objects =
+            events.get(cause).and_then(|event| event.call.as_ref()).map_or(&[][..], |call| &call.objects);
         let rank = |call: &Call| match () {
             () if keys.contains(&call.key) => 0,
             () if self.touches_wrong(call) => 1 + usize::from(!call.is_write),
-            () if call.is_lasting => 3,
-            () => 4,
+            () if call.objects.iter().any(|object| objects.contains(object))
+                && (call.is_lasting || !call.is_write) =>
+            {
+                2
+            }
+            () if call.is_lasting => 4 - usize::from(call.meaning.is_some()),
+            () => 5,
         };
         let mut context = Vec::from_iter(calls(events).filter(|(at, _)| !weights.contains_key(at)));
         let is_short = context.len() <= CONTEXT_MAX;
-        let cause = weights.iter().find(|(_, weight)| **weight == Weight::Cause).map_or(0, |(at, _)| *at);
         context.sort_by_key(|(at, call)| (rank(call), at.abs_diff(cause)));
         // A retry repeats steps that the story already shows.
         let is_retry = |at: &usize| {
@@ -160,7 +229,17 @@ impl<'a> Teller<'a> {
         };
         let retry = (0..events.len()).find(is_retry).unwrap_or(events.len());
         context.retain(|(at, call)| *at < retry || rank(call) < 2 && call.is_write && !call.is_commit);
-        context.retain(|(_, call)| is_short || rank(call) < 4);
+        // After a fault, others matter only where they change something.
+        let fault = events.iter().position(|event| event.kind == Kind::Fault).unwrap_or(events.len());
+        let changes = |call: &Call| call.is_write && (call.end != End::Empty || call.meaning.is_some());
+        let is_late = is_overtaken(events);
+        context.retain(|(at, call)| {
+            *at < fault || events[*at].actor.is_some() || is_short || is_late || changes(call)
+        });
+        context.retain(|(_, call)| is_short || rank(call) < 5);
+        // A worker's loop repeats its calls.
+        let mut seen = BTreeSet::new();
+        context.retain(|(at, call)| events[*at].actor.is_some() || seen.insert((&call.from, &call.key)));
         let room = CONTEXT_MAX + if weights.is_empty() { keys.len() } else { 0 };
         let shown = BTreeSet::from_iter(context.iter().take(room).map(|(at, _)| at).chain(weights.keys()));
         let (mut steps, mut skipped) = (Vec::<Step>::new(), 0);
@@ -178,7 +257,6 @@ impl<'a> Teller<'a> {
                 text: text(event, &events[..at], events),
                 weight: weight.unwrap_or_default(),
                 skipped: std::mem::take(&mut skipped),
-                is_on_disk: event.call.as_ref().is_some_and(|call| call.is_on_disk),
                 ..Step::default()
             });
             // A user may try many times until the system is back.
@@ -193,9 +271,12 @@ impl<'a> Teller<'a> {
         steps
     }
 
-    fn actor(&self, Event { kind, actor, call, .. }: &Event) -> String {
+    fn actor(&self, Event { kind, actor, call, times, .. }: &Event) -> String {
         match (actor, call) {
-            (Some(actor), _) if self.comparison.trial.observed.answers.len() > 1 => {
+            (_, None) if *times > 0 => USERS.to_owned(),
+            (Some(actor), _)
+                if self.comparison.trial.observed.answers.len() == 2 || is_midway(self.comparison) =>
+            {
                 if *actor == 0 { "A" } else { "B" }.to_owned()
             }
             (_, Some(call)) => call.from.clone(),
@@ -205,34 +286,53 @@ impl<'a> Teller<'a> {
     }
 }
 
+/// What a user does. `earlier` are the events before.
+fn of_user(event: &Event, earlier: &[Event]) -> String {
+    let answer = event.status.map_or("no answer".to_owned(), |status| format!("status {status}"));
+    let same = earlier.iter().rfind(|other| other.kind == Kind::Request && other.text == event.text);
+    match (event.kind, same, &event.difference) {
+        (Kind::Answer, ..) if event.times > 0 => {
+            format!("get {answer} for {}", counted(event.times, "request"))
+        }
+        (Kind::Answer, ..) => format!("gets {answer}"),
+        _ if event.times > 0 => format!("send {} requests such as {}", event.times, event.text),
+        (_, None, _) => format!("sends {}", event.text),
+        (_, Some(same), _) if same.actor == event.actor => "sends the request again".to_owned(),
+        (_, _, None) => "sends the same request".to_owned(),
+        (_, _, Some(Difference::Body)) => "sends a request like it, with other values".to_owned(),
+        (_, _, Some(Difference::Header(name))) => match name.as_str() {
+            "cookie" => "sends a request like it, in another session".to_owned(),
+            "authorization" => "sends a request like it, with other credentials".to_owned(),
+            _ => format!("sends a request like it, with another {name} header"),
+        },
+    }
+}
+
 /// `earlier` are the events before `event`, of `all`.
 fn text(event: &Event, earlier: &[Event], all: &[Event]) -> String {
     let Some(call) = &event.call else {
-        let same = earlier.iter().rfind(|other| other.kind == Kind::Request && other.text == event.text);
-        return match (event.kind, same, event.status) {
-            (Kind::Request, Some(same), _) if same.actor == event.actor => {
-                "sends the request again".to_owned()
-            }
-            (Kind::Request, Some(_), _) => "sends the same request".to_owned(),
-            (Kind::Request, ..) => format!("sends {}", event.text),
-            (Kind::Answer, _, Some(status)) => format!("gets status {status}"),
-            (Kind::Answer, ..) => "gets no answer".to_owned(),
-            _ => calls(all).fold(event.text.clone(), |text, (_, call)| match &call.meaning {
-                Some(meaning) if call.words.starts_with("EVALSHA") => {
-                    text.replace(&call.words, &format!("\"{meaning}\""))
-                }
-                _ => text,
-            }),
+        return if event.kind == Kind::Fault {
+            with_meanings(&event.text, all.iter())
+        } else {
+            of_user(event, earlier)
         };
     };
     let what = match &call.meaning {
         Some(meaning) if call.words.starts_with("EVALSHA") => meaning.clone(),
+        Some(meaning) if call.is_commit => format!("{meaning} (one transaction)"),
         Some(meaning) => format!("{meaning} ({})", call.words),
-        None if call.is_commit => call.words.clone(),
+        None if call.is_commit => with_meanings(&call.words, all.iter()),
         None => event.text.clone(),
     };
+    let what = if event.times > 1 { format!("{what} ({} times)", event.times) } else { what };
     let is_hit = call.is_held && all.iter().any(|event| event.kind == Kind::Fault);
     match &call.end {
+        End::Open if is_hit && call.meaning.is_some() && what.contains(": ") => {
+            format!("is about to call {}", what.replacen(": ", " to ", 1))
+        }
+        End::Open if is_hit && (call.meaning.is_some() || call.write.access.is_some()) => {
+            format!("is about to {what}")
+        }
         End::Open if is_hit => format!("is about to send {what}"),
         End::Open => format!("{what}: no answer"),
         // A script or a swap may write, and answer nothing.

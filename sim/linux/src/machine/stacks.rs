@@ -3,6 +3,7 @@
 mod go;
 
 use super::disk::Disk;
+use super::disk::names::HERE;
 use super::host::Host;
 use super::net::sockets::node_at;
 use super::observe::listening_ports;
@@ -10,6 +11,7 @@ use super::page::call;
 use super::process::signals::bit;
 use super::process::thread::{Call, Reply, Thread};
 use crate::Program;
+use crate::files::Action;
 use crate::machine::errno::Answer;
 use crate::stacks::{Sent, WATCH};
 use std::cell::RefCell;
@@ -22,6 +24,8 @@ use std::sync::{Arc, PoisonError};
 const DESCRIPTOR: u64 = 0x7fff_57ac;
 /// Asks Python's probe for the stack. Its drivers send from C, where nothing else would notice.
 const SIGNAL: i32 = 59;
+/// Begins a first line with the name of a file. The stack below it is for the next call on that, which any thread may make.
+const FOR_FILE: &str = "for\t";
 /// The files of the probes.
 const PROBES: [(&str, &str); 3] = [
     ("/.hogwash-probes/hogwash_probe.py", include_str!("stacks/probe.py")),
@@ -39,6 +43,12 @@ const VARIABLES: [(&str, &str, &str); 4] = [
 thread_local! {
     /// By the host's id of a thread, what its probe has last written; empty while it is being asked.
     static TOLD: RefCell<BTreeMap<i32, Arc<str>>> = const { RefCell::new(BTreeMap::new()) };
+    /// By that id, the stack of a call that may use a file, while it is answered.
+    static CALLING: RefCell<BTreeMap<i32, Arc<str>>> = const { RefCell::new(BTreeMap::new()) };
+    /// By the host's id of a process and the name of a file, the stack that is told for it.
+    static FOR_FILES: RefCell<BTreeMap<(i32, String), Arc<str>>> = const { RefCell::new(BTreeMap::new()) };
+    /// The folders that programs have written to. Reads elsewhere are too many, and mostly load code.
+    static WRITTEN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
     /// Most stacks repeat.
     static KNOWN: RefCell<BTreeSet<Arc<str>>> = const { RefCell::new(BTreeSet::new()) };
 }
@@ -67,19 +77,32 @@ fn shared(stack: &str) -> Arc<str> {
     })
 }
 
+fn now_ns() -> u64 {
+    u64::try_from(sim::control::now().as_nanos()).unwrap_or(u64::MAX)
+}
+
+fn keep(sent: Sent) {
+    WATCH.with_borrow(|watch| {
+        watch.as_ref().map(|watch| watch.sent.lock().unwrap_or_else(PoisonError::into_inner).push(sent))
+    });
+}
+
 impl Thread {
     /// Answers a call on a watched node.
     pub(super) async fn answer_watched(self: &Rc<Self>, call @ Call { number, args }: Call) -> Answer<Reply> {
         let (host, id) = (&self.process.host, self.machine_id());
         if number == call::write && args[0] == DESCRIPTOR {
-            let stack = shared(&String::from_utf8_lossy(&self.peek(args[1], args[2] as usize)?));
-            TOLD.with_borrow_mut(|told| told.insert(id, stack));
+            self.hear(&String::from_utf8_lossy(&self.peek(args[1], args[2] as usize)?));
             return Ok(Reply::Answer(args[2] as isize));
         }
-        let Some(peer) = self.callee(host, call) else { return self.answer(call).await };
+        let peer = self.callee(host, call);
+        if peer.is_none() && !self.may_use_file(call) {
+            return self.answer(call).await;
+        }
         let of_go = self.go_stack();
         let has_handler = self.process.dispositions.get().handled & !self.blocked() & bit(SIGNAL) != 0;
-        let is_asked = of_go.is_none() && has_handler;
+        // The probe needs the interpreter's lock, which a thread may have that waits for this one.
+        let is_asked = of_go.is_none() && has_handler && (peer.is_some() || !self.obstructs());
         if is_asked
             && TOLD.with_borrow_mut(|told| !told.contains_key(&id) && told.insert(id, shared("")).is_none())
         {
@@ -89,17 +112,84 @@ impl Thread {
         let told =
             TOLD.with_borrow_mut(|told| if is_asked { told.remove(&id) } else { told.get(&id).cloned() });
         let stack = of_go.as_deref().map(shared).or(told).unwrap_or_default();
-        let at_ns = u64::try_from(sim::control::now().as_nanos()).unwrap_or(u64::MAX);
+        let at_ns = now_ns();
+        let Some(peer) = peer else {
+            CALLING.with_borrow_mut(|calling| calling.insert(id, stack));
+            let answer = self.answer(call).await;
+            CALLING.with_borrow_mut(|calling| calling.remove(&id));
+            return answer;
+        };
         let answer = self.answer(call).await;
         if let Ok(Reply::Answer(length @ 1..)) = answer {
-            let sent = Sent { nodes: [host.me, peer], at_ns, length: length as usize, stack };
-            WATCH.with_borrow(|watch| {
-                watch
-                    .as_ref()
-                    .map(|watch| watch.sent.lock().unwrap_or_else(PoisonError::into_inner).push(sent))
-            });
+            keep(Sent { nodes: [host.me, peer], at_ns, length: length as usize, access: None, stack });
         }
         answer
+    }
+
+    /// Takes note of what a probe writes.
+    fn hear(&self, text: &str) {
+        let Some((name, stack)) = text.strip_prefix(FOR_FILE).and_then(|rest| rest.split_once('\n')) else {
+            TOLD.with_borrow_mut(|told| told.insert(self.machine_id(), shared(text)));
+            return;
+        };
+        FOR_FILES.with_borrow_mut(|all| {
+            let known = all.entry((self.process.pid.get(), name.to_owned())).or_insert_with(|| shared(stack));
+            // Either call may come first.
+            if **known != *stack {
+                *known = shared("");
+            }
+        });
+    }
+
+    /// Whether `call` may be a step on a disk.
+    fn may_use_file(&self, Call { number, args }: Call) -> bool {
+        let [folder, name, flags] = match number {
+            call::open => [HERE, args[0], args[1]],
+            call::openat => [args[0], args[1], args[2]],
+            call::fcntl => {
+                return args[1] as i32 == libc::F_SETLK
+                    && self.int(args[2]).is_ok_and(|kind| i32::from(kind as i16) != libc::F_UNLCK);
+            }
+            call::mkdir
+            | call::mkdirat
+            | call::rmdir
+            | call::unlink
+            | call::unlinkat
+            | call::rename
+            | call::renameat
+            | call::renameat2
+            | call::link
+            | call::linkat
+            | call::symlink
+            | call::symlinkat => return true,
+            _ => return false,
+        };
+        let writes = flags as i32 & (libc::O_ACCMODE | libc::O_CREAT) != 0;
+        self.named(folder, name).is_ok_and(|path| {
+            let folder = path.rsplit_once('/').unwrap_or_default().0;
+            !["/dev/", "/proc/"].iter().any(|start| path.starts_with(start))
+                && !folder.ends_with("__pycache__")
+                && (writes || WRITTEN.with_borrow(|written| written.contains(folder)))
+        })
+    }
+
+    /// Keeps the stack of a call that does `action` to the file `path`.
+    pub(super) fn note_access(&self, path: &str, action: Action<'_>, number: usize) {
+        let node = self.process.host.me;
+        if !is_watched(node)
+            || matches!(action, Action::WriteLocked(_) | Action::Unlocked(_) | Action::Passed(_))
+        {
+            return;
+        }
+        let (folder, name) = path.rsplit_once('/').unwrap_or_default();
+        if matches!(action, Action::Write | Action::Append | Action::Replace(_)) {
+            WRITTEN.with_borrow_mut(|written| written.insert(folder.to_owned()));
+        }
+        let told = FOR_FILES.with_borrow_mut(|all| all.remove(&(self.process.pid.get(), name.to_owned())));
+        let own = CALLING.with_borrow(|calling| calling.get(&self.machine_id()).cloned());
+        if let Some(stack) = own.filter(|stack| !stack.trim().is_empty()).or(told) {
+            keep(Sent { nodes: [node; 2], at_ns: now_ns(), length: 0, access: Some(number), stack });
+        }
     }
 
     /// The node that `call` sends to, on a connection that this one has opened.

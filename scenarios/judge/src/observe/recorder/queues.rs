@@ -1,20 +1,44 @@
 //! Names the calls of queue libraries by what they do. No verdict depends on these names.
 
-use decode::{Call, Protocol};
+use decode::{Call, Protocol, Verb};
 
 /// The start of a key, and the library that uses it.
 const LIBRARIES: [(&str, &str); 10] = [
-    ("bull:", "Bull"),
+    ("bull:", "BullMQ"),
     ("rq:", "RQ"),
     ("arq:", "arq"),
     ("celery", "Celery"),
     ("unacked", "Celery"),
+    ("_kombu.", "Celery"),
     ("dramatiq:", "Dramatiq"),
     ("huey.", "Huey"),
     ("asynq:", "Asynq"),
     ("resque:", "Resque"),
-    ("queue:", "the queue"),
 ];
+/// What the jobs of a library contain, if their keys may have any name.
+const PAYLOADS: [(&str, &str); 2] = [("\"jid\":", "Sidekiq"), ("\"delivery_tag\":", "Celery")];
+/// Parts of keys, and what a read, a write and a removal do there. The first that fits counts.
+const KEYS: [(&[&str], [&str; 3]); 8] = [
+    (&["_kombu."], ["look up a queue", "declare a queue", "remove a queue"]),
+    (
+        &[":dependents", ":dependencies", ":deferred"],
+        [
+            "read which jobs wait for others",
+            "let a job wait for another",
+            "stop a job from waiting for another",
+        ],
+    ),
+    (
+        &["unacked", ":wip", ":in-progress"],
+        ["check whether a job is running", "mark a job as running", "mark a job as no longer running"],
+    ),
+    (&[":result", "task-meta"], ["read a job's result", "store a job's result", "delete a job's result"]),
+    (&[":retry"], ["read a job's attempts", "count an attempt of a job", "forget a job's attempts"]),
+    (&[":finished"], ["check whether a job is finished", "mark a job as finished", "forget a finished job"]),
+    (&[":job"], ["read a job's state", "store a job's state", "delete a job"]),
+    (&[":queues"], ["list the queues", "register a queue", "remove a queue"]),
+];
+const OF_QUEUE: [&str; 3] = ["look into the queue", "queue a job", "remove a job from the queue"];
 
 /// What a script says in its first comment that it does, if `bytes` have its text.
 pub(super) fn purpose(bytes: &[u8]) -> Option<String> {
@@ -22,34 +46,51 @@ pub(super) fn purpose(bytes: &[u8]) -> Option<String> {
     let comment = text.split_once("\r\n--")?.1.trim_start_matches('[').trim_start();
     let line = comment.lines().next()?.split(['.', ':', ',']).next()?.trim_end_matches([']', ' ']);
     let line = line.split(" by doing").next()?;
-    let (first, rest) = line.split_at_checked(1)?;
-    rest.contains(' ').then(|| first.to_lowercase() + rest)
+    let (verb, rest) = line.split_once(' ')?;
+    let verb = verb.is_ascii().then(|| verb.to_lowercase())?;
+    let endings =
+        [("ies", "y"), ("ches", "ch"), ("shes", "sh"), ("sses", "ss"), ("ss", "ss"), ("is", "is"), ("s", "")];
+    let plain = endings.iter().find_map(|(old, new)| Some(format!("{}{new}", verb.strip_suffix(old)?)));
+    Some(format!("{} {rest}", plain.unwrap_or(verb)))
+}
+
+/// What a transaction does whose calls have these `meanings`.
+pub(super) fn together(meanings: &[String]) -> Option<String> {
+    let (first, mut rest) = (meanings.first()?, Vec::new());
+    for meaning in meanings.iter().filter(|meaning| *meaning != first) {
+        let what = meaning.split_once(": ").map_or(meaning.as_str(), |(_, what)| what);
+        rest.extend((!rest.contains(&what)).then_some(what));
+    }
+    Some([vec![first.as_str()], rest].concat().join(", "))
 }
 
 /// What `call` does, if it is one of a queue. `purpose` is that of its script.
 pub(super) fn meaning(call: &Call, is_poll: bool, purpose: Option<&String>) -> Option<String> {
     let (command, key) = (call.action.split(' ').next()?, call.object.as_str());
-    let library = LIBRARIES.iter().find(|(start, _)| key.starts_with(start)).map(|(_, name)| *name);
+    let of_key = LIBRARIES.iter().find(|(start, _)| key.starts_with(start));
+    let of_payload = PAYLOADS.iter().find(|(mark, _)| call.text.contains(mark));
+    let library = of_key.or(of_payload).map(|(_, name)| *name);
+    let removes =
+        ["DEL", "UNLINK", "HDEL", "LREM", "SREM", "ZREM"].iter().any(|one| command.starts_with(one));
     let what = match (call.protocol, command) {
         (Protocol::Amqp, "publish") => return Some(format!("publish a message to {key}")),
         (Protocol::Amqp, "deliver") => return Some(format!("take a message from {key}")),
         (Protocol::Amqp, "ack") => return Some(format!("acknowledge the message from {key}")),
         (Protocol::Redis, _) if purpose.is_some() => purpose?,
-        (Protocol::Redis, _) if is_poll && call.verb != decode::Verb::Read => {
-            return Some(format!("take a job from {key}"));
+        (Protocol::Redis, _) if is_poll && key.ends_with(":marker") => "wake up for a job",
+        (Protocol::Redis, _) if is_poll && call.verb != Verb::Read && !removes => "take a job",
+        (Protocol::Redis, "EVALSHA") if library.is_some() => "run a script",
+        (Protocol::Redis, "EXPIRE" | "PEXPIRE" | "PERSIST" | "PUBLISH") => return None,
+        (Protocol::Redis, _) if library.is_some() => {
+            let known = KEYS.iter().find(|(parts, _)| parts.iter().any(|part| key.contains(part)));
+            let is_queue = key.contains("queue") || command.ends_with("PUSH") || of_payload.is_some();
+            let [read, write, removal] = known.map(|(_, all)| *all).or(is_queue.then_some(OF_QUEUE))?;
+            match call.verb {
+                Verb::Read => read,
+                _ if removes => removal,
+                _ => write,
+            }
         }
-        (Protocol::Redis, _) if library.is_none() => return None,
-        (_, "RPUSH" | "LPUSH") => "queue a job",
-        (_, "ZADD") if key.contains("queue") => "queue a job",
-        (_, "ZADD" | "SADD") if key.contains("deferred") || key.contains("dependents") => {
-            "let a job wait for another"
-        }
-        (_, "HSET" | "HMSET" | "SET" | "SETEX" | "PSETEX") if key.contains("job") => "store a job's state",
-        (_, "HGET" | "HGETALL" | "HMGET" | "GET" | "EXISTS") if key.contains("job") => "read a job's state",
-        (_, "SET" | "SETEX") if key.contains("result") || key.contains("task-meta") => "store a job's result",
-        (_, "ZADD" | "HSET") if key.starts_with("unacked") || key.contains(":wip") => "mark a job as running",
-        (_, "ZREM" | "HDEL") if key.starts_with("unacked") || key.contains(":wip") => "mark a job as done",
-        (_, "EVALSHA") => "run a script",
         _ => return None,
     };
     Some(library.map_or_else(|| what.to_owned(), |library| format!("{library}: {what}")))
@@ -60,10 +101,42 @@ mod tests {
     use super::*;
 
     #[test]
+    fn calls_of_queue_libraries_are_named_by_what_they_do() {
+        for (verb, text, expected) in [
+            (Verb::Write, r#"LPUSH queue:mail {"class":"Mail","jid":"b4"}"#, "Sidekiq: queue a job"),
+            (Verb::Write, r#"ZADD schedule 17 {"class":"Mail","jid":"b4"}"#, "Sidekiq: queue a job"),
+            (Verb::Write, r#"LPUSH mail {"properties": {"delivery_tag": "7"}}"#, "Celery: queue a job"),
+            (Verb::Write, r#"HSET unacked 7 {"delivery_tag": "7"}"#, "Celery: mark a job as running"),
+            (Verb::Write, "SETEX celery-task-meta-* 60 {}", "Celery: store a job's result"),
+            (Verb::Write, "ZADD arq:queue 17 b4", "arq: queue a job"),
+            (Verb::Read, "EXISTS arq:in-progress:*", "arq: check whether a job is running"),
+            (Verb::Write, "SADD rq:job:*:dependents b4", "RQ: let a job wait for another"),
+            (Verb::Write, "ZREM rq:wip:default b4", "RQ: mark a job as no longer running"),
+            (Verb::Write, "SADD rq:queues rq:queue:default", "RQ: register a queue"),
+            (Verb::Write, "RPUSH queue:visitors ann", ""),
+        ] {
+            let [action, object] = [0, 1].map(|at| text.split(' ').nth(at).unwrap().to_owned());
+            let call = Call {
+                protocol: Protocol::Redis,
+                verb,
+                action,
+                object,
+                text: text.to_owned(),
+                number: 0,
+                shape: String::new(),
+                in_transaction: false,
+                http: None,
+                key: None,
+            };
+            assert_eq!(meaning(&call, false, None).unwrap_or_default(), expected);
+        }
+    }
+
+    #[test]
     fn a_script_is_named_by_its_first_comment() {
         let sent = |script: &str| purpose(format!("*3\r\n$4\r\neval\r\n$9\r\n{script}\r\n").as_bytes());
         let adds = sent("--[[\n  Adds a job to the queue by doing the following:\n  - more\n]]\nreturn 1");
-        assert_eq!(adds.as_deref(), Some("adds a job to the queue"));
+        assert_eq!(adds.as_deref(), Some("add a job to the queue"));
         assert_eq!(sent("-- Release the lock.\nreturn 1").as_deref(), Some("release the lock"));
         assert_eq!([sent("return 1 -- the end of it"), sent("--[[]]"), sent("--é é")], [None, None, None]);
     }

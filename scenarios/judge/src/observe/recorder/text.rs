@@ -1,6 +1,6 @@
 //! Makes calls and requests short enough to read, with the values that matter, and without secrets.
 
-use crate::timeline::{End, Event};
+use crate::timeline::{End, Event, Kind};
 use decode::{Call, Protocol};
 use sim::secrets::password_fields;
 use std::collections::BTreeSet;
@@ -65,7 +65,8 @@ pub(super) fn shortened(mut events: Vec<Event>, evidence: &str) -> Vec<Event> {
         let text = own.iter().filter(|secret| secret.len() < SECRET_MIN).fold(text, framed);
         cut(&statement(&Vec::from_iter(text.split_whitespace()).join(" "), evidence))
     };
-    for event in &mut events {
+    // A fault names its step, and has no values.
+    for event in events.iter_mut().filter(|event| event.kind != Kind::Fault) {
         event.text = clean(&event.text);
         if let Some(End::Failed(error)) = event.call.as_mut().map(|call| &mut call.end) {
             *error = clean(error);

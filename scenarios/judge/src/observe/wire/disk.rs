@@ -5,9 +5,11 @@
 
 use super::{Held, Moment, Wire, habit};
 use crate::observe::now_ns;
+use crate::observe::recorder::Access;
 use crate::observe::step::{Kind, Step};
 use crate::stores::files::{self, Id};
 use crate::stores::{self, Snapshot};
+use crate::timeline::End;
 use invariants::outcomes::Change;
 use linux::files::{Action, Hold, Touch};
 use sim::history::NodeIndex;
@@ -30,6 +32,7 @@ struct Writing {
     step: Step,
     /// Its place among all steps of the run.
     logged: usize,
+    access: Access,
     gate: Option<Stream>,
 }
 
@@ -61,7 +64,10 @@ impl Disks {
 impl Wire {
     pub(crate) fn touch(&mut self, touch @ Touch { path, action, .. }: Touch<'_>) -> Option<Hold> {
         let (node, local) = (sim::control::current()?, self.local.clone());
-        if matches!(action, Action::ReadLock(PENDING)) {
+        if let Action::Passed(gate) = action {
+            self.recorder.passes(gate, &End::Done);
+            return None;
+        } else if matches!(action, Action::ReadLock(PENDING)) {
             local.borrow_mut().add_database(node, path);
         }
         let database = local.borrow().database_of(node, path);
@@ -73,7 +79,11 @@ impl Wire {
             Action::Write | Action::Append | Action::MakeFolder => "WRITE",
             Action::Remove => "REMOVE",
             Action::Replace(_) => "RENAME",
-            Action::ReadLock(_) | Action::WriteLock(_) | Action::WriteLocked(_) | Action::Unlocked(_) => {
+            Action::ReadLock(_)
+            | Action::WriteLock(_)
+            | Action::WriteLocked(_)
+            | Action::Unlocked(_)
+            | Action::Passed(_) => {
                 return None;
             }
         };
@@ -95,14 +105,18 @@ impl Wire {
             return None;
         }
         self.log(&step);
-        let gate = self.gate_before(node, &step);
-        if gate.is_none() {
-            self.recorder.on_disk(&step, (node, touch.thread), false);
-        }
-        match gate {
+        let access = Access { node, thread: touch.thread, number: touch.number };
+        match self.gate_before(access, &step) {
             Some(gate) => Some(Hold::Before(gate)),
-            None => self.wants(&step, Moment::Answer).then(|| Hold::After(self.hold(node))),
+            None => self.gate_after(access, &step, false),
         }
+    }
+
+    /// `step` is done. It `was_held` before.
+    fn gate_after(&mut self, access: Access, step: &Step, was_held: bool) -> Option<Hold> {
+        let is_held = self.wants(step, Moment::Answer);
+        self.recorder.on_disk(step, access, was_held || is_held);
+        is_held.then(|| Hold::After(self.hold(access.node)))
     }
 
     /// Whether the application calls `role`, and users don't. Its files may be those of a store, which must stay as they are.
@@ -121,28 +135,31 @@ impl Wire {
         stream
     }
 
-    fn gate_before(&mut self, node: NodeIndex, step: &Step) -> Option<Stream> {
+    fn gate_before(&mut self, access @ Access { node, .. }: Access, step: &Step) -> Option<Stream> {
         if self.isolated == Some(node) || self.wants(step, Moment::Call) {
-            return Some(self.hold(node));
+            let gate = self.hold(node);
+            self.recorder.waits(step, access, gate, true);
+            return Some(gate);
         }
         let is_parked =
             self.parking.as_ref().is_some_and(|keys| step.is_background || keys.contains(&step.key));
         let gate = is_parked.then(tap::gate);
         self.parked.extend(gate);
-        gate
+        gate.inspect(|gate| self.recorder.waits(step, access, *gate, false))
     }
 
     fn lock(
         &mut self,
         node: NodeIndex,
         id: Id,
-        Touch { process, thread, path, action }: Touch<'_>,
+        Touch { process, thread, number, path, action }: Touch<'_>,
     ) -> Option<Hold> {
         let (is_index, name) = (path.ends_with("-shm"), self.local.borrow().databases[&id].name.clone());
         if is_index {
             self.disks.logged.insert(id.clone());
         }
-        let writer = if is_index { LOG_WRITER } else { RESERVED };
+        let (writer, access) =
+            (if is_index { LOG_WRITER } else { RESERVED }, Access { node, thread, number });
         match action {
             Action::ReadLock(at)
                 if if is_index {
@@ -152,7 +169,7 @@ impl Wire {
                 } =>
             {
                 let is_retry = self.disks.waiting.contains_key(&(node, thread));
-                (!is_retry).then(|| self.reads((node, thread), process, &name));
+                (!is_retry).then(|| self.reads(access, process, &name));
                 None
             }
             // After a restore or a crash, the first reader takes this lock to make the index anew.
@@ -163,9 +180,7 @@ impl Wire {
             {
                 None
             }
-            Action::WriteLock(at) if at == writer => {
-                self.asks_to_write(node, thread, &name).map(Hold::Before)
-            }
+            Action::WriteLock(at) if at == writer => self.asks_to_write(access, &name).map(Hold::Before),
             Action::WriteLocked(at) if at == writer => {
                 let (writing, mut local) =
                     (self.disks.waiting.remove(&(node, thread))?, self.local.borrow_mut());
@@ -184,34 +199,44 @@ impl Wire {
                 let (writing, before) = self.disks.writing.remove(&id)?;
                 self.local.borrow_mut().locked.remove(&id);
                 let after = self.local.borrow_mut().databases.get_mut(&id)?.read().unwrap_or_default();
-                let is_held = writing.gate.is_some();
-                let step = self.has_written(writing, &before, &after)?;
-                self.recorder.on_disk(&step, (node, thread), is_held);
-                self.wants(&step, Moment::Answer).then(|| Hold::After(self.hold(node)))
+                let (access, gate) = (writing.access, writing.gate);
+                let Some(step) = self.has_written(writing, &before, &after) else {
+                    // A lost update may write what is already there.
+                    self.recorder.passes(gate?, &End::Empty);
+                    return None;
+                };
+                let waiting = gate.and_then(|gate| self.recorder.take_waiting(gate)?.call);
+                self.gate_after(access, &step, waiting.is_some_and(|call| call.is_held))
             }
             _ => None,
         }
     }
 
     /// A transaction begins. Without a request, it is taken for a look for jobs.
-    fn reads(&mut self, thread @ (node, _): (NodeIndex, i32), process: i32, database: &str) {
+    fn reads(&mut self, access @ Access { node, thread, .. }: Access, process: i32, database: &str) {
         let step = |tag: &str| self.on_disk(Step::of_sqlite(self.role(node), database, tag, now_ns()));
         if self.is_learning_idle {
             let poll = Step { kind: Kind::Take, ..step(&format!("poll {process}")) };
             self.learn(&poll, node, true, poll.at_ns);
         } else if self.open_requests > 0 {
             let step = step("read");
-            let is_other = self.disks.reader.replace(thread) != Some(thread);
+            let is_other = self.disks.reader.replace((node, thread)) != Some((node, thread));
             let is_new = is_other || self.steps.last().is_none_or(|last| last.key != step.key);
             if is_new && !step.is_background {
                 self.log(&step);
-                self.recorder.on_disk(&step, thread, false);
+                self.recorder.on_disk(&step, access, false);
+            } else {
+                self.recorder.reads_again(&step, access);
             }
         }
     }
 
     /// SQLite asks again and again while the lock is taken.
-    fn asks_to_write(&mut self, node: NodeIndex, thread: i32, database: &str) -> Option<Stream> {
+    fn asks_to_write(
+        &mut self,
+        access @ Access { node, thread, .. }: Access,
+        database: &str,
+    ) -> Option<Stream> {
         // After a crash, a new thread has the number of the one that was held.
         let is_alive = |known: &&Writing| known.gate.and_then(tap::state) != Some(tap::Gate::Reset);
         if let Some(known) = self.disks.waiting.get(&(node, thread)).filter(is_alive) {
@@ -223,12 +248,12 @@ impl Wire {
         step.is_unasked = step.is_background || self.open_requests == 0;
         (step.words, step.is_write) = ("COMMIT".to_owned(), true);
         let last_step_ns = self.last_step_ns;
-        let (logged, gate) = (self.log(&step), self.gate_before(node, &step));
+        let (logged, gate) = (self.log(&step), self.gate_before(access, &step));
         if step.is_unasked {
             // Only a change is work. A worker may take the lock for each look.
             self.last_step_ns = last_step_ns;
         }
-        self.disks.waiting.insert((node, thread), Writing { step, logged, gate });
+        self.disks.waiting.insert((node, thread), Writing { step, logged, access, gate });
         gate
     }
 

@@ -16,7 +16,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-pub(super) const HERE: u64 = libc::AT_FDCWD as u64;
+pub(crate) const HERE: u64 = libc::AT_FDCWD as u64;
 /// Calls that change names or attributes, which a stuck disk delays.
 const CHANGES: [i64; 26] = [
     call::mkdir,

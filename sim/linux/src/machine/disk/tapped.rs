@@ -15,7 +15,7 @@ use sim::fs::volume;
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Gate, Stream};
 use sim::time::sleep;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::os::unix::fs::FileExt;
 use std::time::Duration;
@@ -31,6 +31,8 @@ const START: u64 = 8;
 thread_local! {
     /// Each world has its own thread.
     static WATCHED: RefCell<BTreeSet<NodeIndex>> = const { RefCell::new(BTreeSet::new()) };
+    /// The last instant at which calls were shown, and their number.
+    static SHOWN: Cell<(Duration, usize)> = const { Cell::new((Duration::ZERO, 0)) };
     static WATCHER: RefCell<Option<Watcher>> = const { RefCell::new(None) };
 }
 
@@ -136,14 +138,20 @@ async fn pass(gate: Stream, gives_up: impl Fn(Duration) -> bool) -> Answer<()> {
 
 impl Thread {
     fn show(&self, path: &str, action: Action<'_>) -> Option<Hold> {
-        let touch = Touch { process: self.process.number, thread: self.number, path, action };
+        let (now, (then, count)) = (sim::control::now(), SHOWN.get());
+        let number = if now == then { count } else { 0 };
+        SHOWN.set((now, number + 1));
+        self.note_access(path, action, number);
+        let touch = Touch { process: self.process.number, thread: self.number, number, path, action };
         WATCHER.with_borrow_mut(|watcher| watcher.as_mut()?(touch))
     }
 
     /// Returns the gate at which the call waits afterwards.
     async fn before(&self, path: &str, action: Action<'_>) -> Answer<Option<Stream>> {
         match self.show(path, action) {
-            Some(Hold::Before(gate)) => pass(gate, |_| false).await.map(|()| None),
+            Some(Hold::Before(gate)) => {
+                pass(gate, |_| false).await.map(|()| self.show(path, Action::Passed(gate)).and(None))
+            }
             Some(Hold::After(gate)) => Ok(Some(gate)),
             None => Ok(None),
         }
@@ -237,7 +245,7 @@ impl Thread {
     }
 
     /// Whether another thread waits for a mutex that this one holds.
-    fn obstructs(&self) -> bool {
+    pub(crate) fn obstructs(&self) -> bool {
         let threads = self.process.threads.borrow().clone();
         threads.values().any(|other| other.awaited().0 == Wait::Mutex(self.number))
     }

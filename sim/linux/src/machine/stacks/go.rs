@@ -4,14 +4,22 @@ use crate::machine::disk::read;
 use crate::machine::memory::bytes_at;
 use crate::machine::process::elf::word;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::rc::Rc;
 
 /// The first word of the tables of Go 1.18 and 1.19, and of those since 1.20.
 const MAGIC: [usize; 2] = [0xffff_fff0, 0xffff_fff1];
 const FRAMES_MAX: usize = 100;
+/// The goroutine that sends the requests of `net/http` on one connection, and the function that waits for it.
+const WRITER: &str = "net/http.(*persistConn).writeLoop";
+const REQUESTER: &str = "net/http.(*persistConn).roundTrip";
+/// Where a channel has its first waiting receiver, before Go 1.23 and since.
+const RECEIVERS: [usize; 2] = [56, 64];
+/// Where a goroutine has its stack pointer while it waits. Its instruction pointer follows.
+const SAVED: usize = 56;
 /// The type of an ELF file that is loaded at any address.
 const MOVABLE: usize = 3;
 /// The indexes of a function's table of inlined calls by address, and of its tree of them.
@@ -37,11 +45,9 @@ pub(super) fn stack(pid: i32, [code, top]: [u64; 2]) -> Option<String> {
     let tables = TABLES.with_borrow_mut(|all| {
         all.entry([file.dev(), file.ino()]).or_insert_with(|| Tables::of(pid).map(Rc::new)).clone()
     })?;
-    let (mut code, mut top, mut frames) = (code as usize, top as usize, Vec::new());
-    while let Some(function) = tables.function(code.wrapping_sub(1)).filter(|_| frames.len() < FRAMES_MAX) {
-        let Some(size) = function.add_frames(pid, code - 1, &mut frames) else { break };
-        code = word(&bytes_at(pid, (top + size) as u64, 8), 0, 8);
-        top += size + 8;
+    let (mut frames, of_writer) = tables.unwind(pid, [code, top].map(|word| word as usize));
+    if frames.iter().any(|(_, _, name, _)| *name == WRITER) {
+        frames = tables.requester(pid, of_writer).unwrap_or(frames);
     }
     // Each goroutine begins in the runtime, whose file shows where the standard library is.
     let root = frames.last().and_then(|(file, ..)| Some(file.rsplit_once("/runtime/")?.0));
@@ -95,6 +101,41 @@ impl Tables {
             .find(|place| [0, 8].map(|field| word(&data, place + field, 8)) == start)?;
         let field = |index: usize| word(&data, module + 8 * index, 8);
         Some(Self { is_new, text: field(22), data: field(if is_new { 40 } else { 38 }), bytes })
+    }
+
+    /// The calls of a goroutine that is at `code` with the stack pointer `top`, and the memory of the frame of [`WRITER`].
+    fn unwind(&self, pid: i32, [mut code, mut top]: [usize; 2]) -> (Vec<Frame<'_>>, Range<usize>) {
+        let (mut frames, mut of_writer) = (Vec::new(), 0..0);
+        while let Some(function) = self.function(code.wrapping_sub(1)).filter(|_| frames.len() < FRAMES_MAX) {
+            let Some(size) = function.add_frames(pid, code - 1, &mut frames) else { break };
+            // Its argument is kept above its return address.
+            if frames.last().is_some_and(|(_, _, name, _)| *name == WRITER) {
+                of_writer = top..top + size + 16;
+            }
+            code = word(&bytes_at(pid, (top + size) as u64, 8), 0, 8);
+            top += size + 8;
+        }
+        (frames, of_writer)
+    }
+
+    /// The calls of the goroutine whose request is being sent. It is the only one that waits for a channel in the writer's `frame`.
+    fn requester(&self, pid: i32, frame: Range<usize>) -> Option<Vec<Frame<'_>>> {
+        let at = |address: usize| word(&bytes_at(pid, address as u64, 8), 0, 8);
+        let waiting = |channel: usize, field: usize| {
+            let receiver = Some(at(channel.checked_add(field)?)).filter(|receiver| *receiver != 0)?;
+            let record = bytes_at(pid, receiver as u64, 104);
+            (0..record.len()).step_by(8).any(|field| word(&record, field, 8) == channel).then(|| at(receiver))
+        };
+        let channels = frame.step_by(8).map(at).filter(|channel| *channel != 0);
+        let goroutines =
+            channels.flat_map(|channel| RECEIVERS.map(|field| waiting(channel, field))).flatten();
+        let stack = |goroutine: usize| {
+            let saved = bytes_at(pid, goroutine.checked_add(SAVED)? as u64, 16);
+            let (frames, _) = self.unwind(pid, [8, 0].map(|field| word(&saved, field, 8)));
+            frames.iter().any(|(_, _, name, _)| *name == REQUESTER).then_some(frames)
+        };
+        let mut stacks = BTreeSet::from_iter(goroutines).into_iter().filter_map(stack);
+        stacks.next().filter(|_| stacks.next().is_none())
     }
 
     fn number(&self, at: usize) -> usize {

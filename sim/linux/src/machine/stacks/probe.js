@@ -1,8 +1,8 @@
-// Tells hogwash the stack of each write to a socket, across promises and callbacks, and through source maps.
+// Tells hogwash the stack of each write to a socket and each use of a file, across promises and callbacks, and through source maps.
 "use strict";
 const hooks = require("async_hooks");
 const fs = require("fs");
-const { SourceMap } = require("module");
+const { SourceMap, isBuiltin } = require("module");
 const net = require("net");
 const path = require("path");
 const { fileURLToPath } = require("url");
@@ -13,11 +13,14 @@ const LINKS_MAX = 100;
 // A longer line is minified.
 const LINE_MAX = 500;
 // Each of these runs one callback, for the code that has made it.
-const ONCE = new Set(["PROMISE", "TickObject", "Immediate", "Microtask", "Timeout", "GETADDRINFOREQWRAP", "TCPCONNECTWRAP"]);
+const ONCE = new Set(["PROMISE", "TickObject", "Immediate", "Microtask", "Timeout", "GETADDRINFOREQWRAP", "TCPCONNECTWRAP", "FSREQCALLBACK"]);
 // A connection works for the code that has opened it only during its handshake.
 const CONNECTIONS = new Set(["TCPWRAP", "TLSWRAP"]);
 const HANDSHAKE_MS = 250;
 const DECLARATION = /^(?:export )?(?:default )?(?:async )?(?:const|let|var|function|class) ([\w$]+)/;
+
+// The calls of Node's own binding that use a file, each with the index of its path.
+const OF_FILES = { open: 0, openFileHandle: 0, readFileUtf8: 0, writeFileUtf8: 0, unlink: 0, mkdir: 0, rmdir: 0, rename: 1, copyFile: 1, link: 1, symlink: 1 };
 
 const origins = new WeakMap();
 const files = new Map();
@@ -129,23 +132,69 @@ const hook = hooks.createHook({
   },
 });
 
-const { connect, _writeGeneric: write } = net.Socket.prototype;
-net.Socket.prototype.connect = function (...parameters) {
-  hook.enable();
-  return connect.apply(this, parameters);
-};
-net.Socket.prototype._writeGeneric = function (...parameters) {
-  if (this.server || !this.remotePort) return write.apply(this, parameters);
+let isTelling = false;
+let isServing = false;
+
+// Reading a source is a use of a file too.
+function tell(heading = "") {
+  if (isTelling) return;
   let stack = "";
+  isTelling = true;
   try {
     stack = callsOf(capture()).map(describe).join("");
   } catch {
     // The program must go on, with or without lines.
   }
-  writeSync(DESCRIPTOR, `${stack}\n`);
-  try {
-    return write.apply(this, parameters);
-  } finally {
-    writeSync(DESCRIPTOR, "\n");
+  isTelling = false;
+  writeSync(DESCRIPTOR, `${heading}${stack}\n`);
+}
+
+// Lets `before` see the object and the parameters of each call of a method. If it returns true, the stack is told for that call.
+function wrap(object, name, before) {
+  const { value: original, writable } = Object.getOwnPropertyDescriptor(object, name) ?? {};
+  if (typeof original !== "function" || !writable || name === "constructor") return;
+  object[name] = function (...parameters) {
+    if (!before(this, parameters)) return original.apply(this, parameters);
+    tell();
+    try {
+      return original.apply(this, parameters);
+    } finally {
+      writeSync(DESCRIPTOR, "\n");
+    }
+  };
+}
+
+function begin() {
+  isServing = true;
+  hook.enable();
+}
+
+// The synchronous drivers of SQLite work in the thread that calls them.
+function wrapClasses(classes) {
+  for (const { prototype } of Object.values(classes).filter((one) => one?.prototype)) {
+    for (const name of Object.getOwnPropertyNames(prototype)) wrap(prototype, name, () => true);
   }
+}
+
+wrap(net.Socket.prototype, "connect", begin);
+wrap(net.Server.prototype, "listen", begin);
+wrap(net.Socket.prototype, "_writeGeneric", (socket) => !socket.server && socket.remotePort);
+// Another thread may make the call, so the stack is told for the name of its file.
+for (const [name, index] of Object.entries(OF_FILES)) {
+  wrap(process.binding("fs"), name, (_, parameters) => {
+    const file = parameters[index];
+    if (isServing && typeof file === "string" && !/node_modules|\n/.test(file)) tell(`for\t${path.basename(file)}\n`);
+  });
+}
+if (isBuiltin?.("node:sqlite")) {
+  try {
+    wrapClasses(require("node:sqlite"));
+  } catch {
+    // It needs a flag in this version.
+  }
+}
+const { dlopen } = process;
+process.dlopen = function (module, file, ...rest) {
+  dlopen.call(this, module, file, ...rest);
+  if (/sqlite/i.test(path.basename(file))) wrapClasses(module.exports);
 };

@@ -1,4 +1,4 @@
-"""Tells hogwash the stack of a thread that is about to send. hogwash asks with a signal."""
+"""Tells hogwash the stack of a thread that is about to send, or to use a file. hogwash asks with a signal."""
 
 from __future__ import annotations
 

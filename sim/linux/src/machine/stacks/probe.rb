@@ -1,9 +1,11 @@
-# Tells hogwash the stack of each call into C that may send: those of sockets, and of drivers that are extensions.
+# Tells hogwash the stack of each call into C that may send or use a file: those of sockets, files, and drivers that are extensions.
 module HogwashProbe
   WRITE = 1
   DESCRIPTOR = 0x7fff57ac
-  SENDS = /\A_*(sys)?(write|send|exec|query|async_|sync_|flush|prepare|print|puts|<<)/
-  SENDERS = /\A(IO\z|BasicSocket|OpenSSL::SSL|PG::|Mysql2::|Trilogy|Hiredis|RedisClient)/
+  SENDS = /\A_*(sys)?(write|send|exec|query|async_|sync_|flush|prepare|print|puts|step|<<)/
+  SENDERS = /\A(IO\z|BasicSocket|OpenSSL::SSL|PG::|Mysql2::|Trilogy|Hiredis|RedisClient|SQLite3::)/
+  # `File.open` runs its block too, and opens with `initialize`.
+  OF_FILES = %i[initialize read binread readlines write binwrite rename unlink delete link symlink mkdir rmdir].freeze
   NAME = Module.instance_method(:name)
   @sources = {}
   @sends = Hash.new { |known, method| known[method] = SENDS.match?(method.to_s) }
@@ -34,6 +36,12 @@ module HogwashProbe
     $VERBOSE = verbose
   end
 
+  def self.uses_file?(point)
+    return false unless OF_FILES.include?(point.method_id)
+
+    point.method_id == :initialize ? point.defined_class == File : [File, IO, Dir].include?(point.self)
+  end
+
   def self.sends?(point)
     return false unless @sends[point.method_id] && SENDERS.match?(NAME.bind(point.defined_class).call.to_s)
 
@@ -41,7 +49,7 @@ module HogwashProbe
   end
 
   TracePoint.new(:c_call, :c_return) do |point|
-    tell(point.event == :c_call ? "#{stack}\n" : "\n") if sends?(point)
+    tell(point.event == :c_call ? "#{stack}\n" : "\n") if sends?(point) || uses_file?(point)
   rescue StandardError, NotImplementedError
     # The program must go on, with or without lines.
   end.enable
