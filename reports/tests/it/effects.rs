@@ -137,13 +137,13 @@ fn replicas_must_share_their_data_and_seed_it_once() {
 #[test]
 fn a_lost_update_shows_without_a_fault() {
     let only = ["--set", "api.env=BUG=lost-update", "--only", "vote: equal requests come at once"];
-    expect("survive", &only, 1, &["end as no order of them would", "votes is 1 instead of 2"]);
+    expect("survive", &only, 1, &["Race between ", "votes is 1 instead of 2"]);
 }
 
 #[test]
 fn an_update_that_writes_back_what_it_read_loses_a_vote() {
     let only = ["--set", "api.env=BUG=whole-row", "--only", "for the same thing at once"];
-    expect("survive", &only, 1, &["end as no order of them would", "votes is 0 instead of 7"]);
+    expect("survive", &only, 1, &["Race between ", "votes is 0 instead of 7"]);
 }
 
 #[test]
@@ -297,7 +297,7 @@ fn requests_race_behind_a_cached_session_for_a_shared_number_and_with_a_read() {
     let findings = [
         "sold is 1 instead of 2",
         "last is 1 instead of 2",
-        "A read during POST /receipts shows what is never true",
+        "A read during POST /receipts shows a state that never existed",
         "(status) is 404 instead of 200",
     ];
     ask_till("lost-update,locks-only-book,torn", &TILL, 1, &findings);

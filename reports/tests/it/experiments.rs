@@ -99,12 +99,14 @@ fn no_name_of_a_table_column_state_or_route_decides_a_verdict() {
     });
     assert_eq!(replaced(&plain.0, &renamed), odd.0);
     let findings = [
-        &format!("Concurrent {SPEND} end as no order of them would  [wrong result]"),
+        &format!(
+            "Race between two requests to {SPEND}: tokens is 97 instead of 94 in db.wallets  [wrong result]"
+        ),
         "A waits between its SELECT wallets and its UPDATE wallets, while B runs to its end",
         "db.wallets, row 1: tokens is 97 instead of 94",
         &format!("{SPEND} stays half done  [wrong result]"),
         &format!("{SPEND} and POST /wallets/{{id}}.json action=rename"),
-        "POST /orders is given up, and leaves a record of that  [for you to decide]",
+        "POST /orders is abandoned, and recorded as such  [for you to decide]",
     ];
     assert_has(&plain.1, 1, &findings);
 }
@@ -148,7 +150,7 @@ fn a_rare_timer_is_no_part_of_an_outcome_and_a_doubled_audit_event_is_for_the_te
     let survey = survive(folder.path(), "two-commits,events,totals", &only, &[]);
     let words = [
         "action=spend stays half done  [wrong result]",
-        "action=rename end as no order of them would  [for you to decide]",
+        "action=rename: db.events has a new row twice  [for you to decide]",
         "db.events has a new row twice",
     ];
     assert_has(&survey, 1, &words);

@@ -9,6 +9,8 @@ use tempfile::TempDir;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/lines");
 const RACE: &str = "POST /visits:at-once";
+/// Its marked step begins with `is about to`.
+const AT_FILE: &str = "crashes before its WRITE";
 
 /// A counter of visits in one language.
 struct Project {
@@ -75,7 +77,11 @@ impl Project {
 
     /// The calls of its race that have a line, each as its command, file, line and function.
     fn lines(&self) -> Vec<String> {
-        let (finding, text) = self.finding(RACE, "");
+        self.lines_of(RACE)
+    }
+
+    fn lines_of(&self, question: &str) -> Vec<String> {
+        let (finding, text) = self.finding(question, "");
         let steps = finding["story"]["steps"].as_array().unwrap().iter();
         let line = |step: &Value| {
             let (command, at) = (step["text"].as_str()?.split(' ').next()?, &step["location"]);
@@ -89,21 +95,28 @@ impl Project {
     }
 }
 
+/// Asserts that `text` has each of `parts`, whatever its spaces.
+#[track_caller]
+fn assert_tells(text: &str, parts: &[&str]) {
+    let words = |line: &str| Vec::from_iter(line.split_whitespace()).join(" ");
+    let told = Vec::from_iter(text.lines().map(words)).join("\n");
+    parts.iter().for_each(|part| assert!(told.contains(part), "no `{part}` in: {text}"));
+}
+
 #[test]
 fn a_race_in_python_is_told_in_order_and_its_lines_are_in_each_form() {
     let Some(project) = Project::python() else { return };
     let (finding, text) =
         project.finding(RACE, "--sarif a.sarif --code-quality a.json --html a.html --markdown a.md");
-    let words = |line: &str| Vec::from_iter(line.split_whitespace()).join(" ");
-    let told = Vec::from_iter(text.lines().map(words)).join("\n");
     let story = [
+        "1. Race between two requests to POST /visits: value is 2 instead of 3 in redis.visits [wrong result]\n",
         "at app/visits.py:10 in count_visit\n",
         "A sends POST /visits page=home\nA GET visits app/visits.py:9 in count_visit\nB sends the same request\n",
         "B gets status 200\n> A SET visits 2 app/visits.py:10 in count_visit\n",
         "Expected: one after the other, both get status 200; redis.visits is updated, with value = 3\n",
         "Usual fix: check and write in one atomic step",
     ];
-    story.iter().for_each(|part| assert!(told.contains(part), "no `{part}` in: {text}"));
+    assert_tells(&text, &story);
     assert_eq!(finding["location"]["line"], 10);
 
     let sarif: Value = serde_json::from_str(&project.read("a.sarif")).unwrap();
@@ -123,6 +136,51 @@ fn a_race_in_python_is_told_in_order_and_its_lines_are_in_each_form() {
         assert!(page.contains("app/visits.py:10 in count_visit") && page.contains("One after the other"));
         assert!(page.contains("&lt;/script&gt;&lt;b&gt;") && !page.contains("no fault was injected"));
     }
+}
+
+#[test]
+fn a_burst_is_told_once_and_the_action_annotates_a_file_with_any_name() {
+    let name = "zähler, 100% 数😀.py";
+    let Some(project) =
+        Project::new("python3", "py", "site-packages/redis_driver.py", &format!("python3 -S '{name}'"))
+    else {
+        return;
+    };
+    project.build(&format!("mv visits.py '{name}'"));
+    let (finding, text) = project.finding("POST /visits:burst", "--sarif a.sarif");
+    let story = [
+        "1. Race between 24 requests to POST /visits: value is ",
+        "users send 24 requests such as POST /visits",
+        "api GET visits (24 times)",
+        "users get status 200 for 24 requests\n",
+    ];
+    assert_tells(&text, &story);
+    assert_eq!(finding["story"]["steps"].as_array().unwrap().len(), 5, "{text}");
+    if Command::new("jq").arg("--version").output().is_err() {
+        return crate::skip::skip(format_args!("there is no jq"));
+    }
+    let steps = concat!(env!("CARGO_MANIFEST_DIR"), "/../.github/actions/hogwash/steps");
+    let (_, text) =
+        project.shell(&format!("eval \"$(sed -n '/^annotate()/,/^}}/p' '{steps}')\"; annotate a.sarif"));
+    assert!(text.starts_with("::error file=app/zähler%2C 100%25 数😀.py,line=10,"), "{text}");
+}
+
+#[test]
+fn a_call_comes_before_the_commit_that_it_causes_in_sqlite() {
+    let Some(project) = Project::python() else { return };
+    project.build(&format!("cp {FILES}/tally.py ."));
+    let service = "  tally: { image: example/visits, command: python3 -S /app/tally.py, volumes: [./app:/app, /data] }\n";
+    project.change("compose.yaml", "services:\n", &format!("services:\n{service}"));
+    project.change("app/visits.py", "import asyncio\n", "import asyncio, urllib.request\n");
+    let call = r#"urllib.request.urlopen("http://tally:8000/visits", b"").close(); count ="#;
+    project.change("app/visits.py", "count =", call);
+    let (_, text) = project.finding("api crashes before its SET", "");
+    assert_tells(
+        &text,
+        &[
+            "api POST /visits app/visits.py:9 in count_visit\ntally COMMIT of INSERT calls app/tally.py:12 in Handler.do_POST\n",
+        ],
+    );
 }
 
 #[test]
@@ -154,6 +212,11 @@ fn node_has_lines_through_callbacks_and_source_maps_and_none_if_it_is_minified_o
     };
     assert_eq!(after("0"), ["GET app/visits.js:6 countVisit", "SET app/visits.js:7 countVisit"]);
     assert_eq!([after("4"), after("")], [[""; 0]; 2]);
+    // Another thread writes the file.
+    let write = "await require(\"fs/promises\").writeFile(`/data/${count}`, \"seen\");";
+    project.change("app/visits.js", "1));\n", &format!("1));\n  {write}\n"));
+    project.change("compose.yaml", "bundle.js", "visits.js");
+    assert!(project.lines_of(AT_FILE).contains(&"is app/visits.js:8 countVisit".to_owned()));
 }
 
 #[test]
@@ -165,13 +228,30 @@ fn ruby_has_lines() {
     };
     let lines = Vec::from_iter(project.lines().iter().map(|line| line.replace("Object#", "")));
     assert_eq!(lines, ["GET app/visits.rb:5 count_visit", "SET app/visits.rb:6 count_visit"]);
+    project.change("app/visits.rb", "to_s)\n", "to_s)\n  File.write(\"/data/#{count}\", \"seen\")\n");
+    assert!(project.lines_of(AT_FILE).iter().any(|line| line.starts_with("is app/visits.rb:7 ")));
 }
 
 #[test]
 fn stripped_go_has_lines_also_in_inlined_functions_unless_its_source_has_changed() {
     let Some(project) = Project::new("go", "go", "vendor/src/redis/driver.go", "./visits") else { return };
-    project.build("GO111MODULE=off GOPATH=$PWD/vendor CGO_ENABLED=0 go build -ldflags '-s -w' visits.go");
+    let build = || {
+        project.build("GO111MODULE=off GOPATH=$PWD/vendor CGO_ENABLED=0 go build -ldflags '-s -w' visits.go")
+    };
+    build();
     assert_eq!(project.lines(), ["GET app/visits.go:17 main.countVisit", "SET app/visits.go:12 main.store"]);
     project.change("app/visits.go", "package main\n", "\n\n\n\n\n\npackage main\n");
     assert_eq!(project.lines(), [""; 0]);
+    // Another goroutine sends the request.
+    project.change(
+        "app/visits.go",
+        "1))\n",
+        "1))\n\t\thttp.PostForm(\"http://pay.example.com/charges\", nil)\n",
+    );
+    build();
+    assert!(
+        project
+            .lines_of("crashes before its POST /charges")
+            .contains(&"is app/visits.go:25 main.countVisit".to_owned())
+    );
 }

@@ -93,7 +93,9 @@ fn sqlite_and_files_are_judged_with_either_journal() {
         run(&album, &[("JOURNAL", journal)], &only, 0, &["no finding\n"]);
         let findings = [
             "album.db.photos, row 1: likes is 1 instead of 2",
-            "POST /photos stays half done  [wrong result]",
+            "POST /photos stays half done  [wrong result]\n      at web.py:68 in add_photo\n",
+            "web.py:77 in graphql\n",
+            "at web.py:80 in graphql\n",
         ];
         run(&album, &[("JOURNAL", journal), ("BUGS", "lost-update,row-first")], &only, 1, &findings);
     }

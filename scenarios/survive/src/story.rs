@@ -155,6 +155,17 @@ fn plain(sentence: &str) -> String {
     sentence.replace("(status)", "the HTTP status")
 }
 
+/// `line` of the evidence, unless it names a reference that the story tells anyway.
+fn without_reference(line: String) -> Option<String> {
+    match line.strip_prefix("that is compared with ") {
+        Some(order) if order.starts_with("no request") => {
+            Some("that is compared with the state before the request".to_owned())
+        }
+        Some(_) => None,
+        None => Some(line),
+    }
+}
+
 impl Story {
     /// The story of a [comparison](sim::history::Fact::Compare) that answers `question`, if it fails.
     pub fn of_json(json: &str, question: &str) -> Option<Self> {
@@ -188,12 +199,7 @@ impl Story {
             is_under_load: false,
             steps,
             reference,
-            wrong: verdict
-                .evidence
-                .iter()
-                .filter(|line| !line.starts_with("that is compared with"))
-                .map(worded)
-                .collect(),
+            wrong: verdict.evidence.iter().filter_map(|line| without_reference(worded(line))).collect(),
             expected: expected::sentences(comparison, &parts, &verdict.evidence).iter().map(worded).collect(),
             fix: fixes::usual(comparison, verdict.damage, &parts, &timelines.timeline).to_owned(),
             no_lines: None,

@@ -6,7 +6,7 @@ services:
     image: example/visits
     working_dir: /app
     command: COMMAND
-    volumes: ["./app:/app"]
+    volumes: ["./app:/app", "data:/data"]
     environment: { PYTHONPATH: /app/site-packages }
     ports: ["8000"]
     depends_on: [redis]
@@ -17,4 +17,5 @@ services:
     volumes: ["redis:/data"]
     restart: unless-stopped
 volumes:
+  data:
   redis:

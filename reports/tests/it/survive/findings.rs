@@ -70,7 +70,10 @@ fn an_outage_of_the_only_database_counts_only_against_a_target() {
 fn a_leak_of_connections_is_explained_by_the_log() {
     let flawed = ask("leak", "db", &["db"], &["--only", "restart:db"]);
     flawed.has(1, &["stuck:web:no free connection"]);
-    flawed.says("\n      survived with a restart of web after");
+    flawed.says("\n        fault   db restarts\n        users   see ");
+    flawed.says("\n      Wrong now: web logs");
+    flawed.says("\n      Usual fix: give each call a timeout, and reconnect after an error\n");
+    flawed.says("\n      Tried:     survived with a restart of web after");
 }
 
 #[test]

@@ -53,7 +53,7 @@ impl Stack {
     }
 
     /// The calls of libraries that are worth showing: where it parts from `others`, since a fix must span both, and for a key step
-    /// also what is called there. The cause has its innermost one too, and a caller if the application has none.
+    /// also what is called there. The cause has its innermost one too.
     pub(super) fn via(&self, others: &[&Self], weight: Weight) -> Vec<Location> {
         // Without a line of the application, two stacks may be known up to different callers.
         let parting = |other: &&Self| {
@@ -69,9 +69,8 @@ impl Stack {
             .min();
         let first = first.unwrap_or(if self.own.is_some() { 0 } else { last }).min(last);
         let count = if weight < Weight::Context { 2 } else { usize::from(self.own.is_none()) };
-        let is_of_cause = |at: usize| at == last || self.own.is_none() && at + 1 == first;
         let is_shown =
-            |at: &usize| (first..first + count).contains(at) || weight == Weight::Cause && is_of_cause(*at);
+            |at: &usize| (first..first + count).contains(at) || weight == Weight::Cause && *at == last;
         (0..self.libraries.len()).filter(is_shown).map(|at| self.libraries[at].clone()).collect()
     }
 }

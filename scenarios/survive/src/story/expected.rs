@@ -11,6 +11,9 @@ const TOLD_MAX: usize = 2;
 const VALUES_MAX: usize = 3;
 const LETTERS_MAX: usize = 40;
 
+/// A row, a column or path in it, and its value.
+type Value<'a> = (&'a Change, &'a str, &'a str);
+
 /// The parts in which `verdict` finds a difference. Reads count only if nothing else does.
 pub(super) fn wrong_parts<'a>(comparison: &'a Comparison, verdict: &Verdict) -> BTreeSet<&'a Part> {
     let repeats = comparison.trial.references.iter().flat_map(|reference| &reference.repeats);
@@ -91,7 +94,7 @@ fn without(circumstance: &Circumstance) -> &'static str {
 fn of_part(part: &Part, reference: &Reference, observed: &Outcome, evidence: &[String]) -> String {
     let own = |outcome| entries(outcome, part);
     let mut values = values(part, reference, observed);
-    let is_named = |(path, _): &(&str, &str)| {
+    let is_named = |(_, path, _): &Value<'_>| {
         evidence.iter().any(|line| {
             line.contains(part.name())
                 && [" is ", " has "].iter().any(|verb| line.contains(&format!(" {path}{verb}")))
@@ -100,7 +103,12 @@ fn of_part(part: &Part, reference: &Reference, observed: &Outcome, evidence: &[S
     if values.iter().any(is_named) {
         values.retain(is_named);
     }
-    let values = Vec::from_iter(values.into_iter().take(VALUES_MAX).map(assignment));
+    let has_one_row = values.iter().all(|(row, ..)| values.first().is_some_and(|(first, ..)| first == row));
+    let told = |(row, path, value): Value<'_>| match row {
+        Change::Updated(key) if !has_one_row => format!("{} in row {key}", assignment(path, value)),
+        _ => assignment(path, value),
+    };
+    let values = Vec::from_iter(values.into_iter().take(VALUES_MAX).map(told));
     let count =
         |is: fn(&Change) -> bool| own(&reference.repeats[0]).filter(|entry| is(&entry.change)).count();
     let (added, removed) =
@@ -127,11 +135,7 @@ fn of_part(part: &Part, reference: &Reference, observed: &Outcome, evidence: &[S
 }
 
 /// The values that all repeats of `reference` have in `part`, and `observed` lacks.
-fn values<'a>(
-    part: &'a Part,
-    reference: &'a Reference,
-    observed: &'a Outcome,
-) -> BTreeSet<(&'a str, &'a str)> {
+fn values<'a>(part: &'a Part, reference: &'a Reference, observed: &'a Outcome) -> BTreeSet<Value<'a>> {
     let fields = |outcome: &'a Outcome, of: fn(&Entry) -> &Fields| {
         let all = entries(outcome, part)
             .flat_map(|entry| of(entry).iter().map(move |field| (&entry.change, field)));
@@ -148,10 +152,10 @@ fn values<'a>(
     kept.retain(|(row, path, _)| !repeats.iter().flatten().any(|other| (other.0, other.1) == (*row, *path)));
     let found = fields(observed, |entry| &entry.fields);
     let lacking = steady.chain(&kept).filter(|field| !found.contains(field) && !["", "…"].contains(&field.2));
-    lacking.map(|(_, path, value)| (*path, *value)).collect()
+    lacking.copied().collect()
 }
 
-fn assignment((path, value): (&str, &str)) -> String {
+fn assignment(path: &str, value: &str) -> String {
     let short =
         String::from_iter(value.chars().take(LETTERS_MAX).chain(value.chars().nth(LETTERS_MAX).map(|_| '…')));
     if value.parse::<f64>().is_ok() { format!("{path} = {short}") } else { format!("{path} = {short:?}") }

@@ -130,7 +130,7 @@ impl<'a> Teller<'a> {
             return sentence.to_owned();
         };
         let outside_values = |(index, text): (usize, &str)| match index % 2 {
-            0 => [" new", " has a", ",", " has", " lacks", " lost"]
+            0 => [" new", " has a", ",", " has", " lacks", " lost", " in"]
                 .iter()
                 .fold(text.replace("(key)", "key"), |text, before| {
                     text.replace(&format!("{before} row"), &format!("{before}{noun}"))
@@ -236,7 +236,7 @@ impl<'a> Teller<'a> {
         context.retain(|(at, call)| {
             *at < fault || events[*at].actor.is_some() || is_short || is_late || changes(call)
         });
-        context.retain(|(_, call)| is_short || rank(call) < 5);
+        context.retain(|(_, call)| is_short || rank(call) < if has_overlap(self.comparison) { 4 } else { 5 });
         // A worker's loop repeats its calls.
         let mut seen = BTreeSet::new();
         context.retain(|(at, call)| events[*at].actor.is_some() || seen.insert((&call.from, &call.key)));
