@@ -41,6 +41,8 @@ pub struct Page<'a> {
     again: Option<Arc<dyn Stack>>,
     /// The request whose path comes first, if one is asked for.
     request: Option<Id>,
+    /// The findings of a survey that this run shows.
+    findings: Vec<survive::story::Story>,
 }
 
 /// A setting that isn't at its default.
@@ -66,6 +68,7 @@ impl<'a> Page<'a> {
             sharing: sharing(run),
             again: None,
             request: None,
+            findings: crate::survive::diagram::stored(run),
         }
     }
 
@@ -97,7 +100,7 @@ impl<'a> Page<'a> {
         let mut body = Markup::default();
         sections::write(self, &data, &mut body);
         let mut title = Markup::default();
-        title.text(format_args!("{}: {}", sections::headline(&data), self.run.title()));
+        title.text(format_args!("{}: {}", self.headline(&data), self.run.title()));
         fill(&[
             ("TITLE", &title.finish()),
             ("STYLE", &[STYLE, crate::survive::diagram::STYLE].concat()),
@@ -105,6 +108,10 @@ impl<'a> Page<'a> {
             ("DATA", &markup::json_in_script(&data)),
             ("SCRIPT", SCRIPT),
         ])
+    }
+
+    fn headline(&self, data: &data::Data<'_>) -> String {
+        self.findings.first().map_or_else(|| sections::headline(data), |story| story.headline.clone())
     }
 
     /// The plan as a file, for readers who have only the page.

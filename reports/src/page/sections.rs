@@ -77,7 +77,6 @@ fn what_users_lost(data: &Data<'_>) -> Option<String> {
 }
 
 pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
-    diagram::stored(page.run).iter().for_each(|story| diagram::section(markup, story, true));
     markup.element("header", &[], |markup| header(page, data, markup));
     markup.element("main", &[], |markup| {
         section("faults", "Faults and changes", markup, |markup| faults(page, data, markup));
@@ -107,13 +106,15 @@ fn header(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     let broken = data.laws.iter().any(|law| !law.violations.is_empty());
     let all_held = data.laws.iter().all(|law| ["held", "not-exercised"].contains(&law.verdict));
     let held = all_held && data.nothing_served.is_none() && data.laws.iter().any(|law| law.verdict == "held");
-    let (class, sign) = match (broken, held) {
+    // A run may miss a survey's target, though it breaks no law.
+    let (class, sign) = match (broken || !page.findings.is_empty(), held) {
         (true, _) => ("verdict bad", "✗ "),
         (false, true) => ("verdict good", "✓ "),
         (false, false) => ("verdict doubtful", "? "),
     };
     markup.leaf("p", &[("class", &"title")], page.run.title());
-    markup.leaf("h1", &[("class", &class), ("id", &"verdict")], format!("{sign}{}", headline(data)));
+    markup.leaf("h1", &[("class", &class), ("id", &"verdict")], format!("{sign}{}", page.headline(data)));
+    page.findings.iter().enumerate().for_each(|(index, story)| diagram::section(markup, story, index > 0));
     if let Some(lead) = lead(data) {
         markup.leaf("p", &[("class", &"lead")], lead);
     }

@@ -224,7 +224,11 @@ impl Story {
         markup.element("svg", &attributes, |markup| {
             for (index, node) in self.nodes.iter().enumerate() {
                 let x = column(index);
-                markup.leaf("text", &[("class", &"head"), ("x", &x), ("y", &16)], run.node(*node));
+                markup.leaf(
+                    "text",
+                    &[("class", &"head"), ("x", &x), ("y", &16)],
+                    heading(&run.node(*node).to_string()),
+                );
                 markup.leaf("path", &[("class", &"life"), ("d", &format!("M{x} {HEAD}V{}", height - 4))], "");
             }
             self.downs(&rows, height, markup);
@@ -361,6 +365,15 @@ fn together(fact: &Fact) -> &'static str {
         Fact::DiskLoss { .. } => "unsynced writes are lost",
         Fact::Lead { .. } => "each becomes leader",
         _ => "panic",
+    }
+}
+
+/// A node's `name`, cut in its middle if it is wider than a column.
+fn heading(name: &str) -> String {
+    let letters = Vec::from_iter(name.chars());
+    match letters.len() {
+        ..=12 => name.to_owned(),
+        count => String::from_iter([&letters[..8], &['…'], &letters[count - 2..]].concat()),
     }
 }
 

@@ -46,7 +46,12 @@ pub(super) fn draw(page: &mut Markup, story: &Story, conclusions: &[(&str, Vec<S
     page.element("dl", &[("class", &"conclusions")], |list| {
         for (label, sentences) in conclusions {
             list.leaf("dt", &[], label);
-            sentences.iter().for_each(|sentence| list.leaf("dd", &[], sentence));
+            // An experiment's sentences have the application's values, in which a backtick marks no code.
+            for sentence in sentences {
+                list.element("dd", &[], |item| {
+                    if story.is_under_load { item.prose(sentence) } else { item.text(sentence) }
+                });
+            }
         }
     });
 }

@@ -14,7 +14,7 @@ const USERS: usize = 48;
 /// The length of the level end of a link, which has its arrow.
 const END: usize = 14;
 /// Number of letters that fit a box.
-const LETTERS_MOST: usize = 14;
+const LETTERS_MOST: usize = 13;
 /// Half the width of a mark, with some room.
 const MARK: usize = 15;
 

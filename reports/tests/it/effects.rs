@@ -191,7 +191,7 @@ const MARKET: [&str; 7] = [
 
 #[test]
 fn a_correct_saga_with_quotas_and_rights_only_gives_up() {
-    ask_market("none", &MARKET, 0, &["1 finding", "POST /orders is given up", "survived (6)"]);
+    ask_market("none", &MARKET, 0, &["1 finding", "POST /orders is abandoned", "survived (6)"]);
 }
 
 #[test]
@@ -205,11 +205,11 @@ fn a_saga_with_quotas_is_judged_under_load_too() {
 fn the_bugs_of_sagas_accounts_and_updates_are_found() {
     let bugs = "keeps-money,locks-only-order,overdraft,old-title,whole-note,frees-twice,kept-session";
     let words = [
-        "POST /orders is given up",
-        "Concurrent POST /orders/{id}/cancel end",
-        "Concurrent POST /notes end",
-        "Concurrent PUT /items/{id} end",
-        "Concurrent PATCH /notes/{id} end",
+        "POST /orders is abandoned",
+        "two requests to POST /orders/{id}/cancel: ",
+        "two requests to POST /notes: ",
+        "two requests to PUT /items/{id}: ",
+        "two requests to PATCH /notes/{id}: ",
         "DELETE /notes/{id} is done twice",
         "Replicas disagree after POST /logout",
     ];
@@ -262,10 +262,10 @@ fn requests_race_for_a_welcome_credit_for_two_locks_and_with_a_timer() {
     let findings = [
         "balance is -24 instead of 488",
         "POST /transfers can fail if requests overlap",
-        "Concurrent PATCH /wallets/{id} end as no order",
-        "Concurrent PUT /wallets/{id}/note end as no order",
+        "Race between two requests to PATCH /wallets/{id}: ",
+        "Race between two requests to PUT /wallets/{id}/note: ",
         "with ttl due soon is done twice",
-        "Concurrent POST /holds/{id}/capture and POST /wallets/{id}/holds with ttl due soon end",
+        "Race between POST /holds/{id}/capture and POST /wallets/{id}/holds with ttl due soon: ",
     ];
     ask_wallets("overdraft,any-order,write-back,blind-update,unclaimed", &WALLET_RACES, 1, &findings);
 }
@@ -298,7 +298,9 @@ fn requests_race_behind_a_cached_session_for_a_shared_number_and_with_a_read() {
         "sold is 1 instead of 2",
         "last is 1 instead of 2",
         "A read during POST /receipts shows a state that never existed",
-        "(status) is 404 instead of 200",
+        "the HTTP status is 404 instead of 200",
+        "gets status 404\n",
+        "sends a request like it, in another session\n",
     ];
     ask_till("lost-update,locks-only-book,torn", &TILL, 1, &findings);
 }

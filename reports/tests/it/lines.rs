@@ -243,6 +243,7 @@ fn stripped_go_has_lines_also_in_inlined_functions_unless_its_source_has_changed
     project.change("app/visits.go", "package main\n", "\n\n\n\n\n\npackage main\n");
     assert_eq!(project.lines(), [""; 0]);
     // Another goroutine sends the request.
+    project.change("compose.yaml", "PYTHONPATH: /app/site-packages", "CHARGES_URL: http://pay.example.com");
     project.change(
         "app/visits.go",
         "1))\n",

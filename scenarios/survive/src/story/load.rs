@@ -66,12 +66,12 @@ fn steps(answer: &Answer) -> Vec<Step> {
         }
     };
     let end = match (answer.back_ns, answer.waited_ns) {
-        (Some(0), _) => "works as soon as the fault is over".to_owned(),
-        (Some(back_ns), _) => format!("works again {} after the fault", seconds(back_ns)),
+        (Some(0), _) => "recovers as soon as the fault is over".to_owned(),
+        (Some(back_ns), _) => format!("recovers {} after the fault", seconds(back_ns)),
         (None, Some(waited_ns)) => {
-            format!("still doesn't work {} s after the fault", waited_ns / crate::SECOND_NS)
+            format!("hasn't recovered {} s after the fault", waited_ns / crate::SECOND_NS)
         }
-        (None, None) => "never works again".to_owned(),
+        (None, None) => "never recovers".to_owned(),
     };
     let together = if answer.only_together { " (each fault alone is survived)" } else { "" };
     vec![
@@ -89,7 +89,7 @@ fn steps(answer: &Answer) -> Vec<Step> {
 /// What is expected in place of `cause`, and its usual fix.
 fn remedy(cause: &Cause) -> Option<(&'static str, &'static str)> {
     const KEPT: &str = "each confirmed write can still be read";
-    const BACK: &str = "the system works again by itself once the fault is over";
+    const BACK: &str = "all programs run and serve again once the fault is over";
     const SERVED: &str = "users are served meanwhile";
     Some(match cause {
         Cause::Law { .. } | Cause::Overload { .. } | Cause::Cluster { .. } => return None,

@@ -325,7 +325,9 @@ fn text(event: &Event, earlier: &[Event], all: &[Event]) -> String {
         None => event.text.clone(),
     };
     let what = if event.times > 1 { format!("{what} ({} times)", event.times) } else { what };
-    let is_hit = call.is_held && all.iter().any(|event| event.kind == Kind::Fault);
+    // One write may have several calls.
+    let is_held = call.is_held || calls(earlier).any(|(_, other)| other.is_held && other.write == call.write);
+    let is_hit = is_held && all.iter().any(|event| event.kind == Kind::Fault);
     match &call.end {
         End::Open if is_hit && call.meaning.is_some() && what.contains(": ") => {
             format!("is about to call {}", what.replacen(": ", " to ", 1))

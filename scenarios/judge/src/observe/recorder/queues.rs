@@ -79,6 +79,7 @@ pub(super) fn meaning(call: &Call, is_poll: bool, purpose: Option<&String>) -> O
         (Protocol::Redis, _) if purpose.is_some() => purpose?,
         (Protocol::Redis, _) if is_poll && key.ends_with(":marker") => "wake up for a job",
         (Protocol::Redis, _) if is_poll && call.verb != Verb::Read && !removes => "take a job",
+        (Protocol::Redis, "SADD") if key == "queues" => "register a queue",
         (Protocol::Redis, "EVALSHA") if library.is_some() => "run a script",
         (Protocol::Redis, "EXPIRE" | "PEXPIRE" | "PERSIST" | "PUBLISH") => return None,
         (Protocol::Redis, _) if library.is_some() => {
