@@ -22,8 +22,14 @@ pub(crate) fn under_load(
     }
     let damage = broken.and_then(|broken| broken.damage.as_ref());
     let (expected, fix) = match (cause, damage) {
+        (Cause::Law { .. }, Some((damage, _))) if broken.is_some_and(|broken| broken.is_outage) => {
+            ("valid requests succeed once the fault is over", fixes::general(*damage))
+        }
         (Cause::Law { .. }, Some((damage, _))) => {
             ("each acknowledged request takes effect exactly once", fixes::general(*damage))
+        }
+        _ if broken.is_some_and(|broken| broken.law == invariants::leaks::LEAKS.name) => {
+            ("a fault leaves nothing behind", "release connections, files and threads after an error too")
         }
         _ => remedy(cause)?,
     };
