@@ -224,11 +224,7 @@ impl Story {
         markup.element("svg", &attributes, |markup| {
             for (index, node) in self.nodes.iter().enumerate() {
                 let x = column(index);
-                markup.leaf(
-                    "text",
-                    &[("class", &"head"), ("x", &x), ("y", &16)],
-                    heading(&run.node(*node).to_string()),
-                );
+                markup.leaf("text", &[("class", &"head"), ("x", &x), ("y", &16)], heading(run.node(*node)));
                 markup.leaf("path", &[("class", &"life"), ("d", &format!("M{x} {HEAD}V{}", height - 4))], "");
             }
             self.downs(&rows, height, markup);
