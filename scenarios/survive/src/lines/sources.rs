@@ -58,16 +58,12 @@ impl Stack {
         // Without a line of the application, two stacks may be known up to different callers.
         let parting = |other: &&Self| {
             let shared = |one: &Location| other.libraries.iter().any(|other| other == one);
-            if self.own == other.own {
-                self.libraries.iter().take_while(|one| shared(one)).count()
-            } else {
-                0
-            }
+            self.libraries.iter().take_while(|one| shared(one)).count()
         };
         let last = self.libraries.len().saturating_sub(1);
         let first = others
             .iter()
-            .filter(|other| **other != self)
+            .filter(|other| **other != self && other.own == self.own)
             .map(parting)
             .filter(|at| *at > 0 || self.own.is_some())
             .min();
