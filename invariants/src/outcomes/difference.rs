@@ -118,6 +118,14 @@ impl Value {
         number(self.found.as_deref()).and(number(self.expected.as_deref())).is_some()
     }
 
+    /// Whether it is 1 instead of 0, or 2 instead of 1.
+    pub(super) fn is_one_more(&self) -> bool {
+        matches!(
+            (self.found.as_deref(), self.expected.as_deref()),
+            (Some("1"), Some("0")) | (Some("2"), Some("1"))
+        )
+    }
+
     /// Whether a number has moved twice as far as it should.
     pub(super) fn is_doubled(&self) -> bool {
         let [found, expected, before] =

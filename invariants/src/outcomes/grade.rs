@@ -162,6 +162,12 @@ impl Masked<'_> {
             (_, Difference::Changed(_, values)) if !values.iter().any(|value| self.is_harm(entry, value)) => {
                 Class::Note
             }
+            // A library that resumes its work at the start counts that, and polls nothing.
+            (_, Difference::Changed(_, values))
+                if entry.change == Change::Added && values.iter().all(Value::is_one_more) =>
+            {
+                Class::Decision
+            }
             _ => Class::WrongResult,
         }
     }

@@ -120,6 +120,16 @@ fn two_requests_that_are_told_one_number_are_for_the_team_unless_it_varies() {
 }
 
 #[test]
+fn a_new_row_that_counts_one_more_after_a_fault_is_for_the_team() {
+    let class = |values: &str| {
+        let mut resumed = order(201, &[added("orders", values)], None);
+        resumed.trial.references[0] = reference(&[201], &[added("orders", "id=# runs=1")]);
+        graded(&resumed).map(|(class, _)| class)
+    };
+    assert_eq!(["id=9 runs=2", "id=9 runs=0"].map(class), [Some(Class::Decision), Some(Class::WrongResult)]);
+}
+
+#[test]
 fn a_request_that_is_stored_as_failed_must_not_keep_its_price() {
     let class = |entries: &[Entry]| {
         let mut failed = order(201, entries, None);

@@ -47,9 +47,18 @@ fn is_renamed(before: &[Answer], answer: &Answer) -> bool {
     let is_known = |broken: &Broken| {
         let changed = before.iter().filter(|earlier| earlier.is_aimed && earlier.steps != answer.steps);
         let mut known = changed.flat_map(|earlier| &earlier.broken);
-        known.any(|known| known.cause == broken.cause && known.is_tolerated <= broken.is_tolerated)
+        known.any(|known| {
+            (&known.cause, harm(known)) == (&broken.cause, harm(broken))
+                && known.is_tolerated <= broken.is_tolerated
+        })
     };
     answer.is_aimed && !answer.broken.is_empty() && answer.broken.iter().all(is_known)
+}
+
+/// Its first difference without keys and values, such as `db.orders lacks a new row`.
+fn harm(broken: &Broken) -> Option<&str> {
+    let first = broken.story.as_ref()?.wrong.first()?;
+    first.split(": ").next()?.split(", ").next()
 }
 
 /// Baselines without IDs have a broken law only as a sentence among their causes.
@@ -117,17 +126,26 @@ mod tests {
 
     #[test]
     fn a_known_failure_is_not_worse_if_its_step_has_other_words() {
-        let answer = |step: &str, cause: &str| Answer {
+        let story = |wrong: &str| crate::story::Story { wrong: vec![wrong.to_owned()], ..Default::default() };
+        let answer = |step: &str, cause: &str, wrong: &str| Answer {
             id: format!("POST /orders:crash-before:{step}"),
             steps: step.to_owned(),
             is_aimed: true,
             outcome: Outcome::Failed,
-            broken: vec![Broken { cause: cause.to_owned(), ..Broken::default() }],
+            broken: vec![Broken {
+                cause: cause.to_owned(),
+                story: Some(story(wrong).into()),
+                ..Broken::default()
+            }],
             ..Answer::default()
         };
-        let before = [answer("COMMIT of a", "half-done")];
-        assert!(!is_worse(&before, &answer("COMMIT of a, b", "half-done")));
-        assert!(is_worse(&before, &answer("COMMIT of a, b", "done-twice")));
+        let before = [answer("COMMIT of a", "half-done", "db.a, row 7: n is 1 instead of 2")];
+        let is_new = |cause, wrong| is_worse(&before, &answer("COMMIT of a, b", cause, wrong));
+        assert!(!is_new("half-done", "db.a, row 8: n is 1 instead of 2"));
+        assert!(
+            is_new("done-twice", "db.a, row 7: n is 1 instead of 2")
+                && is_new("half-done", "db.b lacks a new row")
+        );
     }
 
     #[test]

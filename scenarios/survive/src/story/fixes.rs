@@ -118,7 +118,7 @@ fn of_race(comparison: &Comparison, parts: &BTreeSet<&Part>, events: &[Event]) -
             "add a unique constraint, or lock the row that the check reads (SELECT … FOR UPDATE) until the write is committed"
         }
         (true, false) => {
-            "lock the row when it is read (SELECT … FOR UPDATE, in one transaction), or check and change it in one UPDATE"
+            "lock the row when it is read (SELECT … FOR UPDATE, in one transaction), or check and change it in one UPDATE that sets only what changes"
         }
     }
 }
