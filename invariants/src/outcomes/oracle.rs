@@ -207,7 +207,7 @@ impl Comparison {
                     "the stores are right, but one after the other, neither request fails".to_owned();
                 self.of_answers(Class::Decision, Damage::Fails, evidence).or(verdict)
             }
-            (Some(verdict), Disturbance::Fault { .. })
+            (Some(verdict), Disturbance::Fault { .. } | Disturbance::Race)
                 if !is_minor(&verdict) && masked.has_failure && is_minor(&any()) =>
             {
                 let evidence =

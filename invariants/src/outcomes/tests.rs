@@ -94,6 +94,7 @@ fn a_job_that_only_lacks_a_time_is_for_the_team() {
 #[test]
 fn a_request_that_loses_a_race_may_be_refused_and_the_team_decides_about_an_error() {
     assert_eq!(graded(&spending("wallets", &[200, 409], "7")), None);
+    assert_eq!(graded(&spending("wallets", &[200, 404], "4")), Some((Class::Decision, Damage::RefusedButDone)));
     let mut error = spending("wallets", &[200, 500], "7");
     assert_eq!(graded(&error), Some((Class::Decision, Damage::Fails)));
     error.accepted = error.verdict().unwrap().accepting.into_iter().collect();
