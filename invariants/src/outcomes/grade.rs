@@ -164,12 +164,24 @@ impl Masked<'_> {
             }
             // A library that resumes its work at the start counts that, and polls nothing.
             (_, Difference::Changed(_, values))
-                if entry.change == Change::Added && values.iter().all(Value::is_one_more) =>
+                if self.has_moved_on(entry) && values.iter().all(Value::is_one_more) =>
             {
                 Class::Decision
             }
             _ => Class::WrongResult,
         }
+    }
+
+    /// Whether a new row has reached another state since the fault, as that of a job does.
+    fn has_moved_on(&self, Entry { part, change, fields, .. }: &Entry) -> bool {
+        let is_later = |(path, value): &(String, Option<String>)| {
+            let earlier = Vec::from_iter(values_at(&self.earlier, part, path));
+            value
+                .as_deref()
+                .filter(is_word)
+                .is_some_and(|word| !earlier.is_empty() && !earlier.contains(&word))
+        };
+        *change == Change::Added && fields.iter().any(is_later)
     }
 
     /// Whether a read has a value that no reference has in its place. A mix of earlier and later values is usual.

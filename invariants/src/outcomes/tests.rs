@@ -94,7 +94,10 @@ fn a_job_that_only_lacks_a_time_is_for_the_team() {
 #[test]
 fn a_request_that_loses_a_race_may_be_refused_and_the_team_decides_about_an_error() {
     assert_eq!(graded(&spending("wallets", &[200, 409], "7")), None);
-    assert_eq!(graded(&spending("wallets", &[200, 404], "4")), Some((Class::Decision, Damage::RefusedButDone)));
+    assert_eq!(
+        graded(&spending("wallets", &[200, 404], "4")),
+        Some((Class::Decision, Damage::RefusedButDone))
+    );
     let mut error = spending("wallets", &[200, 500], "7");
     assert_eq!(graded(&error), Some((Class::Decision, Damage::Fails)));
     error.accepted = error.verdict().unwrap().accepting.into_iter().collect();
@@ -121,13 +124,15 @@ fn two_requests_that_are_told_one_number_are_for_the_team_unless_it_varies() {
 }
 
 #[test]
-fn a_new_row_that_counts_one_more_after_a_fault_is_for_the_team() {
-    let class = |values: &str| {
-        let mut resumed = order(201, &[added("orders", values)], None);
-        resumed.trial.references[0] = reference(&[201], &[added("orders", "id=# runs=1")]);
+fn a_new_job_that_counts_one_more_after_a_fault_is_for_the_team() {
+    let class = |(state, count): (&str, u8)| {
+        let row = |id: &str, count| [added("orders", &format!("id={id} n={count} state={state}"))];
+        let mut resumed = order(201, &row("9", count), None);
+        resumed.trial.references[0] = reference(&[201], &row("#", 1));
         graded(&resumed).map(|(class, _)| class)
     };
-    assert_eq!(["id=9 runs=2", "id=9 runs=0"].map(class), [Some(Class::Decision), Some(Class::WrongResult)]);
+    assert_eq!(class(("paid", 2)), Some(Class::Decision));
+    assert_eq!([("paid", 0), ("new", 2)].map(class), [Some(Class::WrongResult); 2]);
 }
 
 #[test]

@@ -120,7 +120,7 @@ pub struct SurviveArgs {
     /// Runs at once [default: the number of cores]
     #[arg(long)]
     pub jobs: Option<usize>,
-    /// Record the requests anew, and don't continue an interrupted survey
+    /// Take nothing from earlier calls, and don't continue an interrupted survey
     #[arg(long)]
     pub fresh: bool,
     /// Flags for compose files.
@@ -171,7 +171,7 @@ pub(super) fn started<'a>(
     let described = described(program, arguments)?;
     let journal = answers::journal(program, arguments, &described.plan, "");
     let Some(mut opened) = open(program, arguments, described)? else { return Ok(Err(Exit::NothingRan)) };
-    Ok(match opened.start(program, &journal)? {
+    Ok(match opened.start_anew(program, &journal)? {
         Ok(start) => {
             let notes = opened.notes();
             say_notes(program, &notes);
@@ -205,10 +205,7 @@ fn open<'a>(
             .and_then(|limit_ns| Instant::now().checked_add(Duration::from_nanos(limit_ns))),
         budget: program.budget(),
         unstored: OnceLock::new(),
-        studied: match arguments.fresh {
-            true => Studied::default(),
-            false => Studied::with_earlier(files::written(arguments).map(Path::to_owned).collect()),
-        },
+        studied: Studied::new(files::written(arguments).map(Path::to_owned).collect(), arguments.fresh),
     };
     let opened = Opened { system, described };
     if let Some(why) = &opened.described.missing_application {
@@ -228,12 +225,7 @@ impl Opened<'_> {
     }
 
     /// Runs it without faults, and measures its costs.
-    fn start(&mut self, program: &Program, journal: &Journal) -> Result<Result<Start, Failure>> {
-        let Described { costs: (costs, is_guessed), .. } = &self.described;
-        let earlier = self.system.earlier(costs, *is_guessed);
-        if let Some(start) = earlier.take(&mut self.system) {
-            return Ok(Ok(start));
-        }
+    fn start_anew(&mut self, program: &Program, journal: &Journal) -> Result<Result<Start, Failure>> {
         say(program, "starting the system without faults …");
         let tell = |phase| match phase {
             survive::start::Phase::Learned => {
@@ -252,8 +244,17 @@ impl Opened<'_> {
         let Described { unbuilt, skipped, costs: (costs, is_guessed), .. } = &self.described;
         start.warnings.extend(builds::warnings(unbuilt, skipped));
         self.system.charge(&mut start, costs.clone(), *is_guessed, journal).map_err(of_start)?;
-        earlier.keep(&self.system, &start);
         Ok(Ok(start))
+    }
+
+    /// The same, unless the store has it from an earlier call.
+    fn start(&mut self, program: &Program, journal: &Journal) -> Result<Result<Start, Failure>> {
+        let (costs, is_guessed) = &self.described.costs;
+        let earlier = self.system.earlier(costs, *is_guessed);
+        if let Some(start) = earlier.take(&mut self.system) {
+            return Ok(Ok(start));
+        }
+        Ok(self.start_anew(program, journal)?.inspect(|start| earlier.keep(&self.system, start)))
     }
 
     fn is_stopped(&self) -> bool {

@@ -369,7 +369,7 @@ fn heading(name: &str) -> String {
     let letters = Vec::from_iter(name.chars());
     match letters.len() {
         ..=12 => name.to_owned(),
-        count => String::from_iter([&letters[..8], &['…'], &letters[count - 2..]].concat()),
+        count => String::from_iter([&letters[..4], &['…'], &letters[count - 6..]].concat()),
     }
 }
 

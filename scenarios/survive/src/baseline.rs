@@ -55,10 +55,14 @@ fn is_renamed(before: &[Answer], answer: &Answer) -> bool {
     answer.is_aimed && !answer.broken.is_empty() && answer.broken.iter().all(is_known)
 }
 
-/// Its first difference without keys and values, such as `db.orders lacks a new row`.
-fn harm(broken: &Broken) -> Option<&str> {
+/// The words of its first difference without keys and values, such as `db.orders total` or `db.orders lacks a new`.
+fn harm(broken: &Broken) -> Option<Vec<&str>> {
     let first = broken.story.as_ref()?.wrong.first()?;
-    first.split(": ").next()?.split(", ").next()
+    let (place, values) = first.split_once(": ").unwrap_or((first, ""));
+    Some(match place.split_once(", ") {
+        Some((table, _)) => [table].into_iter().chain(values.split(' ').next()).collect(),
+        None => place.split(' ').take_while(|word| !["row", "key", "file"].contains(word)).collect(),
+    })
 }
 
 /// Baselines without IDs have a broken law only as a sentence among their causes.
@@ -142,6 +146,7 @@ mod tests {
         let before = [answer("COMMIT of a", "half-done", "db.a, row 7: n is 1 instead of 2")];
         let is_new = |cause, wrong| is_worse(&before, &answer("COMMIT of a, b", cause, wrong));
         assert!(!is_new("half-done", "db.a, row 8: n is 1 instead of 2"));
+        assert!(is_new("half-done", "db.a, row 7: total is 1 instead of 2"));
         assert!(
             is_new("done-twice", "db.a, row 7: n is 1 instead of 2")
                 && is_new("half-done", "db.b lacks a new row")

@@ -90,7 +90,12 @@ impl System<'_> {
         }
         for (run, stories) in by_run {
             if let (Ok(run), Ok(json)) = (self.store.find(run), serde_json::to_string(&stories)) {
-                let _ = std::fs::write(run.folder.join(story::FILE), json);
+                // An earlier call may have looked for lines.
+                let mut steps = stories.iter().flat_map(|story| &story.steps);
+                let file = run.folder.join(story::FILE);
+                if steps.any(|step| step.location.is_some() || !step.via.is_empty()) || !file.exists() {
+                    let _ = std::fs::write(file, json);
+                }
             }
         }
     }
@@ -123,7 +128,7 @@ fn add_lines(story: &mut Story, again: &Timelines, sent: &[Sent], sources: &Sour
         }.to_owned());
     } else if let Some(step) = story.key_steps().into_iter().find(lacks) {
         story.no_lines = Some(format!(
-            "the call of {} to {} comes from a thread or a runtime whose stack hogwash can't read",
+            "the call of {} to {} has none: hogwash can't read its stack, or its source is missing or differs",
             step.actor, step.to
         ));
     }

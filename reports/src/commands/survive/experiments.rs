@@ -54,7 +54,9 @@ pub(super) fn ask(
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("making {} with these requests …", counted(questions.len(), "experiment")));
     let part = format!(" experiments {}", system.studied.programs());
-    let journal = answers::journal(program, arguments, &opened.described.plan, &part);
+    // With the system's own plan, it would count as an interrupted survey, which keeps its cost profile.
+    let journal =
+        answers::journal(program, arguments, &judge::experiments(&opened.described.plan, &[]), &part);
     let journal = answers::resumed(program, arguments, &start, journal);
     let got = answers::ask(program, system, &questions, &start, &journal, &[]);
     Ok(Some(First { rare: known - questions.len(), start, questions, got, journal, is_all }))

@@ -31,8 +31,8 @@ struct Attempt {
     requests: BTreeMap<usize, HttpRequest>,
     /// By connection, the actor whose transaction is open.
     transactions: BTreeMap<Stream, usize>,
-    /// By connection, what the calls of that transaction do.
-    meanings: BTreeMap<Stream, Vec<String>>,
+    /// By connection, what a library's calls in that transaction do, and the words of the others.
+    meanings: BTreeMap<Stream, (Vec<String>, Vec<String>)>,
     /// Digests of the changes that were seen in it, or of what its read has shown.
     changes: BTreeSet<u64>,
     /// Whether it has a fault, or requests that overlap.
@@ -224,7 +224,9 @@ impl Recorder {
         if call.verb == Verb::Commit {
             return queues::together(attempt.meanings.get(&stream)?);
         } else if call.in_transaction && call.verb == Verb::Write {
-            attempt.meanings.entry(stream).or_default().extend(own.clone());
+            let (meanings, others) = attempt.meanings.entry(stream).or_default();
+            meanings.extend(own.clone());
+            others.extend(queues::of_application(call).filter(|_| own.is_none()));
         }
         own
     }

@@ -26,7 +26,7 @@ pub struct Earlier(Slot);
 impl System<'_> {
     /// The place of its start, if that is [charged](Self::charge) with these arguments. It depends on the plan before the start.
     pub fn earlier(&self, source: &Source, is_guessed: bool) -> Earlier {
-        let written = self.studied.written.as_deref().unwrap_or_default();
+        let written = &self.studied.written;
         Earlier(Slot::new(self.store.folder(), &self.plan, written, &format!("{source:?} {is_guessed}")))
     }
 }
@@ -34,7 +34,7 @@ impl System<'_> {
 impl Earlier {
     /// Gives `system` the plan that its start has led to. `None` if there is none, or if its cost profile has changed.
     pub fn take(&self, system: &mut System<'_>) -> Option<Start> {
-        system.studied.written.as_ref()?;
+        system.studied.takes_earlier.then_some(())?;
         let (_, Started { plan, idle, start, experiments }) = self.0.read()?;
         let mut plan = plan_file::read(plan.as_bytes(), "plan.toml", system.stack.as_ref()).ok()?;
         let is_same =

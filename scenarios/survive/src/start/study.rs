@@ -53,16 +53,17 @@ pub(super) enum Learning {
 #[derive(Default)]
 pub struct Studied {
     last: Mutex<Option<(Plan, Learning)>>,
-    /// The files that the survey itself writes; `None` if it takes nothing from earlier calls.
-    pub(super) written: Option<Vec<PathBuf>>,
+    /// The files that the survey itself writes.
+    pub(super) written: Vec<PathBuf>,
+    pub(super) takes_earlier: bool,
     /// The machine's programs and libraries that the system has used.
     programs: Mutex<Programs>,
 }
 
 impl Studied {
-    /// It also takes what earlier calls have left in the store. The files in `written` are no input of the system.
-    pub fn with_earlier(written: Vec<PathBuf>) -> Self {
-        Self { written: Some(written), ..Self::default() }
+    /// Unless it `is_fresh`, it takes what earlier calls have left in the store. The files in `written` are no input of the system.
+    pub fn new(written: Vec<PathBuf>, is_fresh: bool) -> Self {
+        Self { written, takes_earlier: !is_fresh, ..Self::default() }
     }
 
     /// A digest of the machine's programs and libraries that the system has used.
@@ -146,12 +147,12 @@ impl System<'_> {
     }
 
     fn learn_in(&self, plan: &Plan, on: Listener<'_>) -> Result<Learning> {
-        let written = self.studied.written.as_deref();
-        let slot_of = |plan: &Plan| Slot::new(self.store.folder(), plan, written.unwrap_or_default(), "");
+        let Studied { written, takes_earlier, .. } = &self.studied;
+        let slot_of = |plan: &Plan| Slot::new(self.store.folder(), plan, written, "");
         let (slot, whole) = (slot_of(plan), judge::studying(plan));
         let of_whole =
             || Some(&whole).filter(|whole| *whole != plan).and_then(|whole| slot_of(whole).read::<Study>());
-        if let Some((programs, study)) = written.and_then(|_| of_whole().or_else(|| slot.read())) {
+        if let Some((programs, study)) = takes_earlier.then(|| of_whole().or_else(|| slot.read())).flatten() {
             self.studied.used().extend(programs);
             return Ok(Learning::Done(study.into()));
         }

@@ -4,6 +4,7 @@ use super::{Kind, Step, Story, fixes, steps::USERS};
 use crate::answer::{Answer, Broken, seconds};
 use crate::cause::Cause;
 use crate::question::Spare;
+use invariants::effects::Damage;
 use sim::text::counted;
 
 /// The story of `cause` in `answer`, unless its evidence is one already, as for an overload or a cluster's manifests.
@@ -22,12 +23,7 @@ pub(crate) fn under_load(
     }
     let damage = broken.and_then(|broken| broken.damage.as_ref());
     let (expected, fix) = match (cause, damage) {
-        (Cause::Law { .. }, Some((damage, _))) if broken.is_some_and(|broken| broken.is_outage) => {
-            ("valid requests succeed once the fault is over", fixes::general(*damage))
-        }
-        (Cause::Law { .. }, Some((damage, _))) => {
-            ("each acknowledged request takes effect exactly once", fixes::general(*damage))
-        }
+        (Cause::Law { .. }, Some((damage, _))) => (promise(*damage), fixes::general(*damage)),
         _ if broken.is_some_and(|broken| broken.law == invariants::leaks::LEAKS.name) => {
             ("a fault leaves nothing behind", "release connections, files and threads after an error too")
         }
@@ -130,4 +126,15 @@ fn remedy(cause: &Cause) -> Option<(&'static str, &'static str)> {
             ("the outage ends within the target", "add a replica, or shorten the timeouts and the start")
         }
     })
+}
+
+/// What would hold without `damage`.
+fn promise(damage: Damage) -> &'static str {
+    match damage {
+        Damage::Fails => "valid requests succeed once the fault is over",
+        Damage::RetryStorm => "a call that fails is repeated after growing pauses",
+        Damage::RefusedButDone => "a refused request has no effect",
+        Damage::Stale | Damage::ReplicasDisagree => "reads at each replica show what is stored",
+        _ => "each acknowledged request takes effect exactly once",
+    }
 }

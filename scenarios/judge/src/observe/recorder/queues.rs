@@ -54,10 +54,17 @@ pub(super) fn purpose(bytes: &[u8]) -> Option<String> {
     Some(format!("{} {rest}", plain.unwrap_or(verb)))
 }
 
-/// What a transaction does whose calls have these `meanings`.
-pub(super) fn together(meanings: &[String]) -> Option<String> {
+/// The words of a write to Redis whose key isn't a library's.
+pub(super) fn of_application(call: &Call) -> Option<String> {
+    let is_own = call.protocol == Protocol::Redis
+        && LIBRARIES.iter().all(|(start, _)| !call.object.starts_with(start));
+    is_own.then(|| format!("{} {}", call.action, call.object))
+}
+
+/// What a transaction does whose calls have these `meanings`, beside the application's `own` writes.
+pub(super) fn together((meanings, own): &(Vec<String>, Vec<String>)) -> Option<String> {
     let (first, mut rest) = (meanings.first()?, Vec::new());
-    for meaning in meanings.iter().filter(|meaning| *meaning != first) {
+    for meaning in meanings.iter().chain(own).filter(|meaning| *meaning != first) {
         let what = meaning.split_once(": ").map_or(meaning.as_str(), |(_, what)| what);
         rest.extend((!rest.contains(&what)).then_some(what));
     }
@@ -68,7 +75,10 @@ pub(super) fn together(meanings: &[String]) -> Option<String> {
 pub(super) fn meaning(call: &Call, is_poll: bool, purpose: Option<&String>) -> Option<String> {
     let (command, key) = (call.action.split(' ').next()?, call.object.as_str());
     let of_key = LIBRARIES.iter().find(|(start, _)| key.starts_with(start));
-    let of_payload = PAYLOADS.iter().find(|(mark, _)| call.text.contains(mark));
+    // Only lists and sorted sets are queues, and Sidekiq's `dead` is none.
+    let is_of_list = command.starts_with(['L', 'Z']) || command.ends_with("PUSH");
+    let of_payload =
+        PAYLOADS.iter().find(|(mark, _)| is_of_list && key != "dead" && call.text.contains(mark));
     let library = of_key.or(of_payload).map(|(_, name)| *name);
     let removes =
         ["DEL", "UNLINK", "HDEL", "LREM", "SREM", "ZREM"].iter().any(|one| command.starts_with(one));
@@ -83,8 +93,11 @@ pub(super) fn meaning(call: &Call, is_poll: bool, purpose: Option<&String>) -> O
         (Protocol::Redis, "EVALSHA") if library.is_some() => "run a script",
         (Protocol::Redis, "EXPIRE" | "PEXPIRE" | "PERSIST" | "PUBLISH") => return None,
         (Protocol::Redis, _) if library.is_some() => {
-            let known = KEYS.iter().find(|(parts, _)| parts.iter().any(|part| key.contains(part)));
-            let is_queue = key.contains("queue") || command.ends_with("PUSH") || of_payload.is_some();
+            // What follows is the team's name for its queue.
+            let own = key.split("queue:").next().unwrap_or(key);
+            let known = KEYS.iter().find(|(parts, _)| parts.iter().any(|part| own.contains(part)));
+            let is_queue =
+                is_of_list && key.contains("queue") || command.ends_with("PUSH") || of_payload.is_some();
             let [read, write, removal] = known.map(|(_, all)| *all).or(is_queue.then_some(OF_QUEUE))?;
             match call.verb {
                 Verb::Read => read,
@@ -115,6 +128,9 @@ mod tests {
             (Verb::Write, "ZREM rq:wip:default b4", "RQ: mark a job as no longer running"),
             (Verb::Write, "SADD rq:queues rq:queue:default", "RQ: register a queue"),
             (Verb::Write, "RPUSH queue:visitors ann", ""),
+            (Verb::Write, "RPUSH rq:queue:results b4", "RQ: queue a job"),
+            (Verb::Write, "PSETEX arq:queue:health-check 1 fine", ""),
+            (Verb::Write, r#"SET session:* {"jid":"ann@example.com"}"#, ""),
         ] {
             let [action, object] = [0, 1].map(|at| text.split(' ').nth(at).unwrap().to_owned());
             let call = Call {
