@@ -237,7 +237,7 @@ fn an_interrupted_survey_continues_after_it_has_written_its_rules() {
     let mut first = first.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(first.stderr.take().unwrap()).lines().map(Result::unwrap);
     let learned = Vec::from_iter(lines.by_ref().take_while(|line| !line.starts_with("   1/")));
-    assert!(learned.iter().any(|line| line.contains(": +1 row in db.wallets")), "{learned:?}");
+    assert!(learned.iter().any(|line| line.contains("+1 row in db.wallets")), "{learned:?}");
     assert!(Command::new("kill").args(["-INT", &first.id().to_string()]).status().unwrap().success());
     lines.for_each(drop);
     first.wait().unwrap();

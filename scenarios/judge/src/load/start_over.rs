@@ -17,7 +17,7 @@ const APART: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(10)];
 
 #[derive(Default)]
 pub(super) struct Restarts {
-    /// When the last one ended, and whether most of its requests got their usual status.
+    /// When the last one ended, and whether the service worked.
     last: Option<(Duration, bool)>,
     /// Held by the one under way, which a timeout may cancel.
     under_way: Weak<()>,
@@ -66,25 +66,29 @@ impl Load {
             10_000 * restarts.count
         };
         self.round.borrow_mut().has_others = true;
-        let (mut trace, mut usual) = (Trace::default(), 0);
-        for exchange in &self.exchanges {
+        let (mut trace, mut usual, mut has_written) = (Trace::default(), 0, false);
+        for (index, exchange) in self.exchanges.iter().enumerate() {
             let request = trace.apply(&vary::varied(&exchange.request, &[], turn));
+            self.application.announce(&request);
             match self.application.front.ask(&request, self.timeout).await {
                 Ok((live, _)) if live.status == exchange.response.status => {
                     trace.learn(&exchange.request, &exchange.response, &live);
                     usual += 1;
+                    has_written |= self.writes.iter().any(|(own, _)| *own == index);
                 }
                 Ok((live, _)) if live.status < 500 => {}
                 _ => {
-                    usual = 0;
+                    (usual, has_written) = (0, false);
                     break;
                 }
             }
         }
-        let works = 2 * usual >= self.exchanges.len();
-        if works {
+        let has_new_things = 2 * usual >= self.exchanges.len();
+        if has_new_things {
             self.trace.replace(trace.into());
         }
+        // Things with unique names can't be made again, but a service that still takes a write of the load isn't down.
+        let works = has_new_things || has_written;
         self.restarts.borrow_mut().last = Some((now(), works));
         works
     }
