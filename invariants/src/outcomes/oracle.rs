@@ -93,7 +93,7 @@ impl Comparison {
             .min_by_key(|verdict| verdict.class)
     }
 
-    /// Whether both requests of a race are told the same number, though they never are one after the other.
+    /// Whether both requests of a race get the same number, which they never do one after the other.
     fn of_numbers(&self) -> Option<Verdict> {
         let of = |outcome: &Outcome, path: &String| match &outcome.answers[..] {
             [Some(one), Some(other)] => {

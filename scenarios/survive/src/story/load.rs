@@ -1,4 +1,4 @@
-//! The story of a fault under a steady load. It hits many requests at no particular call, so it is told as users see it.
+//! The story of a fault under a steady load. It hits many requests at no particular call, so it shows what users see.
 
 use super::{Kind, Step, Story, fixes, steps::USERS};
 use crate::answer::{Answer, Broken, seconds};

@@ -45,7 +45,7 @@ thread_local! {
     static TOLD: RefCell<BTreeMap<i32, Arc<str>>> = const { RefCell::new(BTreeMap::new()) };
     /// By that id, the stack of a call that may use a file, while it is answered.
     static CALLING: RefCell<BTreeMap<i32, Arc<str>>> = const { RefCell::new(BTreeMap::new()) };
-    /// By the host's id of a process and the name of a file, the stack that is told for it.
+    /// By the host's id of a process and the name of a file, the stack that its probe has reported.
     static FOR_FILES: RefCell<BTreeMap<(i32, String), Arc<str>>> = const { RefCell::new(BTreeMap::new()) };
     /// The folders that programs have written to. Reads elsewhere are too many, and mostly load code.
     static WRITTEN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
