@@ -262,6 +262,14 @@ impl Host {
         self.waker.wake_by_ref();
     }
 
+    /// Why the host can't go on, if that has ended it.
+    pub(crate) fn refusal(&self) -> Option<Refusal> {
+        let outcome = self.outcome.take();
+        let refusal = outcome.clone().and_then(Result::err);
+        self.outcome.set(outcome);
+        refusal
+    }
+
     /// Sends `signal` to the first process. If that `is_init`, Linux drops a signal that it doesn't expect.
     pub(crate) fn ask_to_stop(&self, signal: i32, is_init: bool) {
         if let Some(first) = self.process(FIRST).filter(|first| !is_init || first.expects(signal)) {

@@ -174,6 +174,10 @@ pub(crate) fn launch(
         bare::begin(process.pid.get(), BARE_FD).map_err(failed)?;
     }
     if !thread.await_turn() {
+        // It has reached a limit, and hasn't ended by itself.
+        if let Some(refusal) = host.refusal() {
+            return Err(refusal);
+        }
         let why = (!is_bare).then(|| loader_error(&mut command)).flatten();
         let why = why.unwrap_or_else(|| "a library that it needs may be missing".to_owned());
         return Err(Refusal::new(format!("`{name}` ended on {} before its first step: {why}", host.name())));
