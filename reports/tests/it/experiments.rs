@@ -246,6 +246,20 @@ fn an_interrupted_survey_continues_after_it_has_written_its_rules() {
 }
 
 #[test]
+fn a_shard_makes_its_experiments_if_learning_reaches_the_limit_after_the_recording() {
+    if is_missing("postgres") {
+        return;
+    }
+    let folder = wallets(&[]);
+    let only = [&format!("{SPEND}:at-once"), &format!("{SPEND}:at-once-later"), "crash:api"];
+    let words = ["making 1 experiment ", "no finding in 1 of 2 questions", "with a higher `--cpu-limit`"];
+    let more = ["--cpu-limit=12s", "--shard=1/2", "--costs=none"];
+    assert_has(&survive(folder.path(), "toils", &only, &more), 4, &words);
+    // Experiments repeat only the requests that they need.
+    assert_has(&survive(folder.path(), "toils", &only[..1], &["--fresh"]), 0, &["no finding\n"]);
+}
+
+#[test]
 fn a_second_call_makes_no_start_without_faults_and_gives_the_same_answer() {
     if is_missing("postgres") {
         return;

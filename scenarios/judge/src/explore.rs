@@ -77,6 +77,8 @@ pub(crate) struct Lab {
     read_tables: RefCell<BTreeMap<usize, BTreeSet<String>>>,
     /// By operation, what makes the programs forget the state before a restore.
     forgetting: RefCell<BTreeMap<String, Forgetting>>,
+    /// By operation, whether it works again after a restore. Only a draft leaves that to this run.
+    checked: RefCell<BTreeMap<usize, Result<(), Obstacle>>>,
     /// Whether its failures are confirmed by another run.
     is_screening: bool,
 }
@@ -109,7 +111,7 @@ impl Lab {
             ..Lesson::default()
         });
         let operations = Operations::new(recording, &mut application);
-        let (silent, pause, is_harmed, probed, sources, read_tables) = Default::default();
+        let (silent, pause, is_harmed, probed, sources, read_tables, checked) = Default::default();
         Ok(Self {
             application,
             operations,
@@ -125,6 +127,7 @@ impl Lab {
             probed,
             sources,
             read_tables,
+            checked,
             is_screening: false,
         })
     }
@@ -155,7 +158,10 @@ impl Lab {
                     self.keeps_promises(id, &self.operations.all[*operation]);
                     continue;
                 }
-                Some(listed) => self.insist(async || self.make(listed).await).await,
+                Some(listed) => match self.check_operations(listed).await {
+                    Ok(()) => self.insist(async || self.make(listed).await).await,
+                    Err(obstacle) => Err(obstacle),
+                },
                 None => Err(Obstacle::Void("this run's recording has no such step or operation".to_owned())),
             };
             let experiment = id.to_owned();

@@ -19,6 +19,9 @@ pub(crate) struct Lesson {
     /// The operations that depend on what programs remember, which no restore takes back.
     #[serde(default)]
     pub(crate) forgetting: BTreeMap<String, Forgetting>,
+    /// Whether no request was repeated for it, so that it lacks the two above.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_draft: bool,
 }
 
 /// How programs come to forget what they have in memory, the cheapest way first.

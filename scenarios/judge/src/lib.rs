@@ -38,7 +38,7 @@ use std::sync::Arc;
 /// The setting with the [`Lesson`], and its value in the run that records a [`Study`].
 const LEARNED: &str = "workload.learned";
 const NOW: &str = "now";
-/// Its value in such a run that learns no steady load.
+/// Its value in such a run that ends with its [draft](Study::is_draft).
 const LISTING: &str = "experiments";
 /// The first line of [`AIMS`] in a run that only [screens](screening).
 const SCREEN: &str = "screen";
@@ -73,6 +73,11 @@ pub struct Study {
 }
 
 impl Study {
+    /// Whether it has only what the recording shows. That is enough for experiments, but not for a steady load.
+    pub fn is_draft(&self) -> bool {
+        self.lesson.is_draft
+    }
+
     /// Gives `plan` what later runs need to know.
     pub fn teach(&self, plan: &mut Plan) {
         plan.settings
@@ -164,7 +169,7 @@ pub fn screening(system: &Plan, ids: &[&str]) -> Plan {
     experiments(system, &[&[SCREEN], ids].concat())
 }
 
-/// The run that records a `Result<Study, Failure>` as [`Fact::Lesson`]. It is the same for all seeds.
+/// The run that records a `Result<Study, Failure>` as [`Fact::Lesson`], after a draft of it. It is the same for all seeds.
 pub fn studying(system: &Plan) -> Plan {
     let plan = scripted(system, (LEARNED, NOW.to_owned()));
     let mut plan = Plan { variant: None, seed: 0, expect: Default::default(), ..plan };
@@ -181,7 +186,7 @@ pub fn reporting(system: &Plan) -> Plan {
     plan
 }
 
-/// The same, for a survey that makes only experiments. It needn't learn a steady load.
+/// The same, for a survey that makes only experiments. It ends with the draft.
 pub fn listing(system: &Plan) -> Plan {
     let mut plan = studying(system);
     plan.settings.insert(LEARNED.to_owned(), LISTING.to_owned());
@@ -231,6 +236,10 @@ pub fn client(client: Client, study: Option<Result<String, String>>, ready: Task
     })
 }
 
+fn record(learned: &Result<impl Serialize, Failure>) {
+    sim::node::record(Fact::Lesson { json: serde_json::to_string(learned).expect("its keys are texts") });
+}
+
 async fn work(
     deployment: Arc<Deployment>,
     study: Option<Result<String, String>>,
@@ -241,27 +250,32 @@ async fn work(
     let lesson: Option<Lesson> = match (study, deployment.setting(LEARNED).trim()) {
         (Some(study), _) => {
             let json = study.map_err(Failure::Unusable)?;
-            Some(serde_json::from_str::<Result<Study, Failure>>(&json).map_err(damaged)??.lesson)
+            let study = serde_json::from_str::<Result<Study, Failure>>(&json).map_err(damaged)??;
+            if study.is_draft() {
+                return Err(Failure::Unusable("the run without faults didn't end".to_owned()));
+            }
+            Some(study.lesson)
         }
         (None, NOW | LISTING) => None,
         (None, json) => Some(serde_json::from_str(json).map_err(damaged)?),
     };
     match (lesson, deployment.setting(AIMS).trim()) {
         (None, REPORT) => {
-            let report =
-                async { Lab::open(deployment.clone(), None, ready, shell).await?.report().await }.await;
-            sim::node::record(Fact::Lesson {
-                json: serde_json::to_string(&report).expect("its keys are texts"),
-            });
+            record(&async { Lab::open(deployment.clone(), None, ready, shell).await?.report().await }.await);
         }
         (None, _) => {
-            let with_load = deployment.setting(LEARNED).trim() != LISTING;
-            let study =
-                async { Lab::open(deployment.clone(), None, ready, shell).await?.study(with_load).await }
-                    .await;
-            sim::node::record(Fact::Lesson {
-                json: serde_json::to_string(&study).expect("its keys are texts"),
-            });
+            let study = async {
+                let lab = Lab::open(deployment.clone(), None, ready, shell).await?;
+                let overview = lab.overview().await?;
+                let draft = Ok(lab.draft(overview.clone()));
+                if deployment.setting(LEARNED).trim() == LISTING {
+                    return draft;
+                }
+                // It counts if the run reaches a limit.
+                record(&draft);
+                Ok(lab.study(overview, true).await)
+            };
+            record(&study.await);
         }
         (Some(lesson), "") => return load::run(deployment.clone(), lesson, ready, shell).await,
         (Some(lesson), ids) => {

@@ -165,6 +165,11 @@ impl Watching {
         self.events.iter().find_map(|event| pick(&event.fact))
     }
 
+    /// The last of them.
+    pub(crate) fn find_last<T>(&self, pick: impl Fn(&Fact) -> Option<T>) -> Option<T> {
+        self.events.iter().rev().find_map(|event| pick(&event.fact))
+    }
+
     /// The first error that `role` logs after the first aimed fault, and never before.
     pub(crate) fn complaint(&self, role: Option<&String>) -> Option<String> {
         let strike = self.events.iter().find(|event| matches!(event.fact, Fact::Strike { .. }))?;

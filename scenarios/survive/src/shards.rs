@@ -14,13 +14,17 @@ use std::path::{Path, PathBuf};
 /// The version of a shard's file.
 const VERSION: u32 = 1;
 
-/// The questions of `shard`. Those about capacity stay together, since they share a run.
+/// The questions of `shard`. Those about capacity stay together, since they share a run. Experiments are dealt out by
+/// themselves, since they are made before the other questions are known.
 pub fn share(all: &[Question], shard: Shard) -> Vec<Question> {
     let (part, of) = shard.numbers();
-    let is_own = |(index, question): &(u64, &Question)| {
+    let mut dealt = [0, 0];
+    let is_own = |question: &&Question| {
+        let count = &mut dealt[usize::from(question.kind == Kind::Aimed)];
+        let index = std::mem::replace(count, *count + 1);
         if crate::capacity::is_about(question) { part == of } else { index % of + 1 == part }
     };
-    (0..).zip(all).filter(is_own).map(|(_, question)| question.clone()).collect()
+    all.iter().filter(is_own).cloned().collect()
 }
 
 /// What one shard leaves in its store.

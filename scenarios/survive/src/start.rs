@@ -171,7 +171,7 @@ impl System<'_> {
                 Learning::Down(why) => {
                     start.warnings.insert(0, format!("the application's requests aren't judged: {why}"))
                 }
-                Learning::Skipped | Learning::Failed(_) => {}
+                Learning::Skipped | Learning::Cut(..) | Learning::Failed(_) => {}
             }
             start
         }))

@@ -4,17 +4,21 @@ use super::{Opened, SurviveArgs, Whole, answers, chosen, named, say, write_rules
 use crate::program::Program;
 use anyhow::Result;
 use judge::Study;
+use scenarios::fuzz::Shard;
 use sim::plan::Plan;
 use sim::text::counted;
 use survive::answer::Answer;
 use survive::journal::Journal;
 use survive::question::Question;
 use survive::questions;
+use survive::shards::share;
 use survive::start::Start;
 
 pub(super) struct First {
     pub(super) start: Start,
+    /// Those of all shards.
     questions: Vec<Question>,
+    shard: Shard,
     /// The number of further ones that `--all` asks.
     rare: usize,
     pub(super) got: answers::Asked,
@@ -28,11 +32,10 @@ pub(super) fn may_suffice(arguments: &SurviveArgs, plan: &Plan) -> bool {
     let others = questions::possible(plan, None);
     !arguments.only.is_empty()
         && arguments.only.iter().all(|words| named(&others, words).is_empty())
-        && arguments.rules.is_none()
-        && arguments.shard.is_none()
+        && arguments.rules.as_ref().is_none_or(|path| path.exists())
 }
 
-/// Makes the experiments that `arguments` choose, if there are any. A shard takes its share of all questions together instead.
+/// Makes the experiments that `arguments` choose, if there are any.
 pub(super) fn ask(
     program: &Program,
     arguments: &SurviveArgs,
@@ -46,29 +49,33 @@ pub(super) fn ask(
     let is_own = |words: &String| !named(&all, words).is_empty() && named(&others, words).is_empty();
     let is_all = !arguments.only.is_empty() && arguments.only.iter().all(is_own);
     let (known, questions) = (all.len(), chosen(all, Vec::new(), arguments, before));
-    if questions.is_empty() || arguments.shard.is_some() {
+    if questions.is_empty() {
         return Ok(None);
     }
     // The journal depends on that file, and an error later would waste the experiments.
-    write_rules(arguments, &start)?;
+    if !study.is_draft() {
+        write_rules(arguments, &start)?;
+    }
+    let shard = arguments.shard.unwrap_or_default();
+    let asked = share(&questions, shard);
     start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
-    say(program, &format!("making {} with these requests …", counted(questions.len(), "experiment")));
+    say(program, &format!("making {} with these requests …", counted(asked.len(), "experiment")));
     let part = format!(" experiments {}", system.studied.programs());
     // With the system's own plan, it would count as an interrupted survey, which keeps its cost profile.
     let journal =
         answers::journal(program, arguments, &judge::experiments(&opened.described.plan, &[]), &part);
     let journal = answers::resumed(program, arguments, &start, journal);
-    let got = answers::ask(program, system, &questions, &start, &journal, &[]);
-    Ok(Some(First { rare: known - questions.len(), start, questions, got, journal, is_all }))
+    let got = answers::ask(program, system, &asked, &start, &journal, &[]);
+    Ok(Some(First { rare: known - questions.len(), start, questions, shard, got, journal, is_all }))
 }
 
 impl First {
     /// A survey that ends with it. The questions in `left` have no answer yet, and an `obstacle` keeps all others from being asked.
     pub(super) fn alone(self, left: Vec<Question>, obstacle: Option<String>) -> Whole {
-        let Self { mut start, questions, rare, mut got, journal, .. } = self;
+        let Self { mut start, questions, shard, rare, mut got, journal, .. } = self;
         got.is_unserved = obstacle.is_some();
         start.warnings.extend(obstacle.map(|why| format!("no question is asked under a steady load: {why}")));
         let all = [questions, left].concat();
-        Whole { start, asked: all.clone(), all, rare, got, journals: vec![journal] }
+        Whole { start, asked: share(&all, shard), all, rare, got, journals: vec![journal] }
     }
 }

@@ -13,6 +13,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 BUGS = os.environ["BUGS"].split(",")
+ORDERS: list[str] = []
 Answer = tuple[int, object]
 
 
@@ -84,6 +85,9 @@ def rename(db: Database, wallet: int, title: str) -> Answer:
 def order(db: Database, cents: int) -> Answer:
     number = db.run(f"insert into orders (cents) values ({cents}) returning id")
     log(db, "order")
+    ORDERS.append(number)
+    if "toils" in BUGS and len(ORDERS) > 1:
+        os.system("while :; do /bin/true; done")
     for amount in [cents, cents * 100] if "euros" in BUGS else [cents]:
         try:
             charge = json.dumps({"order": number, "cents": amount}).encode()

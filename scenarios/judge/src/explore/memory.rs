@@ -1,5 +1,6 @@
 //! A restore doesn't take back what programs remember, such as a cached session. Time or a restart does.
 
+use super::list::Listed;
 use super::scene::{Actor, Order, Scene, elsewhere};
 use super::{Lab, Obstacle};
 use crate::lesson::Forgetting;
@@ -24,8 +25,35 @@ const HOPELESS_MAX: usize = 3;
 const WARM_UP: Duration = Duration::from_secs(3);
 
 impl Lab {
+    /// Those of the `operations` that don't work again after a restore.
+    pub(super) async fn unrepeatable(
+        &self,
+        operations: impl IntoIterator<Item = usize>,
+    ) -> BTreeMap<usize, Obstacle> {
+        let mut lost = BTreeMap::new();
+        for index in operations {
+            let result = self.check_repeatable(self.operations.all[index].exchanges[0]).await;
+            lost.extend(result.err().map(|why| (index, why)));
+        }
+        lost
+    }
+
+    /// Checks the operations of an experiment once in this run, if the lesson is only a draft.
+    pub(super) async fn check_operations(&self, listed: &Listed) -> Result<(), Obstacle> {
+        let operations = [listed.operation].into_iter().chain(listed.kind.other());
+        for index in operations.filter(|_| self.lesson.is_draft) {
+            if !self.checked.borrow().contains_key(&index) {
+                let mut lost = self.unrepeatable([index]).await;
+                self.regain(&mut lost).await;
+                self.checked.borrow_mut().insert(index, lost.remove(&index).map_or(Ok(()), Err));
+            }
+            self.checked.borrow()[&index].clone()?;
+        }
+        Ok(())
+    }
+
     /// Checks that a request does again what it did in the recording. The first may find its cache expired, and fill it.
-    pub(super) async fn check_repeatable(&self, exchange: usize) -> Result<(), Obstacle> {
+    async fn check_repeatable(&self, exchange: usize) -> Result<(), Obstacle> {
         self.insist(async || self.replay(exchange).await).await?;
         self.insist(async || self.replay(exchange).await).await
     }

@@ -5,7 +5,8 @@ use crate::{Failure, Report};
 
 impl Lab {
     pub(crate) async fn report(&self) -> Result<Report, Failure> {
-        let (report, mut study) = (self.application.report(&self.operations).await, self.study(false).await?);
+        let report = self.application.report(&self.operations).await;
+        let mut study = self.study(self.overview().await?, false).await;
         // Each request has its own line.
         study.notes.retain(|note| !self.operations.failures.contains(note));
         let experiments = study.experiments.iter().filter(|experiment| !experiment.is_rare).count();

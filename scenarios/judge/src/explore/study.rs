@@ -1,7 +1,7 @@
 //! What the run without faults shows: the operations, the experiments with them, and a steady load.
 
-use super::Lab;
 use super::list::{self, Listed};
+use super::{Lab, Obstacle};
 use crate::lesson::{Lesson, Steady};
 use crate::observe::idle::START;
 use crate::observe::now;
@@ -17,10 +17,9 @@ const TAKES: [&str; 5] = ["BLPOP", "BRPOP", "BRPOPLPUSH", "BLMOVE", "BLMPOP"];
 const LONG_JOB: Duration = Duration::from_secs(15 * 60);
 
 impl Lab {
-    /// Lists the experiments with those operations that work again once the stores are restored.
-    pub(crate) async fn study(&self, with_load: bool) -> Result<Study, Failure> {
-        let (Operations { all, exchanges, names, notes, .. }, application) =
-            (&self.operations, &self.application);
+    /// What the recording and the time after it show.
+    pub(crate) async fn overview(&self) -> Result<Study, Failure> {
+        let (Operations { names, notes, .. }, application) = (&self.operations, &self.application);
         if let Some(name) = self.rules.keys().find(|name| !names.contains(name)) {
             return Err(Failure::Unusable(format!(
                 "users don't write by `{name}`: remove its rules, or delete the file to learn all anew"
@@ -34,15 +33,29 @@ impl Lab {
         study.notes.extend(application.store_roles.is_empty().then(|| {
             "only calls to other services and reads are judged, since no request writes to a store that hogwash reads".to_owned()
         }));
-        let mut lost = BTreeMap::new();
-        for (index, operation) in all.iter().enumerate() {
-            lost.extend(self.check_repeatable(operation.exchanges[0]).await.err().map(|why| (index, why)));
-        }
+        Ok(study)
+    }
+
+    /// Adds the experiments to an `overview`, and sends no request for that.
+    pub(crate) fn draft(&self, overview: Study) -> Study {
+        let mut study = self.completed(overview, &BTreeMap::new(), Steady::default());
+        study.lesson.is_draft = true;
+        study
+    }
+
+    /// Adds the experiments with those operations that work again once the stores are restored.
+    pub(crate) async fn study(&self, overview: Study, with_load: bool) -> Study {
+        let mut lost = self.unrepeatable(0..self.operations.all.len()).await;
         // Only repeats tell whether a write without a stored effect shows in a read.
         let steady =
             if with_load || !self.unseen().is_empty() { self.steady().await } else { Steady::default() };
         // This comes last, since tokens may expire in its waits.
         self.regain(&mut lost).await;
+        self.completed(overview, &lost, steady)
+    }
+
+    fn completed(&self, mut study: Study, lost: &BTreeMap<usize, Obstacle>, steady: Steady) -> Study {
+        let Operations { all, exchanges, .. } = &self.operations;
         for (index, Operation { name, exchanges: own, is_write }) in all.iter().enumerate() {
             match lost.get(&index) {
                 Some(why) => study.notes.push(format!("no experiment is made with {name}: {}", why.words())),
@@ -60,15 +73,16 @@ impl Lab {
         for name in self.unseen() {
             let view =
                 steady.writes.iter().find(|write| write.name == *name).and_then(|write| write.view.as_ref());
-            let effects = view
-                .map_or("no effect that can be seen".to_owned(), |view| format!("its text shows in {view}"));
+            let effects = view.map_or("no effect in a store or call".to_owned(), |view| {
+                format!("its text shows in {view}")
+            });
             study.operations.push((name.clone(), effects));
         }
-        Ok(Study {
+        Study {
             rules: self.rules_file(&steady),
             lesson: Lesson { steady, forgetting: self.forgetting.borrow().clone(), ..self.lesson.clone() },
             ..study
-        })
+        }
     }
 
     /// The roles that call each other for the requests of `steady`.

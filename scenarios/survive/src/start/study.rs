@@ -10,6 +10,7 @@ use anyhow::{Result, bail};
 use judge::Study;
 use programs::effects;
 use scenarios::runner::RunReport;
+use scenarios::sandbox::Cut;
 use scenarios::store::StoredRun;
 use sim::history::{Digest, Fact};
 use sim::plan::Plan;
@@ -42,6 +43,8 @@ type Listener<'a> = &'a (dyn Fn(News<'_>) + Sync);
 #[derive(Clone)]
 pub(super) enum Learning {
     Done(Box<Study>),
+    /// It reached a limit after the recording, whose experiments can be made.
+    Cut(Box<Study>, Cut),
     /// Nothing says which requests the application takes.
     Skipped,
     /// The system didn't start, or a store failed.
@@ -100,11 +103,17 @@ impl System<'_> {
         if crate::cluster::is_cluster(&self.plan) && !judge::has_recording(&self.plan) {
             return Ok(None);
         }
-        Ok(if let Learning::Done(study) = self.learn_by(planning, on)? { Some(*study) } else { None })
+        Ok(match self.learn_by(planning, on)? {
+            Learning::Done(study) | Learning::Cut(study, _) => Some(*study),
+            Learning::Skipped | Learning::Down(_) | Learning::Failed(_) => None,
+        })
     }
 
     pub(super) fn learn(&mut self) -> Result<Learning> {
-        self.learn_by(judge::studying, &|_| {})
+        match self.learn_by(judge::studying, &|_| {})? {
+            Learning::Cut(_, cut) => Err(cut.into()),
+            learning => Ok(learning),
+        }
     }
 
     fn learn_by(&mut self, planning: Planning, on: Listener<'_>) -> Result<Learning> {
@@ -119,14 +128,14 @@ impl System<'_> {
             _ => self.learn_in(&plan, on)?,
         };
         *last = Some((plan, learning.clone()));
-        if let Learning::Done(study) = &learning {
+        if let Learning::Done(study) | Learning::Cut(study, _) = &learning {
             study.teach(&mut self.plan);
         }
         Ok(learning)
     }
 
     /// Makes that run, and tells how far it is.
-    fn run_telling(&self, plan: &Plan, on: Listener<'_>) -> Result<(Watching, RunReport)> {
+    fn run_telling(&self, plan: &Plan, on: Listener<'_>) -> Result<(Watching, RunReport, Option<Cut>)> {
         let ((results, arriving), mut watching) = (mpsc::channel(), Watching::for_script(plan, &self.idle));
         watching.results = Some(results);
         std::thread::scope(|scope| {
@@ -140,9 +149,9 @@ impl System<'_> {
                     }
                 }
             });
-            let (mut watching, report) = self.run(plan, watching, &Arc::default(), true)?;
+            let (mut watching, report, cut) = self.run_so_far(plan, watching, &Arc::default(), true)?;
             watching.results = None;
-            Ok((watching, report))
+            Ok((watching, report, cut))
         })
     }
 
@@ -156,8 +165,8 @@ impl System<'_> {
             self.studied.used().extend(programs);
             return Ok(Learning::Done(study.into()));
         }
-        let (watching, report) = self.run_telling(plan, on)?;
-        let study = watching.find(|fact| match fact {
+        let (watching, report, cut) = self.run_telling(plan, on)?;
+        let mut study = watching.find_last(|fact| match fact {
             Fact::Lesson { json } => serde_json::from_str::<Result<Study, judge::Failure>>(json).ok(),
             _ => None,
         });
@@ -165,7 +174,14 @@ impl System<'_> {
             study.as_ref().zip(report.stored.as_ref().map(StoredRun::summary))
         {
             self.studied.used().extend(summary.programs.clone());
+            let slot = if study.is_draft() { slot_of(&judge::listing(plan)) } else { slot };
             slot.write(study, summary.programs);
+        }
+        let is_partial = *plan == whole && matches!(&study, Some(Ok(study)) if study.is_draft());
+        match (study.take_if(|_| is_partial), cut) {
+            (Some(Ok(draft)), Some(cut)) => return Ok(Learning::Cut(draft.into(), cut)),
+            (_, Some(cut)) => return Err(cut.into()),
+            (_, None) => {}
         }
         let (is_asked, run) = (stores::has_app_users(&self.plan), report.stored.map(|stored| stored.name()));
         let failed = |reasons| Learning::Failed(Failure::new(reasons, plan, &watching, run));
@@ -221,7 +237,7 @@ impl Start {
         self.broken.extend(study.piles.iter().map(|(queue, waiting)| health::pile(queue, *waiting)));
         self.effects.clone_from(&study.operations);
         self.experiments.clone_from(&study.experiments);
-        self.rules = Some(study.rules.clone());
+        self.rules = (!study.is_draft()).then(|| study.rules.clone());
         self.warnings.splice(..0, study.notes.iter().cloned());
         // Only the requests of a steady load can test a question about a role or a link.
         self.links.extend(study.links.iter().map(|(from, to)| Link::new(from, to)));
