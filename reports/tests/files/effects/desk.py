@@ -1,6 +1,7 @@
 """A help desk, whose worker reports each case that is sent. BUG lists the planted bugs."""
 
 import sys
+import time
 from http.server import ThreadingHTTPServer
 
 from tasks import BUG, Handler, Receiver, redis, tell
@@ -56,9 +57,16 @@ def work() -> None:
             continue
         case = job[1]
         title = redis("hget", case, "title")
-        if not redis("hget", case, "sent") if "checks-first" in BUG else redis("hsetnx", case, "sent", "yes") == "1":
+        if not redis("hget", case, "sent") if "checks-first" in BUG else redis("hsetnx", case, "sent", "now") == "1":
             tell("/reports", {"case": case}, "")
             redis("hset", case, "sent", "yes", *(["title", title] if "saves-all" in BUG else []))
+            continue
+        time.sleep(0.1)
+        if redis("hget", case, "sent") == "now":
+            # The other worker is slow. What a retry keeps until it is due is no damage.
+            redis("hset", case, "retry", "due")
+            time.sleep(6)
+            redis("hdel", case, "retry")
 
 
 if __name__ == "__main__":

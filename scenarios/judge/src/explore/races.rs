@@ -22,7 +22,7 @@ const HOLDS_MAX: usize = 8;
 const TURN: Duration = Duration::from_millis(10);
 /// An actor without a step for the first time, or without an answer for the second, waits for the held one.
 const BLOCKED: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(900)];
-/// How long a sweeper gets to repair what a race has left.
+/// How long a sweeper or the retry of a job gets to repair what a race has left.
 const REPAIR: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
@@ -189,11 +189,12 @@ impl Worst {
                     .complete(&Vec::from_iter(further.iter().filter(explains).cloned()), Duration::ZERO)
                     .await?;
                 comparison.trial = scene.trial(&comparison.trial.observed, |_| true);
-                let has_sweeper = !scene.lab.operations.queues.is_empty();
+                let may_go_on = scene.has_jobs() || !scene.lab.operations.queues.is_empty();
                 let wait = comparison.verdict().and_then(|verdict| match verdict.damage {
                     Damage::Stale => Some(scene.lab.within),
-                    _ => (has_sweeper && verdict.class < Class::Decision)
-                        .then_some(REPAIR.min(scene.lab.within)),
+                    _ => {
+                        (may_go_on && verdict.class < Class::Decision).then_some(REPAIR.min(scene.lab.within))
+                    }
                 });
                 if let Some(wait) = wait {
                     // Only an outcome that has become right replaces it: other things happen in that time too.

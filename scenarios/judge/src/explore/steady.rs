@@ -230,7 +230,7 @@ impl Lab {
     /// What each operation leads to, as a file that a team can keep.
     pub(super) fn rules_file(&self, steady: &Steady) -> String {
         let mut text =
-            "# What each request must lead to. Strike what isn't promised, and add what is.\n".to_owned();
+            "# What each request must lead to. Delete what isn't promised, and add what is.\n".to_owned();
         for operation in self.operations.all.iter().filter(|operation| operation.is_write) {
             let Exchange { before, after, entries, .. } = self.exchange(operation.exchanges[0]);
             let learned = steady.writes.iter().find(|write| write.name == operation.name);
