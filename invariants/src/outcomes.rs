@@ -2,7 +2,9 @@
 //!
 //! [`Comparison::verdict`] is a pure function of what was observed. It reads no name of a table, column, state or route.
 
+mod callbacks;
 mod difference;
+mod expiring;
 mod grade;
 mod mask;
 mod oracle;
@@ -40,7 +42,23 @@ pub const HIDDEN_ERROR: u16 = 498;
 /// How the name of a table begins whose rows are the files of a folder or a bucket.
 pub const FILES: &str = "files:";
 
+/// How the name of a table ends whose keys expire.
+pub const EXPIRING: &str = " (expiring)";
+
+/// How the name of a table ends whose rows are the entries of a stream.
+pub const STREAM: &str = " (stream)";
+
 impl Part {
+    /// Whether it has keys that expire.
+    pub fn expires(&self) -> bool {
+        matches!(self, Self::Table(name) if name.ends_with(EXPIRING))
+    }
+
+    /// Whether it has the entries of a stream.
+    pub fn is_stream(&self) -> bool {
+        matches!(self, Self::Table(name) if name.ends_with(STREAM))
+    }
+
     /// Its name in findings and rules.
     pub fn name(&self) -> &str {
         let (Self::Table(name) | Self::Call(name) | Self::Read(name)) = self;
@@ -171,6 +189,22 @@ pub enum Circumstance {
     Text,
     /// All replicas start at once. Each table is an entry with its number of rows.
     Start,
+    /// A provider calls back at an awkward time. A reference that leaves out the second actor shows what that one does.
+    Callback(Delivery),
+}
+
+/// When a callback comes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Delivery {
+    /// Before the request that causes it has stored the answer to its call.
+    Early,
+    /// After a later request of a user.
+    Late,
+    /// After a later callback.
+    OutOfOrder,
+    /// Once more, after it was accepted.
+    Again,
 }
 
 impl Disturbance {

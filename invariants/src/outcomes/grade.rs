@@ -16,11 +16,11 @@ pub(super) struct Masked<'a> {
     pub(super) has_failure: bool,
 }
 
-fn of<'a>(parts: &'a Parts, part: &Part) -> &'a [Entry] {
+pub(super) fn of<'a>(parts: &'a Parts, part: &Part) -> &'a [Entry] {
     parts.get(part).map_or(&[], Vec::as_slice)
 }
 
-fn values_at<'a>(parts: &'a Parts, part: &Part, path: &'a str) -> impl Iterator<Item = &'a str> {
+pub(super) fn values_at<'a>(parts: &'a Parts, part: &Part, path: &'a str) -> impl Iterator<Item = &'a str> {
     let fields = of(parts, part).iter().flat_map(|entry| &entry.fields);
     fields.filter(move |(other, _)| other == path).filter_map(|(_, value)| value.as_deref())
 }
@@ -51,10 +51,18 @@ impl Masked<'_> {
                     self.after_fault(one, &all).max(Class::Decision)
                 }
                 Disturbance::Fault { .. } => self.after_fault(one, &all),
+                Disturbance::Circumstance { what: Circumstance::Callback(delivery), .. } => {
+                    self.after_callback(*delivery, one, &repeats[0])
+                }
                 Disturbance::Circumstance { what, .. } => self.under(what, one, &all),
                 Disturbance::Repeat { has_key, has_id } => self.after_repeat(one, *has_key, *has_id),
             };
-            let worst = |one| if self.is_time_of_job(one) { Class::Decision } else { Class::WrongResult };
+            let worst = |one| match () {
+                () if self.is_time_of_job(one) => Class::Decision,
+                // An entry is a message to others, as a call is.
+                () if part.is_stream() => Class::Call,
+                () => Class::WrongResult,
+            };
             graded.extend(all.iter().map(|one| (class(one).max(worst(one)), one.clone())));
         }
         graded
@@ -68,7 +76,7 @@ impl Masked<'_> {
             && values.iter().all(Value::is_volatile)
     }
 
-    fn is_input(&self, part: &Part) -> bool {
+    pub(super) fn is_input(&self, part: &Part) -> bool {
         self.comparison.inputs.contains(part.name())
     }
 
@@ -193,7 +201,7 @@ impl Masked<'_> {
     }
 
     /// Whether some reference has entries in `part`.
-    fn is_known(&self, part: &Part) -> bool {
+    pub(super) fn is_known(&self, part: &Part) -> bool {
         self.all_repeats().any(|repeat| repeat.contains_key(part))
     }
 
@@ -272,7 +280,7 @@ impl Masked<'_> {
 }
 
 /// Whether it may name a state, which a date, an amount or an ID doesn't.
-fn is_word(value: &&str) -> bool {
+pub(super) fn is_word(value: &&str) -> bool {
     *value != VOLATILE && !value.contains(|letter: char| letter.is_ascii_digit())
 }
 

@@ -44,7 +44,16 @@ impl<'a> Mask<'a> {
         Self { stable }
     }
 
+    /// Leaves out the keys that expire.
     pub(super) fn apply(&self, entries: &[Entry]) -> Parts {
+        self.parts(entries.iter().filter(|entry| !entry.part.expires()))
+    }
+
+    pub(super) fn apply_to_expiring(&self, entries: &[Entry]) -> Parts {
+        self.parts(entries.iter().filter(|entry| entry.part.expires()))
+    }
+
+    fn parts<'e>(&self, entries: impl Iterator<Item = &'e Entry>) -> Parts {
         let mut parts = Parts::new();
         for entry in entries {
             let mut masked = entry.clone();

@@ -5,8 +5,8 @@ use super::difference::{Difference, Value};
 use super::grade::Masked;
 use super::mask::{Mask, VOLATILE};
 use super::{
-    Answer, Change, Circumstance, Class, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial,
-    Verdict, accepting,
+    Answer, Change, Circumstance, Class, Comparison, Delivery, Disturbance, Entry, Outcome, Part, Reference,
+    Trial, Verdict, accepting,
 };
 use crate::damage::Damage;
 
@@ -49,8 +49,16 @@ impl Trial {
             && answer.shape.iter().all(is_usual)
     }
 
+    /// Whether the outcome has the effects of a reference, whatever its answers.
+    pub fn has_effects_of_a_reference(&self) -> bool {
+        let mask = Mask::of(self.references.iter());
+        let (observed, mut repeats) =
+            (mask.apply(&self.observed.entries), self.references.iter().flat_map(|one| &one.repeats));
+        repeats.any(|repeat| mask.apply(&repeat.entries) == observed)
+    }
+
     /// Whether the observed answers allow that the requests were done as in `reference`.
-    fn fits(&self, reference: &Outcome) -> bool {
+    pub(super) fn fits(&self, reference: &Outcome) -> bool {
         self.observed.answers.iter().zip(&reference.answers).enumerate().all(|(request, answers)| {
             match answers {
                 (Some(found), Some(usual)) if self.is_success(request) => found.status == usual.status,
@@ -89,6 +97,7 @@ impl Comparison {
     pub fn verdict(&self) -> Option<Verdict> {
         [self.of_effects(), self.of_numbers(), self.of_recovery(), self.of_failures(), self.of_retries()]
             .into_iter()
+            .chain([self.of_expiring()])
             .flatten()
             .min_by_key(|verdict| verdict.class)
     }
@@ -288,7 +297,11 @@ impl Comparison {
         let is_changed_call =
             |one: &Difference| matches!(one, Difference::Changed(Entry { part: Part::Call(_), .. }, _));
         match self.disturbance {
-            Disturbance::Repeat { .. } => Damage::DoneTwice,
+            Disturbance::Repeat { .. }
+            | Disturbance::Circumstance { what: Circumstance::Callback(Delivery::Again), .. } => {
+                Damage::DoneTwice
+            }
+            Disturbance::Circumstance { what: Circumstance::Callback(_), .. } => Damage::Race,
             Disturbance::Circumstance { what: Circumstance::Start, .. } => Damage::StartedTwice,
             Disturbance::Circumstance { what: Circumstance::Replica, .. } => Damage::ReplicasDisagree,
             Disturbance::Circumstance { what: Circumstance::Reads, .. } => Damage::Stale,
@@ -315,7 +328,7 @@ impl Comparison {
         })
     }
 
-    fn is_accepted(&self, damage: Damage, part: &str) -> bool {
+    pub(super) fn is_accepted(&self, damage: Damage, part: &str) -> bool {
         [damage.word(), "any"].iter().any(|damage| {
             [&self.operation, "any"]
                 .iter()

@@ -23,6 +23,9 @@ impl Comparison {
         let (failed, sent) = (self.trial.errors().count(), self.trial.observed.answers.len());
         let (class, evidence) = match what {
             Circumstance::Text => (Class::Decision, format!("it gets {first}, and no refusal")),
+            Circumstance::Callback(_) => {
+                (Class::Decision, format!("a request gets {first}; in order, none does"))
+            }
             Circumstance::Burst => (
                 if 2 * failed > sent { Class::WrongResult } else { Class::Decision },
                 format!("{failed} of {sent} fail, the first with {first}; one after the other, none does"),

@@ -1,5 +1,6 @@
 //! Makes experiments in a running system, one after the other.
 
+mod callbacks;
 mod circumstances;
 mod conflicts;
 mod faults;
@@ -188,6 +189,9 @@ impl Lab {
             Kind::During(other) => self.during(&mut worst, operation, &self.operations.all[*other]).await,
             Kind::Midway(reads) => return self.read_midway(first, reads).await,
             Kind::Twice => return self.twice(first).await,
+            Kind::Early => return self.early(operation).await,
+            Kind::Redelivered => return self.redelivered(operation).await,
+            Kind::Overtaken(other) => return self.overtaken(operation, &self.operations.all[*other]).await,
             Kind::Again => return self.again(first).await,
             Kind::Fault(exchange, at, fault) => return self.with_fault(*exchange, Some(*at), *fault).await,
             Kind::Keyless(fault) => return self.with_fault(first, None, *fault).await,

@@ -3,6 +3,7 @@
 pub(crate) mod brisk;
 mod command;
 mod disks;
+mod expiring;
 pub(crate) mod front;
 pub(crate) mod idle;
 pub(crate) mod operations;
@@ -93,6 +94,8 @@ pub(crate) struct Application {
     stores: Cell<Stores>,
     pub(crate) store_roles: BTreeSet<String>,
     pub(crate) exempt: Exempt,
+    /// The tables of keys that expire, and are judged all the same.
+    lasting_keys: BTreeSet<String>,
     /// How long a job may wait for a poll.
     pub(crate) poll: Duration,
     /// Set once the recording is made.
@@ -110,7 +113,7 @@ impl Application {
         let heard = wire.clone();
         tap::listen(move |written| heard.borrow_mut().hear(written));
         disks::watch(&wire, &deployment);
-        let (stores, store_roles, exempt, poll) = Default::default();
+        let (stores, store_roles, exempt, lasting_keys, poll) = Default::default();
         Self {
             front: Front::new(&deployment),
             deployment,
@@ -118,6 +121,7 @@ impl Application {
             stores,
             store_roles,
             exempt,
+            lasting_keys,
             poll,
             usual: None,
             runs: Cell::new(0),

@@ -3,7 +3,7 @@
 pub(crate) mod infer;
 
 use crate::fields;
-use crate::stores::{Row, Snapshot};
+use crate::stores::{Row, Snapshot, Table};
 use invariants::effects::{ONE, signed};
 use invariants::outcomes::{ACCEPT, Entry, Part, accepting};
 use serde::{Deserialize, Serialize};
@@ -11,6 +11,7 @@ use serde_json::Value;
 use sim::history::Limit;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::rc::Rc;
 use std::str::FromStr;
 
 const LIMITS: [(Limit, &str); 3] =
@@ -64,7 +65,15 @@ impl Count {
 
     fn of(&self, snapshot: &Snapshot) -> i64 {
         let table = self.table().and_then(|table| snapshot.get(table));
-        let rows = table.into_iter().flat_map(|table| table.rows.values());
+        let of = |table: &Rc<Table>| {
+            self.of_rows(&table.rows)
+                .wrapping_sub(table.replaced.as_ref().map_or(0, |rows| self.of_rows(rows)))
+        };
+        table.map_or(0, of)
+    }
+
+    fn of_rows(&self, rows: &BTreeMap<String, Row>) -> i64 {
+        let rows = rows.values();
         match self {
             Self::Rows { having, .. } => {
                 let plain = |json: &String| match serde_json::from_str(json) {

@@ -13,7 +13,7 @@ pub(crate) mod services;
 mod sql;
 mod sqlite;
 
-pub(crate) use changes::{Exempt, changes};
+pub(crate) use changes::{Exempt, changes, of_table};
 pub(crate) use local::Local;
 
 use clients::query::{self, Language};
@@ -23,6 +23,7 @@ use sim::stack::Deployment;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::time::Duration;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Row {
@@ -39,7 +40,12 @@ pub(crate) struct Table {
     pub(crate) object: String,
     /// By primary key; without one, by their values.
     pub(crate) rows: BTreeMap<String, Row>,
+    /// Set for a large table. Then `rows` has only those that differ from the run's start, and this has what they were, and those
+    /// that are gone.
+    pub(crate) replaced: Option<BTreeMap<String, Row>>,
     has_key: bool,
+    /// The longest time that one of its keys still has to live, if they expire.
+    pub(crate) lifetime: Option<Duration>,
     /// Why it isn't judged.
     pub(crate) caveat: Option<&'static str>,
     new_ids: NewIds,
@@ -53,6 +59,26 @@ impl Table {
             key.push('\'');
         }
         self.rows.insert(key, row);
+    }
+
+    /// Its row with this key. One that is as at the start of a large table is known only if the `other` has changed it.
+    pub(crate) fn row<'a>(&'a self, other: Option<&'a Rc<Self>>, key: &str) -> Option<&'a Row> {
+        self.row_beside(other.map(Rc::as_ref), key)
+    }
+
+    fn row_beside<'a>(&'a self, other: Option<&'a Self>, key: &str) -> Option<&'a Row> {
+        let is_untouched = self.replaced.as_ref().is_some_and(|replaced| !replaced.contains_key(key));
+        self.rows.get(key).or_else(|| other.filter(|_| is_untouched)?.replaced.as_ref()?.get(key))
+    }
+
+    /// That row in the `earlier` table.
+    pub(crate) fn row_before<'a>(&'a self, earlier: Option<&'a Rc<Self>>, key: &str) -> Option<&'a Row> {
+        earlier?.row_beside(Some(self), key)
+    }
+
+    /// Whether both are large, or neither.
+    pub(crate) fn is_comparable(&self, other: Option<&Rc<Self>>) -> bool {
+        self.replaced.is_some() == other.is_some_and(|other| other.replaced.is_some())
     }
 }
 
@@ -70,6 +96,7 @@ struct NewIds {
 enum Saved {
     Sqlite(Rc<decode::sqlite::Image>),
     Files(files::Contents),
+    Streams(redis::Streams),
 }
 
 impl Saved {
@@ -153,10 +180,10 @@ impl Stores {
         for (role, store) in &mut self.all {
             snapshot.extend(store.read(is_anew).await.map_err(|why| format!("{role} can't be read: {why}"))?);
         }
-        for table in
-            snapshot.values_mut().filter(|table| table.caveat.is_none() && self.caches.contains(&table.role))
-        {
-            Rc::make_mut(table).caveat = Some("it is a cache, which is judged by what reads show");
+        for table in snapshot.values_mut().filter(|table| self.caches.contains(&table.role)) {
+            let table = Rc::make_mut(table);
+            (table.caveat, table.lifetime) =
+                (Some("it is a cache, which is judged by what reads show"), None);
         }
         Ok(snapshot)
     }
@@ -195,15 +222,23 @@ async fn json<T: serde::de::DeserializeOwned + Default>(
     })
 }
 
+/// Each key at which two tables differ, with its row in both.
+fn differing([one, other]: [Option<&Rc<Table>>; 2]) -> Vec<(&String, [Option<&Row>; 2])> {
+    if one.zip(other).is_some_and(|(one, other)| Rc::ptr_eq(one, other)) {
+        return Vec::new();
+    }
+    let rows =
+        one.into_iter().chain(other).flat_map(|table| [&table.rows].into_iter().chain(&table.replaced));
+    let keys = BTreeSet::from_iter(rows.flat_map(BTreeMap::keys)).into_iter();
+    keys.map(|key| (key, [(one, other), (other, one)].map(|(own, other)| own?.row(other, key))))
+        .filter(|(_, [one, other])| one != other)
+        .collect()
+}
+
 /// The rows that only the first table has, and those that only the second has.
-fn unequal<'a>(tables: [Option<&'a Rc<Table>>; 2]) -> [Vec<&'a Row>; 2] {
-    let only = |one: Option<&'a Rc<Table>>, other: Option<&'a Rc<Table>>| {
-        let is_shared = one.zip(other).is_some_and(|(one, other)| Rc::ptr_eq(one, other));
-        let rows = one.filter(|_| !is_shared).into_iter().flat_map(|table| &table.rows);
-        let is_own = |(key, row): &(&String, &Row)| other.and_then(|other| other.rows.get(*key)) != Some(row);
-        rows.filter(is_own).map(|(_, row)| row).collect()
-    };
-    [only(tables[0], tables[1]), only(tables[1], tables[0])]
+fn unequal(tables: [Option<&Rc<Table>>; 2]) -> [Vec<&Row>; 2] {
+    let all = differing(tables);
+    [0, 1].map(|side| all.iter().filter_map(|(_, rows)| rows[side]).collect())
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ pub(crate) use load::under_load;
 pub(crate) use steps::{ids, requests_digest};
 
 use invariants::effects::Damage;
-use invariants::outcomes::{Circumstance, Comparison, Disturbance, Verdict};
+use invariants::outcomes::{Circumstance, Comparison, Delivery, Disturbance, Verdict};
 pub use judge::timeline::Kind;
 use judge::timeline::Timelines;
 use serde::{Deserialize, Serialize};
@@ -130,6 +130,14 @@ pub(crate) fn headline<'a>(comparison: &'a Comparison, verdict: &Verdict) -> (&'
         }
         (Damage::Fails, None) if *disturbance == Disturbance::Race => {
             (operation, format!("{operation} can fail if requests overlap"))
+        }
+        (Damage::Race, Some(Circumstance::Callback(delivery))) if !verdict.gist.is_empty() => {
+            let when = match delivery {
+                Delivery::Early => "early",
+                Delivery::OutOfOrder => "out of order",
+                Delivery::Late | Delivery::Again => "late",
+            };
+            (operation, format!("a callback comes {when}, with {operation}: {}", plain(&verdict.gist)))
         }
         (Damage::Race, _) => {
             let rivals = match trial.observed.answers.len() {

@@ -1,5 +1,6 @@
 //! Lists the experiments for a recording, the likeliest to show a bug first.
 
+mod callbacks;
 mod pairs;
 mod steps;
 
@@ -42,6 +43,11 @@ pub(super) enum Kind {
     /// Its job, with the operation of this index.
     During(usize),
     Twice,
+    /// It is a callback, and comes before its cause is over.
+    Early,
+    Redelivered,
+    /// It is a callback, and comes after a later request of the operation with this index.
+    Overtaken(usize),
     /// The reads of these exchanges overlap it.
     Midway(Vec<usize>),
     /// At the step with the second index, of the exchange with the first.
@@ -64,7 +70,11 @@ pub(super) enum Kind {
 
 impl Kind {
     pub(super) fn other(&self) -> Option<usize> {
-        if let Self::With(other) | Self::During(other) = self { Some(*other) } else { None }
+        if let Self::With(other) | Self::During(other) | Self::Overtaken(other) = self {
+            Some(*other)
+        } else {
+            None
+        }
     }
 }
 
@@ -124,6 +134,7 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
     for (index, operation) in operations {
         let mut lister = Lister { lab, index, operation, profiles: &profiles, all: Vec::new(), once: &once };
         lister.of_itself();
+        lister.of_callbacks();
         lister.of_pairs();
         lister.of_steps(&mut asked);
         lister.of_reads();
@@ -208,10 +219,10 @@ impl Lister<'_> {
         );
         self.add(Kind::Scarce, later + 4, "scarce", "equal requests come at once, with enough for one")
             .aliases = old(&["large", "other-users", "last-credit"]);
-        if requests::key_header(request).is_some()
+        let must_act_once = requests::key_header(request).is_some()
             || ["DELETE", requests::RUN].contains(&&*request.method)
-            || self.lab.has_own_id(self.operation.exchanges[0])
-        {
+            || self.lab.has_own_id(self.operation.exchanges[0]);
+        if must_act_once && self.lab.callbacks(self.operation).next().is_none() {
             self.add(Kind::Twice, 4, "twice", "it is sent again").aliases = old(&["repeated"]);
         }
     }

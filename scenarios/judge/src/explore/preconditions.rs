@@ -21,9 +21,7 @@ fn made(exchange: &Exchange) -> Vec<String> {
     for (name, table) in exchange.after.iter() {
         let old = exchange.before.get(name);
         if old.is_none_or(|old| !Rc::ptr_eq(old, table)) {
-            made.extend(
-                table.rows.keys().filter(|key| old.is_none_or(|old| !old.rows.contains_key(*key))).cloned(),
-            );
+            made.extend(table.rows.keys().filter(|key| table.row_before(old, key).is_none()).cloned());
         }
     }
     let added = exchange.entries.iter().filter(|entry| entry.change == Change::Added);

@@ -21,7 +21,7 @@ const HOLDS_MAX: usize = 8;
 /// The time in which the parallel calls of a held actor arrive, and that of one turn.
 const TURN: Duration = Duration::from_millis(10);
 /// An actor without a step for the first time, or without an answer for the second, waits for the held one.
-const BLOCKED: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(900)];
+pub(super) const BLOCKED: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(900)];
 /// How long a sweeper gets to repair what a race has left.
 const REPAIR: Duration = Duration::from_secs(30);
 

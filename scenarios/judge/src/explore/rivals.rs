@@ -52,7 +52,8 @@ pub(super) fn subjects(exchange: &Exchange) -> Vec<Subject<'_>> {
                 .any(|change| matches!(change, Change::Updated(own) | Change::Removed(own) if *own == key))
         };
         let tables = exchange.before.iter().filter(|(name, table)| {
-            table.rows.contains_key(&key) && (key.len() >= DISTINCT || is_changed(name))
+            table.row(exchange.after.get(*name), &key).is_some()
+                && (key.len() >= DISTINCT || is_changed(name))
         });
         // A key of Redis has its ID at its end.
         let keyed = exchange.entries.iter().filter(|entry| match &entry.change {

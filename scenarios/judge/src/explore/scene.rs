@@ -184,7 +184,13 @@ impl<'a> Scene<'a> {
 
     pub(super) async fn send(&self, actor: usize) -> Option<HttpResponse> {
         let (Actor { request, .. }, recorded) = (&self.actors[actor], self.recorded(actor));
-        let traced = self.trace.as_ref().map(|trace| trace.borrow().apply(request));
+        let traced = match recorded.label.callback.as_ref().filter(|_| actor == 1 && self.trace.is_some()) {
+            Some((cause, callback)) if *cause == self.actors[0].exchange => {
+                callback.after(&self.lab.application.wire.borrow().served())
+            }
+            _ => None,
+        };
+        let traced = traced.or_else(|| self.trace.as_ref().map(|trace| trace.borrow().apply(request)));
         let sent = traced.as_ref().unwrap_or(request);
         let response = self.lab.application.send_as(actor, sent, &recorded.path).await?;
         self.trace.iter().for_each(|trace| trace.borrow_mut().learn(request, &recorded.response, &response));
@@ -234,14 +240,21 @@ impl<'a> Scene<'a> {
 
     /// All that has changed since it began.
     pub(super) async fn changes(&self) -> Result<Vec<Entry>, Obstacle> {
+        Ok(self.lab.application.entries(&self.state, &self.now().await?))
+    }
+
+    /// The same, with the keys that expire.
+    async fn effects(&self) -> Result<Vec<Entry>, Obstacle> {
+        let (application, now) = (&self.lab.application, self.now().await?);
+        Ok([application.entries(&self.state, &now), application.expiring(&self.state, &now)].concat())
+    }
+
+    async fn now(&self) -> Result<Snapshot, Obstacle> {
         let application = &self.lab.application;
         if self.is_limited.get() {
             return Err(Obstacle::Limited);
         }
-        let state = persist(self.lab.within, async || application.snapshot(false).await)
-            .await
-            .map_err(Obstacle::Spent)?;
-        Ok(application.entries(&self.state, &state))
+        persist(self.lab.within, async || application.snapshot(false).await).await.map_err(Obstacle::Spent)
     }
 
     /// What its reads show now.
@@ -272,7 +285,7 @@ impl<'a> Scene<'a> {
             let outcome = Outcome { answers: answers.clone(), entries };
             if is_right(&outcome) { Ok(outcome) } else { Err(Ok(outcome)) }
         };
-        let stored = persist(within, async || with(self.changes().await.map_err(Err)?)).await;
+        let stored = persist(within, async || with(self.effects().await.map_err(Err)?)).await;
         let within = if stored.is_ok() { within * 8 / 3 } else { Duration::ZERO };
         let stored = stored.or_else(|wrong| wrong)?;
         if !with_reads || self.reads.is_empty() {
@@ -376,7 +389,11 @@ impl<'a> Scene<'a> {
 
     /// The first repeat of `order`.
     pub(super) fn reference(&self, order: &Order) -> Option<&Outcome> {
-        self.references.iter().find(|(other, ..)| other == order)?.1.repeats.first()
+        self.repeats(order).first()
+    }
+
+    pub(super) fn repeats(&self, order: &Order) -> &[Outcome] {
+        self.references.iter().find(|(other, ..)| other == order).map_or(&[], |(_, one, _)| &one.repeats)
     }
 
     /// The number of its outgoing calls.

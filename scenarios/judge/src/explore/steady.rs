@@ -110,7 +110,8 @@ impl Lab {
             else {
                 return false;
             };
-            let is_idle = outcome.entries.is_empty() && (places.is_empty() || !recorded.entries.is_empty());
+            let is_idle = outcome.entries.iter().all(|entry| entry.part.expires())
+                && (places.is_empty() || !recorded.entries.is_empty());
             match self.application.snapshot(false).await {
                 Ok(now) if !is_idle => state = now.into(),
                 _ => return false,

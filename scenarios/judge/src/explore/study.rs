@@ -102,7 +102,7 @@ impl Lab {
                 .zip(names)
                 .filter(|(one, _)| !crate::requests::is_read(&one.request) && one.response.status < 400)
         };
-        let is_unseen = |name: &&String| writes().all(|(one, own)| own != *name || one.entries.is_empty());
+        let is_unseen = |name: &&String| writes().all(|(one, own)| own != *name || !one.has_effect());
         writes().map(|(_, name)| name).filter(is_unseen).collect()
     }
 

@@ -10,7 +10,7 @@ use sim::time::sleep;
 use std::time::Duration;
 
 pub(super) struct Brisk<'a> {
-    steady: &'a Steady,
+    pub(super) steady: &'a Steady,
     /// Whether a write has come after the last one that is needed.
     pub(super) is_over: bool,
 }
@@ -86,7 +86,7 @@ impl Recorder<'_> {
         }
         let Ok((response, bytes)) = answer else { return };
         hand_over((response.clone(), bytes));
-        let (before, after, path, entries, calls) = Default::default();
+        let (before, after, path, entries, expiring, calls) = Default::default();
         let (label, longest_pause, server) = (std::mem::take(&mut self.label), Duration::ZERO, None);
         exchanges.push(Exchange {
             request,
@@ -95,6 +95,7 @@ impl Recorder<'_> {
             after,
             path,
             entries,
+            expiring,
             calls,
             longest_pause,
             label,

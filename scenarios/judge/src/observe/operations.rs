@@ -9,6 +9,7 @@ use crate::stores::{Snapshot, Table};
 use crate::{fields, requests};
 use invariants::outcomes::{Change, Entry, Part};
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 /// The number of operations, a read among them, that make a change bookkeeping.
 const BOOKKEEPERS: usize = 3;
@@ -56,6 +57,10 @@ impl Exchange {
         self.entries.is_empty() && requests::is_read(&self.request) && self.response.status < 300
     }
 
+    pub(crate) fn has_effect(&self) -> bool {
+        !self.entries.is_empty() || !self.expiring.is_empty()
+    }
+
     pub(crate) fn has_job(&self) -> bool {
         self.path.iter().any(|step| step.is_background)
     }
@@ -63,7 +68,7 @@ impl Exchange {
     /// Its effects in few words.
     pub(crate) fn summary(&self) -> String {
         let mut counts: BTreeMap<(&Part, &str), (usize, BTreeSet<&str>)> = BTreeMap::new();
-        for Entry { part, change, fields, .. } in &self.entries {
+        for Entry { part, change, fields, .. } in self.entries.iter().chain(&self.expiring) {
             let sign = match change {
                 Change::Added => "+",
                 Change::Removed(_) => "-",
@@ -100,6 +105,7 @@ impl Operations {
         let names = names(&exchanges);
         let queues = application.queues(&catalogue);
         exempt(application, &exchanges, &names, &queues);
+        application.choose_expiring(&mut exchanges, &catalogue);
         // A walk tries things out, and exploring has said what never works.
         let mut failures = if api.is_none() { failures(&exchanges, &names) } else { Vec::new() };
         failures.extend(
@@ -173,12 +179,12 @@ impl Operations {
             match all.iter_mut().find(is_own) {
                 Some(operation) => {
                     operation.exchanges.push(index);
-                    operation.is_write |= !exchange.entries.is_empty();
+                    operation.is_write |= exchange.has_effect();
                 }
                 None => all.push(Operation {
                     name: self.names[index].clone(),
                     exchanges: vec![index],
-                    is_write: !exchange.entries.is_empty(),
+                    is_write: exchange.has_effect(),
                 }),
             }
         }
@@ -265,7 +271,7 @@ impl Operations {
 fn names(exchanges: &[Exchange]) -> Vec<String> {
     let name = |exchange: &Exchange| {
         let is_key = |word: &str| {
-            let is_new = |(name, table): (&String, &std::rc::Rc<crate::stores::Table>)| {
+            let is_new = |(name, table): (&String, &Rc<Table>)| {
                 table.rows.contains_key(word)
                     && exchanges[0].before.get(name).is_none_or(|first| !first.rows.contains_key(word))
             };
@@ -459,7 +465,15 @@ fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snaps
         .entry("hogwash can't log in there")
         .or_default()
         .extend(unread.into_iter().filter(is_last).map(|role| format!("all data of {role}")));
-    for name in BTreeSet::from_iter(written.chain(changed).chain(left_out)) {
+    let grown = exchanges.iter().flat_map(|Exchange { before, after, .. }| {
+        let has_grown = |(name, table): &(&String, &Rc<Table>)| !table.is_comparable(before.get(*name));
+        after.iter().filter(has_grown).map(|(name, _)| name.clone())
+    });
+    reasons
+        .entry("one request takes it beyond 50 000 rows; use `prepare` for that")
+        .or_default()
+        .extend(grown);
+    for name in &BTreeSet::from_iter(written.chain(changed).chain(left_out)) - &application.lasting_keys {
         let exempt = &application.exempt;
         let columns =
             exempt.columns.get(&name).into_iter().flatten().map(|column| format!("{name}.{column}"));

@@ -392,7 +392,9 @@ impl Recorder {
             (attempt.is_disturbed == is_disturbed, has_answers, is_at_step)
         };
         // Later reads are no part of an attempt, but one that overlaps a write is all of its outcome.
-        let counts = |entry: &&Entry| outcome.answers.is_empty() || !matches!(entry.part, Part::Read(_));
+        let counts = |entry: &&Entry| {
+            outcome.answers.is_empty() || !matches!(entry.part, Part::Read(_)) && !entry.part.expires()
+        };
         let changes = digest(outcome.entries.iter().filter(counts));
         // The outcome of a burst in which requests fail has only their answers.
         let is_candidate = |attempt: &&Attempt| match is_disturbed && outcome.answers.len() > 2 {

@@ -8,6 +8,7 @@ use super::step::Step;
 use super::timers::Usual;
 use super::wire::habit;
 use super::{Application, now, now_ns};
+use crate::requests::hurl::{Callback, Served};
 use crate::requests::mail::{self, Mail};
 use crate::requests::{self, Trace};
 use crate::settings::Source;
@@ -36,6 +37,8 @@ pub(crate) struct Exchange {
     pub(crate) after: Rc<Snapshot>,
     pub(crate) path: Vec<Step>,
     pub(crate) entries: Vec<Entry>,
+    /// Its changes of those keys that expire and are judged.
+    pub(crate) expiring: Vec<Entry>,
     /// All its calls. `entries` lack those whose receiver has a store.
     pub(crate) calls: Vec<Entry>,
     /// The longest time without a step, from its answer to its last one.
@@ -61,6 +64,10 @@ pub(crate) struct Label {
     pub(super) mails: Vec<Mail>,
     /// How far the clocks were set ahead before it.
     pub(super) skipped: Duration,
+    /// Its HTTP calls.
+    pub(super) served: Vec<Served>,
+    /// Set if a provider sends it, with the index of the exchange whose call causes that.
+    pub(crate) callback: Option<(usize, Rc<Callback>)>,
 }
 
 /// A request that has no exchange.
@@ -320,6 +327,7 @@ impl<'a> Recorder<'a> {
         let longest_pause = longest_pause(answered_at, &path[answered..]);
         let entries = application.entries(&before, &self.state);
         (label.during_ns, label.mails) = ([sent_ns, now_ns()], application.wire.borrow().new_mails());
+        label.served = application.wire.borrow().served();
         self.push(Exchange {
             request,
             response,
@@ -327,6 +335,7 @@ impl<'a> Recorder<'a> {
             after: self.state.clone(),
             path,
             entries,
+            expiring: Vec::new(),
             calls: application.calls(|_| true),
             longest_pause,
             label,

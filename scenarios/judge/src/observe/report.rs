@@ -79,7 +79,7 @@ fn request(exchange: &Exchange, name: &str) -> Request {
     let Exchange { request, response, label, .. } = exchange;
     let (outcome, why) = match operations::failure(exchange) {
         Some(why) => (Outcome::Fails, Some(why)),
-        None if response.status >= 400 || requests::is_read(request) || !exchange.entries.is_empty() => {
+        None if response.status >= 400 || requests::is_read(request) || exchange.has_effect() => {
             (Outcome::Works, None)
         }
         // A login may only sign a token.
@@ -140,6 +140,7 @@ impl Application {
             comment: one.summary(),
             has_failed: super::operations::failure(one).is_some(),
             skipped: one.label.skipped,
+            callback: one.label.callback.as_ref().map(|(_, callback)| &**callback),
         }));
         let port = crate::settings::published(&self.deployment).next().unwrap_or(self.front.addresses[0].1);
         let hurl::Written { text, files, mut secrets } = hurl::write(&seen, &format!("localhost:{port}"));

@@ -2,11 +2,13 @@
 
 use super::Application;
 use super::recording::{Label, Recorder};
-use crate::requests::hurl::{Entry, Session};
+use crate::requests::hurl::{Callback, Cause, Entry, Served, Session};
 use crate::requests::{self, mail};
 use crate::{Failure, settings};
 use decode::{HttpRequest, HttpResponse};
 use sim::time::sleep;
+use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::time::Duration;
 
 const REDIRECTS_MAX: usize = 10;
@@ -40,7 +42,8 @@ impl Recorder<'_> {
         for (name, value) in &variables {
             sim::node::with_mask(|mask| mask.add(name, value, settings::is_secret_variable(name)));
         }
-        let mut session = Session::new(variables);
+        let (mut session, entries) =
+            (Session::new(variables), Vec::from_iter(entries.into_iter().map(Rc::new)));
         for entry in
             entries.iter().flat_map(|entry| std::iter::repeat_n(entry, entry.options.repeat.unwrap_or(1)))
         {
@@ -74,23 +77,52 @@ impl Recorder<'_> {
         Ok(())
     }
 
+    /// The latest call that `cause` names, and the index of its exchange.
+    async fn served(&self, cause: &Cause) -> Result<(usize, Served), String> {
+        let exchanges = self.recording.exchanges.iter().enumerate();
+        let mut all = Vec::from_iter(
+            exchanges
+                .flat_map(|(index, one)| one.label.served.iter().map(move |served| (index, served.clone()))),
+        );
+        if let Some(brisk) = &self.brisk {
+            sleep(brisk.steady.settling).await;
+            all.extend(self.application.wire.borrow().served().into_iter().map(|served| (0, served)));
+        }
+        let names = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|(_, served)| served.name.clone())));
+        all.into_iter().rfind(|(_, served)| cause.names(&served.name)).ok_or_else(|| match &names[..] {
+            [] => "no earlier request calls another service".to_owned(),
+            names => format!("no earlier request makes the call `{}`, only {}", cause.call, names.join(", ")),
+        })
+    }
+
+    /// The request of `entry`, and what its label has if it is a callback.
+    async fn request(
+        &self,
+        session: &mut Session,
+        entry: &Rc<Entry>,
+    ) -> Result<(HttpRequest, Label), String> {
+        let label = Label { line: Some(entry.line), expected: entry.status, ..Label::default() };
+        let Some(cause) = &entry.options.cause else { return Ok((session.request(entry)?, label)) };
+        let (index, served) = self.served(cause).await?;
+        let callback = Callback::new(entry, session, &served)?;
+        Ok((callback.request(&served)?, Label { callback: Some((index, callback.into())), ..label }))
+    }
+
     /// The inner error says why it has failed. It is empty if the recording says so already.
     async fn of_entry(
         &mut self,
         session: &mut Session,
-        entry: &Entry,
+        entry: &Rc<Entry>,
     ) -> Result<Result<(), String>, Failure> {
-        let mut request = match session.request(entry) {
-            Ok(request) => request,
+        let (mut request, label) = match self.request(session, entry).await {
+            Ok(both) => both,
             Err(why) => return Ok(Err(format!("it isn't sent, since {why}"))),
         };
         for redirects in 0.. {
             let mut answer = None;
-            self.label = Label {
-                line: Some(entry.line),
-                expected: entry.status,
-                skipped: if redirects == 0 { entry.options.skipped } else { Duration::ZERO },
-                ..Label::default()
+            self.label = match redirects {
+                0 => Label { skipped: entry.options.skipped, ..label.clone() },
+                _ => Label { callback: None, ..label.clone() },
             };
             self.add(request.clone(), |(response, _)| answer = Some(response)).await?;
             let Some(response) = answer else { break };

@@ -3,10 +3,11 @@
 mod disk;
 
 use super::step::{Kind, Step};
+use crate::requests::hurl::Served;
 use crate::requests::mail::Mail;
 use crate::stores::Local;
 use crate::stores::services::{self, Product};
-use decode::{Call, Decoder, Message, Protocol, Reply, Side, Verb};
+use decode::{Call, Decoder, HttpResponse, Message, Protocol, Reply, Side, Verb};
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Passage, Stream, Written};
 use sim::plan::NodePlan;
@@ -52,6 +53,7 @@ pub(crate) struct Outgoing {
     /// The role that got it.
     pub(crate) to: String,
     pub(crate) call: Call,
+    pub(crate) answer: Option<HttpResponse>,
 }
 
 /// A role, and the key of its step.
@@ -171,6 +173,14 @@ impl Wire {
     pub(super) fn new_mails(&self) -> Vec<Mail> {
         let calls = self.outgoing.iter().map(|outgoing| &outgoing.call);
         calls.filter(|call| call.protocol == Protocol::Smtp).map(|call| Mail::of(&call.text)).collect()
+    }
+
+    /// The HTTP calls since then.
+    pub(crate) fn served(&self) -> Vec<Served> {
+        let served = |Outgoing { name, call, answer, .. }: &Outgoing| {
+            Some(Served::of(name, call.http.as_ref()?, answer.as_ref()?))
+        };
+        self.outgoing.iter().filter_map(served).collect()
     }
 
     /// Forgets the steps and calls so far, and the connections that are over.
@@ -365,7 +375,8 @@ impl Wire {
             // Without TLS, only the request says which outside service it is for.
             let named = call.http.as_ref().and_then(|request| request.header("host"));
             let host = named.filter(|_| self.outside.as_ref() == Some(&link.host)).unwrap_or(&link.host);
-            self.outgoing.push(Outgoing { name: format!("{} to {host}", step.words), to: step.to, call });
+            let (name, answer) = (format!("{} to {host}", step.words), reply.http.clone());
+            self.outgoing.push(Outgoing { name, to: step.to, call, answer });
         }
         if is_held { Passage::Hold } else { Passage::Pass }
     }

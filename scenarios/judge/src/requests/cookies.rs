@@ -4,7 +4,7 @@ use decode::HttpResponse;
 use std::collections::BTreeMap;
 
 /// By name and path.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Jar(BTreeMap<(String, String), String>);
 
 /// The names and values in a `cookie` header.

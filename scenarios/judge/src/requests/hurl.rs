@@ -1,5 +1,6 @@
 //! Files in the format of Hurl (<https://hurl.dev>): requests in plain text, with values that are captured from earlier answers.
 
+mod callback;
 mod capture;
 mod parse;
 mod sources;
@@ -8,6 +9,7 @@ mod template;
 mod tests;
 mod write;
 
+pub(crate) use callback::{Callback, Cause, Served};
 pub(crate) use parse::parse;
 pub(crate) use write::{Seen, Written, write};
 
@@ -56,6 +58,8 @@ pub(crate) struct Options {
     pub(crate) repeat: Option<usize>,
     pub(crate) retries: usize,
     pub(crate) retry_interval: Option<Duration>,
+    /// Set if a provider sends it.
+    pub(crate) cause: Option<Cause>,
 }
 
 #[derive(Debug, Default)]
@@ -94,7 +98,7 @@ fn split_url(url: &str) -> (Option<&str>, &str) {
 }
 
 /// What lasts from one entry to the next.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Session {
     variables: Variables,
     jar: Jar,
@@ -263,6 +267,7 @@ pub(crate) fn inputs(entries: &[Entry]) -> BTreeMap<String, usize> {
         }
         used.extend(entry.options.variables.iter().map(|(_, value)| value));
         set.extend(entry.options.variables.iter().map(|(name, _)| name));
+        set.extend(entry.options.cause.iter().flat_map(|cause| &cause.captures).map(|capture| &capture.name));
         for name in used.into_iter().flat_map(Template::variables).filter(|name| !set.contains(name)) {
             inputs.entry(name.clone()).or_insert(entry.line);
         }

@@ -26,7 +26,7 @@ impl Repeat {
     /// The counts that it may promise to move. A job that is tried again may add more than one that isn't, so its rows are a least number.
     fn counts(&self, queues: &BTreeSet<String>) -> BTreeMap<Count, Limit> {
         let mut counts = BTreeMap::new();
-        for Entry { part, change, fields, before } in &self.entries {
+        for Entry { part, change, fields, before } in self.entries.iter().filter(is_counted) {
             let table = part.name().to_owned();
             match (part, change) {
                 // A mail may come twice, since SMTP can't confirm one safely.
@@ -62,7 +62,7 @@ impl Repeat {
 
     /// The new rows of `table`, by the states that the job gives them, and by the columns that it fills.
     fn endings(&self, table: &str) -> impl Iterator<Item = Count> {
-        let is_new = |key: &&String| self.before.get(table).is_none_or(|old| !old.rows.contains_key(*key));
+        let is_new = |key: &&String| self.after[table].row_before(self.before.get(table), key).is_none();
         let mut having = BTreeSet::new();
         for (key, row) in
             self.after.get(table).into_iter().flat_map(|table| &table.rows).filter(|(key, _)| is_new(key))
@@ -86,6 +86,11 @@ impl Repeat {
         let table = table.to_owned();
         having.into_iter().map(move |test| Count::Rows { table: table.clone(), having: vec![test] })
     }
+}
+
+/// A stream may be trimmed at any time.
+fn is_counted(entry: &&Entry) -> bool {
+    !entry.part.is_stream()
 }
 
 /// Whether it may name a state, which a date, an amount or an ID doesn't.
@@ -113,7 +118,7 @@ pub(crate) fn rules(
         let new = repeats[0]
             .entries
             .iter()
-            .filter(|entry| entry.change == Change::Added)
+            .filter(|entry| entry.change == Change::Added && is_counted(entry))
             .map(|entry| entry.part.name());
         // The first repeat's text must have outlasted the others.
         let keeps = |table: &&str| {
@@ -176,7 +181,7 @@ pub(crate) fn of_one(before: &Snapshot, after: &Snapshot, entries: &[Entry]) -> 
         count,
         limit: Limit::Exactly,
     };
-    BTreeSet::from_iter(entries.iter().filter_map(count)).into_iter().map(rule).collect()
+    BTreeSet::from_iter(entries.iter().filter(is_counted).filter_map(count)).into_iter().map(rule).collect()
 }
 
 #[cfg(test)]

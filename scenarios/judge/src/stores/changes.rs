@@ -1,6 +1,6 @@
 //! What has changed between two snapshots.
 
-use super::{Row, Snapshot, Table};
+use super::{Row, Snapshot, Table, differing};
 use crate::fields;
 use invariants::outcomes::{Change, Entry, Fields, Part, VOLATILE};
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,27 +58,38 @@ pub(crate) fn changes(before: &Snapshot, after: &Snapshot) -> Vec<Entry> {
     let mut entries = Vec::new();
     for name in BTreeSet::from_iter(before.keys().chain(after.keys())) {
         let (old, new) = (before.get(name), after.get(name));
-        if old.zip(new).is_some_and(|(old, new)| Rc::ptr_eq(old, new))
-            || old.into_iter().chain(new).any(|table| table.caveat.is_some())
-        {
-            continue;
-        }
-        let keys = old.into_iter().chain(new).flat_map(|table| table.rows.keys());
-        for key in BTreeSet::from_iter(keys) {
-            let (change, fields, before) = match [old, new]
-                .map(|table| table.and_then(|table| table.rows.get(key)))
-            {
-                [None, Some(row)] => (Change::Added, fields::of_columns(row.fields.iter()), Fields::new()),
-                [Some(_), None] => (Change::Removed(key.clone()), Fields::new(), Fields::new()),
-                [Some(old), Some(new)] if old.fields != new.fields => {
-                    (Change::Updated(key.clone()), changed(new, old), changed(old, new))
-                }
-                _ => continue,
-            };
-            entries.push(Entry { part: Part::Table(name.clone()), change, fields, before });
+        let is_judged = |(table, other): (Option<&Rc<Table>>, _)| {
+            table.is_none_or(|table| table.caveat.is_none() && table.is_comparable(other))
+        };
+        if [(old, new), (new, old)].into_iter().all(is_judged) {
+            entries.append(&mut of_table(name, [old, new]));
         }
     }
     hide_new_ids(&mut entries, after);
+    entries
+}
+
+/// An entry for each row that differs between the old and the new table with this `name`.
+pub(crate) fn of_table(name: &str, tables: [Option<&Rc<Table>>; 2]) -> Vec<Entry> {
+    let (part, mut entries) = (Part::Table(name.to_owned()), Vec::new());
+    for (key, rows) in differing(tables) {
+        let (change, fields, before) = match rows {
+            [None, Some(row)] => (Change::Added, fields::of_columns(row.fields.iter()), Fields::new()),
+            // Time removes them too.
+            [Some(_), None] if part.expires() || part.is_stream() => continue,
+            [Some(_), None] => (Change::Removed(key.clone()), Fields::new(), Fields::new()),
+            [Some(old), Some(new)] if old.fields != new.fields => {
+                (Change::Updated(key.clone()), changed(new, old), changed(old, new))
+            }
+            _ => continue,
+        };
+        entries.push(Entry { part: part.clone(), change, fields, before });
+    }
+    if part.is_stream() {
+        // Its readers can recognise a repeat.
+        entries.sort();
+        entries.dedup();
+    }
     entries
 }
 

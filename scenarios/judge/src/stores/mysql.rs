@@ -27,8 +27,13 @@ fn quoted(name: &str) -> String {
 
 /// The SQL for the raw form of a row. A binary value is written in hexadecimal twice, so that it reads as text.
 fn raw(source: &Source) -> String {
+    raw_of(source, "")
+}
+
+/// The same with each column after `prefix`.
+fn raw_of(source: &Source, prefix: &str) -> String {
     let value = |Column { name, is_binary, .. }: &Column| {
-        let name = quoted(name);
+        let name = format!("{prefix}{}", quoted(name));
         let text = if *is_binary {
             format!("hex(cast({name} as binary))")
         } else {
@@ -39,7 +44,24 @@ fn raw(source: &Source) -> String {
     format!("concat_ws(',', {})", Vec::from_iter(source.columns.iter().map(value)).join(", "))
 }
 
+/// The columns of its primary key, each after `prefix`.
+fn keys(source: &Source, prefix: &str) -> String {
+    Vec::from_iter(source.keys().map(|column| format!("{prefix}{}", quoted(&column.name)))).join(", ")
+}
+
+/// The values of those columns of `row` that are `wanted`, in brackets.
+fn tuple(columns: &[Column], row: &Row, is_wanted: fn(&Column) -> bool) -> String {
+    let value = |(column, hex): (&Column, &str)| match hex {
+        NULL => "null".to_owned(),
+        _ if column.is_binary => format!("unhex(x'{hex}')"),
+        _ => format!("_utf8mb4 x'{hex}'"),
+    };
+    let wanted = columns.iter().zip(row.raw.split(',')).filter(|(column, _)| is_wanted(column));
+    format!("({})", Vec::from_iter(wanted.map(value)).join(","))
+}
+
 impl Dialect for Mysql {
+    const AS_JSON: &str = "";
     const SESSION: &[&str] = &[
         "set session group_concat_max_len = 1000000000, foreign_key_checks = 0, sql_mode = 'NO_AUTO_VALUE_ON_ZERO'",
     ];
@@ -105,21 +127,57 @@ impl Dialect for Mysql {
     }
 
     fn insert(Source { sql, columns, .. }: &Source, rows: &[&Row]) -> String {
-        let value = |(column, hex): (&Column, &str)| match hex {
-            NULL => "null".to_owned(),
-            _ if column.is_binary => format!("unhex(x'{hex}')"),
-            _ => format!("_utf8mb4 x'{hex}'"),
-        };
-        let row = |row: &&Row| {
-            let stored = columns.iter().zip(row.raw.split(',')).filter(|(column, _)| !column.is_generated);
-            format!("({})", Vec::from_iter(stored.map(value)).join(","))
-        };
+        let row = |row: &&Row| tuple(columns, row, |column| !column.is_generated);
         let names = columns.iter().filter(|column| !column.is_generated).map(|column| quoted(&column.name));
         format!(
             "insert into {sql} ({}) values {}",
             Vec::from_iter(names).join(","),
             Vec::from_iter(rows.iter().map(row)).join(",")
         )
+    }
+
+    fn watch(source @ Source { sql, object, .. }: &Source) -> Vec<String> {
+        let (shadow, [own, old, new]) =
+            (source.shadow(), ["", "old.", "new."].map(|prefix| keys(source, prefix)));
+        let (old, new) = (format!("({}, {old})", raw_of(source, "old.")), format!("(null, {new})"));
+        let mut statements = vec![
+            "create database if not exists hogwash".to_owned(),
+            format!(
+                "create table if not exists hogwash.{shadow} (hogwash_original longtext, primary key ({own})) select {own} from {sql} limit 0"
+            ),
+            format!("delete from hogwash.{shadow}"),
+        ];
+        for (event, rows) in [("update", format!("{old}, {new}")), ("insert", new), ("delete", old)] {
+            let name =
+                format!("{}hogwash_{shadow}_{event}", sql.strip_suffix(&quoted(object)).unwrap_or_default());
+            statements.push(format!("drop trigger if exists {name}"));
+            statements.push(format!(
+                "create trigger {name} after {event} on {sql} for each row insert ignore into hogwash.{shadow} (hogwash_original, {own}) values {rows}"
+            ));
+        }
+        statements
+    }
+
+    fn touched(source @ Source { sql, .. }: &Source) -> String {
+        let (shadow, [own, noted], most) =
+            (source.shadow(), ["x.", "s."].map(|prefix| keys(source, prefix)), ROWS_MAX + 1);
+        format!(
+            "select concat('[', coalesce(group_concat(json_array(s.hogwash_original, \
+             (select {} from {sql} x where ({own}) = ({noted})))), ''), ']') from (select * from hogwash.{shadow} limit {most}) s",
+            raw_of(source, "x.")
+        )
+    }
+
+    fn delete_by_key(source @ Source { sql, columns, .. }: &Source, rows: &[&Row]) -> Vec<String> {
+        let (shadow, plain) = (format!("hogwash.{}", source.shadow()), keys(source, ""));
+        let (own, noted) = (keys(source, "x."), keys(source, &format!("{shadow}.")));
+        let tuples = Vec::from_iter(rows.iter().map(|row| tuple(columns, row, |column| column.is_key)));
+        vec![
+            format!("delete from {sql} where ({plain}) in ({})", tuples.join(",")),
+            format!(
+                "delete from {shadow} where hogwash_original is null and (select 1 from {sql} x where ({own}) = ({noted})) is null"
+            ),
+        ]
     }
 
     fn transaction(statements: Vec<String>) -> Vec<String> {

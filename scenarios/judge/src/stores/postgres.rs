@@ -12,7 +12,7 @@ const SOURCES: &str = "select json_agg(json_build_object('sql', format('%I.%I', 
     'is_key', exists (select from pg_index i where i.indrelid = c.oid and i.indisprimary and a.attnum = any(i.indkey))) \
     order by a.attnum), '[]') from pg_attribute a where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped)) \
     order by n.nspname, c.relname) from pg_class c join pg_namespace n on n.oid = c.relnamespace \
-    where c.relkind in ('r', 'p') and not c.relispartition and n.nspname !~ '^pg_' and n.nspname <> 'information_schema' \
+    where c.relkind in ('r', 'p') and not c.relispartition and n.nspname !~ '^pg_' and n.nspname not in ('information_schema', 'hogwash') \
     and has_table_privilege(c.oid, 'select')";
 /// Each change of a table's definition gives one of these rows a new transaction ID.
 const CATALOGUE: &str = "select count(*) || ':' || sum(xmin::text::bigint) \
@@ -41,8 +41,18 @@ fn array(rows: &[&Row]) -> String {
     format!("array[{}]", Vec::from_iter(literals).join(","))
 }
 
+fn quoted(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// The columns of its primary key, each after `prefix`.
+fn keys(source: &Source, prefix: &str) -> String {
+    Vec::from_iter(source.keys().map(|column| format!("{prefix}{}", quoted(&column.name)))).join(", ")
+}
+
 impl Dialect for Postgres {
     const SESSION: &[&str] = &[];
+    const AS_JSON: &str = "::json";
 
     async fn versions(server: &mut query::Store, is_anew: bool) -> Result<Option<Versions>, String> {
         let catalogue = if is_anew { CATALOGUE } else { "null" };
@@ -103,12 +113,53 @@ impl Dialect for Postgres {
 
     fn insert(Source { sql, columns, .. }: &Source, rows: &[&Row]) -> String {
         let stored = columns.iter().filter(|column| !column.is_generated);
-        let names = Vec::from_iter(stored.map(|column| format!("\"{}\"", column.name.replace('"', "\"\""))))
-            .join(", ");
+        let names = Vec::from_iter(stored.map(|column| quoted(&column.name))).join(", ");
         format!(
             "insert into {sql} ({names}) overriding system value select {names} from unnest({}::{sql}[])",
             array(rows)
         )
+    }
+
+    fn watch(source @ Source { sql, .. }: &Source) -> Vec<String> {
+        let (shadow, [own, old, new]) =
+            (source.shadow(), ["", "old.", "new."].map(|prefix| keys(source, prefix)));
+        // Triggers fire in the order of their names, and another may change the row again.
+        vec![format!(
+            "create schema if not exists hogwash; drop table if exists hogwash.{shadow}; \
+             create table hogwash.{shadow} as select null::text hogwash_original, {own} from {sql} with no data; \
+             alter table hogwash.{shadow} add primary key ({own}); \
+             create or replace function hogwash.{shadow}() returns trigger language plpgsql security definer as $hogwash$ begin \
+             if tg_op <> 'INSERT' then insert into hogwash.{shadow} values (old::text, {old}) on conflict do nothing; end if; \
+             if tg_op <> 'DELETE' then insert into hogwash.{shadow} values (null, {new}) on conflict do nothing; end if; \
+             return null; end $hogwash$; \
+             drop trigger if exists \"!hogwash\" on {sql}; \
+             create trigger \"!hogwash\" after insert or update or delete on {sql} for each row execute procedure hogwash.{shadow}(); \
+             alter table {sql} enable always trigger \"!hogwash\""
+        )]
+    }
+
+    fn touched(source @ Source { sql, .. }: &Source) -> String {
+        let (shadow, [own, noted], most) =
+            (source.shadow(), ["x.", "s."].map(|prefix| keys(source, prefix)), ROWS_MAX + 1);
+        // The session of the application may write times in another zone.
+        format!(
+            "select json_agg(json_build_array(s.hogwash_original::{sql}::text, \
+             (select row(x.*)::text from {sql} x where ({own}) = ({noted})))) from (select * from hogwash.{shadow} limit {most}) s"
+        )
+    }
+
+    fn delete_by_key(source @ Source { sql, .. }: &Source, rows: &[&Row]) -> Vec<String> {
+        let (shadow, [plain, own, noted]) =
+            (source.shadow(), ["", "x.", "s."].map(|prefix| keys(source, prefix)));
+        vec![
+            format!(
+                "delete from {sql} x where ({own}) in (select {plain} from unnest({}::{sql}[]))",
+                array(rows)
+            ),
+            format!(
+                "delete from hogwash.{shadow} s where hogwash_original is null and (select 1 from {sql} x where ({own}) = ({noted})) is null"
+            ),
+        ]
     }
 
     fn transaction(statements: Vec<String>) -> Vec<String> {

@@ -1,17 +1,24 @@
 //! Redis. The keys of one pattern are a table, and a row's raw form is the arguments of its `RESTORE`.
 
-use super::{Pending, Row, Snapshot, Store, Table, json, unequal};
+use super::{Pending, Row, Saved, Snapshot, Store, Table, json, unequal};
 use clients::query;
+use invariants::outcomes::{EXPIRING, STREAM};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::time::Duration;
 
 /// The column with a row's key.
 pub(crate) const KEY: &str = "(key)";
-const EXPIRES: &str = "its keys expire";
-/// Its readers would lose their place if it were restored.
-const STREAM: &str = "it is a stream";
+/// Such keys are judged apart, or else the recording gives a better reason.
+const EXPIRES: &str = "its keys expire, and no request names them";
+/// A message may be there twice if its consumer drops the repeat.
+const CONSUMED: &str = "a group consumes it, so its entries are judged by their effects";
+
+/// By the database and name of each stream, a digest of its entries and groups, and its dump.
+pub(super) type Streams = BTreeMap<String, [String; 2]>;
 
 /// For each key: database, name, type, milliseconds to live, dump, and pairs of a field and its value. Texts are hexadecimal.
+/// A stream has its digest and its number of consumers instead, and then a row for each entry, with the ID in place of the dump.
 const READ: &str = "
 local digits = {}
 for byte = 0, 255 do digits[string.char(byte)] = string.format('%02x', byte) end
@@ -22,7 +29,8 @@ for database = 0, 15 do
   for _, key in ipairs(redis.call('keys', '*')) do
     local kind = redis.call('type', key).ok
     local row = {tostring(database), hex(key), kind, string.format('%d', math.max(0, redis.call('pttl', key))), ''}
-    if kind ~= 'stream' then row[5] = hex(redis.call('dump', key) or '') end
+    row[5] = hex(redis.call('dump', key) or '')
+    rows[#rows + 1] = row
     local function add(field, value) row[#row + 1] = hex(field); row[#row + 1] = hex(value) end
     local function pairs_of(list) for index = 1, #list, 2 do add(list[index], list[index + 1]) end end
     local function items(list) for _, item in ipairs(list) do add('item', item) end end
@@ -31,18 +39,45 @@ for database = 0, 15 do
     elseif kind == 'zset' then pairs_of(redis.call('zrange', key, 0, -1, 'withscores'))
     elseif kind == 'list' then items(redis.call('lrange', key, 0, -1))
     elseif kind == 'set' then items(redis.call('smembers', key))
+    elseif kind == 'stream' then
+      local stream, state, consumers = row, {}, 0
+      for _, group in ipairs(redis.call('xinfo', 'groups', key)) do
+        consumers = consumers + group[4]
+        state[#state + 1] = group[2] .. ' ' .. group[6] .. ' ' .. group[8]
+      end
+      for _, entry in ipairs(redis.call('xrange', key, '-', '+')) do
+        state[#state + 1] = entry[1]
+        row = {stream[1], stream[2], 'entry', '0', entry[1]}
+        rows[#rows + 1] = row
+        pairs_of(entry[2])
+      end
+      stream[6], stream[7] = redis.sha1hex(table.concat(state, ' ')), tostring(consumers)
     else add('dump', row[5]) end
-    rows[#rows + 1] = row
   end
 end
 if #rows == 0 then return '[]' end
 return cjson.encode(rows)";
 
+/// A stream keeps its groups, also those that are younger than the dump, since their consumers are waiting.
 const RESTORE: &str = "
 local function unhex(text) return (text:gsub('..', function(digits) return string.char(tonumber(digits, 16)) end)) end
 local function delete(database, key) redis.call('select', database); redis.call('del', unhex(key)) end
 local function restore(database, key, ttl, dump)
   redis.call('select', database); redis.call('restore', unhex(key), ttl, unhex(dump), 'replace')
+end
+local function stream(database, key, dump)
+  redis.call('select', database)
+  key = unhex(key)
+  local groups = redis.call('type', key).ok == 'stream' and redis.call('xinfo', 'groups', key) or {}
+  if dump ~= '' then redis.call('restore', key, 0, unhex(dump), 'replace')
+  elseif #groups == 0 then redis.call('del', key)
+  else redis.call('xtrim', key, 'maxlen', 0) end
+  for _, group in ipairs(groups) do
+    redis.pcall('xgroup', 'create', key, group[2], '$')
+    for _, pending in ipairs(dump == '' and redis.call('xpending', key, group[2], '-', '+', group[6] + 1) or {}) do
+      redis.call('xack', key, group[2], pending[1])
+    end
+  end
 end
 ";
 
@@ -56,33 +91,56 @@ pub(super) fn unhex(hex: &str) -> String {
 
 impl Redis {
     async fn snapshot(&mut self) -> Result<Snapshot, String> {
-        let mut tables: BTreeMap<String, Table> = BTreeMap::new();
+        let (mut tables, mut streams) = (BTreeMap::<String, Table>::new(), Streams::new());
         for read in json::<Vec<Vec<String>>>(&mut self.0, READ).await? {
             let [database, hex, kind, ttl, dump, pairs @ ..] = &read[..] else { continue };
             let (role, key) = (self.0.role().to_owned(), unhex(hex));
-            let (caveat, suffix) = match () {
-                () if kind == "stream" => (Some(STREAM), " (stream)"),
-                () if ttl != "0" => (Some(EXPIRES), " (expiring)"),
-                () => (None, ""),
+            let (caveat, suffix) = match kind.as_str() {
+                "stream" | "entry" => (None, STREAM),
+                _ if ttl != "0" => (Some(EXPIRES), EXPIRING),
+                _ => (None, ""),
             };
-            let mut fields = vec![(KEY.to_owned(), Some(key.clone()))];
-            fields.extend(pairs.chunks_exact(2).map(|pair| (unhex(&pair[0]), Some(unhex(&pair[1])))));
-            fields.sort();
             let object = decode::pattern(&key);
             let table = tables.entry(format!("{role}.{object}{suffix}"));
             let table = table.or_insert(Table { role, object, has_key: true, caveat, ..Table::default() });
+            if let ("stream", [state, consumers]) = (kind.as_str(), pairs) {
+                streams.insert(format!("'{database}','{hex}'"), [state.clone(), dump.clone()]);
+                table.caveat = table.caveat.or((consumers != "0").then_some(CONSUMED));
+                continue;
+            }
+            let mut fields = vec![(KEY.to_owned(), Some(key.clone()))];
+            fields.extend(pairs.chunks_exact(2).map(|pair| (unhex(&pair[0]), Some(unhex(&pair[1])))));
+            fields.sort();
+            table.lifetime = table.lifetime.max(caveat.and(ttl.parse().ok().map(Duration::from_millis)));
+            let key = if kind == "entry" { format!("{dump} of {key}") } else { key };
             let key = if database == "0" { key } else { format!("{key} in database {database}") };
             table.rows.insert(key, Row { raw: format!("'{database}','{hex}','{ttl}','{dump}'"), fields });
         }
-        Ok(tables.into_iter().map(|(name, table)| (name, Rc::new(table))).collect())
+        let saved = (!streams.is_empty()).then(|| Saved::Streams(streams).entry(self.0.role()));
+        Ok(tables.into_iter().map(|(name, table)| (name, Rc::new(table))).chain(saved).collect())
+    }
+
+    /// The lines that turn the streams of `now` into those of `wanted`.
+    fn of_streams(&self, now: &Snapshot, wanted: &Snapshot) -> String {
+        let none = Streams::new();
+        let [now, wanted] = [now, wanted].map(|snapshot| match Saved::of(snapshot, self.0.role()) {
+            Some(Saved::Streams(streams)) => streams,
+            _ => &none,
+        });
+        let line = |key: &String| {
+            let (own, [state, dump]) =
+                (now.get(key).map(|[state, _]| state), wanted.get(key).cloned().unwrap_or_default());
+            (own != Some(&state)).then(|| format!("stream({key},'{dump}')\n"))
+        };
+        BTreeSet::from_iter(now.keys().chain(wanted.keys())).into_iter().filter_map(line).collect()
     }
 
     async fn put_back(&mut self, now: &Snapshot, wanted: &Snapshot) -> Result<(), String> {
         let own = now
             .iter()
             .chain(wanted)
-            .filter(|(_, table)| table.role == self.0.role() && table.caveat != Some(STREAM));
-        let (mut deletes, mut restores) = (String::new(), String::new());
+            .filter(|(name, table)| table.role == self.0.role() && !name.ends_with(STREAM));
+        let (mut deletes, mut restores) = (String::new(), self.of_streams(now, wanted));
         for name in BTreeSet::from_iter(own.map(|(name, _)| name)) {
             let [stale, missing] = unequal([now.get(name), wanted.get(name)]);
             deletes.extend(stale.iter().map(|row| format!("delete({})\n", row.raw)));

@@ -1,13 +1,19 @@
 //! What SQL databases share: tables are read only if their checksum is new, and restored row by row.
+//!
+//! A large table is never read. A trigger notes the key and the original of each row that changes in a *shadow* table.
 
 use super::{Pending, Row, Snapshot, Store, Table, json, unequal};
 use clients::query;
+use sim::history::Digest;
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
-/// A table with more rows is neither judged nor restored.
+/// The most rows of a table that are read.
 pub(super) const ROWS_MAX: usize = 50_000;
 pub(super) const TOO_LARGE: &str = "it has over 50 000 rows";
+const NO_KEY: &str = "it has over 50 000 rows, and no primary key";
+const NO_TRIGGER: &str = "it has over 50 000 rows, and the login may not add a trigger to it";
+const TOO_BUSY: &str = "over 50 000 of its rows change";
 /// A table up to this size is written anew, so that queries without an order find its rows as before.
 const REWRITTEN_MAX: usize = 200;
 
@@ -31,6 +37,17 @@ pub(super) struct Column {
     pub(super) is_binary: bool,
 }
 
+impl Source {
+    pub(super) fn keys(&self) -> impl Iterator<Item = &Column> {
+        self.columns.iter().filter(|column| column.is_key)
+    }
+
+    /// The name of its shadow, within the schema `hogwash`.
+    pub(super) fn shadow(&self) -> String {
+        format!("shadow_{}", &Digest::of(self.sql.as_bytes()).to_string()[..12])
+    }
+}
+
 /// Texts that stay the same while these do. They are much cheaper than checksums.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize)]
 pub(super) struct Versions {
@@ -43,6 +60,8 @@ pub(super) struct Versions {
 pub(super) trait Dialect {
     /// Statements that precede each read or restore, for a connection that may be new.
     const SESSION: &[&str];
+    /// What makes JSON of a literal with its text.
+    const AS_JSON: &str;
     /// `None` if the server can't tell. Only with `is_anew` does it look at the catalogue.
     async fn versions(server: &mut query::Store, is_anew: bool) -> Result<Option<Versions>, String>;
     async fn sources(server: &mut query::Store) -> Result<Vec<Source>, String>;
@@ -56,6 +75,12 @@ pub(super) trait Dialect {
     /// Deletes these rows; `None`: all.
     fn delete(source: &Source, rows: Option<&[&Row]>) -> String;
     fn insert(source: &Source, rows: &[&Row]) -> String;
+    /// Statements that give `source` an empty shadow, and the triggers that fill it.
+    fn watch(source: &Source) -> Vec<String>;
+    /// A query for a JSON list with a pair for each row of the shadow: the raw form of the original, and of the row now.
+    fn touched(source: &Source) -> String;
+    /// Deletes these rows of a large table, and from its shadow those that have come and gone.
+    fn delete_by_key(source: &Source, rows: &[&Row]) -> Vec<String>;
     /// What to send, so that `statements` are one transaction that no foreign key hinders.
     fn transaction(statements: Vec<String>) -> Vec<String>;
 }
@@ -85,6 +110,8 @@ pub(super) struct Database<D> {
     sources: Vec<Source>,
     /// By name and checksum, the tables that some snapshot still has.
     known: BTreeMap<(String, String), Weak<Table>>,
+    /// By name, the large tables, each with the reason if it has no shadow.
+    large: BTreeMap<String, Option<&'static str>>,
     /// The version of the catalogue that `sources` are from.
     catalogue: Option<String>,
     /// The last snapshot. Its connection has prepared the query of the checksums.
@@ -99,6 +126,7 @@ impl<D: Dialect> Database<D> {
             prefix,
             sources: Vec::new(),
             known: BTreeMap::new(),
+            large: BTreeMap::new(),
             catalogue: None,
             last: None,
             dialect: std::marker::PhantomData,
@@ -127,22 +155,77 @@ impl<D: Dialect> Database<D> {
         if self.sources.is_empty() {
             return Ok(Snapshot::new());
         }
-        let checksums = |sources: &[Source]| D::list(&Vec::from_iter(sources.iter().map(D::checksum)));
-        let Some(versions) = versions else { return self.by_checksums(&checksums(&self.sources)).await };
+        let Some(versions) = versions else { return self.all(&self.checksums()).await };
         let last = self.last.take().filter(|(last, _)| last.connection == versions.connection);
+        let large = self.large.len();
         let snapshot = match last {
             Some((last, snapshot)) if last.contents == versions.contents => snapshot,
             _ => {
                 if last.is_none() {
                     // Planning this query takes much longer than running it.
-                    self.run([format!("deallocate all; prepare sums as {}", checksums(&self.sources))])
-                        .await?;
+                    self.run([format!("deallocate all; prepare sums as {}", self.checksums())]).await?;
                 }
-                self.by_checksums("execute sums").await?
+                self.all("execute sums").await?
             }
         };
-        self.last = Some((versions, snapshot.clone()));
+        self.last = (self.large.len() == large).then(|| (versions, snapshot.clone()));
         Ok(snapshot)
+    }
+
+    fn checksums(&self) -> String {
+        let is_large = |source: &Source| self.large.contains_key(&self.name(source));
+        let checksum =
+            |source| if is_large(source) { r#"'"0:"'"#.to_owned() + D::AS_JSON } else { D::checksum(source) };
+        D::list(&Vec::from_iter(self.sources.iter().map(checksum)))
+    }
+
+    /// All tables. `query` gives their checksums.
+    async fn all(&mut self, query: &str) -> Result<Snapshot, String> {
+        let mut snapshot = self.by_checksums(query).await?;
+        let is_large = |source: &&Source| {
+            self.large.contains_key(&self.name(source))
+                || snapshot.get(&self.name(source)).is_some_and(|table| table.caveat.is_some())
+        };
+        for source in Vec::from_iter(self.sources.iter().filter(is_large).cloned()) {
+            snapshot.insert(self.name(&source), self.by_shadow(&source).await?.into());
+        }
+        Ok(snapshot)
+    }
+
+    /// Gives a large table its shadow. Returns why it can't have one.
+    async fn watch(&mut self, source: &Source) -> Result<Option<&'static str>, String> {
+        if source.keys().next().is_none() {
+            return Ok(Some(NO_KEY));
+        }
+        for statement in D::watch(source) {
+            match self.server.ask(&statement).await {
+                Ok(_) => {}
+                Err(error) if error.is_for_good => return Ok(Some(NO_TRIGGER)),
+                Err(error) => return Err(error.why),
+            }
+        }
+        Ok(None)
+    }
+
+    /// The rows of a large table that differ from what they were when it was first seen.
+    async fn by_shadow(&mut self, source: &Source) -> Result<Table, String> {
+        let mut caveat = match self.large.get(&self.name(source)) {
+            Some(known) => *known,
+            None => self.watch(source).await?,
+        };
+        let mut pairs = Vec::<[Option<String>; 2]>::new();
+        if caveat.is_none() {
+            self.large.insert(self.name(source), None);
+            pairs = json(&mut self.server, &D::touched(source)).await?;
+            caveat = (pairs.len() > ROWS_MAX).then_some(TOO_BUSY);
+        }
+        self.large.insert(self.name(source), caveat);
+        pairs.retain(|[original, now]| original != now && caveat.is_none());
+        let (originals, rows): (Vec<_>, Vec<_>) =
+            pairs.into_iter().map(|[original, now]| (original, now)).unzip();
+        let [originals, table] =
+            [originals, rows].map(|raws| self.table(source, raws.into_iter().flatten().collect()));
+        Ok(Table { caveat, replaced: Some(originals.rows), ..table })
     }
 
     /// Reads the tables for which `query` gives a new checksum.
@@ -195,14 +278,19 @@ impl<D: Dialect> Database<D> {
         for source in &self.sources {
             let tables = [now, wanted].map(|snapshot| snapshot.get(&self.name(source)));
             let [stale, mut missing] = unequal(tables);
-            let Some(table) =
-                tables[1].filter(|_| tables.iter().flatten().all(|table| table.caveat.is_none()))
-            else {
+            let is_restored = tables.iter().flatten().all(|table| table.caveat.is_none())
+                && tables[0].is_none_or(|table| table.is_comparable(tables[1]));
+            if !is_restored || stale.is_empty() && missing.is_empty() {
+                continue;
+            }
+            let Some(table) = tables[1] else {
                 // It was made after that moment.
-                deletes.extend((!stale.is_empty() && tables[1].is_none()).then(|| D::delete(source, None)));
+                deletes.push(D::delete(source, None));
                 continue;
             };
-            if stale.is_empty() && missing.is_empty() {
+            if table.replaced.is_some() {
+                deletes.extend(D::delete_by_key(source, &stale).into_iter().filter(|_| !stale.is_empty()));
+                inserts.extend((!missing.is_empty()).then(|| D::insert(source, &missing)));
                 continue;
             }
             let is_rewritten = !table.has_key || (table.rows.len() <= REWRITTEN_MAX && !missing.is_empty());

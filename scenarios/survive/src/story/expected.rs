@@ -87,6 +87,7 @@ fn without(circumstance: &Circumstance) -> &'static str {
         Circumstance::Burst => "one after the other",
         Circumstance::Text => "with ordinary text",
         Circumstance::Start => "if one replica starts first",
+        Circumstance::Callback(_) => "if each callback comes once and in order",
     }
 }
 

@@ -1,7 +1,7 @@
 //! The usual fix for each kind of bug.
 
 use invariants::effects::Damage;
-use invariants::outcomes::{Change, Circumstance, Comparison, Disturbance, FILES, Part};
+use invariants::outcomes::{Change, Circumstance, Comparison, Delivery, Disturbance, FILES, Part};
 use judge::timeline::Event;
 use std::collections::BTreeSet;
 
@@ -20,6 +20,14 @@ pub(super) fn usual(
     match (damage, &comparison.disturbance) {
         (Damage::HalfDone | Damage::Lost, _) if super::steps::is_overtaken(events) => {
             "a job has overtaken its request: queue it only after these writes, or check its state and write in one atomic step"
+        }
+        (Damage::Race, Disturbance::Circumstance { what: Circumstance::Callback(delivery), .. }) => {
+            match delivery {
+                Delivery::Early => {
+                    "refuse a callback for what isn't stored yet, so that it is sent again; after the call, update only a row that is still in its old state"
+                }
+                _ => "let a state only move forward, and refuse or keep a callback whose turn hasn't come",
+            }
         }
         (Damage::Race, _) => of_race(comparison, parts, events),
         (Damage::HalfDone | Damage::Lost, Disturbance::Circumstance { what: Circumstance::Text, .. })

@@ -46,7 +46,8 @@ pub(super) fn has_overlap(comparison: &Comparison) -> bool {
     is_midway(comparison)
         || matches!(
             comparison.disturbance,
-            Disturbance::Race | Disturbance::Circumstance { what: Circumstance::Burst, .. }
+            Disturbance::Race
+                | Disturbance::Circumstance { what: Circumstance::Burst | Circumstance::Callback(_), .. }
         )
 }
 

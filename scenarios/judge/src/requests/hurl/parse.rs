@@ -2,7 +2,7 @@
 
 use super::capture::Capture;
 use super::template::{Template, unescaped};
-use super::{Body, CLEAR_COOKIES, Entry, Options};
+use super::{Body, CLEAR_COOKIES, Cause, Entry, Options};
 use crate::requests::RUN;
 use crate::requests::multipart::Part;
 use base64::Engine;
@@ -170,7 +170,7 @@ impl<'a> Parser<'a> {
                 (_, Some(entry)) => self.of_request(entry, part, line)?,
             }
         }
-        Ok(entries)
+        if next.cause.is_some() { Err("a request must follow `# @callback`".to_owned()) } else { Ok(entries) }
     }
 
     /// Comments have what Hurl can't do, so that it still runs the rest. `next` has the options of the next entry.
@@ -198,12 +198,19 @@ impl<'a> Parser<'a> {
                     ..Entry::default()
                 });
             }
+            ("@callback", "") => {
+                return Err("a callback names its cause, as in `# @callback POST /charges`".to_owned());
+            }
+            ("@callback", call) => {
+                next.cause = Some(Cause { call: call.trim().to_owned(), captures: Vec::new() })
+            }
             ("@capture", line) => {
-                let command = entries
-                    .last_mut()
-                    .filter(|entry| entry.method == RUN)
-                    .ok_or("`# @capture` must follow `# @run`")?;
-                command.captures.push(Capture::parse(line)?);
+                let command = entries.last_mut().filter(|entry| entry.method == RUN);
+                let of_call = next.cause.as_mut().map(|cause| &mut cause.captures);
+                let captures = of_call.or(command.map(|command| &mut command.captures));
+                captures
+                    .ok_or("`# @capture` must follow `# @run` or `# @callback`")?
+                    .push(Capture::parse(line)?);
             }
             _ => {}
         }

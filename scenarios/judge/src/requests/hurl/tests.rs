@@ -132,6 +132,7 @@ fn a_written_file_has_the_values_of_its_own_run_and_no_secret() {
         comment: String::new(),
         has_failed: false,
         skipped: Duration::ZERO,
+        callback: None,
     };
     let Written { text, files, secrets } = write(&Vec::from_iter(requests.iter().zip(&first).map(seen)), "h");
     assert!(!text.contains("hunter2") && secrets == ["password".to_owned()].into(), "{text}");
@@ -165,6 +166,7 @@ fn a_mailed_link_is_captured_from_the_mailbox() {
         comment: String::new(),
         has_failed: false,
         skipped: Duration::ZERO,
+        callback: None,
     };
     let text = write(&Vec::from_iter(requests.iter().zip([&mails[..], &[]]).map(seen)), "h").text;
     let (mut session, mut mailbox, mut last) =

@@ -1,7 +1,7 @@
 //! Writes requests as a Hurl file. What an earlier answer gave is captured there, and secrets become variables.
 
 use super::sources::{Source, Sources};
-use super::{CLEAR_COOKIES, template};
+use super::{CLEAR_COOKIES, Callback, template};
 use crate::requests::cookies::{self, Jar};
 use crate::requests::mail::{self, Mail};
 use crate::requests::trace::DISTINCT;
@@ -39,6 +39,7 @@ pub(crate) struct Seen<'a> {
     pub(crate) has_failed: bool,
     /// How far the clocks were set ahead before it.
     pub(crate) skipped: std::time::Duration,
+    pub(crate) callback: Option<&'a Callback>,
 }
 
 #[derive(Default)]
@@ -54,6 +55,8 @@ struct Writer<'a> {
     sources: Sources<'a>,
     /// The index of the request that is being written.
     index: usize,
+    /// For each request, the variables that it takes from a call, with their values.
+    called: Vec<Vec<(&'a String, String)>>,
     captures: Vec<(Source, String)>,
     /// By value, the variable of each secret.
     secrets: BTreeMap<String, String>,
@@ -72,11 +75,12 @@ fn is_password(name: &str) -> bool {
 /// `host` is that of requests that name none.
 pub(crate) fn write(seen: &[Seen<'_>], host: &str) -> Written {
     let (captures, secrets, files, jar) = Default::default();
-    let mut writer = Writer { sources: Sources::new(seen), index: 0, captures, secrets, files, jar };
+    let called = seen.iter().map(|one| one.callback.map(Callback::values).unwrap_or_default()).collect();
+    let mut writer = Writer { sources: Sources::new(seen), index: 0, called, captures, secrets, files, jar };
     let mut requests = Vec::new();
-    for (index, Seen { request, response, .. }) in seen.iter().enumerate() {
+    for (index, Seen { request, response, callback, .. }) in seen.iter().enumerate() {
         writer.index = index;
-        requests.push(writer.request(request, host));
+        requests.push(writer.request(request, host, callback.is_some()));
         writer.jar.take(requests::path(request), response);
     }
     let mut text = String::new();
@@ -94,6 +98,7 @@ pub(crate) fn write(seen: &[Seen<'_>], host: &str) -> Written {
         let comment =
             if comment.is_empty() { String::new() } else { format!("# {}\n", comment.replace('\n', " ")) };
         text.extend((!skipped.is_zero()).then(|| format!("# @after {}s\n", skipped.as_secs())));
+        text.extend(one.callback.map(Callback::comments));
         let answer = match one.request.method == requests::RUN {
             true => captures(None).lines().skip(1).map(|line| format!("# @capture {line}\n")).collect(),
             // A failure is no expectation.
@@ -156,7 +161,13 @@ impl Writer<'_> {
             .filter(|stem| stem.starts_with(char::is_alphabetic) && stem != "mail");
         let stem = stem.unwrap_or("value".to_owned());
         let is_free = |name: &String| {
-            self.captures.iter().map(|(_, own)| own).chain(self.secrets.values()).all(|own| own != name)
+            let called = self.called.iter().flatten().map(|(own, _)| *own);
+            self.captures
+                .iter()
+                .map(|(_, own)| own)
+                .chain(self.secrets.values())
+                .chain(called)
+                .all(|own| own != name)
         };
         [stem.clone()]
             .into_iter()
@@ -167,6 +178,9 @@ impl Writer<'_> {
 
     /// The variable for all of `value`, if an answer gave it.
     fn captured(&mut self, name: &str, value: &str, is_in_path: bool) -> Option<String> {
+        if let Some((name, _)) = self.called[self.index].iter().find(|(_, own)| own == value) {
+            return Some(format!("{{{{{name}}}}}"));
+        }
         let source = self.sources.find(self.index, name, value, is_in_path)?;
         let known = self.captures.iter().find(|(own, _)| *own == source).map(|(_, name)| name.clone());
         let name = known.unwrap_or_else(|| {
@@ -221,7 +235,7 @@ impl Writer<'_> {
         section(name, form_urlencoded::parse(form).map(|(name, value)| self.line(&name, &value)).collect())
     }
 
-    fn request(&mut self, request: &HttpRequest, host: &str) -> String {
+    fn request(&mut self, request: &HttpRequest, host: &str, is_callback: bool) -> String {
         if request.method == requests::RUN {
             let line = self.text("value", &String::from_utf8_lossy(&request.body), str::to_owned);
             return format!("# @run {}: {line}\n", &request.target[1..]);
@@ -237,7 +251,8 @@ impl Writer<'_> {
                 .or_else(|| Some(self.captured(name, stem, true)? + &pair[1][stem.len()..]));
             url += &format!("/{}", variable.unwrap_or_else(|| in_value(pair[1])));
         }
-        let ((clearing, cookies), (body, media)) = (self.cookies(request), self.body(request));
+        let (clearing, cookies) = if is_callback { Default::default() } else { self.cookies(request) };
+        let (body, media) = self.body(request);
         let (mut text, mut login) = (format!("{clearing}{} {url}\n", request.method), Vec::new());
         for (name, value) in request
             .headers

@@ -1,0 +1,300 @@
+//! A provider calls back early, twice, late and out of order. It sends a callback again until that is accepted.
+
+use super::races::{BLOCKED, aim};
+use super::rivals::rows;
+use super::scene::{Actor, Order, Scene, is_right};
+use super::{Lab, Obstacle};
+use crate::observe::operations::Operation;
+use crate::observe::step::{Address, Kind, Step, site};
+use crate::observe::wire::Moment;
+use crate::observe::{now, persist};
+use decode::HttpResponse;
+use futures_util::future::{Either, join, select};
+use invariants::outcomes::{
+    Answer, Circumstance, Class, Comparison, Delivery, Disturbance, Outcome, Reference, Trial,
+};
+use sim::net::tap;
+use sim::time::{sleep, timeout};
+use std::cell::Cell;
+use std::pin::pin;
+use std::time::Duration;
+
+/// The most callbacks of one operation that are tried, and the most steps at which a cause waits for one.
+const CALLBACKS_MAX: usize = 3;
+const HOLDS_MAX: usize = 4;
+
+/// The worst comparison so far, or else why there is none.
+struct Worst(Result<Comparison, Obstacle>);
+
+impl Worst {
+    fn new(why: &str) -> Self {
+        Self(Err(Obstacle::Void(why.to_owned())))
+    }
+
+    fn add(&mut self, result: Result<Comparison, Obstacle>) -> Result<(), Obstacle> {
+        let class =
+            |comparison: &Comparison| comparison.verdict().map_or(Class::Note, |verdict| verdict.class);
+        match (&self.0, &result) {
+            (Ok(known), Ok(new)) if class(known) <= class(new) => {}
+            (Ok(_), Err(Obstacle::Void(_))) => {}
+            (Ok(known), Err(_)) if !is_right(known) => {}
+            (_, Ok(_) | Err(Obstacle::Void(_))) => self.0 = result,
+            (_, Err(_)) => return result.map(drop),
+        }
+        Ok(())
+    }
+}
+
+fn is_accepted(response: Option<&HttpResponse>) -> bool {
+    response.is_some_and(|response| response.status < 300)
+}
+
+impl Lab {
+    /// The exchanges of `operation` that are callbacks, each after that of its cause.
+    pub(super) fn callbacks(&self, operation: &Operation) -> impl Iterator<Item = [usize; 2]> {
+        let caused = |index: &usize| Some([self.exchange(*index).label.callback.as_ref()?.0, *index]);
+        operation.exchanges.iter().filter_map(caused)
+    }
+
+    /// Each callback of `own` with the next request of `other` that is about the same call, or changes one of its rows.
+    pub(super) fn overtakers(&self, own: &Operation, other: &Operation) -> Vec<[usize; 2]> {
+        let pair = |[cause, callback]: [usize; 2]| {
+            let changed = rows(self.exchange(callback));
+            let is_related = |later: &&usize| {
+                let exchange = self.exchange(**later);
+                **later > callback
+                    && (exchange.label.callback.as_ref().is_some_and(|(own, _)| *own == cause)
+                        || other.is_write && rows(exchange).iter().any(|row| changed.contains(row)))
+            };
+            Some([callback, *other.exchanges.iter().find(is_related)?])
+        };
+        self.callbacks(own).filter_map(pair).take(CALLBACKS_MAX).collect()
+    }
+
+    /// The scene of two recorded requests in the state of the first, with the references of both and of the first alone.
+    async fn in_order(&self, exchanges: [usize; 2], is_traced: bool) -> Result<Scene<'_>, Obstacle> {
+        let actors = exchanges.map(|index| Actor::recorded(self, index)).into();
+        let scene = Scene::new(self, self.exchange(exchanges[0]).before.clone(), actors).without_reads();
+        let mut scene = if is_traced { scene.traced() } else { scene };
+        let (both, first) = (Order::of(&[0, 1]), Order::of(&[0]));
+        for order in [&both, &first, &both, &first] {
+            scene.refer(order, None).await?;
+        }
+        let (usual, told) = (scene.recorded(1), scene.reference(&both).cloned().unwrap_or_default());
+        // With the IDs of the recording, it would be accepted for nothing.
+        let alone = Reference { order: String::new(), repeats: scene.repeats(&first).to_vec() };
+        let is_idle = Trial { observed: told, references: vec![alone] }.has_effects_of_a_reference();
+        let works = scene.status(&both, 1) == Some(usual.response.status) && !(is_traced && is_idle);
+        let why = format!("{} doesn't work just after {}", scene.name(1), scene.name(0));
+        let advice = if is_traced { ": take its IDs from the call, with `# @capture`" } else { "" };
+        if works { Ok(scene) } else { Err(Obstacle::Void(why + advice)) }
+    }
+
+    /// Sends each callback while its cause waits: for the answer to its call, and before each lasting step after that.
+    pub(super) async fn early(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
+        let (mut worst, mut causes) = (Worst::new("its cause doesn't wait for it"), Vec::new());
+        for [cause, callback] in self.callbacks(operation).take(CALLBACKS_MAX) {
+            let is_first = |index: usize| {
+                self.exchange(index).label.callback.as_ref().is_none_or(|(other, _)| *other != cause)
+            };
+            // A later callback of one call is tried as one that is out of order.
+            if causes.contains(&&self.operations.names[cause]) || !(cause..callback).all(is_first) {
+                continue;
+            }
+            causes.push(&self.operations.names[cause]);
+            let mut scene = match self.in_order([cause, callback], true).await {
+                Ok(scene) => scene,
+                Err(obstacle) => {
+                    worst.add(Err(obstacle))?;
+                    continue;
+                }
+            };
+            let path = scene.paths[0].clone();
+            let name = self.exchange(callback).label.callback.iter().map(|(_, callback)| &callback.call);
+            let name = String::from_iter(name.cloned());
+            let is_call = |step: &Step| {
+                step.kind == Kind::HttpWrite && name.starts_with(&format!("{} to ", step.words))
+            };
+            let Some(call) = path.iter().rposition(is_call) else { continue };
+            let later =
+                (call + 1..path.len()).filter(|at| path[*at].is_lasting && path[*at].from == path[call].from);
+            for (at, moment) in
+                [(call, Moment::Answer)].into_iter().chain(later.map(|at| (at, Moment::Call))).take(HOLDS_MAX)
+            {
+                worst.add(scene.with_early_callback(&path, at, moment).await)?;
+            }
+        }
+        if causes.is_empty() { Worst::new("another callback comes before it").0 } else { worst.0 }
+    }
+
+    /// Delivers each callback again: at once, and once more after the time in which effects are due.
+    pub(super) async fn redelivered(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
+        let mut worst = Worst::new("it is no callback");
+        for [_, callback] in self.callbacks(operation).take(CALLBACKS_MAX) {
+            let actors = vec![Actor::recorded(self, callback)];
+            let mut scene = Scene::new(self, self.exchange(callback).before.clone(), actors).without_reads();
+            for _ in 0..2 {
+                scene.refer(&Order::of(&[0]), None).await?;
+            }
+            scene.begin().await?;
+            let (begun, answer) = (now(), scene.answer(scene.deliver(0).await.as_ref()));
+            scene.deliver(0).await;
+            sleep(self.within).await;
+            scene.deliver(0).await;
+            let story = "the callback is delivered again at once, and once more later".to_owned();
+            worst.add(scene.judge(Delivery::Again, vec![answer], story, begun).await)?;
+        }
+        worst.0
+    }
+
+    /// Delivers each callback of `own` only after a later request of `other`, and both before and after it.
+    pub(super) async fn overtaken(&self, own: &Operation, other: &Operation) -> Result<Comparison, Obstacle> {
+        let mut worst = Worst::new("no later request is about the same thing");
+        for pair in self.overtakers(own, other) {
+            match self.in_order(pair, false).await {
+                Ok(mut scene) => {
+                    worst.add(scene.with_late_callback().await)?;
+                    worst.add(scene.with_late_repeat().await)?;
+                }
+                Err(obstacle) => worst.add(Err(obstacle))?,
+            }
+        }
+        worst.0
+    }
+}
+
+impl Scene<'_> {
+    /// Sends `actor`, and waits for its job.
+    async fn deliver(&self, actor: usize) -> Option<HttpResponse> {
+        self.park();
+        let response = self.send(actor).await;
+        self.settle().await;
+        response
+    }
+
+    /// The last answer to a callback that has got `first`, and is sent again while it is refused.
+    async fn until_accepted(&self, actor: usize, first: Option<HttpResponse>) -> Answer {
+        let again = async || {
+            let response = self.deliver(actor).await;
+            if is_accepted(response.as_ref()) { Ok(response) } else { Err(response) }
+        };
+        let (Ok(last) | Err(last)) =
+            if is_accepted(first.as_ref()) { Ok(first) } else { persist(self.lab.within, again).await };
+        self.answer(last.as_ref())
+    }
+
+    /// Compares what has happened since the time `begun` with the references. The application may take a while to catch up.
+    async fn judge(
+        &mut self,
+        delivery: Delivery,
+        answers: Vec<Answer>,
+        story: String,
+        begun: Duration,
+    ) -> Result<Comparison, Obstacle> {
+        let what = Circumstance::Callback(delivery);
+        let disturbance = Disturbance::Circumstance { what, earlier: Vec::new() };
+        let compared = |scene: &Self, outcome: &Outcome| {
+            scene.comparison(disturbance.clone(), scene.trial(outcome, |_| true))
+        };
+        let answers = answers.into_iter().map(Some).collect();
+        let observed = self
+            .outcome(answers, self.lab.within, false, |outcome| is_right(&compared(self, outcome)))
+            .await?;
+        if !is_right(&compared(self, &observed)) {
+            self.complete(&[], now() - begun).await?;
+        }
+        Ok(Comparison { story: vec![story], ..compared(self, &observed) })
+    }
+
+    /// The first actor waits at its step `at` while the second, its callback, runs until it ends or blocks.
+    async fn with_early_callback(
+        &mut self,
+        path: &[Step],
+        at: usize,
+        moment: Moment,
+    ) -> Result<Comparison, Obstacle> {
+        let (application, is_answered) = (&self.lab.application, Cell::new(false));
+        self.begin().await?;
+        aim(self.lab, Address::of(path, at), moment, false);
+        self.park();
+        let begun = now();
+        let cause = async {
+            let response = self.send(0).await;
+            is_answered.set(true);
+            application.unpark();
+            response
+        };
+        let callback = async {
+            let reach = Duration::from_nanos(path[at].at_ns - path[0].at_ns) + self.quiet() + BLOCKED[1];
+            let held = application.held(reach).await;
+            application.open_trap();
+            let (stream, has_waited) = (held?.stream, Cell::new(false));
+            let release = || {
+                has_waited.set(path[at].is_background || !is_answered.get());
+                tap::release(stream);
+            };
+            let blocked = || timeout(BLOCKED[1], application.until_quiet(BLOCKED[0]));
+            let response = match select(pin!(self.send(1)), pin!(blocked())).await {
+                Either::Left((response, _)) => {
+                    if self.recorded(1).has_job() {
+                        application.unpark();
+                        let _ =
+                            timeout(BLOCKED[1], application.until_quiet(application.poll + BLOCKED[0])).await;
+                    }
+                    release();
+                    response
+                }
+                Either::Right((_, sending)) => {
+                    release();
+                    sending.await
+                }
+            };
+            has_waited.get().then_some(response)
+        };
+        let (own, first) = join(cause, callback).await;
+        self.settle().await;
+        let first = first.ok_or_else(|| Obstacle::Void("its cause doesn't wait for it".to_owned()))?;
+        let waits = if moment == Moment::Answer { "for the answer to" } else { "before" };
+        let story = format!(
+            "{} waits {waits} its {}, while the callback comes and gets {}",
+            self.name(0),
+            path[at].words,
+            self.answer(first.as_ref()).words()
+        );
+        let answers = vec![self.answer(own.as_ref()), self.until_accepted(1, first).await];
+        Ok(Comparison { step: site(path, at), ..self.judge(Delivery::Early, answers, story, begun).await? })
+    }
+
+    /// The first actor, a callback, comes only after the second.
+    async fn with_late_callback(&mut self) -> Result<Comparison, Obstacle> {
+        self.begin().await?;
+        let (begun, later, usual) = (now(), self.deliver(1).await, self.recorded(1));
+        let delivery = if usual.label.callback.is_some() { Delivery::OutOfOrder } else { Delivery::Late };
+        let status = later.as_ref().map(|response| response.status);
+        if delivery == Delivery::Late && status != Some(usual.response.status) {
+            return Err(Obstacle::Void(format!("{} needs the callback first", self.name(1))));
+        }
+        let own = self.deliver(0).await;
+        let story = format!(
+            "{} gets {}, and only then comes the callback that was due before it",
+            self.name(1),
+            self.answer(later.as_ref()).words()
+        );
+        let later = match delivery {
+            Delivery::OutOfOrder => self.until_accepted(1, later).await,
+            _ => self.answer(later.as_ref()),
+        };
+        let answers = vec![self.until_accepted(0, own).await, later];
+        self.judge(delivery, answers, story, begun).await
+    }
+
+    /// The first actor, a callback, comes again after the second.
+    async fn with_late_repeat(&mut self) -> Result<Comparison, Obstacle> {
+        self.begin().await?;
+        let (begun, answers) = (now(), [self.deliver(0).await, self.deliver(1).await]);
+        self.deliver(0).await;
+        let answers = answers.iter().map(|response| self.answer(response.as_ref())).collect();
+        let story = format!("the callback is delivered again, after a later {}", self.name(1));
+        self.judge(Delivery::Again, answers, story, begun).await
+    }
+}
