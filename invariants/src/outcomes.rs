@@ -204,7 +204,10 @@ pub enum Delivery {
     /// After a later callback.
     OutOfOrder,
     /// Once more, after it was accepted.
-    Again,
+    Again {
+        /// Whether the application has left out a write then, and so has recognised it.
+        is_noticed: bool,
+    },
 }
 
 impl Disturbance {

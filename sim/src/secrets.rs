@@ -16,6 +16,8 @@ use std::fmt;
 
 /// How a reference begins.
 const OPEN: &str = "{secret:";
+/// How a reference ends whose value is several words of a command.
+const SPLIT: &str = "|words";
 /// Keys of a role whose values are words as a shell has them.
 const WORDS: [&str; 6] = ["run", "entrypoint", "next", "env", "bad-env", "texts"];
 /// A text that was cut short may end with the start of a value. From this length on, that is hidden too.
@@ -179,6 +181,15 @@ impl Mask {
         self.replace(text, true)
     }
 
+    /// The same for words with spaces between them. A value that spans several is split again when it is revealed.
+    pub fn conceal_words(&self, line: &str) -> String {
+        let concealed = self.conceal(line);
+        let spanning = references(&concealed).filter(|(reference, _)| self.reveal(reference).contains(' '));
+        spanning.fold(concealed.to_string(), |text, (reference, _)| {
+            text.replace(reference, &reference.replace('}', &format!("{SPLIT}}}")))
+        })
+    }
+
     fn replace<'a>(&self, text: &'a str, hides_words: bool) -> Cow<'a, str> {
         let is_cut = text.contains('…');
         let may_occur =
@@ -237,7 +248,7 @@ impl Mask {
 
     /// `text` with values in place of references. Unknown ones stay.
     pub fn reveal(&self, text: &str) -> String {
-        self.fill(text, |_, value| value.to_owned())
+        self.fill(text, |_, _, value| value.to_owned())
     }
 
     /// Like [`Self::reveal`], for the setting `name`. In a command or an environment, a value stays within its word.
@@ -250,21 +261,26 @@ impl Mask {
 
     /// Like [`Self::reveal`], for words as a shell has them.
     pub(crate) fn reveal_command(&self, text: &str) -> String {
-        self.fill(text, |before, value| {
+        self.fill(text, |before, reference, value| {
+            if reference.trim_end_matches('}').ends_with(SPLIT) {
+                let words =
+                    value.split_whitespace().map(|word| quoted(&escape_placeholders(word)).to_string());
+                return Vec::from_iter(words).join(" ");
+            }
             let (quote, word) =
                 (open_quote(before).map(String::from).unwrap_or_default(), escape_placeholders(value));
             format!("{quote}{}{quote}", quoted(&word))
         })
     }
 
-    /// Replaces each known reference by what `written` makes of the text before it and its value.
-    fn fill(&self, text: &str, written: impl Fn(&str, &str) -> String) -> String {
+    /// Replaces each known reference by what `written` makes of the text before it, itself and its value.
+    fn fill(&self, text: &str, written: impl Fn(&str, &str, &str) -> String) -> String {
         let (mut result, mut end) = (String::new(), 0);
         for (at, _) in text.match_indices(OPEN) {
             if let Some((reference, value)) =
                 reference_at(&text[at..]).and_then(|one| self.texts.get_key_value(one))
             {
-                result.extend([&text[end..at], &written(&text[..at], value)]);
+                result.extend([&text[end..at], &written(&text[..at], reference, value)]);
                 end = at + reference.len();
             }
         }
@@ -349,6 +365,13 @@ mod tests {
             fact,
             Fact::Lesson { json: r#"{"cat":1234,"a\"":"{secret:A_KEY} {secret:PIN}"}"#.to_owned() }
         );
+    }
+
+    #[test]
+    fn a_value_that_spans_words_is_split_again() {
+        let mask = mask(&[("FLAGS", "--port 80")]);
+        assert_eq!(mask.conceal_words("serve --port 80"), "serve {secret:FLAGS|words}");
+        assert_eq!(mask.reveal_setting("web.run", "serve {secret:FLAGS|words}"), "serve --port 80");
     }
 
     #[test]

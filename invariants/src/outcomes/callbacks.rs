@@ -18,7 +18,7 @@ impl Masked<'_> {
         let part = &difference.entry().part;
         let is_call = matches!(part, Part::Call(_));
         let class = match delivery {
-            Delivery::Again => self.after_redelivery(difference),
+            Delivery::Again { is_noticed } => self.after_redelivery(difference, is_noticed),
             _ if !self.is_known(part) || is_touch(difference) => Class::Note,
             Delivery::Early if self.is_as_without_last(part) && !is_call => Class::WrongResult,
             _ if self.is_as_without_last(part) || self.has_stale_word(difference, expected) => Class::Call,
@@ -30,7 +30,7 @@ impl Masked<'_> {
     }
 
     /// A log or a count of deliveries looks like an effect that is doubled, so only the team can tell.
-    fn after_redelivery(&self, difference: &Difference) -> Class {
+    fn after_redelivery(&self, difference: &Difference, is_noticed: bool) -> Class {
         let row = difference.entry();
         let is_count = |values: &[Value]| values.iter().all(|one| one.is_one_more() || one.is_volatile());
         match (&row.part, difference) {
@@ -40,6 +40,7 @@ impl Masked<'_> {
                 Class::Note
             }
             (_, Difference::Extra(_)) => Class::Note,
+            (_, Difference::Doubled(_)) if is_noticed => Class::Note,
             (_, Difference::Doubled(_)) if !self.is_input(&row.part) => Class::Decision,
             _ => Class::Call,
         }

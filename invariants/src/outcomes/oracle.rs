@@ -298,7 +298,7 @@ impl Comparison {
             |one: &Difference| matches!(one, Difference::Changed(Entry { part: Part::Call(_), .. }, _));
         match self.disturbance {
             Disturbance::Repeat { .. }
-            | Disturbance::Circumstance { what: Circumstance::Callback(Delivery::Again), .. } => {
+            | Disturbance::Circumstance { what: Circumstance::Callback(Delivery::Again { .. }), .. } => {
                 Damage::DoneTwice
             }
             Disturbance::Circumstance { what: Circumstance::Callback(_), .. } => Damage::Race,

@@ -161,3 +161,130 @@ fn a_queue_and_a_worker_without_work_are_named() {
     ];
     run(&folder, &[], &arguments, 0, &lists);
 }
+
+#[test]
+fn a_callback_comes_early_twice_and_out_of_order() {
+    let (payments, only) = (system("payments"), survive(&["the callback"]));
+    for design in ["none", "keeps-unknown", "by-reference"] {
+        run(&payments, &[("BUGS", design)], &only, 0, &["no finding\n", "4 survived"]);
+    }
+    let findings = [
+        "A callback comes early, with POST /orders and POST /events/paid: ",
+        "[wrong result]",
+        "cents is 1500 instead of 500",
+        r#"out of order, with POST /events/paid and POST /events/refunded: state is "paid" instead of "refunded""#,
+    ];
+    run(&payments, &[("BUGS", "drops-unknown,unchecked")], &only, 1, &findings);
+    let overwritten = [r#"state is "pending" instead of "paid""#];
+    run(&payments, &[("BUGS", "by-reference,overwrites")], &survive(&["before its cause"]), 1, &overwritten);
+}
+
+#[test]
+fn a_written_callback_keeps_its_cause_and_one_without_a_cause_is_told_so() {
+    let payments = system("payments");
+    run(&payments, &[], &["record", "--output=copy.hurl"], 0, &["3 of 3 requests work"]);
+    let copy = std::fs::read_to_string(payments.path().join("copy.hurl")).unwrap();
+    assert_eq!(copy.matches(r#"{"charge": "{{charge}}", "order": {{order}} }"#).count(), 2, "{copy}");
+    std::fs::write(payments.path().join("requests.hurl"), copy).unwrap();
+    append(&payments, "\n# @callback POST /refunds\nPOST http://localhost:8000/events/paid\n");
+    let why = "no earlier request makes the call `POST /refunds`, only POST /charges to pay.example.com";
+    run(&payments, &[], &["record"], 1, &["3 of 4 requests work", why]);
+}
+
+const CARTS: [&str; 3] =
+    ["POST /cart:at-once", "POST /orders:at-once", "worker crashes after its XREADGROUP"];
+
+#[test]
+fn sessions_locks_caches_and_limits_that_expire_are_named_and_cause_no_finding() {
+    if crate::survive::is_missing("redis") {
+        return;
+    }
+    let words = [
+        "no finding\n",
+        "+1 row in redis.cart (expiring)",
+        "+1 row in redis.news (stream)",
+        "within a minute: redis.limit (expiring)",
+        "named by sessions: redis.session:* (expiring)",
+        "change them too: redis.shown (expiring)",
+    ];
+    run(&system("carts"), &[], &survive(&CARTS), 0, &words);
+}
+
+#[test]
+fn a_key_that_expires_and_the_entries_of_streams_are_judged() {
+    if crate::survive::is_missing("redis") {
+        return;
+    }
+    let findings = [
+        "value is 1 instead of 2 in redis.cart (expiring)  [for you to decide]",
+        r#"state is "open" instead of "shipped""#,
+        "redis.news (stream) lacks",
+    ];
+    let only = [&survive(&CARTS)[..], &["--only=can't reach redis for its XADD news", "--no-lines"]].concat();
+    run(&system("carts"), &[("BUGS", "no-lock,tells-later,skips-pending")], &only, 1, &findings);
+}
+
+#[test]
+fn a_timer_and_a_command_are_judged_with_two_replicas() {
+    if crate::survive::is_missing("redis") {
+        return;
+    }
+    let only = [
+        "is paused beyond",
+        "crashes before its POST /notices",
+        "RUN /web python3 -S /app/app.py report:at-once",
+    ];
+    let (reminders, only) = (system("reminders"), [&survive(&only)[..], &["--no-lines"]].concat());
+    let unjudged = "not judged, since a timer does it without requests: POST /notices/alive of web";
+    run(&reminders, &[("BUGS", "heartbeat")], &only, 0, &["no finding\n", unjudged]);
+    let findings = ["POST /notices to post.example.com is missing", "happens twice", "redis.reports"];
+    run(&reminders, &[("BUGS", "no-key,removes-first,local-lock")], &only, 1, &findings);
+}
+
+/// Races for one of `count` old wallets.
+fn race_for_an_old_wallet(count: usize) {
+    if crate::survive::is_missing("postgres") {
+        return;
+    }
+    let wallets = system("wallets");
+    let add = |name: &str, text: &str| {
+        let path = wallets.path().join(name);
+        std::fs::write(&path, std::fs::read_to_string(&path).unwrap() + text).unwrap();
+    };
+    add("schema.sql", &format!("insert into wallets (tokens) select 100 from generate_series(1, {count});"));
+    add("smoke.sh", r#"call wallets/777.json -d '{"action":"spend","amount":3}'"#);
+    let only = [&survive(&["action=spend: equal requests come at once"])[..], &["--no-lines"]].concat();
+    run(&wallets, &[], &only, 0, &["POST /wallets  +1 row in db.wallets", "no finding\n"]);
+    run(&wallets, &[("BUGS", "lost-update")], &only, 1, &["db.wallets, row 777: tokens is 97 instead of 94"]);
+}
+
+#[test]
+fn a_large_table_is_judged_and_restored() {
+    race_for_an_old_wallet(60_000);
+}
+
+#[test]
+#[ignore = "it fills tables with a million rows, and needs MariaDB"]
+fn a_million_rows_are_judged_in_postgresql_and_mariadb() {
+    race_for_an_old_wallet(1_000_000);
+    let (stock, only) = (system("stock"), survive(&["equal requests come at once"]));
+    let words = ["+1 row in db.items; -1 row in db.items", "and no primary key: db.events", "no finding\n"];
+    run(&stock, &[], &only, 0, &words);
+    let unlocked = [("SALE", "select pieces into @pieces from items where id = 7")];
+    run(&stock, &unlocked, &only, 1, &["db.items, row 7: pieces is 9 instead of 8"]);
+}
+
+#[test]
+#[ignore = "needs Python's graphql-core"]
+fn a_walk_through_a_graphql_schema_ends_in_a_recording() {
+    let (shelf, only) = (system("shelf"), survive(&["POST /api/graphql lend:at-once"]));
+    let words =
+        ["POST /api/graphql addBook  +1 row in shelf.db.books", "POST /api/graphql removeBook  -1 row"];
+    run(&shelf, &[], &["record", "--output=walk.hurl"], 0, &words);
+    let from_file = ["record", "--set=workload.description=schema.graphql"];
+    run(&shelf, &[("BUGS", "no-introspection")], &from_file, 0, &words);
+    let again = ["record", "--set=workload.description=walk.hurl"];
+    run(&shelf, &[("HURL_VARIABLE_password", "correct-horse-7")], &again, 0, &words);
+    run(&shelf, &[], &only, 0, &["no finding\n"]);
+    run(&shelf, &[("BUGS", "lost-update")], &only, 1, &["shelf.db.books, row", "copies is"]);
+}

@@ -101,6 +101,11 @@ impl Hidden {
         self.mask.conceal(text).into_owned()
     }
 
+    /// The same for a command whose words have no spaces.
+    pub(super) fn conceal_words(&self, line: &str) -> String {
+        self.mask.conceal_words(line)
+    }
+
     /// The value of a service's `variable`. One that is passed on as it is becomes a reference even if it is harmless.
     pub(super) fn conceal_variable(&self, variable: &str, value: &str) -> String {
         let own = self.names.iter().find(|named| named.variable == variable && named.value == value);

@@ -176,6 +176,13 @@ secrets: { db_login: { file: password.txt } }
 }
 
 #[test]
+fn a_variable_in_a_command_is_split_into_words() {
+    let compose = "services: { a: { image: redis, command: 'redis-server ${FLAGS}' } }";
+    let text = imported(compose, &[(".env", "FLAGS=--appendonly yes")]);
+    assert_has(&text, &["run = \"redis-server {secret:FLAGS|words}\""]);
+}
+
+#[test]
 fn no_part_of_a_login_from_an_env_file_is_in_the_scenario() {
     let login = "POSTGRES_USER=planted_user\nPOSTGRES_PASSWORD=planted\nPOSTGRES_DB=planted_data";
     let compose =

@@ -79,8 +79,9 @@ fn concealed(project: &Project, key: &str, value: String, is_literal: bool) -> S
     let is_name = NAMES.split_whitespace().any(|name| name == key);
     let Some(before) = value.parse::<toml::Value>().ok().filter(|_| !is_name) else { return value };
     let mut after = before.clone();
+    let is_line = before.is_str() && ["run", "entrypoint"].contains(&key);
     change(&mut after, &|text| {
-        let text = project.hidden.conceal(text);
+        let text = if is_line { project.hidden.conceal_words(text) } else { project.hidden.conceal(text) };
         if is_literal { escape_placeholders(&text) } else { text }
     });
     if after == before { value } else { after.to_string() }

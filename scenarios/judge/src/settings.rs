@@ -138,6 +138,12 @@ pub(crate) fn script(
     Ok((entries, variables))
 }
 
+/// The longest period that a `# @timer` of the team's Hurl file names.
+pub(crate) fn longest_timer(deployment: &Deployment) -> Duration {
+    let entries = matches!(source(deployment), Source::Script).then(|| script(deployment).ok()).flatten();
+    entries.iter().flat_map(|(entries, _)| entries).map(|entry| entry.options.timer).max().unwrap_or_default()
+}
+
 /// The exchanges of the team's HAR file, without static assets.
 pub(crate) fn archive(deployment: &Deployment) -> Result<Vec<(HttpRequest, HttpResponse)>, String> {
     let path = deployment.setting(DESCRIPTION);

@@ -135,7 +135,7 @@ pub(crate) fn headline<'a>(comparison: &'a Comparison, verdict: &Verdict) -> (&'
             let when = match delivery {
                 Delivery::Early => "early",
                 Delivery::OutOfOrder => "out of order",
-                Delivery::Late | Delivery::Again => "late",
+                Delivery::Late | Delivery::Again { .. } => "late",
             };
             (operation, format!("a callback comes {when}, with {operation}: {}", plain(&verdict.gist)))
         }

@@ -6,7 +6,7 @@ use crate::operation::{Operation, Place};
 use crate::schema::{self, Reader};
 use crate::shape::{Field, Reference, Shape, Source};
 use crate::text::{Format, Wording};
-use crate::{Api, Error, link, safety, vary, words};
+use crate::{Api, Error, graphql, link, safety, vary, words};
 use openapi::{DeadEnd, entries, follow, items, resolve};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,14 +17,19 @@ const MAX_OPERATIONS: usize = 2000;
 const FORM: &str = "application/x-www-form-urlencoded";
 
 impl Api {
-    /// Reads an OpenAPI description: version 2.0, 3.0 or 3.1, in JSON or YAML.
+    /// Reads an OpenAPI description: version 2.0, 3.0 or 3.1, in JSON or YAML. Or a GraphQL schema, as its definitions or its introspection.
     ///
     /// `read` gives the text of a file that it refers to, by a path that starts like `path`.
     ///
     /// # Errors
     /// If the text isn't such a description, is too large, or has no operation.
     pub fn from_file(path: &str, text: &str, read: &dyn Fn(&str) -> Option<String>) -> Result<Self, Error> {
-        Self::from_document(&openapi::join(parse(text)?, path, read)?)
+        if graphql::is_schema(path) {
+            return Self::from_sdl(text);
+        }
+        let document = parse(text)?;
+        Self::from_introspection(&document, None)
+            .unwrap_or_else(|| Self::from_document(&openapi::join(document, path, read)?))
     }
 
     pub(crate) fn from_document(document: &Value) -> Result<Self, Error> {

@@ -48,16 +48,17 @@ const USUAL_BASES: [&str; 4] = ["", "/api", "/api/v1", "/v1"];
 const MAX_REDIRECTS: usize = 3;
 
 impl Api {
-    /// Reads the description that the application serves at `path`, or else at one of the usual paths.
+    /// Reads the description that the application serves at `path`, or else at one of the usual paths. Without one, it asks
+    /// for a GraphQL schema.
     ///
     /// `None` if no path is given and none of the usual ones has a description.
     pub async fn discover(transport: &impl Transport, path: Option<&str>) -> Option<Result<Self, Error>> {
         if let Some(path) = path {
             return Some(match fetch(transport, path).await {
                 Ok(document) => Self::from_document(&document),
-                Err(failure) => Err(Error(format!(
+                Err(failure) => Self::introspect(transport, Some(path)).await.unwrap_or_else(|| Err(Error(format!(
                     "GET {path} {failure}: give the path at which the application serves its OpenAPI description, or a file"
-                ))),
+                )))),
             });
         }
         for path in USUAL_PATHS.iter().chain(&USUAL_PAGES) {
@@ -65,7 +66,7 @@ impl Api {
                 return Some(Self::from_document(&document));
             }
         }
-        None
+        Self::introspect(transport, None).await
     }
 
     /// The API under another base path, if its own is absent. Descriptions often assume a proxy or a mount point.

@@ -66,7 +66,12 @@ impl Api {
         account: &Account,
         unix_seconds: u64,
     ) -> Result<Explored, Error> {
-        let mut api = Self { login: self.login.clone(), limit: self.limit, ..Self::default() };
+        let mut api = Self {
+            login: self.login.clone(),
+            gateway: self.gateway.clone(),
+            limit: self.limit,
+            ..Self::default()
+        };
         let (session, login_error) = match api.log_in(transport, account).await {
             Ok(session) => (session, None),
             Err(error) if account.password.is_some() => return Err(error),

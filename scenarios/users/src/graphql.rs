@@ -78,7 +78,10 @@ impl Api {
     }
 
     /// Asks the application for its schema, at `path` or else at the usual ones.
-    pub(crate) async fn introspect(transport: &impl Transport, path: Option<&str>) -> Option<Result<Self, Error>> {
+    pub(crate) async fn introspect(
+        transport: &impl Transport,
+        path: Option<&str>,
+    ) -> Option<Result<Self, Error>> {
         let (endpoint, answer) = ask(transport, path, INTROSPECTION).await?;
         Self::from_introspection(&answer, Some(endpoint))
     }
@@ -88,7 +91,8 @@ impl Api {
             return Err(Error("the GraphQL schema has no mutation: add a `type Mutation`".into()));
         }
         let (document, calls) = schema.as_resources();
-        let mut api = Self { gateway: Gateway { endpoint: endpoint.into(), calls }, ..Self::from_document(&document)? };
+        let mut api =
+            Self { gateway: Gateway { endpoint: endpoint.into(), calls }, ..Self::from_document(&document)? };
         let names = api.gateway.calls.iter().map(|(route, call)| (route.clone(), api.gateway.name(call)));
         api.rename(&names.collect());
         Ok(api)
@@ -101,7 +105,9 @@ impl Api {
         }
         let found = if path.is_none() { ask(transport, None, "{ __typename }").await } else { None };
         let old = self.gateway.clone();
-        path.or(found.map(|(endpoint, _)| endpoint)).unwrap_or(&old.endpoint).clone_into(&mut self.gateway.endpoint);
+        path.or(found.map(|(endpoint, _)| endpoint))
+            .unwrap_or(&old.endpoint)
+            .clone_into(&mut self.gateway.endpoint);
         self.rename(&old.calls.values().map(|call| (old.name(call), self.gateway.name(call))).collect());
     }
 
@@ -129,8 +135,10 @@ impl Gateway {
     fn call(&self, request: &Request) -> Option<(&Call, Option<String>)> {
         let all = Vec::from_iter(segments(request.path()));
         [None, Some(1), Some(2)].into_iter().find_map(|place| {
-            let pattern = all.iter().enumerate().map(|(at, own)| if Some(at) == place { "{id}" } else { own });
-            let call = self.calls.get(&format!("{} /{}", request.method, Vec::from_iter(pattern).join("/")))?;
+            let pattern =
+                all.iter().enumerate().map(|(at, own)| if Some(at) == place { "{id}" } else { own });
+            let call =
+                self.calls.get(&format!("{} /{}", request.method, Vec::from_iter(pattern).join("/")))?;
             Some((call, place.and_then(|at| all.get(at)).map(|id| decoded(id))))
         })
     }
@@ -138,9 +146,12 @@ impl Gateway {
     /// What to send for `request`.
     pub fn outward(&self, request: &Request) -> Request {
         let Some((call, id)) = self.call(request) else { return request.clone() };
-        let literal = |text: &str, is: bool| text.parse().ok().filter(|_| is).unwrap_or_else(|| Value::from(text));
+        let literal =
+            |text: &str, is: bool| text.parse().ok().filter(|_| is).unwrap_or_else(|| Value::from(text));
         let mut variables = Some(request.fields()).filter(Value::is_object).unwrap_or_else(|| json!({}));
-        for (name, text) in form_urlencoded::parse(request.target.split_once('?').unwrap_or_default().1.as_bytes()) {
+        for (name, text) in
+            form_urlencoded::parse(request.target.split_once('?').unwrap_or_default().1.as_bytes())
+        {
             variables[&*name] = literal(&text, call.literals.iter().any(|own| *own == name));
         }
         if let Some((Subject { path, is_number }, id)) = call.subject.as_ref().zip(id) {
@@ -160,10 +171,18 @@ impl Gateway {
         if errors.is_empty() && !answer["data"].is_object() {
             return response;
         }
-        let is_other = call.success.as_ref().is_some_and(|member| result["__typename"].as_str().is_some_and(|own| own != member));
-        let said = errors.first().map(|error| format!("{} {}", error["message"], error["extensions"]["code"]));
+        let is_other = call
+            .success
+            .as_ref()
+            .is_some_and(|member| result["__typename"].as_str().is_some_and(|own| own != member));
+        let said =
+            errors.first().map(|error| format!("{} {}", error["message"], error["extensions"]["code"]));
         let status = match said {
-            Some(text) if words::mentions(&text, &["unauthenticated", "unauthorized", "notauthenticated"]) => 401,
+            Some(text)
+                if words::mentions(&text, &["unauthenticated", "unauthorized", "notauthenticated"]) =>
+            {
+                401
+            }
             None if response.is_success() && !result.is_null() && !is_other => response.status,
             _ => 422,
         };
@@ -193,10 +212,22 @@ mod tests {
 
     /// Sends the operation `field` for `parents`, and gives it `data`. Returns what is sent too.
     fn send(api: &Api, field: &str, parents: &[Thing], data: &Value) -> (Value, Thing) {
-        let operation = api.operations.iter().position(|one| one.name == format!("POST /graphql {field}")).unwrap();
-        let inputs = Inputs { mark: "marked", text: Text::Plain, numbers: Numbers::Scarce, parents, key: "", unix_seconds: 0 };
+        let operation =
+            api.operations.iter().position(|one| one.name == format!("POST /graphql {field}")).unwrap();
+        let inputs = Inputs {
+            mark: "marked",
+            text: Text::Plain,
+            numbers: Numbers::Scarce,
+            parents,
+            key: "",
+            unix_seconds: 0,
+        };
         let request = api.request(operation, &inputs);
-        let response = Response { status: 200, headers: Vec::new(), body: json!({"data": {field: data}}).to_string().into() };
+        let response = Response {
+            status: 200,
+            headers: Vec::new(),
+            body: json!({"data": {field: data}}).to_string().into(),
+        };
         let (sent, response) = (api.gateway.outward(&request), api.gateway.inward(&request, response));
         (sent.fields(), Thing { operation, request, response, parents: parents.to_vec() })
     }
@@ -209,8 +240,14 @@ mod tests {
         assert_eq!(sent["variables"]["input"]["sizes"], json!(["SMALL"]));
         let order = [order];
         let (sent, refused) = send(&api, "pay", &order, &json!({"__typename": "Refusal"}));
-        assert_eq!((&sent["variables"], refused.response.status), (&json!({"input": {"cents": 1, "id": "a/7"}}), 422));
-        assert_eq!(send(&api, "order", &order, &json!({})).0["query"], "query($id: ID!) { order(id: $id) { id title } }");
+        assert_eq!(
+            (&sent["variables"], refused.response.status),
+            (&json!({"input": {"cents": 1, "id": "a/7"}}), 422)
+        );
+        assert_eq!(
+            send(&api, "order", &order, &json!({})).0["query"],
+            "query($id: ID!) { order(id: $id) { id title } }"
+        );
         let (sent, line) = send(&api, "addLine", &order, &json!({"id": 3}));
         assert_eq!(sent["variables"], json!({"orderId": "a/7"}));
         assert_eq!(send(&api, "dropLine", &[line], &json!(true)).0["variables"], json!({"lineId": 3}));

@@ -1,6 +1,6 @@
 //! Uses a whole HTTP application: logs in, fills in valid values, and passes IDs from answers on to later requests.
 //!
-//! An [`Api`] comes from an OpenAPI description. [`Api::explore`] tries it on the running
+//! An [`Api`] comes from an OpenAPI description or a GraphQL schema. [`Api::explore`] tries it on the running
 //! application and keeps what works. After that, [`Api::request`] and [`Api::views`] are pure functions. The crate has
 //! no I/O, clock or randomness of its own.
 
@@ -10,6 +10,7 @@ mod discover;
 mod enter;
 mod explore;
 mod explorer;
+mod graphql;
 pub mod har;
 mod http;
 mod ids;
@@ -31,6 +32,7 @@ mod words;
 
 pub use description::MAX_DESCRIPTION_BYTES;
 pub use explore::Explored;
+pub use graphql::Gateway;
 pub use http::{Request, Response, Transport};
 pub use login::Account;
 pub use openapi::load;
@@ -51,6 +53,9 @@ pub struct Api {
     /// Operations that are never sent, each with the reason.
     #[serde(default, skip_serializing_if = "is_default")]
     left_out: Vec<(String, String)>,
+    /// What each request and its answer must pass through.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub gateway: Gateway,
     /// Replaces the default limit of exploring.
     #[serde(skip)]
     limit: Option<usize>,

@@ -86,6 +86,11 @@ impl Operation {
         crate::login::has_password(self)
     }
 
+    /// Its method. For GraphQL, that is the one that a REST API would have.
+    pub fn method(&self) -> &str {
+        &self.method
+    }
+
     /// Its path without the base path, with `{name}` for each parameter.
     pub fn path(&self) -> &str {
         &self.path

@@ -104,6 +104,7 @@ pub(super) fn forms(text: &str) -> impl Iterator<Item = (&'static str, String)> 
             escapes.iter().fold(text.to_owned(), |text, (letter, escape)| text.replace(*letter, escape)),
         ),
         ("|shell", text.replace('\'', r"'\''")),
+        (super::SPLIT, text.to_owned()),
     ];
     let base64 = Some(STANDARD_NO_PAD.encode(text)).filter(|encoded| encoded.len() >= BYTES_MIN);
     forms.into_iter().chain(base64.map(|encoded| ("|base64", encoded)))

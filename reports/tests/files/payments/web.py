@@ -15,7 +15,8 @@ create table if not exists orders (id integer primary key, cents integer, state 
 create table if not exists history (id integer primary key, item integer, old text, new text);
 create table if not exists deliveries (id integer primary key, charge text, state text);
 create table if not exists waiting (charge text, state text);
-create table if not exists till as select 0 cents;
+create table if not exists till (id integer primary key, cents integer);
+insert or ignore into till values (1, 0);
 """
 
 

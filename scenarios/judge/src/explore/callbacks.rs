@@ -56,6 +56,13 @@ impl Lab {
         operation.exchanges.iter().filter_map(caused)
     }
 
+    /// Those that are the first for their cause. A later one is tried as one that is out of order.
+    pub(super) fn first_callbacks(&self, operation: &Operation) -> impl Iterator<Item = [usize; 2]> {
+        let cause_of = |index: usize| self.exchange(index).label.callback.as_ref().map(|(cause, _)| *cause);
+        self.callbacks(operation)
+            .filter(move |[cause, own]| (*cause..*own).all(|index| cause_of(index) != Some(*cause)))
+    }
+
     /// Each callback of `own` with the next request of `other` that is about the same call, or changes one of its rows.
     pub(super) fn overtakers(&self, own: &Operation, other: &Operation) -> Vec<[usize; 2]> {
         let pair = |[cause, callback]: [usize; 2]| {
@@ -93,12 +100,8 @@ impl Lab {
     /// Sends each callback while its cause waits: for the answer to its call, and before each lasting step after that.
     pub(super) async fn early(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
         let (mut worst, mut causes) = (Worst::new("its cause doesn't wait for it"), Vec::new());
-        for [cause, callback] in self.callbacks(operation).take(CALLBACKS_MAX) {
-            let is_first = |index: usize| {
-                self.exchange(index).label.callback.as_ref().is_none_or(|(other, _)| *other != cause)
-            };
-            // A later callback of one call is tried as one that is out of order.
-            if causes.contains(&&self.operations.names[cause]) || !(cause..callback).all(is_first) {
+        for [cause, callback] in self.first_callbacks(operation).take(CALLBACKS_MAX) {
+            if causes.contains(&&self.operations.names[cause]) {
                 continue;
             }
             causes.push(&self.operations.names[cause]);
@@ -124,7 +127,7 @@ impl Lab {
                 worst.add(scene.with_early_callback(&path, at, moment).await)?;
             }
         }
-        if causes.is_empty() { Worst::new("another callback comes before it").0 } else { worst.0 }
+        worst.0
     }
 
     /// Delivers each callback again: at once, and once more after the time in which effects are due.
@@ -138,11 +141,11 @@ impl Lab {
             }
             scene.begin().await?;
             let (begun, answer) = (now(), scene.answer(scene.deliver(0).await.as_ref()));
-            scene.deliver(0).await;
+            let at_once = scene.deliver_again().await;
             sleep(self.within).await;
-            scene.deliver(0).await;
+            let is_noticed = scene.deliver_again().await && at_once;
             let story = "the callback is delivered again at once, and once more later".to_owned();
-            worst.add(scene.judge(Delivery::Again, vec![answer], story, begun).await)?;
+            worst.add(scene.judge(Delivery::Again { is_noticed }, vec![answer], story, begun).await)?;
         }
         worst.0
     }
@@ -170,6 +173,15 @@ impl Scene<'_> {
         let response = self.send(actor).await;
         self.settle().await;
         response
+    }
+
+    /// Delivers the first actor once more. Returns whether a lasting step of its first delivery is left out.
+    async fn deliver_again(&self) -> bool {
+        let (application, sent) = (&self.lab.application, self.lab.application.logged());
+        self.deliver(0).await;
+        let again = application.path(sent, sent);
+        let is_repeated = |step: &Step| again.iter().any(|own| own.is_lasting && own.words == step.words);
+        self.paths[0].iter().any(|step| step.is_lasting && !is_repeated(step))
     }
 
     /// The last answer to a callback that has got `first`, and is sent again while it is refused.
@@ -292,9 +304,10 @@ impl Scene<'_> {
     async fn with_late_repeat(&mut self) -> Result<Comparison, Obstacle> {
         self.begin().await?;
         let (begun, answers) = (now(), [self.deliver(0).await, self.deliver(1).await]);
-        self.deliver(0).await;
+        let is_noticed = self.deliver_again().await;
         let answers = answers.iter().map(|response| self.answer(response.as_ref())).collect();
         let story = format!("the callback is delivered again, after a later {}", self.name(1));
-        self.judge(Delivery::Again, answers, story, begun).await
+        let comparison = self.judge(Delivery::Again { is_noticed }, answers, story, begun).await?;
+        Ok(Comparison { operation: self.name(0).to_owned(), ..comparison })
     }
 }

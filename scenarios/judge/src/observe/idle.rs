@@ -22,7 +22,29 @@ const WATCH: Duration = Duration::from_secs(11);
 /// A poll that is rarer than this is a sweep for what faults leave behind, and no request waits for it.
 const POLL_MAX_NS: u64 = 6_000_000_000;
 
+const GROWS: &str = "it grows without requests";
+
 impl Application {
+    /// A sentence about the timers that add rows or make calls even without requests, if there are any.
+    pub(super) fn unjudged_timers(&self, catalogue: &Snapshot) -> Option<String> {
+        let grows = |name: &String| self.exempt.tables.get(name) == Some(&GROWS);
+        let is_work = |step: &&Step| match step.kind {
+            Kind::HttpWrite | Kind::Mail => true,
+            _ => {
+                step.is_sql && step.is_write && !step.is_commit() && step.targets(catalogue).iter().any(grows)
+            }
+        };
+        let wire = self.wire.borrow();
+        let all =
+            wire.idle.noise.values().filter(is_work).map(|step| format!("{} of {}", step.words, step.from));
+        let all = Vec::from_iter(BTreeSet::from_iter(all)).join(", ");
+        (!all.is_empty()).then(|| {
+            format!(
+                "not judged, since a timer does it without requests: {all}; start that work with `# @run`"
+            )
+        })
+    }
+
     /// Waits until it serves, for `within` at most. Returns the status of `GET /`.
     pub(crate) async fn until_up(&self, within: Duration) -> Result<u16, String> {
         let home = HttpRequest { method: "GET".to_owned(), target: "/".to_owned(), ..HttpRequest::default() };
@@ -66,14 +88,20 @@ impl Application {
         Ok(reasons)
     }
 
-    /// Adds what happens now to the habits. The steps in `work` stay work, also if a job of theirs comes late.
-    pub(super) async fn watch_idle(&mut self, work: &BTreeSet<(String, String)>) -> Result<(), String> {
+    /// Adds what happens now to the habits. The steps in `work` stay work, also if a job of theirs comes late. It watches
+    /// long enough to see a `timer` with that period.
+    pub(super) async fn watch_idle(
+        &mut self,
+        work: &BTreeSet<(String, String)>,
+        timer: Duration,
+    ) -> Result<(), String> {
+        let watch = WATCH.max(timer + timer / 10);
         let known = BTreeSet::from_iter(self.wire.borrow().idle.noise.keys().cloned());
         let first = self.snapshot(true).await?;
         self.wire.borrow_mut().is_learning_idle = true;
-        sleep(WATCH).await;
+        sleep(watch).await;
         let second = self.snapshot(false).await?;
-        sleep(WATCH).await;
+        sleep(watch).await;
         let third = self.snapshot(false).await?;
         let mut wire = self.wire.borrow_mut();
         wire.end_idle();
@@ -89,19 +117,26 @@ impl Application {
 
     /// Shifts the polls of replicas against each other. Those that start together look for jobs at the same moment, and what
     /// both then do with one job would be taken for a reference.
-    pub(super) async fn stagger_polls(&self) {
-        let looks =
-            |(step, times): &&(Step, BTreeMap<NodeIndex, Vec<u64>>)| !step.is_write && times.len() > 1;
+    pub(super) async fn stagger_polls(&self, timer: Duration) {
+        self.stagger(timer, |times| times.windows(2).any(|pair| pair[1] - pair[0] > POLL_MAX_NS)).await;
+        self.stagger(self.poll, |_| true).await;
+    }
+
+    /// Spreads the replicas over `period`, of each role that has a poll whose times are `such`.
+    async fn stagger(&self, period: Duration, such: fn(&Vec<u64>) -> bool) {
+        let looks = |(step, times): &&(Step, BTreeMap<NodeIndex, Vec<u64>>)| {
+            !step.is_write && times.len() > 1 && times.values().any(such)
+        };
         let roles = BTreeSet::from_iter(
             self.wire.borrow().idle.polls.values().filter(looks).map(|(step, _)| step.from.clone()),
         );
-        for role in roles.iter().filter(|_| !self.poll.is_zero()) {
+        for role in roles.iter().filter(|_| !period.is_zero()) {
             let nodes = self.nodes(role);
             nodes.iter().copied().for_each(sim::control::pause);
-            sleep(self.poll).await;
+            sleep(period).await;
             for node in &nodes {
                 sim::control::resume(*node);
-                sleep(self.poll / u32::try_from(nodes.len()).unwrap_or(1)).await;
+                sleep(period / u32::try_from(nodes.len()).unwrap_or(1)).await;
             }
         }
     }
@@ -116,7 +151,7 @@ impl Application {
                 }
                 Change::Added if before.any(|entry| entry.change == Change::Added) => {
                     self.exempt.running.insert(name.clone());
-                    self.exempt.tables.insert(name, "it grows without requests");
+                    self.exempt.tables.insert(name, GROWS);
                 }
                 _ => {}
             }

@@ -489,6 +489,7 @@ fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snaps
     let mut notes = Vec::from_iter(
         reasons.into_iter().map(|(why, names)| format!("not judged, since {why}: {}", names.join(", "))),
     );
+    notes.extend(application.unjudged_timers(catalogue));
     let links = &wire.undecodable;
     notes.extend(
         links

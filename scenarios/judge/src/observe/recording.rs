@@ -130,8 +130,9 @@ impl Application {
         let is_unexplored =
             matches!(settings::source(&self.deployment), Source::Description) && recording.api.is_none();
         let described = if is_unexplored { Some(self.description().await?) } else { None };
-        self.watch_idle(&BTreeSet::new()).await.map_err(Failure::Down)?;
-        self.stagger_polls().await;
+        let timer = settings::longest_timer(&self.deployment);
+        self.watch_idle(&BTreeSet::new(), timer).await.map_err(Failure::Down)?;
+        self.stagger_polls(timer).await;
         if let Some(described) = described {
             recording.api = Some(self.explore(described, &mut recording.notes).await?);
         }
@@ -141,7 +142,7 @@ impl Application {
         self.learn_files(&mut recording.exchanges);
         let work =
             recording.exchanges.iter().flat_map(|exchange| &exchange.path).filter(|step| !step.is_background);
-        self.watch_idle(&work.map(habit).collect()).await.map_err(Failure::Down)?;
+        self.watch_idle(&work.map(habit).collect(), Duration::ZERO).await.map_err(Failure::Down)?;
         self.usual = Some(Usual::of(&recording.exchanges));
         Ok(recording)
     }
@@ -324,7 +325,8 @@ impl<'a> Recorder<'a> {
         if may_write {
             self.state = application.snapshot(true).await.map_err(Failure::Down)?.into();
         }
-        let longest_pause = longest_pause(answered_at, &path[answered..]);
+        // Next time, the timer may just have fired.
+        let longest_pause = longest_pause(answered_at, &path[answered..]).max(label.timer);
         let entries = application.entries(&before, &self.state);
         (label.during_ns, label.mails) = ([sent_ns, now_ns()], application.wire.borrow().new_mails());
         label.served = application.wire.borrow().served();

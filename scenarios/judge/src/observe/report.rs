@@ -65,7 +65,7 @@ pub enum Outcome {
 /// The parts of a system that no request has reached.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Unreached {
-    /// Those of the OpenAPI description that write; `None` without one.
+    /// Those of the OpenAPI description or GraphQL schema that write; `None` without one.
     pub operations: Option<Vec<String>>,
     /// Those that no request changes.
     pub tables: Vec<String>,
@@ -140,6 +140,7 @@ impl Application {
             comment: one.summary(),
             has_failed: super::operations::failure(one).is_some(),
             skipped: one.label.skipped,
+            timer: one.label.line.map(|_| one.label.timer).unwrap_or_default(),
             callback: one.label.callback.as_ref().map(|(_, callback)| &**callback),
         }));
         let port = crate::settings::published(&self.deployment).next().unwrap_or(self.front.addresses[0].1);
@@ -159,19 +160,22 @@ impl Application {
     }
 
     async fn unreached(&self, Operations { exchanges, catalogue, queues, .. }: &Operations) -> Unreached {
-        let is_sent = |operation: &users::Operation| {
+        let is_sent = |api: &users::Api, operation: &users::Operation| {
             let mut served = exchanges
                 .iter()
                 .filter(|exchange| exchange.response.status < 400)
                 .map(|exchange| &exchange.request);
-            served.any(|request| {
-                operation.name.starts_with(&request.method) && fits(operation.path(), requests::path(request))
+            served.any(|request| match api.gateway.translates(operation) {
+                true => operation.name.rsplit(' ').next() == Some(requests::procedure(request).trim_start()),
+                false => {
+                    operation.method() == request.method && fits(operation.path(), requests::path(request))
+                }
             })
         };
         let operations = self.description().await.ok().map(|api| {
             api.operations
                 .iter()
-                .filter(|operation| operation.is_write && !is_sent(operation))
+                .filter(|operation| operation.is_write && !is_sent(&api, operation))
                 .map(|operation| operation.name.clone())
                 .collect()
         });

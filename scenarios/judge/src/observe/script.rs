@@ -121,7 +121,7 @@ impl Recorder<'_> {
         for redirects in 0.. {
             let mut answer = None;
             self.label = match redirects {
-                0 => Label { skipped: entry.options.skipped, ..label.clone() },
+                0 => Label { skipped: entry.options.skipped, timer: entry.options.timer, ..label.clone() },
                 _ => Label { callback: None, ..label.clone() },
             };
             self.add(request.clone(), |(response, _)| answer = Some(response)).await?;

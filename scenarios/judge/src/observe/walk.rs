@@ -1,4 +1,4 @@
-//! Makes a recording from an OpenAPI description: finds out which operations work, and walks through them as a smoke test would.
+//! Makes a recording from an OpenAPI description or a GraphQL schema: finds out which operations work, and walks through them as a smoke test would.
 //!
 //! Operations share their things where they can, since requests for one thing are those that race.
 
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use users::{Account, Api, Inputs, Numbers, Request, Response, Session, Text, Thing, Transport};
+use users::{Account, Api, Gateway, Inputs, Numbers, Request, Response, Session, Text, Thing, Transport};
 
 /// How long no step must happen until exploring takes a job for done, beyond a poll.
 const QUIET: Duration = Duration::from_millis(750);
@@ -40,13 +40,13 @@ fn today() -> u64 {
 }
 
 /// The application, with these further headers.
-struct Direct<'a>(&'a Application, &'a [(String, String)]);
+struct Direct<'a>(&'a Application, &'a [(String, String)], &'a Gateway);
 
 impl Transport for Direct<'_> {
     async fn send(&self, request: &Request) -> Result<Response, String> {
-        let mut request = request.clone();
-        request.headers.extend_from_slice(self.1);
-        self.0.send(&sent(request)).await.map(got)
+        let mut outward = self.2.outward(request);
+        outward.headers.extend_from_slice(self.1);
+        Ok(self.2.inward(request, got(self.0.send(&sent(outward)).await?)))
     }
 
     async fn settle(&self) {
@@ -57,12 +57,14 @@ impl Transport for Direct<'_> {
 impl Application {
     /// The operations of the team's file, or else of the description that the application serves.
     pub(super) async fn description(&self) -> Result<Api, Failure> {
-        if let Some(api) = settings::description(&self.deployment).map_err(Failure::Unusable)? {
-            return Ok(api);
-        }
         let path = Some(self.deployment.setting("workload.openapi")).filter(|path| !path.is_empty());
         // An API key may guard the description too.
-        let served = Api::discover(&Direct(self, &settings::account(&self.deployment).headers), path).await;
+        let direct = Direct(self, &settings::account(&self.deployment).headers, &Gateway::default());
+        if let Some(mut api) = settings::description(&self.deployment).map_err(Failure::Unusable)? {
+            api.locate(&direct, path).await;
+            return Ok(api);
+        }
+        let served = Api::discover(&direct, path).await;
         served.ok_or(Failure::NoDescription)?.map_err(|error| Failure::Unusable(error.to_string()))
     }
 
@@ -72,7 +74,7 @@ impl Application {
         api.limit_exploring(
             usize::try_from(self.deployment.number("workload.explore-requests")).unwrap_or(usize::MAX),
         );
-        let direct = Direct(self, &[]);
+        let direct = Direct(self, &[], &api.gateway);
         let explored = api.explore(&direct, &settings::account(&self.deployment), today()).await;
         let mut explored = explored.map_err(|error| Failure::Refused(error.to_string()))?;
         notes.extend(explored.notes());
@@ -88,13 +90,14 @@ impl Application {
 struct Visit(HttpRequest, Label, oneshot::Sender<HttpResponse>);
 
 /// The way from the walk to the recorder.
-struct Visits(mpsc::UnboundedSender<Visit>);
+struct Visits(mpsc::UnboundedSender<Visit>, Gateway);
 
 impl Visits {
     async fn send_as(&self, request: Request, label: Label) -> Result<Response, String> {
         let (answer, answered) = oneshot::channel();
-        drop(self.0.send(Visit(sent(request), label, answer)));
-        answered.await.map(got).map_err(|_| "the connection was closed".to_owned())
+        drop(self.0.send(Visit(sent(self.1.outward(&request)), label, answer)));
+        let response = answered.await.map_err(|_| "the connection was closed".to_owned())?;
+        Ok(self.1.inward(&request, got(response)))
     }
 }
 
@@ -112,7 +115,8 @@ impl Recorder<'_> {
         let (api, (visits, mut waiting)) =
             (self.recording.api.clone().unwrap_or_default(), mpsc::unbounded_channel());
         let (session, shared, done, marks) = Default::default();
-        let mut walk = Walk { api: &api, visits: Visits(visits), session, shared, done, marks };
+        let mut walk =
+            Walk { api: &api, visits: Visits(visits, api.gateway.clone()), session, shared, done, marks };
         let account = settings::account(&self.application.deployment);
         let mut walking = pin!(walk.all(&account));
         while self.has_room() {
@@ -150,9 +154,9 @@ impl Walk<'_> {
         self.session = own;
         let of = |methods: &[&str]| {
             let usual = api.operations.iter().enumerate().filter(|(_, operation)| operation.timer.is_none());
-            let has_method =
-                |name: &str| name.split(' ').next().is_some_and(|method| methods.contains(&method));
-            Vec::from_iter(usual.filter(|(_, operation)| has_method(&operation.name)).map(|(index, _)| index))
+            Vec::from_iter(
+                usual.filter(|(_, operation)| methods.contains(&operation.method())).map(|(index, _)| index),
+            )
         };
         let timed = (0..api.operations.len()).filter(|index| api.operations[*index].timer.is_some());
         for index in [of(&["POST"]), of(&["PUT", "PATCH"]), of(&["GET"])].concat() {

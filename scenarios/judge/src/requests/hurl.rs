@@ -54,6 +54,8 @@ pub(crate) struct Options {
     pub(crate) delay: Duration,
     /// How far all clocks are set ahead before it.
     pub(crate) skipped: Duration,
+    /// The period of the timer that finishes its work.
+    pub(crate) timer: Duration,
     /// How often it is sent; `None`: once.
     pub(crate) repeat: Option<usize>,
     pub(crate) retries: usize,

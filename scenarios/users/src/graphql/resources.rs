@@ -51,7 +51,11 @@ impl Schema {
     /// What to ask of a value of the type `name`: nothing for a scalar. Of an entity, a write asks only the ID.
     fn selection(&self, name: &str, is_write: bool, depth: usize, budget: &mut usize) -> String {
         if let Some(member) = self.success(name) {
-            let inner = if depth < DEPTH { self.selection(member, is_write, depth + 1, budget) } else { String::new() };
+            let inner = if depth < DEPTH {
+                self.selection(member, is_write, depth + 1, budget)
+            } else {
+                String::new()
+            };
             let fragment = if inner.is_empty() { inner } else { format!(" ... on {member}{inner}") };
             return format!(" {{ __typename{fragment} }}");
         }
@@ -59,7 +63,8 @@ impl Schema {
             return String::new();
         }
         let (is_entity, mut selected) = (self.is_entity(name), Vec::new());
-        for field in self.fields(name).iter().filter(|field| !field.arguments.iter().any(Field::is_required)) {
+        for field in self.fields(name).iter().filter(|field| !field.arguments.iter().any(Field::is_required))
+        {
             let is_leaf = matches!(self.kind(field.base()), None | Some(Kind::Enum));
             let is_wanted = match is_entity {
                 true => field.name == "id" || is_leaf && !is_write && *budget > 0,
@@ -67,7 +72,8 @@ impl Schema {
             };
             if is_wanted {
                 *budget = budget.saturating_sub(1);
-                selected.push(field.name.clone() + &self.selection(field.base(), is_write, depth + 1, budget));
+                selected
+                    .push(field.name.clone() + &self.selection(field.base(), is_write, depth + 1, budget));
             }
         }
         format!(" {{ {} }}", if selected.is_empty() { "__typename".to_owned() } else { selected.join(" ") })
@@ -87,7 +93,9 @@ impl Schema {
             None if is(&["float", "decimal", "numeric"]) => json!({"type": "number"}),
             None if is(&["boolean"]) => json!({"type": "boolean"}),
             None if is(&["json", "jsonb", "object"]) && !is(&["id", "string"]) => json!({"type": "object"}),
-            None if is(&["datetime", "timestamp", "timestamptz", "time"]) => json!({"type": "string", "format": "date-time"}),
+            None if is(&["datetime", "timestamp", "timestamptz", "time"]) => {
+                json!({"type": "string", "format": "date-time"})
+            }
             None if is(&["date", "uuid", "email", "url"]) && words::split(name).len() == 1 => {
                 json!({"type": "string", "format": name.to_lowercase()})
             }
@@ -129,7 +137,9 @@ impl Schema {
         let is_new = words::has(&field.name, &["create", "insert", "upsert"]);
         let names = |(_, input): &(Vec<String>, &Field)| {
             let own = words::joined(&input.name);
-            !input.is_list() && !is_new && (own == "id" || own == words::joined(entity) + "id" && input.is_required())
+            !input.is_list()
+                && !is_new
+                && (own == "id" || own == words::joined(entity) + "id" && input.is_required())
         };
         self.inputs(field).find(names).map(|(path, input)| (entity, path, input))
     }
@@ -147,7 +157,9 @@ impl Schema {
         let path = match (subject, self.entity(field)) {
             (Some((entity, ..)), _) if method == "post" => format!("/{entity}/{{id}}/{name}"),
             (Some((entity, ..)), _) => format!("/{name}/{entity}/{{id}}"),
-            (None, Some((entity, is_list))) if !is_login && (is_write || is_list) => format!("/{name}/{entity}"),
+            (None, Some((entity, is_list))) if !is_login && (is_write || is_list) => {
+                format!("/{name}/{entity}")
+            }
             (None, _) => format!("/{name}"),
         };
         (method, path)
@@ -159,21 +171,30 @@ impl Schema {
         let without = subject.as_ref().map_or(&[][..], |(path, _)| path);
         let is_sent = |one: &&Field| is_write || one.is_required() || without.first() == Some(&one.name);
         let sent = Vec::from_iter(field.arguments.iter().filter(is_sent));
-        let mut parameters = Vec::from_iter(subject.iter().map(|(_, shape)| json!({"name": "id", "in": "path", "schema": shape})));
+        let mut parameters = Vec::from_iter(
+            subject.iter().map(|(_, shape)| json!({"name": "id", "in": "path", "schema": shape})),
+        );
         let (mut operation, mut literals) = (json!({"responses": {"200": {}}}), Vec::new());
         if is_write {
-            operation["requestBody"] = json!({"content": {"application/json": {"schema": self.object(&field.arguments, without)}}});
+            operation["requestBody"] =
+                json!({"content": {"application/json": {"schema": self.object(&field.arguments, without)}}});
         }
         for one in sent.iter().filter(|one| !is_write && without.first() != Some(&one.name)) {
             let shape = self.shape(&one.written);
-            literals.extend(["integer", "number", "boolean"].iter().any(|kind| shape["type"] == *kind).then(|| one.name.clone()));
+            literals.extend(
+                ["integer", "number", "boolean"]
+                    .iter()
+                    .any(|kind| shape["type"] == *kind)
+                    .then(|| one.name.clone()),
+            );
             parameters.push(json!({"name": one.name, "in": "query", "required": true, "schema": shape}));
         }
         operation["parameters"] = parameters.into();
         if let Some((entity, false)) = self.entity(field) {
             operation["responses"]["200"]["schema"] = json!({"properties": {entity: {}}});
             // What takes no argument and returns one thing is likely to be the user's own.
-            operation["security"] = if !is_write && sent.is_empty() { json!([{"login": []}]) } else { json!([]) };
+            operation["security"] =
+                if !is_write && sent.is_empty() { json!([{"login": []}]) } else { json!([]) };
         }
         let subject = subject.map(|(path, shape)| Subject { path, is_number: shape["type"] == "integer" });
         let success = self.success(field.base()).filter(|member| self.is_entity(member)).cloned();
@@ -183,7 +204,8 @@ impl Schema {
 
     /// The text of the operation, with a variable for each argument that is `sent`.
     fn document(&self, field: &Field, sent: &[&Field], is_write: bool) -> String {
-        let listed = |all: Vec<String>| if all.is_empty() { String::new() } else { format!("({})", all.join(", ")) };
+        let listed =
+            |all: Vec<String>| if all.is_empty() { String::new() } else { format!("({})", all.join(", ")) };
         let is_page = |one: &&Field| !is_write && one.name == "first" && one.written == "Int";
         let page = field.arguments.iter().find(is_page).map(|_| format!("first: {PAGE}"));
         format!(
@@ -201,7 +223,8 @@ impl Schema {
         let (mut paths, mut calls) = (json!({}), BTreeMap::new());
         for (root, is_write) in [(&self.mutation, true), (&self.query, false)] {
             for field in self.fields(root) {
-                let ((method, path), (operation, call)) = (self.route(field, is_write), self.operation(field, is_write));
+                let ((method, path), (operation, call)) =
+                    (self.route(field, is_write), self.operation(field, is_write));
                 calls.insert(format!("{} {path}", method.to_uppercase()), call);
                 paths[path][method] = operation;
             }

@@ -103,7 +103,12 @@ fn introspected(fields: &Value) -> Vec<Field> {
         }
     }
     let field = |one: &Value| {
-        Field::new(name(one), &written(&one["type"]), !one["defaultValue"].is_null(), introspected(&one["args"]))
+        Field::new(
+            name(one),
+            &written(&one["type"]),
+            !one["defaultValue"].is_null(),
+            introspected(&one["args"]),
+        )
     };
     items(fields).iter().map(field).collect()
 }
@@ -142,14 +147,17 @@ impl Schema {
             let own = schema.types.entry(first(&node, &[S::NAME])).or_insert(new);
             own.fields.extend(defined(&node));
             let members = children(&node, &[S::ENUM_VALUES_DEFINITION, S::UNION_MEMBER_TYPES]);
-            own.members.extend(members.flat_map(|list| list.children()).map(|one| first(&one, &[S::ENUM_VALUE, S::NAME])));
+            own.members.extend(
+                members.flat_map(|list| list.children()).map(|one| first(&one, &[S::ENUM_VALUE, S::NAME])),
+            );
         }
         Ok(schema)
     }
 
     /// `None` if it isn't the answer to an introspection.
     pub(super) fn of_answer(answer: &Value) -> Option<Self> {
-        let schema = answer.pointer("/data/__schema").or(answer.get("__schema")).filter(|one| one.is_object())?;
+        let schema =
+            answer.pointer("/data/__schema").or(answer.get("__schema")).filter(|one| one.is_object())?;
         let of = |one: &Value| {
             let (kind, fields, members) = match one["kind"].as_str()? {
                 "OBJECT" | "INTERFACE" => (Kind::Object, "fields", ""),

@@ -8,7 +8,9 @@ impl Lister<'_> {
         if lab.callbacks(own).next().is_none() || !own.is_write {
             return;
         }
-        self.add(Kind::Early, 0, "early", "the callback comes before its cause is over");
+        if lab.first_callbacks(own).next().is_some() {
+            self.add(Kind::Early, 0, "early", "the callback comes before its cause is over");
+        }
         self.add(Kind::Redelivered, 0, "twice", "the callback is delivered again");
         for (index, other) in lab.operations.all.iter().enumerate() {
             if let Some([_, later]) = lab.overtakers(own, other).first() {

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// The most tries and repeats of one entry, which Hurl lets go on for ever.
 const TIMES_MAX: usize = 100;
+/// After a fault, experiments wait only a little longer for another replica to take a job over.
+const TIMER_MAX: Duration = Duration::from_secs(60);
 /// Options that change nothing in what the application gets here.
 const IGNORED: &str = "cacert cert compressed connect-timeout connect-to http1.0 http1.1 http2 http3 insecure ipv4 ipv6 key \
     limit-rate max-redirs max-time output path-as-is pinnedpubkey proxy resolve verbose verbosity very-verbose";
@@ -181,6 +183,14 @@ impl<'a> Parser<'a> {
                 let time_ns = sim::duration_text::parse(time.trim())
                     .map_err(|_| format!("`{time}` is no time such as `24h`"))?;
                 next.skipped = Duration::from_nanos(time_ns);
+            }
+            ("@timer", time) => {
+                let period = sim::duration_text::parse(time.trim()).map(Duration::from_nanos);
+                next.timer = period.ok().filter(|period| *period <= TIMER_MAX).ok_or_else(|| {
+                    format!(
+                        "`{time}` is no time up to `60s`: shorten the period for the test, or use `# @run`"
+                    )
+                })?;
             }
             ("@run", rest) => {
                 let (service, line) =

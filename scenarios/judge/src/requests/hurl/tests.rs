@@ -132,6 +132,7 @@ fn a_written_file_has_the_values_of_its_own_run_and_no_secret() {
         comment: String::new(),
         has_failed: false,
         skipped: Duration::ZERO,
+        timer: Duration::ZERO,
         callback: None,
     };
     let Written { text, files, secrets } = write(&Vec::from_iter(requests.iter().zip(&first).map(seen)), "h");
@@ -166,6 +167,7 @@ fn a_mailed_link_is_captured_from_the_mailbox() {
         comment: String::new(),
         has_failed: false,
         skipped: Duration::ZERO,
+        timer: Duration::ZERO,
         callback: None,
     };
     let text = write(&Vec::from_iter(requests.iter().zip([&mails[..], &[]]).map(seen)), "h").text;

@@ -39,6 +39,7 @@ pub(crate) struct Seen<'a> {
     pub(crate) has_failed: bool,
     /// How far the clocks were set ahead before it.
     pub(crate) skipped: std::time::Duration,
+    pub(crate) timer: std::time::Duration,
     pub(crate) callback: Option<&'a Callback>,
 }
 
@@ -72,10 +73,25 @@ fn is_password(name: &str) -> bool {
         || ["pass", "pwd", "pw", "pin"].contains(&last)
 }
 
+/// For each request, the variables of calls that it has. A short value is one only in a callback that has it once.
+fn called<'a>(seen: &[Seen<'a>]) -> Vec<Vec<(&'a String, String)>> {
+    let mut known = BTreeMap::new();
+    let of = |one: &Seen<'a>| {
+        known.extend(one.callback.into_iter().flat_map(Callback::values));
+        let sent = requests::vary::values(one.request);
+        let is_own = |value: &String| {
+            value.len() >= DISTINCT
+                || one.callback.is_some() && sent.iter().filter(|(_, own)| own == value).count() == 1
+        };
+        known.clone().into_iter().filter(|(_, value)| is_own(value)).collect()
+    };
+    seen.iter().map(of).collect()
+}
+
 /// `host` is that of requests that name none.
 pub(crate) fn write(seen: &[Seen<'_>], host: &str) -> Written {
     let (captures, secrets, files, jar) = Default::default();
-    let called = seen.iter().map(|one| one.callback.map(Callback::values).unwrap_or_default()).collect();
+    let called = called(seen);
     let mut writer = Writer { sources: Sources::new(seen), index: 0, called, captures, secrets, files, jar };
     let mut requests = Vec::new();
     for (index, Seen { request, response, callback, .. }) in seen.iter().enumerate() {
@@ -98,6 +114,7 @@ pub(crate) fn write(seen: &[Seen<'_>], host: &str) -> Written {
         let comment =
             if comment.is_empty() { String::new() } else { format!("# {}\n", comment.replace('\n', " ")) };
         text.extend((!skipped.is_zero()).then(|| format!("# @after {}s\n", skipped.as_secs())));
+        text.extend((!one.timer.is_zero()).then(|| format!("# @timer {}ms\n", one.timer.as_millis())));
         text.extend(one.callback.map(Callback::comments));
         let answer = match one.request.method == requests::RUN {
             true => captures(None).lines().skip(1).map(|line| format!("# @capture {line}\n")).collect(),

@@ -1,0 +1,5 @@
+# @timer 20s
+POST http://localhost:8000/reminders
+HTTP 200
+
+# @run web: python3 -S /app/app.py report

@@ -1,0 +1,3 @@
+create table items (id int auto_increment primary key, pieces int, note blob);
+insert into items (pieces) select 10 from seq_1_to_1000000;
+create table events select seq from seq_1_to_60000;
