@@ -225,6 +225,7 @@ fn a_key_that_expires_and_the_entries_of_streams_are_judged() {
 }
 
 #[test]
+#[ignore = "it waits for many periods of its timer"]
 fn a_timer_and_a_command_are_judged_with_two_replicas() {
     if crate::survive::is_missing("redis") {
         return;
@@ -264,9 +265,14 @@ fn a_large_table_is_judged_and_restored() {
 }
 
 #[test]
-#[ignore = "it fills tables with a million rows, and needs MariaDB"]
-fn a_million_rows_are_judged_in_postgresql_and_mariadb() {
+#[ignore = "it fills a table with a million rows"]
+fn a_million_rows_are_judged_and_restored() {
     race_for_an_old_wallet(1_000_000);
+}
+
+#[test]
+#[ignore = "needs MariaDB"]
+fn a_large_table_of_mariadb_is_judged_and_restored() {
     let (stock, only) = (system("stock"), survive(&["equal requests come at once"]));
     let words = ["+1 row in db.items; -1 row in db.items", "and no primary key: db.events", "no finding\n"];
     run(&stock, &[], &only, 0, &words);

@@ -1,7 +1,7 @@
 //! Judges an application by experiments with its recorded requests. It knows no names.
 //!
 //! ```text
-//! command, Hurl, HAR or OpenAPI --> recording --observe--> steps, snapshots --explore--> outcomes, references --> the oracle
+//! command, Hurl, HAR, OpenAPI or GraphQL --> recording --observe--> steps, snapshots --explore--> outcomes, references --> the oracle
 //! ```
 //!
 //! Each run sends the team's requests once, and keeps the contents of the stores before each. An experiment puts one of these

@@ -15,14 +15,16 @@ BUGS = os.environ["BUGS"].split(",")
 def redis(command: str) -> str:
     """The last line of its answer; empty for nothing."""
     with socket.create_connection(("redis", 6379), timeout=2) as link:
-        link.sendall(command.encode() + b"\r\n")
+        words = command.split()
+        link.sendall((f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)).encode())
         last = link.recv(4096).decode().split()[-1]
     return "" if last in {"$-1", "*0", ":0"} else last
 
 
 def tell(key: str) -> None:
     headers = {} if "no-key" in BUGS else {"Idempotency-Key": key}
-    urllib.request.urlopen(urllib.request.Request(os.environ["NOTICES_URL"], b"{}", headers), timeout=5).read()
+    notice = urllib.request.Request(os.environ["NOTICES_URL"], b'{"text": "it is time"}', headers)
+    urllib.request.urlopen(notice, timeout=5).read()
 
 
 def send_due() -> None:
@@ -35,7 +37,7 @@ def send_due() -> None:
 
 def timer() -> None:
     while True:
-        time.sleep(20)
+        time.sleep(15)
         with suppress(OSError, IndexError):
             send_due()
             if "heartbeat" in BUGS:

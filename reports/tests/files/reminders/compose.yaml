@@ -1,6 +1,6 @@
 x-hogwash:
   description: requests.hurl
-  effects-within: 45s
+  effects-within: 35s
 services:
   web:
     image: python:3.11-slim

@@ -1,4 +1,4 @@
-# @timer 20s
+# @timer 15s
 POST http://localhost:8000/reminders
 HTTP 200
 

@@ -39,9 +39,10 @@ def resolve(db: sqlite3.Connection, token: str, field: str, values: dict[str, An
         return db.execute("delete from books where id = :id", values).rowcount > 0
     if field == "lend" and "lost-update" not in BUGS:
         db.execute("begin immediate")
-    (book,) = db.execute("select * from books where id = ?", (values.get("id") or values["bookId"],)).fetchall()
+    books = db.execute("select * from books where id = ?", (values.get("id") or values["bookId"],)).fetchall()
     if field == "book":
-        return dict(book)
+        return next(map(dict, books), None)
+    (book,) = books
     if book["copies"] < values["copies"]:
         return {"__typename": "TooFew", "left": book["copies"]}
     if not db.in_transaction:

@@ -207,6 +207,7 @@ impl Lab {
         let outcome = |rows: &BTreeMap<String, usize>| {
             let is_judged = |table: &&String| {
                 self.lesson.start.contains_key(*table)
+                    && !table.ends_with(invariants::outcomes::STREAM)
                     && !self.application.exempt.tables.contains_key(*table)
                     && self.operations.catalogue.get(*table).is_some_and(|table| table.caveat.is_none())
             };

@@ -52,6 +52,15 @@ fn graphql(document: &str, wanted: Option<&str>) -> Option<(String, bool)> {
     None
 }
 
+/// Whether `text` is a part of a GraphQL document, such as a type or a variable, and no string in it or among its variables.
+pub(super) fn is_syntax(request: &HttpRequest, text: &str) -> bool {
+    let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
+    let mut outside_strings = body["query"].as_str().unwrap_or_default().split('"').step_by(2);
+    procedure(request).is_some()
+        && outside_strings.any(|part| part.contains(text))
+        && !body["variables"].to_string().contains(text)
+}
+
 /// Whether `response` has a status of success, and says that `request` has failed.
 pub(crate) fn hides_error(request: &HttpRequest, response: &HttpResponse) -> bool {
     let is_said = |value: &Value| match value {
@@ -92,6 +101,15 @@ mod tests {
         assert_eq!(found(two, None).as_deref(), Some("orders true"));
         assert_eq!(found(two, Some("B")).as_deref(), Some("addOrder false"));
         assert_eq!(found("green tea", None), None);
+    }
+
+    #[test]
+    fn the_type_and_the_variable_of_a_password_are_no_secrets() {
+        let body = r#"{"query": "mutation($password: String!) { a(password: $password) }", "variables": {"password": "String"}}"#;
+        let mut secrets =
+            crate::requests::secrets(&HttpRequest { body: body.into(), ..HttpRequest::default() });
+        secrets.dedup();
+        assert_eq!(secrets, ["String"]);
     }
 
     #[test]

@@ -197,14 +197,12 @@ impl<D: Dialect> Database<D> {
         if source.keys().next().is_none() {
             return Ok(Some(NO_KEY));
         }
-        for statement in D::watch(source) {
-            match self.server.ask(&statement).await {
-                Ok(_) => {}
-                Err(error) if error.is_for_good => return Ok(Some(NO_TRIGGER)),
-                Err(error) => return Err(error.why),
-            }
+        if self.run(D::watch(source)).await.is_ok() {
+            return Ok(None);
         }
-        Ok(None)
+        // Only a server that works can refuse.
+        self.run(["select 1"]).await?;
+        Ok(self.run(D::watch(source)).await.err().map(|_| NO_TRIGGER))
     }
 
     /// The rows of a large table that differ from what they were when it was first seen.
