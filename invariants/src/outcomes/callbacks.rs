@@ -20,7 +20,13 @@ impl Masked<'_> {
         let class = match delivery {
             Delivery::Again { is_noticed } => self.after_redelivery(difference, is_noticed),
             _ if !self.is_known(part) || is_touch(difference) => Class::Note,
-            Delivery::Early if self.is_as_without_last(part) && !is_call => Class::WrongResult,
+            // Another way may skip a log.
+            _ if self.is_as_without_last(part) && !is_call && !self.is_input(part) => Class::Decision,
+            Delivery::Early
+                if self.is_as_without_last(part) && !is_call && !difference.values().is_empty() =>
+            {
+                Class::WrongResult
+            }
             _ if self.is_as_without_last(part) || self.has_stale_word(difference, expected) => Class::Call,
             _ if is_call && matches!(difference, Difference::Doubled(_)) => Class::Call,
             _ => Class::Note,

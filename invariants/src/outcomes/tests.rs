@@ -286,3 +286,29 @@ proptest! {
         prop_assert_eq!(graded(&serde_json::from_str(&json).unwrap()), graded(&original));
     }
 }
+
+#[test]
+fn an_early_callback_is_wrong_only_if_its_update_is_lost() {
+    let class = |entries: &[Entry]| {
+        let (pending, paid) =
+            (added("orders", "state=pending version=2"), added("orders", "state=paid version=3"));
+        let references =
+            vec![reference(&[201, 200], &[paid, added("log", "at=#")]), reference(&[201, 1], &[pending])];
+        let what = Circumstance::Callback(Delivery::Early);
+        let early = Disturbance::Circumstance { what, earlier: Vec::new() };
+        graded(&comparison(early, outcome(&[201, 200], entries), references)).map(|(class, _)| class)
+    };
+    let logged = |values: &str| class(&[added("orders", values), added("log", "at=9")]);
+    assert_eq!(logged("state=pending version=2"), Some(Class::WrongResult));
+    assert_eq!(logged("state=pending version=3"), Some(Class::Call));
+    assert_eq!(logged("state=paid version=2"), Some(Class::Note));
+    assert_eq!(class(&[added("orders", "state=paid version=3")]), Some(Class::Decision));
+}
+
+#[test]
+fn a_key_that_expires_counts_only_after_successes_and_is_for_the_team() {
+    let cart = format!("cart{EXPIRING}");
+    assert_eq!(graded(&spending(&cart, &[200, 200], "7")), Some((Class::Decision, Damage::Race)));
+    assert_eq!(graded(&spending(&cart, &[200, 200], "4")), None);
+    assert_eq!(graded(&spending(&cart, &[200, 409], "4")), None);
+}

@@ -1,6 +1,6 @@
-"""A cart that expires, beside a session, a lock, a cache and a rate limit. Orders go through a stream with a consumer group.
+"""A cart that expires, beside a session, a lock, a cache and a rate limit.
 
-BUGS plants bugs, which a language model wrote.
+Orders go through a stream with a consumer group. BUGS plants bugs, which a language model wrote.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""Orders whose provider calls back. BUGS plants bugs, which a language model wrote, or chooses another correct design."""
+"""Orders whose provider calls back. BUGS chooses a design, or plants bugs, which a language model wrote."""
 
 import json
 import os
@@ -11,7 +11,7 @@ from typing import Any
 BUGS = os.environ["BUGS"].split(",")
 STATES = ["new", "pending", "paid", "refunded"]
 SCHEMA = """
-create table if not exists orders (id integer primary key, cents integer, state text, charge text, version integer default 1);
+create table if not exists orders (id integer primary key, cents int, state text, charge text, version int default 1);
 create table if not exists history (id integer primary key, item integer, old text, new text);
 create table if not exists deliveries (id integer primary key, charge text, state text);
 create table if not exists waiting (charge text, state text);
