@@ -218,10 +218,17 @@ fn a_key_that_expires_and_the_entries_of_streams_are_judged() {
     let findings = [
         "value is 1 instead of 2 in redis.cart (expiring)  [for you to decide]",
         r#"state is "open" instead of "shipped""#,
-        "redis.news (stream) lacks",
     ];
-    let only = [&survive(&CARTS)[..], &["--only=can't reach redis for its XADD news", "--no-lines"]].concat();
-    run(&system("carts"), &[("BUGS", "no-lock,tells-later,skips-pending")], &only, 1, &findings);
+    let (carts, only) = (system("carts"), ["POST /cart:at-once", "worker crashes after its XREADGROUP"]);
+    run(
+        &carts,
+        &[("BUGS", "no-lock,skips-pending")],
+        &[&survive(&only)[..], &["--no-lines"]].concat(),
+        1,
+        &findings,
+    );
+    let only = [&survive(&["can't reach redis for its XADD news"])[..], &["--no-lines"]].concat();
+    run(&carts, &[("BUGS", "tells-later")], &only, 1, &["[for you to decide]", "redis.news (stream) lacks"]);
 }
 
 #[test]
@@ -254,8 +261,8 @@ fn race_for_an_old_wallet(count: usize) {
     };
     add("schema.sql", &format!("insert into wallets (tokens) select 100 from generate_series(1, {count});"));
     add("smoke.sh", r#"call wallets/777.json -d '{"action":"spend","amount":3}'"#);
-    let only = [&survive(&["action=spend: equal requests come at once"])[..], &["--no-lines"]].concat();
-    run(&wallets, &[], &only, 0, &["POST /wallets  +1 row in db.wallets", "no finding\n"]);
+    let only = [&survive(&["POST /wallets/{id}.json action=spend:at-once"])[..], &["--no-lines"]].concat();
+    run(&wallets, &[], &only, 0, &[" +1 row in db.wallets", "no finding\n"]);
     run(&wallets, &[("BUGS", "lost-update")], &only, 1, &["db.wallets, row 777: tokens is 97 instead of 94"]);
 }
 
@@ -292,5 +299,5 @@ fn a_walk_through_a_graphql_schema_ends_in_a_recording() {
     let again = ["record", "--set=workload.description=walk.hurl"];
     run(&shelf, &[("HURL_VARIABLE_password", "correct-horse-7")], &again, 0, &words);
     run(&shelf, &[], &only, 0, &["no finding\n"]);
-    run(&shelf, &[("BUGS", "lost-update")], &only, 1, &["shelf.db.books, row", "copies is"]);
+    run(&shelf, &[("BUGS", "lost-update")], &only, 1, &["shelf.db.loans has a new row twice"]);
 }

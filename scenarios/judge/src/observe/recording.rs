@@ -311,15 +311,7 @@ impl<'a> Recorder<'a> {
         };
         let server = application.wire.borrow().server.clone();
         sim::time::sleep(label.timer).await;
-        application.until_quiet(QUIET[0]).await;
-        let has = |is: fn(&Step) -> bool| application.path(0, answered).iter().any(is);
-        let may_write = !requests::is_read(&request) || has(|step| step.is_write);
-        if may_write {
-            application.until_quiet(QUIET[1].max(application.poll + QUIET[1] / 4)).await;
-            if has(|step| step.is_background) {
-                application.until_quiet(QUIET[2] - QUIET[1]).await;
-            }
-        }
+        let may_write = self.until_done(&request, answered).await;
         let path = application.path(0, answered);
         let before = self.state.clone();
         if may_write {
@@ -344,6 +336,21 @@ impl<'a> Recorder<'a> {
             server,
         });
         Ok(())
+    }
+
+    /// Waits for the end of the work of `request`, which was `answered` after so many steps. Returns whether it may have written.
+    async fn until_done(&self, request: &HttpRequest, answered: usize) -> bool {
+        let application = self.application;
+        application.until_quiet(QUIET[0]).await;
+        let has = |is: fn(&Step) -> bool| application.path(0, answered).iter().any(is);
+        let may_write = !requests::is_read(request) || has(|step| step.is_write);
+        if may_write {
+            application.until_quiet(QUIET[1].max(application.poll + QUIET[1] / 4)).await;
+            if has(|step| step.is_background) {
+                application.until_quiet(QUIET[2] - QUIET[1]).await;
+            }
+        }
+        may_write
     }
 
     fn push(&mut self, exchange: Exchange) {
