@@ -115,7 +115,7 @@ impl Schema {
             properties.insert(field.name.clone(), shape);
             required.extend(field.is_required().then_some(&field.name));
         }
-        json!({"type": "object", "properties": properties, "required": required})
+        json!({"type": "object", "properties": properties, "required": required, "additionalProperties": false})
     }
 
     /// The arguments of `field` and the fields of its inputs, each with its path.
