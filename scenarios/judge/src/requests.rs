@@ -94,7 +94,9 @@ pub(crate) fn secrets(request: &HttpRequest) -> Vec<String> {
         .flatten()
         .filter(|part| part.file.is_none() && is_credential(&part.name));
     let fields = fields.filter_map(|part| String::from_utf8(part.content).ok());
-    password_fields(&body).flat_map(|(_, value)| as_sent_and_decoded(value)).chain(fields).collect()
+    let values =
+        password_fields(&body).map(|(_, value)| value).filter(|value| !rpc::is_syntax(request, value));
+    values.flat_map(as_sent_and_decoded).chain(fields).collect()
 }
 
 fn as_sent_and_decoded(value: &str) -> impl Iterator<Item = String> {

@@ -8,6 +8,7 @@ use super::step::Step;
 use super::timers::Usual;
 use super::wire::habit;
 use super::{Application, now, now_ns};
+use crate::requests::hurl::{Callback, Served};
 use crate::requests::mail::{self, Mail};
 use crate::requests::{self, Trace};
 use crate::settings::Source;
@@ -36,6 +37,8 @@ pub(crate) struct Exchange {
     pub(crate) after: Rc<Snapshot>,
     pub(crate) path: Vec<Step>,
     pub(crate) entries: Vec<Entry>,
+    /// Its changes of those keys that expire and are judged.
+    pub(crate) expiring: Vec<Entry>,
     /// All its calls. `entries` lack those whose receiver has a store.
     pub(crate) calls: Vec<Entry>,
     /// The longest time without a step, from its answer to its last one.
@@ -61,6 +64,10 @@ pub(crate) struct Label {
     pub(super) mails: Vec<Mail>,
     /// How far the clocks were set ahead before it.
     pub(super) skipped: Duration,
+    /// Its HTTP calls.
+    pub(super) served: Vec<Served>,
+    /// Set if a provider sends it, with the index of the exchange whose call causes that.
+    pub(crate) callback: Option<(usize, Rc<Callback>)>,
 }
 
 /// A request that has no exchange.
@@ -123,8 +130,9 @@ impl Application {
         let is_unexplored =
             matches!(settings::source(&self.deployment), Source::Description) && recording.api.is_none();
         let described = if is_unexplored { Some(self.description().await?) } else { None };
-        self.watch_idle(&BTreeSet::new()).await.map_err(Failure::Down)?;
-        self.stagger_polls().await;
+        let timer = settings::longest_timer(&self.deployment);
+        self.watch_idle(&BTreeSet::new(), timer).await.map_err(Failure::Down)?;
+        self.stagger_polls(timer).await;
         if let Some(described) = described {
             recording.api = Some(self.explore(described, &mut recording.notes).await?);
         }
@@ -134,7 +142,7 @@ impl Application {
         self.learn_files(&mut recording.exchanges);
         let work =
             recording.exchanges.iter().flat_map(|exchange| &exchange.path).filter(|step| !step.is_background);
-        self.watch_idle(&work.map(habit).collect()).await.map_err(Failure::Down)?;
+        self.watch_idle(&work.map(habit).collect(), Duration::ZERO).await.map_err(Failure::Down)?;
         self.usual = Some(Usual::of(&recording.exchanges));
         Ok(recording)
     }
@@ -303,23 +311,17 @@ impl<'a> Recorder<'a> {
         };
         let server = application.wire.borrow().server.clone();
         sim::time::sleep(label.timer).await;
-        application.until_quiet(QUIET[0]).await;
-        let has = |is: fn(&Step) -> bool| application.path(0, answered).iter().any(is);
-        let may_write = !requests::is_read(&request) || has(|step| step.is_write);
-        if may_write {
-            application.until_quiet(QUIET[1].max(application.poll + QUIET[1] / 4)).await;
-            if has(|step| step.is_background) {
-                application.until_quiet(QUIET[2] - QUIET[1]).await;
-            }
-        }
+        let may_write = self.until_done(&request, answered).await;
         let path = application.path(0, answered);
         let before = self.state.clone();
         if may_write {
             self.state = application.snapshot(true).await.map_err(Failure::Down)?.into();
         }
-        let longest_pause = longest_pause(answered_at, &path[answered..]);
+        // Next time, the timer may just have fired.
+        let longest_pause = longest_pause(answered_at, &path[answered..]).max(label.timer);
         let entries = application.entries(&before, &self.state);
         (label.during_ns, label.mails) = ([sent_ns, now_ns()], application.wire.borrow().new_mails());
+        label.served = application.wire.borrow().served();
         self.push(Exchange {
             request,
             response,
@@ -327,12 +329,28 @@ impl<'a> Recorder<'a> {
             after: self.state.clone(),
             path,
             entries,
+            expiring: Vec::new(),
             calls: application.calls(|_| true),
             longest_pause,
             label,
             server,
         });
         Ok(())
+    }
+
+    /// Waits for the end of the work of `request`, which was `answered` after so many steps. Returns whether it may have written.
+    async fn until_done(&self, request: &HttpRequest, answered: usize) -> bool {
+        let application = self.application;
+        application.until_quiet(QUIET[0]).await;
+        let has = |is: fn(&Step) -> bool| application.path(0, answered).iter().any(is);
+        let may_write = !requests::is_read(request) || has(|step| step.is_write);
+        if may_write {
+            application.until_quiet(QUIET[1].max(application.poll + QUIET[1] / 4)).await;
+            if has(|step| step.is_background) {
+                application.until_quiet(QUIET[2] - QUIET[1]).await;
+            }
+        }
+        may_write
     }
 
     fn push(&mut self, exchange: Exchange) {

@@ -2,7 +2,7 @@
 
 use super::capture::Capture;
 use super::template::{Template, unescaped};
-use super::{Body, CLEAR_COOKIES, Entry, Options};
+use super::{Body, CLEAR_COOKIES, Cause, Entry, Options};
 use crate::requests::RUN;
 use crate::requests::multipart::Part;
 use base64::Engine;
@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// The most tries and repeats of one entry, which Hurl lets go on for ever.
 const TIMES_MAX: usize = 100;
+/// After a fault, experiments wait only a little longer for another replica to take a job over.
+const TIMER_MAX: Duration = Duration::from_secs(60);
 /// Options that change nothing in what the application gets here.
 const IGNORED: &str = "cacert cert compressed connect-timeout connect-to http1.0 http1.1 http2 http3 insecure ipv4 ipv6 key \
     limit-rate max-redirs max-time output path-as-is pinnedpubkey proxy resolve verbose verbosity very-verbose";
@@ -170,7 +172,7 @@ impl<'a> Parser<'a> {
                 (_, Some(entry)) => self.of_request(entry, part, line)?,
             }
         }
-        Ok(entries)
+        if next.cause.is_some() { Err("a request must follow `# @callback`".to_owned()) } else { Ok(entries) }
     }
 
     /// Comments have what Hurl can't do, so that it still runs the rest. `next` has the options of the next entry.
@@ -181,6 +183,14 @@ impl<'a> Parser<'a> {
                 let time_ns = sim::duration_text::parse(time.trim())
                     .map_err(|_| format!("`{time}` is no time such as `24h`"))?;
                 next.skipped = Duration::from_nanos(time_ns);
+            }
+            ("@timer", time) => {
+                let period = sim::duration_text::parse(time.trim()).map(Duration::from_nanos);
+                next.timer = period.ok().filter(|period| *period <= TIMER_MAX).ok_or_else(|| {
+                    format!(
+                        "`{time}` is no time up to `60s`: shorten the period for the test, or use `# @run`"
+                    )
+                })?;
             }
             ("@run", rest) => {
                 let (service, line) =
@@ -198,12 +208,19 @@ impl<'a> Parser<'a> {
                     ..Entry::default()
                 });
             }
+            ("@callback", "") => {
+                return Err("a callback names its cause, as in `# @callback POST /charges`".to_owned());
+            }
+            ("@callback", call) => {
+                next.cause = Some(Cause { call: call.trim().to_owned(), captures: Vec::new() })
+            }
             ("@capture", line) => {
-                let command = entries
-                    .last_mut()
-                    .filter(|entry| entry.method == RUN)
-                    .ok_or("`# @capture` must follow `# @run`")?;
-                command.captures.push(Capture::parse(line)?);
+                let command = entries.last_mut().filter(|entry| entry.method == RUN);
+                let of_call = next.cause.as_mut().map(|cause| &mut cause.captures);
+                let captures = of_call.or(command.map(|command| &mut command.captures));
+                captures
+                    .ok_or("`# @capture` must follow `# @run` or `# @callback`")?
+                    .push(Capture::parse(line)?);
             }
             _ => {}
         }
