@@ -109,6 +109,15 @@ pub fn references(text: &str) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
+/// The words of `value`, as a shell without comments has them.
+fn split(value: &str) -> Vec<String> {
+    let words = shell_words::split(&value.replace('#', "\0"));
+    words.map_or_else(
+        |_| vec![value.to_owned()],
+        |all| all.iter().map(|word| word.replace('\0', "#")).collect(),
+    )
+}
+
 /// The reference that `text` begins with.
 fn reference_at(text: &str) -> Option<&str> {
     let is_end = |letter: char| !letter.is_alphanumeric() && !"_-.~#|".contains(letter);
@@ -184,10 +193,22 @@ impl Mask {
     /// The same for words with spaces between them. A value that spans several is split again when it is revealed.
     pub fn conceal_words(&self, line: &str) -> String {
         let concealed = self.conceal(line);
-        let spanning = references(&concealed).filter(|(reference, _)| self.reveal(reference).contains(' '));
+        let spanning = references(&concealed)
+            .filter(|(reference, _)| !reference.contains('|') && self.reveal(reference).contains(' '));
         spanning.fold(concealed.to_string(), |text, (reference, _)| {
             text.replace(reference, &reference.replace('}', &format!("{SPLIT}}}")))
         })
+    }
+
+    /// The words of a command, with one reference for each run of them that a value was split into.
+    pub fn conceal_runs(&self, mut words: Vec<String>) -> Vec<String> {
+        for Needle { text, reference, .. } in self.needles.iter().filter(|one| !one.reference.contains('|')) {
+            let own = split(text);
+            while let Some(at) = words.windows(own.len().max(2)).position(|run| run == own) {
+                words.splice(at..at + own.len(), [reference.replace('}', &format!("{SPLIT}}}"))]);
+            }
+        }
+        words
     }
 
     fn replace<'a>(&self, text: &'a str, hides_words: bool) -> Cow<'a, str> {
@@ -262,14 +283,11 @@ impl Mask {
     /// Like [`Self::reveal`], for words as a shell has them.
     pub(crate) fn reveal_command(&self, text: &str) -> String {
         self.fill(text, |before, reference, value| {
-            if reference.trim_end_matches('}').ends_with(SPLIT) {
-                let words =
-                    value.split_whitespace().map(|word| quoted(&escape_placeholders(word)).to_string());
-                return Vec::from_iter(words).join(" ");
-            }
-            let (quote, word) =
-                (open_quote(before).map(String::from).unwrap_or_default(), escape_placeholders(value));
-            format!("{quote}{}{quote}", quoted(&word))
+            let is_split = reference.trim_end_matches('}').ends_with(SPLIT);
+            let words = if is_split { split(value) } else { vec![value.to_owned()] };
+            let words = Vec::from_iter(words.iter().map(|word| quoted(&escape_placeholders(word))));
+            let quote = open_quote(before).map(String::from).unwrap_or_default();
+            format!("{quote}{}{quote}", words.join(" "))
         })
     }
 
@@ -372,6 +390,14 @@ mod tests {
         let mask = mask(&[("FLAGS", "--port 80")]);
         assert_eq!(mask.conceal_words("serve --port 80"), "serve {secret:FLAGS|words}");
         assert_eq!(mask.reveal_setting("web.run", "serve {secret:FLAGS|words}"), "serve --port 80");
+    }
+
+    #[test]
+    fn a_value_with_quotes_is_found_among_words_and_split_as_a_shell_does() {
+        let mask = mask(&[("FLAGS", r#"--save  "" --pass s3cr3t!pw"#)]);
+        let words = ["serve", "--save", "", "--pass", "s3cr3t!pw"];
+        assert_eq!(mask.conceal_runs(words.map(str::to_owned).into()), ["serve", "{secret:FLAGS|words}"]);
+        assert_eq!(split(&mask.reveal_setting("web.run", "serve '{secret:FLAGS|words}'")), words);
     }
 
     #[test]

@@ -5,7 +5,22 @@
 use super::difference::{Difference, Value};
 use super::grade::{Masked, is_touch, is_word, of, values_at};
 use super::mask::Parts;
-use super::{Change, Class, Delivery, Part};
+use super::{Change, Circumstance, Class, Comparison, Delivery, Disturbance, Part, Verdict};
+use crate::damage::Damage;
+
+impl Comparison {
+    /// Whether a callback that has come early is refused for good. Its effects then equal those of its cause alone.
+    pub(super) fn of_refused_callback(&self) -> Option<Verdict> {
+        let is_early = matches!(
+            self.disturbance,
+            Disturbance::Circumstance { what: Circumstance::Callback(Delivery::Early), .. }
+        );
+        let answer = self.trial.observed.answers.get(1)?.as_ref()?;
+        (is_early && self.trial.is_success(0) && answer.status >= Some(400)).then_some(())?;
+        let evidence = format!("long after its cause is over, the callback still gets {}", answer.words());
+        self.of_answers(Class::Call, Damage::Fails, evidence)
+    }
+}
 
 impl Masked<'_> {
     /// `expected` is the reference that `difference` is from.
@@ -20,6 +35,10 @@ impl Masked<'_> {
         let class = match delivery {
             Delivery::Again { is_noticed } => self.after_redelivery(difference, is_noticed),
             _ if !self.is_known(part) || is_touch(difference) => Class::Note,
+            // In the other order, there may be nothing to take back.
+            Delivery::OutOfOrder if self.is_as_without_last(part) && of(&self.observed, part).is_empty() => {
+                Class::Decision
+            }
             // Another way may skip a log.
             _ if self.is_as_without_last(part) && !is_call && !self.is_input(part) => Class::Decision,
             Delivery::Early
@@ -45,9 +64,10 @@ impl Masked<'_> {
             (_, Difference::Changed(_, values)) if row.change == Change::Added && is_count(values) => {
                 Class::Note
             }
-            (_, Difference::Extra(_)) => Class::Note,
-            (_, Difference::Doubled(_)) if is_noticed => Class::Note,
-            (_, Difference::Doubled(_)) if !self.is_input(&row.part) => Class::Decision,
+            (_, Difference::Doubled(_)) if !is_noticed && self.is_input(&row.part) => Class::Call,
+            (_, Difference::Doubled(_)) if !is_noticed => Class::Decision,
+            (_, Difference::Extra(_) | Difference::Doubled(_)) if self.is_input(&row.part) => Class::Decision,
+            (_, Difference::Extra(_) | Difference::Doubled(_)) => Class::Note,
             _ => Class::Call,
         }
     }

@@ -44,6 +44,13 @@ impl Masked<'_> {
             let all = difference::between(found, of(&repeats[0], part));
             let class = |one: &Difference| match &self.comparison.disturbance {
                 _ if !is_steady => Class::Note,
+                // Equal entries count once, and in a race their times may be equal too.
+                Disturbance::Race
+                    if part.is_stream()
+                        && matches!(one, Difference::Missing(entry) if found.contains(entry)) =>
+                {
+                    Class::Note
+                }
                 Disturbance::Race => self.in_race(one),
                 Disturbance::Fault { of_refusals, .. }
                     if matches!(part, Part::Table(_)) && of_refusals.contains(part.name()) =>

@@ -97,7 +97,7 @@ impl Comparison {
     pub fn verdict(&self) -> Option<Verdict> {
         [self.of_effects(), self.of_numbers(), self.of_recovery(), self.of_failures(), self.of_retries()]
             .into_iter()
-            .chain([self.of_expiring()])
+            .chain([self.of_expiring(), self.of_refused_callback()])
             .flatten()
             .min_by_key(|verdict| verdict.class)
     }

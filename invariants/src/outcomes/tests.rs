@@ -305,6 +305,50 @@ fn an_early_callback_is_wrong_only_if_its_update_is_lost() {
     assert_eq!(class(&[added("orders", "state=paid version=3")]), Some(Class::Decision));
 }
 
+fn delivered(delivery: Delivery, observed: Outcome, references: Vec<Reference>) -> Option<Class> {
+    let disturbance =
+        Disturbance::Circumstance { what: Circumstance::Callback(delivery), earlier: Vec::new() };
+    graded(&comparison(disturbance, observed, references)).map(|(class, _)| class)
+}
+
+#[test]
+fn an_early_callback_that_is_never_accepted_fails() {
+    let (pending, paid) = ([added("orders", "state=pending")], [added("orders", "state=paid")]);
+    let references = vec![reference(&[201, 200], &paid), reference(&[201, 1], &pending)];
+    assert_eq!(delivered(Delivery::Early, outcome(&[201, 409], &pending), references), Some(Class::Call));
+}
+
+#[test]
+fn a_row_that_a_callback_adds_again_counts_if_requests_read_it() {
+    let class = |table: &str, second: &str| {
+        let rows = [added(table, "cents=500"), added(table, second)];
+        let references = vec![reference(&[200], &rows[..1])];
+        delivered(Delivery::Again { is_noticed: true }, outcome(&[200], &rows), references)
+    };
+    assert_eq!(class("wallets", "cents=500"), Some(Class::Decision));
+    assert_eq!(class("wallets", "cents=1000"), Some(Class::Decision));
+    assert_eq!(class("log", "cents=500"), Some(Class::Note));
+}
+
+#[test]
+fn callbacks_out_of_order_may_have_nothing_to_take_back() {
+    let refunded = added("orders", "state=refunded");
+    let references = vec![
+        reference(&[200, 200], &[refunded.clone(), call("cents=-5")]),
+        reference(&[200, 1], &[added("orders", "state=paid")]),
+    ];
+    let class = delivered(Delivery::OutOfOrder, outcome(&[200, 200], &[refunded]), references);
+    assert_eq!(class, Some(Class::Decision));
+}
+
+#[test]
+fn entries_of_a_stream_may_be_equal_in_a_race() {
+    let entry = |values: &str| added(&format!("news{STREAM}"), values);
+    let references = vec![reference(&[200, 200], &[entry("at=1#"), entry("at=2#")])];
+    let race = comparison(Disturbance::Race, outcome(&[200, 200], &[entry("at=7")]), references);
+    assert_eq!(graded(&race).map(|(class, _)| class), Some(Class::Note));
+}
+
 #[test]
 fn a_key_that_expires_counts_only_after_successes_and_is_for_the_team() {
     let cart = format!("cart{EXPIRING}");

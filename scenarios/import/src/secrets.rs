@@ -106,6 +106,10 @@ impl Hidden {
         self.mask.conceal_words(line)
     }
 
+    pub(super) fn conceal_runs(&self, words: Vec<String>) -> Vec<String> {
+        self.mask.conceal_runs(words)
+    }
+
     /// The value of a service's `variable`. One that is passed on as it is becomes a reference even if it is harmless.
     pub(super) fn conceal_variable(&self, variable: &str, value: &str) -> String {
         let own = self.names.iter().find(|named| named.variable == variable && named.value == value);

@@ -180,6 +180,8 @@ fn a_variable_in_a_command_is_split_into_words() {
     let compose = "services: { a: { image: redis, command: 'redis-server ${FLAGS}' } }";
     let text = imported(compose, &[(".env", "FLAGS=--appendonly yes")]);
     assert_has(&text, &["run = \"redis-server {secret:FLAGS|words}\""]);
+    let text = imported(compose, &[(".env", "FLAGS=--requirepass  s3cr3t!pw")]);
+    assert_has(&text, &[r#"run = ["redis-server", "{secret:FLAGS|words}"]"#]);
 }
 
 #[test]

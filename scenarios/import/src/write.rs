@@ -79,7 +79,14 @@ fn concealed(project: &Project, key: &str, value: String, is_literal: bool) -> S
     let is_name = NAMES.split_whitespace().any(|name| name == key);
     let Some(before) = value.parse::<toml::Value>().ok().filter(|_| !is_name) else { return value };
     let mut after = before.clone();
-    let is_line = before.is_str() && ["run", "entrypoint"].contains(&key);
+    let is_command = ["run", "entrypoint"].contains(&key);
+    let is_line = is_command && before.is_str();
+    if is_command {
+        let line = before.as_str().map(|line| line.split(' ').map(str::to_owned).collect());
+        let words =
+            project.hidden.conceal_runs(line.or_else(|| before.clone().try_into().ok()).unwrap_or_default());
+        after = if is_line { words.join(" ").into() } else { words.into() };
+    }
     change(&mut after, &|text| {
         let text = if is_line { project.hidden.conceal_words(text) } else { project.hidden.conceal(text) };
         if is_literal { escape_placeholders(&text) } else { text }

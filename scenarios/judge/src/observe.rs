@@ -269,6 +269,12 @@ impl Application {
         snapshot
     }
 
+    fn watch_large_tables(&self) {
+        let mut stores = self.stores.take();
+        stores.watch_large_tables();
+        self.stores.set(stores);
+    }
+
     pub(crate) async fn restore(&self, wanted: &Snapshot) -> Result<(), String> {
         let mut stores = self.stores.take();
         let restored = stores.restore(wanted, &self.exempt).await;

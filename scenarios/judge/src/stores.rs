@@ -120,6 +120,8 @@ trait Store {
     fn read(&mut self, is_anew: bool) -> Pending<'_, Snapshot>;
     /// Turns those tables of `now` that are its own into those of `wanted`.
     fn restore<'a>(&'a mut self, now: &'a Snapshot, wanted: &'a Snapshot) -> Pending<'a, ()>;
+    /// Lets later reads add triggers to large tables.
+    fn watch_large_tables(&mut self) {}
 }
 
 /// The stores of a run.
@@ -186,6 +188,11 @@ impl Stores {
                 (Some("it is a cache, which is judged by what reads show"), None);
         }
         Ok(snapshot)
+    }
+
+    /// Call this after the migrations, which triggers would break.
+    pub(crate) fn watch_large_tables(&mut self) {
+        self.all.iter_mut().for_each(|(_, store)| store.watch_large_tables());
     }
 
     /// Puts `wanted` back, but for what is `exempt`.

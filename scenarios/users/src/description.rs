@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The size limit of each file of a description.
 pub const MAX_DESCRIPTION_BYTES: usize = 32 << 20;
-const MAX_OPERATIONS: usize = 2000;
+pub(crate) const MAX_OPERATIONS: usize = 2000;
 const FORM: &str = "application/x-www-form-urlencoded";
 
 impl Api {

@@ -66,7 +66,7 @@ impl Api {
                 return Some(Self::from_document(&document));
             }
         }
-        Self::introspect(transport, None).await
+        Self::introspect(transport, None).await.filter(Result::is_ok)
     }
 
     /// The API under another base path, if its own is absent. Descriptions often assume a proxy or a mount point.

@@ -3,6 +3,7 @@
 mod resources;
 mod schema;
 
+use crate::description::MAX_OPERATIONS;
 use crate::http::{Request, Response, Transport, decoded, segments};
 use crate::{Api, Error, Operation, is_default, words};
 use schema::{INTROSPECTION, Schema};
@@ -90,11 +91,21 @@ impl Api {
         if schema.fields(&schema.mutation).is_empty() {
             return Err(Error("the GraphQL schema has no mutation: add a `type Mutation`".into()));
         }
+        let count = schema.fields(&schema.mutation).len() + schema.fields(&schema.query).len();
+        if count > MAX_OPERATIONS {
+            return Err(Error(format!(
+                "the GraphQL schema has {count} queries and mutations, and at most {MAX_OPERATIONS} are read: give a file with fewer"
+            )));
+        }
         let (document, calls) = schema.as_resources();
         let mut api =
             Self { gateway: Gateway { endpoint: endpoint.into(), calls }, ..Self::from_document(&document)? };
         let names = api.gateway.calls.iter().map(|(route, call)| (route.clone(), api.gateway.name(call)));
         api.rename(&names.collect());
+        for field in schema.fields(&schema.mutation) {
+            api.left_out
+                .extend(schema.obstacle(field).map(|why| (format!("mutation {}", field.name), why.into())));
+        }
         Ok(api)
     }
 
@@ -184,6 +195,7 @@ impl Gateway {
                 401
             }
             None if response.is_success() && !result.is_null() && !is_other => response.status,
+            _ if matches!(response.status, 401 | 403 | 429 | 500..) => response.status,
             _ => 422,
         };
         let body = if errors.is_empty() { result.to_string() } else { json!({"errors": errors}).to_string() };
@@ -254,11 +266,41 @@ mod tests {
     }
 
     #[test]
+    fn namespaces_and_uploads_are_left_out() {
+        let sdl = "type Admin { wipe: Boolean } type Mutation { admin: Admin put(file: Upload!): Int add(n: Int!): Int }";
+        let api = Api::from_sdl(sdl).unwrap();
+        assert_eq!(
+            Vec::from_iter(api.left_out.iter().map(|(name, _)| name)),
+            ["mutation admin", "mutation put"]
+        );
+        assert_eq!(api.operations.len(), 1);
+    }
+
+    #[test]
+    fn the_subject_is_the_id_that_selects_and_success_is_what_leads_to_an_entity() {
+        let sdl = "type Book { id: ID! } type Refusal { why: String } type Made { book: Book } union Result = Refusal | Made
+            input Set { id: ID title: String } input Key { id: ID! }
+            type Mutation { addBook(input: Set!): Result updateBook(set: Set, key: Key!): Book }";
+        let api = Api::from_sdl(sdl).unwrap();
+        assert_eq!(send(&api, "addBook", &[], &json!({"__typename": "Refusal"})).1.response.status, 422);
+        let (_, book) = send(&api, "addBook", &[], &json!({"__typename": "Made", "book": {"id": "7"}}));
+        assert_eq!(send(&api, "updateBook", &[book], &json!({})).0["variables"]["key"], json!({"id": "7"}));
+    }
+
+    #[test]
+    fn a_login_asks_for_its_token() {
+        let sdl = "type User { id: ID! token: String } type Mutation { login(name: String!, password: String!): User }";
+        let (_, calls) = Schema::of_text(sdl).unwrap().as_resources();
+        assert!(calls["POST /login"].document.ends_with("{ id token } }"));
+    }
+
+    #[test]
     fn a_bad_schema_gets_a_sentence() {
         let error = |text: &str| Api::from_sdl(text).unwrap_err().0;
         assert!(error("type Query {\n  a: }").starts_with("line 2 isn't GraphQL"));
         assert!(error("type Query { a: Int }").contains("has no mutation"));
         assert!(error(&format!("type Mutation {{ a: {} }}", "[".repeat(100_000))).contains("isn't GraphQL"));
+        assert!(Api::from_sdl("type A { id: A } type Mutation { a: A }").is_ok());
         assert!(Api::from_sdl("union A = A input B { b: B! } type Mutation { a(b: B!): A }").is_ok());
     }
 }

@@ -127,6 +127,7 @@ impl Application {
         if settings::command(&self.deployment, settings::PREPARE).is_some() {
             self.until_quiet(QUIET[2]).await;
         }
+        self.watch_large_tables();
         let is_unexplored =
             matches!(settings::source(&self.deployment), Source::Description) && recording.api.is_none();
         let described = if is_unexplored { Some(self.description().await?) } else { None };

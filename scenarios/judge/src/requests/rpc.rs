@@ -52,12 +52,17 @@ fn graphql(document: &str, wanted: Option<&str>) -> Option<(String, bool)> {
     None
 }
 
-/// Whether `text` is a part of a GraphQL document, such as a type or a variable, and no string in it or among its variables.
+/// Whether `text` is the name or the type of a variable in a GraphQL document, and not among the variables' values.
 pub(super) fn is_syntax(request: &HttpRequest, text: &str) -> bool {
     let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
-    let mut outside_strings = body["query"].as_str().unwrap_or_default().split('"').step_by(2);
+    let query = body["query"].as_str().unwrap_or_default();
+    let is_of_variable = |(at, _): (usize, &str)| {
+        let Some(name) = query[..at].trim_end().strip_suffix(':') else { return false };
+        let before = name.trim_end_matches(|letter: char| letter.is_alphanumeric() || letter == '_');
+        text.starts_with('$') || before.ends_with('$')
+    };
     procedure(request).is_some()
-        && outside_strings.any(|part| part.contains(text))
+        && query.match_indices(text).any(is_of_variable)
         && !body["variables"].to_string().contains(text)
 }
 
@@ -110,6 +115,9 @@ mod tests {
             crate::requests::secrets(&HttpRequest { body: body.into(), ..HttpRequest::default() });
         secrets.dedup();
         assert_eq!(secrets, ["String"]);
+        let body = r#"{"query": "mutation { a(token: 48291537, b: 1) }"}"#;
+        let secrets = crate::requests::secrets(&HttpRequest { body: body.into(), ..HttpRequest::default() });
+        assert_eq!(secrets[0], "48291537");
     }
 
     #[test]

@@ -18,7 +18,7 @@ const TOO_BUSY: &str = "over 50 000 of its rows change";
 const REWRITTEN_MAX: usize = 200;
 
 /// A table of the catalogue.
-#[derive(Clone, Debug, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 pub(super) struct Source {
     /// Its name in SQL, quoted and qualified.
     pub(super) sql: String,
@@ -28,7 +28,7 @@ pub(super) struct Source {
     pub(super) columns: Vec<Column>,
 }
 
-#[derive(Clone, Debug, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 pub(super) struct Column {
     pub(super) name: String,
     pub(super) is_key: bool,
@@ -112,6 +112,7 @@ pub(super) struct Database<D> {
     known: BTreeMap<(String, String), Weak<Table>>,
     /// By name, the large tables, each with the reason if it has no shadow.
     large: BTreeMap<String, Option<&'static str>>,
+    may_watch: bool,
     /// The version of the catalogue that `sources` are from.
     catalogue: Option<String>,
     /// The last snapshot. Its connection has prepared the query of the checksums.
@@ -127,6 +128,7 @@ impl<D: Dialect> Database<D> {
             sources: Vec::new(),
             known: BTreeMap::new(),
             large: BTreeMap::new(),
+            may_watch: false,
             catalogue: None,
             last: None,
             dialect: std::marker::PhantomData,
@@ -149,8 +151,12 @@ impl<D: Dialect> Database<D> {
         let versions = D::versions(&mut self.server, is_anew).await?;
         let catalogue = versions.as_ref().and_then(|versions| versions.catalogue.clone());
         if is_anew && (catalogue.is_none() || catalogue != self.catalogue) {
-            (self.sources, self.catalogue, self.last) =
-                (D::sources(&mut self.server).await?, catalogue, None);
+            let sources = D::sources(&mut self.server).await?;
+            // A trigger names the columns.
+            for old in std::mem::take(&mut self.sources).iter().filter(|old| !sources.contains(old)) {
+                self.large.remove(&self.name(old));
+            }
+            (self.sources, self.catalogue, self.last) = (sources, catalogue, None);
         }
         if self.sources.is_empty() {
             return Ok(Snapshot::new());
@@ -184,7 +190,8 @@ impl<D: Dialect> Database<D> {
         let mut snapshot = self.by_checksums(query).await?;
         let is_large = |source: &&Source| {
             self.large.contains_key(&self.name(source))
-                || snapshot.get(&self.name(source)).is_some_and(|table| table.caveat.is_some())
+                || self.may_watch
+                    && snapshot.get(&self.name(source)).is_some_and(|table| table.caveat.is_some())
         };
         for source in Vec::from_iter(self.sources.iter().filter(is_large).cloned()) {
             snapshot.insert(self.name(&source), self.by_shadow(&source).await?.into());
@@ -317,5 +324,9 @@ impl<D: Dialect> Store for Database<D> {
 
     fn restore<'a>(&'a mut self, now: &'a Snapshot, wanted: &'a Snapshot) -> Pending<'a, ()> {
         Box::pin(self.put_back(now, wanted))
+    }
+
+    fn watch_large_tables(&mut self) {
+        (self.may_watch, self.last) = (true, None);
     }
 }

@@ -27,7 +27,11 @@ impl Schema {
 
     /// The nearest entity in what `field` returns, and whether there are several.
     fn entity<'a>(&'a self, field: &'a Field) -> Option<(&'a str, bool)> {
-        let mut level = vec![(field.base(), field.is_list())];
+        self.entity_in(field.base(), field.is_list())
+    }
+
+    fn entity_in<'a>(&'a self, name: &'a str, is_list: bool) -> Option<(&'a str, bool)> {
+        let mut level = vec![(name, is_list)];
         for _ in 0..DEPTH {
             if let Some(found) = level.iter().find(|(name, _)| self.is_entity(name)) {
                 return Some(*found);
@@ -42,10 +46,10 @@ impl Schema {
         None
     }
 
-    /// The member of a union that stands for success: an entity, or else the first.
+    /// The member of a union that stands for success: an entity, one that has an entity, or else the first.
     fn success(&self, name: &str) -> Option<&String> {
         let members = self.members(name);
-        members.iter().find(|member| self.is_entity(member)).or(members.first())
+        members.iter().min_by_key(|member| (!self.is_entity(member), self.entity_in(member, false).is_none()))
     }
 
     /// What to ask of a value of the type `name`: nothing for a scalar. Of an entity, a write asks only the ID.
@@ -67,7 +71,7 @@ impl Schema {
         {
             let is_leaf = matches!(self.kind(field.base()), None | Some(Kind::Enum));
             let is_wanted = match is_entity {
-                true => field.name == "id" || is_leaf && !is_write && *budget > 0,
+                true => is_leaf && (field.name == "id" || !is_write && *budget > 0),
                 false => *budget > 0 && (is_leaf || depth < DEPTH && field.base() != self.query),
             };
             if is_wanted {
@@ -133,15 +137,38 @@ impl Schema {
         let name = words::joined(&field.name);
         let named = self.types.keys().filter(|own| self.is_entity(own) && name.contains(&words::joined(own)));
         let entity = self.entity(field).filter(|(_, is_list)| !is_list).map(|(entity, _)| entity);
-        let entity = entity.or(named.max_by_key(|own| own.len()).map(String::as_str))?;
+        let entity = entity.or_else(|| named.max_by_key(|own| own.len()).map(String::as_str))?;
         let is_new = words::has(&field.name, &["create", "insert", "upsert"]);
         let names = |(_, input): &(Vec<String>, &Field)| {
             let own = words::joined(&input.name);
             !input.is_list()
                 && !is_new
-                && (own == "id" || own == words::joined(entity) + "id" && input.is_required())
+                && match input.is_required() {
+                    true => own == "id" || own == words::joined(entity) + "id",
+                    false => own == "id" && !words::has(&field.name, &["add"]),
+                }
         };
-        self.inputs(field).find(names).map(|(path, input)| (entity, path, input))
+        // The new values may have an ID too.
+        let rank = |(path, input): &(Vec<String>, &Field)| (!input.is_required(), path[0] != "where");
+        self.inputs(field).filter(names).min_by_key(rank).map(|(path, input)| (entity, path, input))
+    }
+
+    fn is_login(&self, field: &Field) -> bool {
+        self.inputs(field).any(|(_, input)| words::is_password(&input.name))
+    }
+
+    /// Why the mutation `field` isn't sent.
+    pub(super) fn obstacle(&self, field: &Field) -> Option<&'static str> {
+        let inner = self.fields(field.base());
+        // To select a field of a namespace is to run it.
+        let is_namespace = field.arguments.is_empty()
+            && !inner.is_empty()
+            && !self.is_entity(field.base())
+            && (self.entity(field).is_none() || inner.iter().any(|one| !one.arguments.is_empty()));
+        let is_upload = self.inputs(field).any(|(_, input)| input.is_required() && input.base() == "Upload");
+        is_namespace
+            .then_some("it looks like a namespace of mutations")
+            .or(is_upload.then_some("it needs an upload"))
     }
 
     /// The method and the path that stand for `field`.
@@ -153,11 +180,10 @@ impl Schema {
             () if subject.is_some() && words::has(name, &["update", "edit"]) => "patch",
             () => "post",
         };
-        let is_login = self.inputs(field).any(|(_, input)| words::is_password(&input.name));
         let path = match (subject, self.entity(field)) {
             (Some((entity, ..)), _) if method == "post" => format!("/{entity}/{{id}}/{name}"),
             (Some((entity, ..)), _) => format!("/{name}/{entity}/{{id}}"),
-            (None, Some((entity, is_list))) if !is_login && (is_write || is_list) => {
+            (None, Some((entity, is_list))) if !self.is_login(field) && (is_write || is_list) => {
                 format!("/{name}/{entity}")
             }
             (None, _) => format!("/{name}"),
@@ -197,7 +223,8 @@ impl Schema {
                 if !is_write && sent.is_empty() { json!([{"login": []}]) } else { json!([]) };
         }
         let subject = subject.map(|(path, shape)| Subject { path, is_number: shape["type"] == "integer" });
-        let success = self.success(field.base()).filter(|member| self.is_entity(member)).cloned();
+        let success =
+            self.success(field.base()).filter(|member| self.entity_in(member, false).is_some()).cloned();
         let document = self.document(field, &sent, is_write);
         (operation, Call { field: field.name.clone(), document, subject, literals, success })
     }
@@ -214,7 +241,7 @@ impl Schema {
             listed(sent.iter().map(|one| format!("${}: {}", one.name, one.written)).collect()),
             field.name,
             listed(sent.iter().map(|Field { name, .. }| format!("{name}: ${name}")).chain(page).collect()),
-            self.selection(field.base(), is_write, 0, &mut { BUDGET })
+            self.selection(field.base(), is_write && !self.is_login(field), 0, &mut { BUDGET })
         )
     }
 
@@ -222,7 +249,8 @@ impl Schema {
     pub(super) fn as_resources(&self) -> (Value, BTreeMap<String, Call>) {
         let (mut paths, mut calls) = (json!({}), BTreeMap::new());
         for (root, is_write) in [(&self.mutation, true), (&self.query, false)] {
-            for field in self.fields(root) {
+            for field in self.fields(root).iter().filter(|field| !is_write || self.obstacle(field).is_none())
+            {
                 let ((method, path), (operation, call)) =
                     (self.route(field, is_write), self.operation(field, is_write));
                 calls.insert(format!("{} {path}", method.to_uppercase()), call);

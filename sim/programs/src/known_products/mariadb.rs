@@ -27,7 +27,7 @@ pub(super) const PRODUCT: Product = Product {
     file_in_image: Some((
         "/docker-entrypoint-initdb.d/zz-hogwash.sql",
         "CREATE DATABASE IF NOT EXISTS hogwash; CREATE USER IF NOT EXISTS hogwash;\n\
-         GRANT ALL ON hogwash.* TO hogwash; GRANT SELECT, INSERT, DELETE, TRIGGER ON *.* TO hogwash;\n",
+         GRANT ALL ON hogwash.* TO hogwash; GRANT SELECT, INSERT, DELETE ON *.* TO hogwash;\n",
     )),
     // That file or our entrypoint makes this user.
     login: |_| Some(Login { user: "hogwash".to_owned(), database: "hogwash".to_owned(), ..Login::default() }),

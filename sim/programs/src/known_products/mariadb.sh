@@ -48,7 +48,7 @@ if ! [ -f $data/hogwash-ready ]; then
     echo "ALTER USER 'root'@'localhost' IDENTIFIED BY '$root';"
     if [ -n "$database" ]; then echo "CREATE DATABASE IF NOT EXISTS \`$database\`;"; fi
     # For hogwash's own clients.
-    printf '%s;\n' "CREATE DATABASE hogwash" "CREATE USER hogwash" "GRANT ALL ON hogwash.* TO hogwash" "GRANT SELECT, INSERT, DELETE, TRIGGER ON *.* TO hogwash"
+    printf '%s;\n' "CREATE DATABASE hogwash" "CREATE USER hogwash" "GRANT ALL ON hogwash.* TO hogwash" "GRANT SELECT, INSERT, DELETE ON *.* TO hogwash"
     if [ -n "$user" ] && [ "$user" != root ]; then
       echo "CREATE USER IF NOT EXISTS '$user'@'%' IDENTIFIED BY '$password';"
       if [ -n "$database" ]; then echo "GRANT ALL ON \`$database\`.* TO '$user'@'%';"; fi
