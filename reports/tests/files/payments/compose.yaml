@@ -1,4 +1,5 @@
 x-hogwash:
+  rules: rules.txt
   description: requests.hurl
   effects-within: 10s
 services:
