@@ -101,7 +101,8 @@ type Body = Box<dyn Fn(Arc<Deployment>) -> Task + Send + Sync>;
 /// The image stack and a tester.
 struct Tested {
     body: Body,
-    through: Mutex<mpsc::Sender<()>>,
+    /// The body takes it, so that its panic ends the wait.
+    through: Mutex<Option<mpsc::Sender<()>>>,
 }
 
 impl Stack for Tested {
@@ -122,10 +123,13 @@ impl Stack for Tested {
         if process.node.role != "tester" {
             return ImageStack.boot(process);
         }
-        let body = (process.incarnation == 1).then(|| (self.body)(process.deployment));
-        let through = self.through.lock().unwrap().clone();
+        let through = self.through.lock().unwrap().take();
+        let body = through.map(|through| ((self.body)(process.deployment.clone()), through));
         Box::pin(async move {
-            if let Some(body) = body {
+            if let Some((body, through)) = body {
+                if cfg!(live) {
+                    until_doors_listen(&process.deployment).await;
+                }
                 body.await;
                 through.send(()).unwrap();
             }
@@ -142,6 +146,15 @@ impl Stack for Tested {
     }
 }
 
+/// On a busy machine, the tester may start before them.
+async fn until_doors_listen(deployment: &Deployment) {
+    for node in deployment.nodes.iter().filter(|node| ["api", "balancer"].contains(&&*node.role)) {
+        while sim::net::TcpStream::connect(&node.name, system::api::PORT).await.is_err() {
+            sim::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+    }
+}
+
 /// Runs `body` as the tester's process; returns all events.
 pub(crate) fn run<F>(setup: &Setup, body: impl Fn(Arc<Deployment>) -> F + Send + Sync + 'static) -> Vec<Event>
 where
@@ -149,7 +162,7 @@ where
 {
     let (sender, through) = mpsc::channel();
     let body: Body = Box::new(move |deployment| Box::pin(body(deployment)));
-    let stack = Arc::new(Tested { body, through: Mutex::new(sender) });
+    let stack = Arc::new(Tested { body, through: Mutex::new(Some(sender)) });
     let events = run_stack(setup, stack, through);
     for event in &events {
         assert!(!matches!(event.fact, Fact::Panic { .. }), "{event:?}");
