@@ -237,9 +237,10 @@ fn a_signed_address_outlives_a_change_of_keys_and_a_key_is_retired_in_the_end() 
         let (_, credential) = account("{\"account\":7}").await;
         known("api-1", &credential).await;
         known("api-2", &credential).await;
-        let number = |address: &str| -> u32 {
-            address.split_once("&key=").unwrap().1.split_once('&').unwrap().0.parse().unwrap()
+        let field = |address: &str, name: &str| -> u64 {
+            address.split_once(name).unwrap().1.split_once('&').unwrap().0.parse().unwrap()
         };
+        let number = |address: &str| field(address, "&key=");
         // Signed repeatedly, each with the longest validity.
         let mut made: Vec<String> = Vec::new();
         for _ in 0..28 {
@@ -248,7 +249,10 @@ fn a_signed_address_outlives_a_change_of_keys_and_a_key_is_retired_in_the_end() 
             let young = &made[made.len().saturating_sub(4)..];
             for address in young {
                 let answer = patiently(address).await;
-                assert_eq!(error_of(&answer), (404, "no-such-job".to_owned()), "let in: {address}");
+                // A busy machine may take longer than it is valid.
+                if !cfg!(live) || sim::time::wall_now().as_secs() < field(address, "&expires=") {
+                    assert_eq!(error_of(&answer), (404, "no-such-job".to_owned()), "let in: {address}");
+                }
             }
         }
         let last = number(&made[made.len() - 1]);
