@@ -69,11 +69,15 @@ impl Lab {
         let is_patient = matches!(prelude, Prelude::Broken(_) | Prelude::LateStore(..));
         let answer = loop {
             match prelude {
-                Prelude::Refusals if !scene.changes().await?.is_empty() => {
-                    return Err(Obstacle::Void("refused requests change the stores too".to_owned()));
-                }
                 // A restore would wait for the locks of a transaction that a refusal has left open.
-                Prelude::Refusals => {}
+                Prelude::Refusals => {
+                    if let Some(entry) = scene.changes().await?.first() {
+                        return Err(Obstacle::Void(format!(
+                            "refused requests change {} too",
+                            entry.part.name()
+                        )));
+                    }
+                }
                 _ => scene.begin().await?,
             }
             scene.park();
