@@ -71,7 +71,11 @@ impl Lab {
             match prelude {
                 // A restore would wait for the locks of a transaction that a refusal has left open.
                 Prelude::Refusals => {
-                    if let Some(entry) = scene.changes().await?.first() {
+                    // What no recorded request changes, such as a log of errors, has no bearing on it.
+                    let recorded = || self.operations.exchanges.iter().flat_map(|one| &one.entries);
+                    let changes = scene.changes().await?;
+                    if let Some(entry) = changes.iter().find(|one| recorded().any(|own| own.part == one.part))
+                    {
                         return Err(Obstacle::Void(format!(
                             "refused requests change {} too",
                             entry.part.name()
