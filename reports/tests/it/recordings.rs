@@ -122,6 +122,27 @@ fn a_scheduled_command_is_raced_with_itself() {
     run(&album, &[("BUGS", "tag-twice")], &only, 1, &["album.db.tags"]);
 }
 
+/// Publishes a message twice, with the further compose `files`.
+fn deliver_again(files: &[&str]) {
+    let (credits, only) = (system("credits"), [&survive(&["it is sent again"])[..], files].concat());
+    run(&credits, &[], &only, 0, &["+1 row in credits.db.credits; finished by worker", "no finding\n"]);
+    let finding = ["[for you to decide]", "credits.db.credits has a new row twice"];
+    run(&credits, &[("BUGS", "forgets")], &only, 0, &finding);
+}
+
+#[test]
+fn a_message_to_redis_is_delivered_again_to_a_worker_that_rests() {
+    if !crate::survive::is_missing("redis") {
+        deliver_again(&[]);
+    }
+}
+
+#[test]
+#[ignore = "needs RabbitMQ and amqp-tools"]
+fn a_message_to_rabbitmq_is_delivered_again() {
+    deliver_again(&["-f", "rabbitmq.yaml"]);
+}
+
 #[test]
 #[ignore = "needs mongod, minio and meilisearch, and Python's pymongo and minio in PYTHONPATH"]
 fn mongodb_minio_and_meilisearch_are_judged() {

@@ -52,9 +52,8 @@ impl Lab {
             let rows = exchange.before.values().flat_map(|table| table.rows.values());
             rows.flat_map(|row| &row.fields).any(|(_, own)| own.as_ref() == Some(value))
         };
-        let is_own = |(place, value): (Place, String)| {
-            matches!(place, Place::Body(_))
-                && value.len() >= DISTINCT
+        let is_own = |value: String| {
+            value.len() >= DISTINCT
                 && fields::is_id(&value)
                 && value.bytes().all(is_plain)
                 && value.bytes().any(|letter| letter.is_ascii_alphabetic())
@@ -62,8 +61,17 @@ impl Lab {
                 && !exchanges[..index].iter().any(|earlier| requests::gives(&earlier.response, &value))
                 && !is_stored(&value)
         };
+        let values = vary::values(&exchange.request).into_iter();
+        let mut sent = Vec::from_iter(
+            values.filter(|(place, _)| matches!(place, Place::Body(_))).map(|(_, value)| value),
+        );
+        if exchange.request.method == requests::RUN {
+            // A command that publishes has its message among its words.
+            let words = exchange.request.body.split(|letter| !is_plain(*letter));
+            sent.extend(words.map(|word| String::from_utf8_lossy(word).into_owned()));
+        }
         // A walk makes up all its texts.
-        self.lesson.api.is_none() && vary::values(&exchange.request).into_iter().any(is_own)
+        self.lesson.api.is_none() && sent.into_iter().any(is_own)
     }
 
     /// Sends a request again that must act only once.

@@ -2,7 +2,7 @@
 
 use super::{Lab, Obstacle, PAUSES};
 use crate::observe::recording::Exchange;
-use crate::observe::step::Step;
+use crate::observe::step::{Kind, Step};
 use crate::observe::wire::Moment;
 use crate::observe::{now, persist};
 use crate::requests::{self, Trace, vary};
@@ -26,6 +26,8 @@ const APART: Duration = Duration::from_millis(1100);
 const SLOW: Duration = Duration::from_millis(30);
 /// How long no step must happen until the work of a request is over: without a job, and beyond the longest pause of one.
 const QUIET: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(300)];
+/// The longest that a worker may rest between two jobs.
+const REST_MAX: Duration = Duration::from_secs(7);
 /// The most later reads of a scene.
 const READS_MAX: usize = 2;
 /// The longest value of an answer that may be a number, such as that of an invoice. A token is longer.
@@ -229,6 +231,25 @@ impl<'a> Scene<'a> {
         self.lab.application.until_quiet(self.quiet()).await;
     }
 
+    /// Waits for a job that is still in its queue. The recording doesn't show how long a worker rests before it takes the next.
+    async fn drain(&self) -> Result<(), Obstacle> {
+        let recorded = (0..self.actors.len()).map(|actor| self.recorded(actor));
+        let steps = recorded.flat_map(|exchange| exchange.path.iter().map(move |step| (exchange, step)));
+        let takes = Vec::from_iter(steps.filter(|(_, step)| step.kind == Kind::Take && !step.is_sql));
+        if takes.is_empty() {
+            return Ok(());
+        }
+        let now = self.now().await?;
+        let rows = |state: &Snapshot, name: &String| state.get(name).map_or(0, |table| table.rows.len());
+        let waits = |(exchange, take): &(&Exchange, &Step)| {
+            take.targets(&now).iter().any(|name| rows(&now, name) > rows(&exchange.after, name))
+        };
+        if takes.iter().any(waits) {
+            self.lab.application.until_quiet(REST_MAX).await;
+        }
+        Ok(())
+    }
+
     /// Lets workers wait, and the steps that only jobs take. So no job overtakes its request.
     pub(super) fn park(&self) {
         let steps = || (0..self.actors.len()).flat_map(|actor| &self.recorded(actor).path);
@@ -311,6 +332,7 @@ impl<'a> Scene<'a> {
                 (application.logged(), self.send(actor).await, application.logged());
             if !order.defers_jobs || position + 1 == order.actors.len() {
                 self.settle().await;
+                self.drain().await?;
             }
             if position == 0 && !order.defers_jobs {
                 self.check(actor, response.as_ref())?;
