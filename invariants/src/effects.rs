@@ -32,7 +32,7 @@ pub const ALL_AIMS: &str = "all";
 pub const LAW: Law = Law {
     name: "effects",
     sentence: "each acknowledged request has had its effects exactly once, and an unanswered one all or none",
-    needs: "users of an application (`client = \"app\"`), and an acknowledged request with an effect that can be seen",
+    needs: "clients of an application (`client = \"app\"`), and an acknowledged request with an effect that can be seen",
     survives: &[],
     make: |_| Box::<Effects>::default(),
 };

@@ -229,7 +229,7 @@ impl Opened<'_> {
         say(program, "starting the system without faults …");
         let tell = |phase| match phase {
             survive::start::Phase::Learned => {
-                say(program, "users have learned the application; trying it under load …")
+                say(program, "clients have learned the application; trying it under load …")
             }
             survive::start::Phase::Serves => {
                 say(program, "it serves; measuring what its requests depend on …")

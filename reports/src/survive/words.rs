@@ -14,7 +14,7 @@ use survive::targets::Targets;
 pub(super) const COLUMNS: [&str; 4] = ["data", "back after", "longest outage", "users saw"];
 pub(super) const NO_EFFECT: &str = "the fault hit nothing";
 /// What would test a part on which no request depends.
-pub(super) const TO_TEST: &str = "To test a part, give users requests that need it: an OpenAPI description, or `http-create` and `http-read`.";
+pub(super) const TO_TEST: &str = "To test a part, give clients requests that need it: an OpenAPI description, or `http-create` and `http-read`.";
 /// Number of questions that a finding names.
 const NAMED_MOST: usize = 3;
 
@@ -144,7 +144,8 @@ pub(super) fn traffic(plan: &Plan, start: &Start) -> Vec<String> {
             "not tested with it: data, dependencies, what probes ask, configuration, and the stop signal".to_owned(),
         ];
     }
-    let mut lines = Vec::from_iter(start.requests.as_ref().map(|requests| format!("users send {requests}")));
+    let mut lines =
+        Vec::from_iter(start.requests.as_ref().map(|requests| format!("clients send {requests}")));
     let width = start.effects.iter().map(|(operation, _)| operation.chars().count()).max().unwrap_or(0);
     lines.extend(start.effects.iter().map(|(operation, effects)| format!("{operation:width$}  {effects}")));
     if !setting(plan, "workload.pages").is_empty() && start.effects.is_empty() {
@@ -152,7 +153,7 @@ pub(super) fn traffic(plan: &Plan, start: &Start) -> Vec<String> {
             true => "the annotations `hogwash/workload.http-create` and `http-read` name one",
             false => "name a smoke test, as in `x-hogwash: { traffic: ./smoke-test.sh }`",
         };
-        lines.push(format!("users only read, so no write is judged: {how}"));
+        lines.push(format!("clients only read, so no write is judged: {how}"));
     }
     let roles = roles::all(plan).into_iter().filter(|role| !role.is_once).map(|role| role.name);
     let (used, unused): (Vec<String>, Vec<String>) = roles.partition(|role| start.usage.roles.contains(role));
@@ -174,7 +175,7 @@ pub(super) fn caveats(plan: &Plan, start: &Start, answers: &[Answer]) -> Vec<Str
     let has_keys = !keys.is_empty() && has_load;
     let lines = [
         names(&|role| has_keys && start.workers.contains(&role.name))
-            .map(|names| format!("the jobs of {names} aren't checked: only what users read back is")),
+            .map(|names| format!("the jobs of {names} aren't checked: only what clients read back is")),
         names(&|role| has_load && stores.iter().any(|store| store.is_probe && store.name == role.name))
             .map(|names| format!("hogwash writes probe keys of its own to {names}, and reads them back")),
         names(&|role| role.is_cache).map(|names| format!("taken as a cache, which may lose data and which users should do without: {names}")),
@@ -183,7 +184,7 @@ pub(super) fn caveats(plan: &Plan, start: &Start, answers: &[Answer]) -> Vec<Str
         names(&|role| role.restart == Restart::Never)
             .map(|names| format!("nothing restarts {names}: after a stop or power loss, `back after` counts from a start by hand")),
         names(&|role| entrances.contains(&role.name) && role.nodes.len() > 1 && !role.is_store() && !survive::cluster::is_cluster(plan))
-            .map(|names| format!("users ask each {names} in turn, without a load balancer that avoids a failed one")),
+            .map(|names| format!("clients ask each {names} in turn, without a load balancer that avoids a failed one")),
         start.costs.profile.as_ref().map(|(_, path)| format!("requests and restarts take the CPU time in {}", path.display())),
         (!survive::costs::are_charged(plan) && !stand_ins::replace_application(plan, &start.usage) && roles.iter().all(|role| role.is_program && role.start_ns.is_none())).then(|| {
             "computing takes almost no simulated time: load can't exhaust a CPU, and programs start at once unless `--set ROLE.start=4s`"

@@ -78,7 +78,7 @@ fn each_weakness_is_found_with_its_cause_and_nothing_else_is_blamed() {
     let survey = survive(NOTES, folder.path(), &[], &arguments);
     let Survey { answers, text, .. } = &survey;
     survey.has(1, &["lost:/notes:upgrade", "no-restart"]);
-    assert!(!text.contains("users only read"), "{text}");
+    assert!(!text.contains("clients only read"), "{text}");
     for id in ["crash:api", "down:store", "power-loss:store"] {
         assert_eq!(
             [&answers[id]["outcome"], &answers[id]["kept"]],
@@ -165,7 +165,7 @@ fn users_reach_an_api_behind_a_proxy_whose_pages_are_left_out() {
     std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
     std::fs::write(folder.path().join("a.conf"), proxy).unwrap();
     let survey = survive(".", folder.path(), &[], &only(&["api restarts"]));
-    survey.says("users send GET /api/; left out, since they fail without faults: /\n");
+    survey.says("clients send GET /api/; left out, since they fail without faults: /\n");
 }
 
 #[test]
@@ -233,11 +233,11 @@ fn users_find_the_port_that_answers_http_or_say_that_none_does() {
     };
     let found = ask([7, 8]);
     found.has(0, &[]);
-    found.says("users go to port 8 of app, since no HTTP came from 7");
-    found.says("users only read, so no write is judged: name a smoke test, as in `x-hogwash: { traffic: ");
+    found.says("clients go to port 8 of app, since no HTTP came from 7");
+    found.says("clients only read, so no write is judged: name a smoke test, as in `x-hogwash: { traffic: ");
     let none = ask([7, 9]);
     assert_eq!(none.code, Some(4));
-    none.says("no port of app serves users: 7, 9\n  users speak HTTP, and app doesn't at their port");
+    none.says("no port of app serves users: 7, 9\n  clients speak HTTP, and app doesn't at their port");
     // A broken application gets no table from a port for metrics.
     assert_eq!(ask([9, 8]).code, Some(4));
 }

@@ -39,7 +39,7 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         given("target").and_then(|target| project.services.iter().find(|service| service.role() == target));
     if let Some(front) = named.or_else(|| front(project)) {
         let how =
-            "Users visit pages. To judge writes, name a command that uses the application in `traffic`.";
+            "Clients visit pages. To judge writes, name a command that uses the application in `traffic`.";
         key("client", quoted("web"), if given("traffic").is_none() { how } else { "" });
         key("target", quoted(&front.role()), "");
         key("port", front.ports.first().copied().unwrap_or(80).to_string(), "");
@@ -52,7 +52,7 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
             published(front).into_iter().for_each(|ports| key("published", ports, ""));
         }
         if let Some(file) = description(project) {
-            key("description", quoted(&file), "In `survive`, users send all its operations.");
+            key("description", quoted(&file), "In `survive`, clients send all its operations.");
         }
         if project.cluster.is_some() {
             let why = "Each request is that of another user, for whom the balancer chooses a pod.";

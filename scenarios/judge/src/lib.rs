@@ -226,7 +226,7 @@ pub fn client(client: Client, study: Option<Result<String, String>>, ready: Task
             let working = sim::control::spawn(node, async move {
                 if let Err(why) = work(deployment, study, ready, &shell).await {
                     sim::node::record(Fact::RunError {
-                        reason: format!("users can't use the application: {why}"),
+                        reason: format!("clients can't use the application: {why}"),
                     });
                     sim::control::end_load();
                 }

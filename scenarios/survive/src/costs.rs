@@ -179,7 +179,7 @@ impl System<'_> {
             .map(share)
             .max_by(|one, other| one.0.total_cmp(&other.0));
         let (mut share, role) = busiest.unwrap_or_default();
-        let high = format!("the users' requests need {:.0} % of the core that {role} has", share * 100.0);
+        let high = format!("the clients' requests need {:.0} % of the core that {role} has", share * 100.0);
         if !is_guessed || share <= BUSY_MOST {
             return (plan, (share >= BUSY_WARNING).then_some(high));
         }

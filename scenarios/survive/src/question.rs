@@ -179,7 +179,7 @@ pub enum Spare {
     Replica,
     /// Another node is meant to take over.
     Primary,
-    /// The same, but users ask each node in turn, so its share of their requests may fail.
+    /// The same, but clients ask each node in turn, so its share of their requests may fail.
     Member,
     /// They were served while it was away, and now it is back.
     Returned,

@@ -87,7 +87,7 @@ fn pairs(requests: &[(String, String)]) -> Pairs {
                 ones.keys().filter(|path| others.contains_key(*path)).count(),
                 [repeated(ones, others), repeated(others, ones)],
             );
-            // Users visit pages by turns, so round robin may always bring a page to the same role.
+            // Clients visit pages by turns, so round robin may always bring a page to the same role.
             let order: Vec<&String> =
                 requests.iter().map(|(_, role)| role).filter(|role| role == one || role == other).collect();
             let is_by_turns = 10 * order.windows(2).filter(|two| two[0] == two[1]).count() < order.len();

@@ -43,7 +43,7 @@ pub struct Start {
     pub ready_ns: u64,
     /// The pages that users visit, if clients found them by trial.
     pub requests: Option<String>,
-    /// Each operation that writes and what it leads to, if users have learned the application.
+    /// Each operation that writes and what it leads to, if clients have learned the application.
     pub effects: Vec<(String, String)>,
     /// The same as a file that a team can keep.
     pub rules: Option<String>,

@@ -31,8 +31,10 @@ impl Explored {
             }
         }
         let note = |(reason, names): &(&str, Vec<&str>)| match &names[1..] {
-            [] => format!("users don't send {}: {reason}", names[0]),
-            others => format!("users don't send {}: {reason}; the same for {}", names[0], others.join(", ")),
+            [] => format!("clients don't send {}: {reason}", names[0]),
+            others => {
+                format!("clients don't send {}: {reason}; the same for {}", names[0], others.join(", "))
+            }
         };
         groups.iter().map(note).collect()
     }

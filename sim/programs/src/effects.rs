@@ -68,7 +68,7 @@ pub const SETTINGS: &[Setting] = &[
     WITHIN,
     Setting {
         name: "workload.explore-requests",
-        why: "for `app`: how many requests users may send to find out which operations work",
+        why: "for `app`: how many requests clients may send to find out which operations work",
         default: "2000",
         kind: SettingKind::Number { least: 1, most: 1_000_000 },
     },
@@ -78,7 +78,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     text(
         "workload.prepare",
-        "for `app`: a line for a shell that seeds accounts or data through `localhost`, before the users of each run",
+        "for `app`: a line for a shell that seeds accounts or data through `localhost`, before the clients of each run",
     ),
     text(FOLDER, "for `app`: the folder in which `traffic` and `prepare` run, relative to the scenario"),
     text(

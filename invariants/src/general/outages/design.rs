@@ -68,7 +68,7 @@ impl Design {
                 && (redises.len() == 1 || redises.iter().any(replicates))
                 && managers.iter().any(|manager| runs(manager, &["sentinel"]))
         };
-        // Such users ask each node in turn, and nothing takes them to another.
+        // Such clients ask each node in turn, and nothing takes them to another.
         let is_asked_blindly = |role: &str| {
             matches!(setting("workload", "client"), "http" | "web")
                 && setting("workload", "retries") == "0"

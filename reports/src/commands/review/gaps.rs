@@ -67,7 +67,7 @@ pub(super) fn caveats(subject: &Subject, inputs: &Inputs) -> (Vec<String>, Optio
             Some("none is counted, since no store is on the way of these requests")
         }
         () if gaps.checks_copies => None,
-        () => Some("not measured, since no write of users can be repeated and seen in a store"),
+        () => Some("not measured, since no write of clients can be repeated and seen in a store"),
     };
     (caveats, why.map(str::to_owned))
 }

@@ -19,7 +19,6 @@ const NEEDS: &[(&str, &[&str])] = &[
     ("etcd.toml", &["etcd"]),
     ("k8s.yaml", &["nginx"]),
     ("kubernetes/", &["python3"]),
-    ("nat.toml", &["python3"]),
     ("haproxy-checks", &["haproxy", "python3", "redis-server"]),
     ("levels.toml", &["psql"]),
     ("notes.py", &["python3"]),

@@ -129,7 +129,7 @@ impl Cluster {
         )));
         notes.extend(
             (entrances.len() > 1)
-                .then(|| format!("a scenario's users go to one of {names}; a review has a row for each")),
+                .then(|| format!("a scenario's clients go to one of {names}; a review has a row for each")),
         );
         let zones = sim::text::counted(self.zones, "zone");
         notes.push(format!(

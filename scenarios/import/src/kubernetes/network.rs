@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// The label by which a Service selects one pod of a StatefulSet.
 const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 const UNREACHED: &str =
-    "so users reach none; the annotation `hogwash/workload.target` sends them to a workload";
+    "so clients reach none; the annotation `hogwash/workload.target` sends them to a workload";
 
 /// The port with the number or name in `field`, among those of `containers`; `None` for a name that none has.
 pub(super) fn port<'a>(

@@ -22,7 +22,7 @@ impl Lab {
         let (Operations { names, notes, .. }, application) = (&self.operations, &self.application);
         if let Some(name) = self.rules.keys().find(|name| !names.contains(name)) {
             return Err(Failure::Unusable(format!(
-                "users don't write by `{name}`: remove its rules, or delete the file to learn all anew"
+                "clients don't write by `{name}`: remove its rules, or delete the file to learn all anew"
             )));
         }
         let is_home_broken = application.until_up(START).await == Ok(500);

@@ -66,14 +66,14 @@ impl Pages {
         }
         start.warnings.extend(defects);
         start.warnings.extend(landing.map(|page| {
-            format!("all pages redirect to {page}, so users test only that one: does the application wait for a setup or login? `traffic` and `prepare` can get past it")
+            format!("all pages redirect to {page}, so clients test only that one: does the application wait for a setup or login? `traffic` and `prepare` can get past it")
         }));
         start.warnings.extend(home.map(|(status, location)| match &*location {
             "" => format!(
-                "no page was found, and `/` gives status {status}: users test only that the server answers"
+                "no page was found, and `/` gives status {status}: clients test only that the server answers"
             ),
             _ => format!(
-                "`/` redirects to {location}, where users can't follow: they test only that redirection"
+                "`/` redirects to {location}, where clients can't follow: they test only that redirection"
             ),
         }));
         Ok(())

@@ -33,7 +33,7 @@ impl System<'_> {
             match self.start_at_port(on)? {
                 Ok(mut start) => {
                     let note = format!(
-                        "users go to port {port} of {role}, since no HTTP came from {}: `x-hogwash: {{ port: {port} }}` saves the search",
+                        "clients go to port {port} of {role}, since no HTTP came from {}: `x-hogwash: {{ port: {port} }}` saves the search",
                         tried.join(" or ")
                     );
                     start.warnings.insert(0, note);
@@ -63,7 +63,7 @@ pub(super) fn lacks_http(plan: &Plan, watching: &Watching) -> bool {
 pub(super) fn advice(plan: &Plan, watching: &Watching) -> Option<String> {
     lacks_http(plan, watching).then(|| {
         format!(
-            "users speak HTTP, and {} doesn't at their port: `target`, `port` and `client` in `x-hogwash` or `[workload]` send them elsewhere",
+            "clients speak HTTP, and {} doesn't at their port: `target`, `port` and `client` in `x-hogwash` or `[workload]` send them elsewhere",
             setting(plan, "workload.target")
         )
     })

@@ -29,7 +29,7 @@ impl System<'_> {
     /// Sends the requests once, without faults.
     pub fn record(&mut self) -> Result<Result<Recorded, Failure>> {
         if !self.may_record() {
-            bail!("no service gets HTTP requests from users: name one in `target`, and its `port`");
+            bail!("no service gets HTTP requests from clients: name one in `target`, and its `port`");
         }
         let mut plan = judge::reporting(&costs::without(&self.plan));
         plan.settings.remove(super::ports::OTHERS);

@@ -194,12 +194,11 @@ impl System<'_> {
             Some(Err(judge::Failure::Down(why))) => Learning::Down(why),
             Some(Err(judge::Failure::Unusable(why))) => bail!(why),
             Some(Err(why)) => failed(vec![why.to_string()]),
-            None => failed(vec![
-                watching
-                    .all()
-                    .error
-                    .unwrap_or_else(|| "the run in which users learn the application didn't end".to_owned()),
-            ]),
+            None => {
+                failed(vec![watching.all().error.unwrap_or_else(|| {
+                    "the run in which clients learn the application didn't end".to_owned()
+                })])
+            }
         })
     }
 

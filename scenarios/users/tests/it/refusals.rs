@@ -147,7 +147,7 @@ fn exploring_ends_at_its_limit_and_names_the_rest() {
     assert_eq!((sent.get(), explored.api.operations.len(), explored.left_out.len()), (50, 25, 275));
     let [note] = &explored.notes()[..] else { panic!("one note names them all") };
     assert!(
-        note.starts_with("users don't send POST /things125: it doesn't fit into the limit of 50 requests"),
+        note.starts_with("clients don't send POST /things125: it doesn't fit into the limit of 50 requests"),
         "{note}"
     );
     assert!(note.ends_with("POST /things399"));
