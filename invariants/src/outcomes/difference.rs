@@ -194,6 +194,14 @@ fn listed(values: &[Value]) -> String {
         |Value { path, found, expected, before }: &&Value| match (found.as_deref(), expected.as_deref()) {
             (_, Some(VOLATILE)) if found.is_some() && found == before => format!("{path} has its old value"),
             (Some(VOLATILE), _) if expected.is_some() && expected == before => format!("{path} has changed"),
+            (Some(found), Some(expected)) if cut(found) == cut(expected) => {
+                let shared =
+                    found.chars().zip(expected.chars()).take_while(|(one, other)| one == other).count();
+                let [found, expected] = [found, expected].map(|text| {
+                    cut(&String::from_iter(text.chars().skip(shared.saturating_sub(SHOWN_LETTERS / 4))))
+                });
+                format!("{path} is \"…{found}\" instead of \"…{expected}\"")
+            }
             (found, expected) => format!("{path} is {} instead of {}", quoted(found), quoted(expected)),
         };
     let more = if values.len() > SHOWN_VALUES { "; …" } else { "" };

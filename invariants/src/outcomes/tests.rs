@@ -81,6 +81,17 @@ fn a_lost_update_is_wrong_if_writers_read_its_table() {
 }
 
 #[test]
+fn long_values_are_shown_where_they_differ() {
+    let wallet = |end: &str| [updated("wallets", "log=a", &format!("log={}{end}", "x".repeat(60)))];
+    let references = vec![reference(&[200, 200], &wallet("yy"))];
+    let verdict = comparison(Disturbance::Race, outcome(&[200, 200], &wallet("y")), references).verdict();
+    assert_eq!(
+        verdict.unwrap().evidence[0],
+        r#"wallets, row 7: log is "…xxxxxxxxxxxy" instead of "…xxxxxxxxxxxyy""#
+    );
+}
+
+#[test]
 fn a_job_that_only_lacks_a_time_is_for_the_team() {
     let class = |table: &str, values: &str| {
         let references = vec![reference(&[200, 200], &[added(table, "state=done sent=#")])];

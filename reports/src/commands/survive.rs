@@ -455,7 +455,10 @@ fn write_rules(arguments: &SurviveArgs, start: &Start) -> Result<()> {
 }
 
 fn list(program: &Program, questions: Vec<Question>) {
-    say(program, "note: links are guessed from settings here; a survey asks about those that carry traffic");
+    say(
+        program,
+        "note: links are guessed from settings here; a survey asks about those that carry traffic, and adds the experiments with its recorded requests",
+    );
     for Question { id, name, .. } in questions {
         println!("{}", if program.common.verbose > 0 { format!("{name}\t{id}") } else { name });
     }

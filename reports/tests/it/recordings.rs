@@ -309,6 +309,16 @@ fn a_large_table_of_mariadb_is_judged_and_restored() {
 }
 
 #[test]
+#[ignore = "needs MariaDB"]
+fn a_mariadb_whose_tables_a_request_makes_is_judged() {
+    let stock = system("stock");
+    let setup = r#"# @run web: mariadb -h db -u root shop -e "create table notes select 1 as id""#;
+    std::fs::write(stock.path().join("schema.sql"), "select 1;").unwrap();
+    std::fs::write(stock.path().join("requests.hurl"), setup).unwrap();
+    run(&stock, &[], &["record"], 0, &["+1 row in db.notes"]);
+}
+
+#[test]
 #[ignore = "needs Python's graphql-core"]
 fn a_walk_through_a_graphql_schema_ends_in_a_recording() {
     let (shelf, only) = (system("shelf"), survive(&["POST /api/graphql lend:at-once"]));

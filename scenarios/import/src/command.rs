@@ -96,25 +96,28 @@ pub(super) fn has_init(command: &[String]) -> bool {
     command.first().is_some_and(|first| ["tini", "dumb-init"].contains(&name(first)))
 }
 
-pub(super) fn adapted(command: &[String]) -> Adapted {
+/// Says whether a path is in a volume from the host.
+type IsMounted<'a> = &'a dyn Fn(&str) -> bool;
+
+pub(super) fn adapted(command: &[String], is_mounted: IsMounted<'_>) -> Adapted {
     let mut adapted = Adapted::default();
     let mut words = command.to_vec();
     if has_init(&words) {
         words = words.into_iter().skip(1).skip_while(|word| word.starts_with('-')).collect();
     }
     if let Some(script) = script(&words) {
-        words[2] = adapted.script(script);
+        words[2] = adapted.script(script, is_mounted);
         words[0] = if name(&words[0]) == "bash" { "bash" } else { "sh" }.to_owned();
         adapted.words = words;
     } else {
-        adapted.words = adapted.simple(words);
+        adapted.words = adapted.simple(words, is_mounted);
     }
     adapted
 }
 
 impl Adapted {
     /// `script` with its commands adapted. The text between them stays as it is.
-    fn script(&mut self, script: &str) -> String {
+    fn script(&mut self, script: &str, is_mounted: IsMounted<'_>) -> String {
         let (mut kept, mut end) = (String::new(), 0);
         let spans = shell::spans(script);
         for (index, (span, operator)) in spans.iter().enumerate() {
@@ -123,7 +126,9 @@ impl Adapted {
             end = span.end;
             if !is_install(command) {
                 // Quotation marks and variables stay, as only plain words are changed.
-                kept.push_str(&self.simple(command.split(' ').map(str::to_owned).collect()).join(" "));
+                kept.push_str(
+                    &self.simple(command.split(' ').map(str::to_owned).collect(), is_mounted).join(" "),
+                );
                 continue;
             }
             self.build.push_str(&format!("{command}\n"));
@@ -136,10 +141,10 @@ impl Adapted {
         kept + &script[end..]
     }
 
-    fn simple(&mut self, mut words: Vec<String>) -> Vec<String> {
+    fn simple(&mut self, mut words: Vec<String>, is_mounted: IsMounted<'_>) -> Vec<String> {
         let Some(first) = words.first().cloned() else { return words };
         // A build has its own virtual environment, and the machine its own places.
-        if first.contains("venv/bin/")
+        if (first.contains("venv/bin/") && !is_mounted(&first))
             || (first.starts_with("/usr/local/bin/") && name(&first).starts_with("python"))
         {
             words[0] = name(&first).to_owned();
@@ -177,7 +182,7 @@ mod tests {
 
     #[test]
     fn installs_move_to_the_build_and_nothing_watches_files() {
-        let of = |line: &str| adapted(&programs::words(line).unwrap());
+        let of = |line: &str| adapted(&programs::words(line).unwrap(), &|_| false);
         let both = of(r#"/bin/bash -c 'pip install -r r.txt && echo "$A && b" && uvicorn a:b --reload'"#);
         assert_eq!(both.words, ["bash", "-c", r#"echo "$A && b" && uvicorn a:b"#]);
         assert_eq!(both.build, "pip install -r r.txt\n");
@@ -193,7 +198,7 @@ mod tests {
     fn the_rest_of_a_script_stays_as_it_is() {
         let script =
             "pip install \\\n  six\nbundle check || bundle install\nserve \\\n  8000 <<END\na\nEND\n";
-        let adapted = adapted(&["bash", "-c", script].map(str::to_owned));
+        let adapted = adapted(&["bash", "-c", script].map(str::to_owned), &|_| false);
         assert_eq!(adapted.words[2], "bundle check || true\nserve \\\n  8000 <<END\na\nEND\n");
         assert_eq!(adapted.build, "pip install \\\n  six\nbundle install\n");
     }

@@ -177,7 +177,7 @@ pub(super) fn excluded(
             "neither it nor its Dockerfile has a command: with Docker or Podman, `--build --pull` runs that of `{image}`"
         )),
         () => Excluded::CannotRun(format!(
-            "its image {:?} isn't on this host: `--pull` fetches it",
+            "its image {:?} isn't on this host: `--pull` fetches it, and a `command` runs the host's program in its place",
             service.image
         )),
     })

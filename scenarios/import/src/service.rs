@@ -214,6 +214,11 @@ impl Service {
         own.or_else(|| self.pin.as_ref()?.image.file(path.to_str()?))
     }
 
+    /// Whether a volume has `path`, and no build makes its own.
+    pub(super) fn is_mounted(&self, path: &str) -> bool {
+        self.recipe.is_none() && self.find(path).is_some()
+    }
+
     pub(super) fn use_build(&mut self, built: Built) {
         self.files = vec![(built.root, "/".to_owned())];
         (self.installed, self.skipped) = (Some(built.path), Some(built.skipped));
@@ -285,7 +290,8 @@ impl Service {
     fn adapt(&mut self, words: &[String]) {
         let manifest = self.find("package.json").and_then(|path| read_text(&path).ok()).unwrap_or_default();
         let watcher = command::watcher(words, &manifest).filter(|_| self.find("nodemon.json").is_none());
-        let mut adapted = command::adapted(&watcher.unwrap_or_else(|| words.to_vec()));
+        let mut adapted =
+            command::adapted(&watcher.unwrap_or_else(|| words.to_vec()), &|path| self.is_mounted(path));
         if let Some(first) = adapted.words.first_mut() {
             // An entrypoint may install what its Dockerfile doesn't.
             let script = self

@@ -91,6 +91,15 @@ fn a_service_with_an_archive_gets_nothing_from_its_dockerfile_or_this_machine() 
 }
 
 #[test]
+fn a_mounted_virtual_environment_is_used() {
+    let compose = "services: { a: { image: python, command: /venv/bin/serve, volumes: ['./own:/venv'], \
+                   environment: ['PATH=/venv/bin:/other/venv/bin'] } }";
+    let text = imported(compose, &[("own/bin/serve", "")]);
+    assert_has(&text, &["run = \"/venv/bin/serve\""]);
+    assert!(text.contains("PATH = \"/venv/bin:") && !text.contains("/other"), "{text}");
+}
+
+#[test]
 fn old_files_have_no_services_key_and_env_files_may_name_profiles() {
     assert_has(&imported("cache: { image: redis }", &[]), &["[nodes.cache]"]);
     let compose = "services: { a: { image: redis, profiles: [a] }, b: { image: redis, profiles: [b] } }";

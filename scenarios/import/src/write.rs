@@ -287,7 +287,9 @@ fn user(service: &Service, folder: &Path) -> Result<Option<String>, String> {
 fn path(service: &Service, own: &str) -> String {
     let own = own
         .split(':')
-        .filter(|folder| *folder != MACHINE_PATH && !folder.contains("venv/bin"))
+        .filter(|folder| {
+            *folder != MACHINE_PATH && (!folder.contains("venv/bin") || service.is_mounted(folder))
+        })
         .map(str::to_owned);
     service.installed.iter().cloned().chain(own).chain([tools::machine_path()]).collect::<Vec<_>>().join(":")
 }

@@ -46,7 +46,10 @@ pub(crate) fn procedure(request: &HttpRequest) -> String {
         let line = String::from_utf8_lossy(&request.body);
         let is_plain =
             |word: &&str| word.chars().all(|letter| letter.is_alphanumeric() || "-_./:".contains(letter));
-        let words = line
+        // The folder of the program tells least.
+        let folder =
+            line.split_whitespace().next().and_then(|program| program.rfind('/')).map_or(0, |at| at + 1);
+        let words = line.trim_start()[folder..]
             .split_whitespace()
             .take_while(is_plain)
             .map(|word| if crate::fields::is_id(word) { "*" } else { word });

@@ -224,7 +224,7 @@ async fn json<T: serde::de::DeserializeOwned + Default>(
     query: &str,
 ) -> Result<T, String> {
     let text = server.ask(query).await.map_err(|error| error.why)?;
-    text.map_or(Ok(T::default()), |text| {
+    text.filter(|text| !text.is_empty()).map_or(Ok(T::default()), |text| {
         serde_json::from_str(&text).map_err(|error| format!("its answer isn't JSON: {error}"))
     })
 }

@@ -26,6 +26,8 @@ const APART: Duration = Duration::from_millis(1100);
 const SLOW: Duration = Duration::from_millis(30);
 /// How long no step must happen until the work of a request is over: without a job, and beyond the longest pause of one.
 const QUIET: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(300)];
+/// How long no step must happen before a restore.
+const AFTER_READS: Duration = Duration::from_millis(100);
 /// The longest that a worker may rest between two jobs.
 const REST_MAX: Duration = Duration::from_secs(7);
 /// The most later reads of a scene.
@@ -166,6 +168,8 @@ impl<'a> Scene<'a> {
     pub(super) async fn begin(&self) -> Result<(), Obstacle> {
         let Lab { application, operations, pause, .. } = self.lab;
         sleep(PAUSES[pause.get()]).await;
+        // The reads of the last scene may have started work.
+        application.until_quiet(AFTER_READS).await;
         application.restore(&self.state).await.map_err(Obstacle::Spent)?;
         self.forget().await?;
         let fills = |read: &&usize| {

@@ -169,12 +169,19 @@ impl Operations {
             exchange.response.status < 400
                 && (!exchange.entries.is_empty() || exchange.path.iter().any(is_active))
         };
+        let is_stored = |word: &str| {
+            let fields =
+                self.exchanges.iter().flat_map(|exchange| &exchange.entries).flat_map(|entry| &entry.fields);
+            fields.into_iter().any(|(_, value)| value.as_deref() == Some(word))
+        };
+        let route = |exchange: &Exchange| vary::route(&exchange.request, is_stored);
         let mut all: Vec<Operation> = Vec::new();
         for (index, exchange) in self.exchanges.iter().enumerate().filter(|(_, exchange)| is_used(exchange)) {
             let is_own = |operation: &&mut Operation| {
+                let first = &self.exchanges[operation.exchanges[0]];
                 operation.name == self.names[index]
                     && (exchange.label.name.is_some()
-                        || self.is_same_action(&self.exchanges[operation.exchanges[0]], exchange))
+                        || route(first) == route(exchange) && self.is_same_action(first, exchange))
             };
             match all.iter_mut().find(is_own) {
                 Some(operation) => {
@@ -192,19 +199,21 @@ impl Operations {
             all.iter()
                 .map(|operation| (operation.name.clone(), &self.exchanges[operation.exchanges[0]].request)),
         );
-        let is_stored = |word: &str| {
-            let fields =
-                self.exchanges.iter().flat_map(|exchange| &exchange.entries).flat_map(|entry| &entry.fields);
-            fields.into_iter().any(|(_, value)| value.as_deref() == Some(word))
-        };
         for (at, operation) in all.iter_mut().enumerate() {
             let siblings = Vec::from_iter(
                 firsts.iter().filter(|(name, _)| *name == operation.name).map(|(_, request)| *request),
             );
             let earlier = firsts[..at].iter().filter(|(name, _)| *name == operation.name).count();
+            let routes = Vec::from_iter(siblings.iter().map(|request| vary::route(request, is_stored)));
             match vary::telling_apart(&siblings, is_stored).filter(|_| siblings.len() > 1) {
                 Some(words) => operation.name += &format!(" {}", words[earlier]),
-                None => operation.name.extend((earlier > 0).then(|| format!(" ({})", earlier + 1))),
+                None => {
+                    let route = &routes[earlier];
+                    let is_telling = !route.is_empty() && routes.iter().any(|other| other != route);
+                    operation.name.extend(is_telling.then(|| format!("?{route}")));
+                    let earlier = routes[..earlier].iter().filter(|other| *other == route).count();
+                    operation.name.extend((earlier > 0).then(|| format!(" ({})", earlier + 1)));
+                }
             }
             operation.exchanges.iter().for_each(|index| self.names[*index].clone_from(&operation.name));
         }
@@ -218,7 +227,9 @@ impl Operations {
                 .path
                 .iter()
                 .filter(|step| step.is_write && !step.is_background && !self.is_routine(step));
-            steps.filter(|step| !step.is_commit()).map(|step| step.words.clone()).collect()
+            // Of SQLite, only the commits are seen.
+            let seen = steps.filter(|step| !step.is_commit() || step.kind == Kind::Disk);
+            seen.flat_map(|step| step.writes()).map(str::to_owned).collect()
         };
         let places = |exchange: &Exchange| {
             Vec::from_iter(vary::values(&exchange.request).into_iter().map(|(place, _)| place))
@@ -338,7 +349,10 @@ fn exempt(
         changers.into_iter().filter(|(_, (names, has_read))| *has_read && names.len() >= BOOKKEEPERS)
     {
         match column {
-            Some(column) => _ = exempt.columns.entry(table.to_owned()).or_default().insert(column.clone()),
+            Some(column) => {
+                let judged = rows_of_writes(exchanges, names, table, column);
+                exempt.columns.entry(table.to_owned()).or_default().insert(column.clone(), judged);
+            }
             None => _ = exempt.tables.insert(table.to_owned(), "reads add to it too"),
         }
     }
@@ -355,6 +369,29 @@ fn exempt(
     exempt.tables.extend(
         of_library.map(|queue| (queue.clone(), "it is a queue, whose jobs are judged by their effects")),
     );
+}
+
+/// The keys of the rows whose `column` is no bookkeeping. A table of settings has all its values in one column.
+fn rows_of_writes(
+    exchanges: &[Exchange],
+    names: &[String],
+    table: &str,
+    column: &String,
+) -> BTreeSet<String> {
+    let mut changers = BTreeMap::<&String, (BTreeSet<&String>, bool)>::new();
+    for (exchange, name) in exchanges.iter().zip(names) {
+        for Entry { change, fields, .. } in exchange.entries.iter().filter(|entry| entry.part.name() == table)
+        {
+            let Change::Updated(key) = change else { continue };
+            if fields.iter().any(|(path, _)| path == column) {
+                let (names, has_read) = changers.entry(key).or_default();
+                names.insert(name);
+                *has_read |= requests::is_read(&exchange.request);
+            }
+        }
+    }
+    changers.retain(|_, (names, has_read)| !*has_read && names.len() < BOOKKEEPERS);
+    changers.into_keys().cloned().collect()
 }
 
 /// The keys of Redis that give IDs: each request that changes one names a new key or field by its value.
@@ -476,7 +513,10 @@ fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snaps
     for name in &BTreeSet::from_iter(written.chain(changed).chain(left_out)) - &application.lasting_keys {
         let exempt = &application.exempt;
         let columns =
-            exempt.columns.get(&name).into_iter().flatten().map(|column| format!("{name}.{column}"));
+            exempt.columns.get(&name).into_iter().flatten().map(|(column, judged)| match judged.len() {
+                0 => format!("{name}.{column}"),
+                count => format!("{name}.{column} (but for {})", sim::text::counted(count, "row")),
+            });
         reasons.entry("reads change it too").or_default().extend(columns);
         reasons.entry("it changes without requests").or_default().extend(
             exempt.rows.get(&name).map(|rows| format!("{} of {name}", sim::text::counted(rows.len(), "row"))),

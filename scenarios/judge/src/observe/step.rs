@@ -154,6 +154,15 @@ impl Step {
         self.words.extend((more > 0).then(|| format!(" and {more} more")));
     }
 
+    /// Its words, or those of each write that it commits.
+    pub(super) fn writes(&self) -> impl Iterator<Item = &str> {
+        self.words
+            .split_once(" of ")
+            .filter(|_| self.is_commit())
+            .map_or(&*self.words, |(_, all)| all)
+            .split(", ")
+    }
+
     pub(crate) fn is_commit(&self) -> bool {
         self.shape.is_empty()
     }

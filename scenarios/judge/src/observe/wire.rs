@@ -20,6 +20,8 @@ use std::task::Waker;
 
 /// The header of a user's request. Proxies pass it on, which tells their calls from the application's own.
 pub(crate) const USER_HEADER: &str = "x-hogwash";
+/// The same as FastCGI, SCGI and uwsgi pass it on.
+const USER_VARIABLE: &str = "HTTP_X_HOGWASH";
 /// The start of the line with which the stand-in of outside services names the caller of a connection to itself.
 const PROXY: &str = "PROXY ";
 
@@ -102,6 +104,8 @@ pub(crate) struct Wire {
     called: BTreeSet<String>,
     /// The roles that get the requests of users.
     serving: BTreeSet<String>,
+    /// The pairs of roles of which the first passes those requests on in a form of CGI.
+    gateways: BTreeSet<(String, String)>,
     /// The role of each command that runs in place of a request.
     pub(super) running: Vec<String>,
     pub(crate) local: Rc<RefCell<Local>>,
@@ -247,7 +251,10 @@ impl Wire {
                 Message::Call(call) => self.call(&mut link, call, &written),
                 Message::Reply(reply) => self.reply(&mut link, &reply, written.at_ns),
                 Message::Undecodable(why) => {
-                    self.undecodable.insert(format!("{} to {} ({why})", self.role(link.caller), link.host));
+                    let pair = (self.role(link.caller).to_owned(), link.host.clone());
+                    if !self.gateways.contains(&pair) {
+                        self.undecodable.insert(format!("{} to {} ({why})", pair.0, pair.1));
+                    }
                     Passage::Pass
                 }
             };
@@ -279,11 +286,12 @@ impl Wire {
             if !self.called.contains(&callee.role) {
                 self.called.insert(callee.role.clone());
             }
-            if caller.is_client()
-                && !self.serving.contains(&callee.role)
-                && written.bytes.windows(USER_HEADER.len()).any(|word| word == USER_HEADER.as_bytes())
-            {
+            let has = |name: &str| written.bytes.windows(name.len()).any(|word| word == name.as_bytes());
+            if caller.is_client() && !self.serving.contains(&callee.role) && has(USER_HEADER) {
                 self.serving.insert(callee.role.clone());
+            } else if self.serving.contains(&caller.role) && has(USER_VARIABLE) {
+                self.serving.insert(callee.role.clone());
+                self.gateways.insert((caller.role.clone(), callee.role.clone()));
             }
             let is_watched =
                 !caller.is_client() && !callee.is_client() && !is_outside && !written.bytes.is_empty();

@@ -197,6 +197,20 @@ pub(crate) fn telling_apart(
     })
 }
 
+/// The part of its query that may choose the action, as in `controller=task&action=save`. What `is_stored` is data.
+pub(crate) fn route(request: &HttpRequest, is_stored: impl Fn(&str) -> bool) -> String {
+    let part = |(place, value): (Place, String)| {
+        let Place::Query(name) = place else { return None };
+        let pattern = decode::pattern(&value);
+        let is_route = pattern.len() <= WORD_MAX
+            && (pattern == value || value.starts_with('/'))
+            && pattern.contains(|letter: char| letter.is_ascii_alphabetic())
+            && pattern.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-./*".contains(&byte));
+        (is_route && !super::is_credential(&name) && !is_stored(&value)).then(|| format!("{name}={pattern}"))
+    };
+    Vec::from_iter(values(request).into_iter().filter_map(part)).join("&")
+}
+
 /// The values of its cookies and credentials.
 pub(crate) fn credentials(request: &HttpRequest) -> BTreeSet<&str> {
     let headers = request.headers.iter().filter(|(name, _)| super::is_credential(name));
@@ -235,6 +249,15 @@ mod tests {
             .map(|value| other(value, 1));
         assert_eq!(others, ["ano@example.com", "8", "false", "2026-12-29T10:00:01Z", "c0ffee-0a", "", "008"]);
         assert_eq!(BTreeSet::from_iter((0..30).map(|turn| other("Tea club", turn))).len(), 30);
+    }
+
+    #[test]
+    fn a_route_has_the_words_of_a_query_and_no_data() {
+        let of = |target: &str| {
+            route(&HttpRequest { target: target.to_owned(), ..HttpRequest::default() }, |word| word == "tea")
+        };
+        assert_eq!(of("/?c=Task&a=save&id=7&item=tea&csrf_token=abc&ref=x9f3"), "c=Task&a=save");
+        assert_eq!(of("/index.php?to=/v2/posts/12"), "to=/v2/posts/*");
     }
 
     #[test]

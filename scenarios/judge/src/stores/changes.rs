@@ -15,8 +15,8 @@ pub(crate) struct Exempt {
     pub(crate) running: BTreeSet<String>,
     /// By table, the keys of the rows that are neither judged nor restored, such as heartbeats.
     pub(crate) rows: BTreeMap<String, BTreeSet<String>>,
-    /// By table, the columns whose updates aren't judged.
-    pub(crate) columns: BTreeMap<String, BTreeSet<String>>,
+    /// By table, the columns whose updates aren't judged, each with the keys of the rows in which they are all the same.
+    pub(crate) columns: BTreeMap<String, BTreeMap<String, BTreeSet<String>>>,
 }
 
 impl Exempt {
@@ -46,7 +46,7 @@ impl Exempt {
             return false;
         }
         if let Some(columns) = self.columns.get(name).filter(|_| !entry.fields.is_empty()) {
-            entry.fields.retain(|(path, _)| !columns.contains(path));
+            entry.fields.retain(|(path, _)| columns.get(path).is_none_or(|judged| judged.contains(key)));
             return !entry.fields.is_empty();
         }
         true
@@ -151,10 +151,9 @@ mod tests {
         let mut all = changes(&before, &after);
         let name = |text: &str| vec![("name".to_owned(), Some(text.to_owned()))];
         assert_eq!((&all[0].fields, &all[0].before), (&name("Anna"), &name("Ann")));
-        let exempt = Exempt {
-            columns: [("db.users".to_owned(), ["seen".to_owned()].into())].into(),
-            ..Exempt::default()
-        };
+        let columns = [("seen".to_owned(), [].into()), ("name".to_owned(), ["1".to_owned()].into())];
+        let exempt =
+            Exempt { columns: [("db.users".to_owned(), columns.into())].into(), ..Exempt::default() };
         all.retain_mut(|entry| exempt.trim(entry));
         let kinds = Vec::from_iter(all.into_iter().map(|entry| entry.change));
         assert_eq!(kinds, [Change::Updated("1".to_owned()), Change::Removed("3".to_owned()), Change::Added]);

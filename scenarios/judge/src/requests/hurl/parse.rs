@@ -181,7 +181,7 @@ impl<'a> Parser<'a> {
             (CLEAR_COOKIES, _) => next.clears_cookies = true,
             ("@after", time) => {
                 let time_ns = sim::duration_text::parse(time.trim())
-                    .map_err(|_| format!("`{time}` is no time such as `24h`"))?;
+                    .map_err(|_| format!("`{time}` is no time such as `90s`, `5min` or `24h`"))?;
                 next.skipped = Duration::from_nanos(time_ns);
             }
             ("@timer", time) => {
