@@ -46,7 +46,7 @@ fn record_says_why_requests_fail_and_what_none_reaches() {
          POST http://localhost:8000/setup\n[Form]\nguard: old\n\nPOST http://localhost:8000/photos\nHTTP 401\n",
     );
     let words = [
-        "works      201  POST /photos  +1 row in album.db.photos; +1 row in files:/data/photos\n",
+        "works      201  POST /photos  +1 row in album.db.photos; +1 file in files:/data/photos\n",
         "FAILS      200  POST /graphql like",
         "no such photo",
         "it isn't sent, since `liked` has no value",
@@ -152,7 +152,7 @@ fn mongodb_minio_and_meilisearch_are_judged() {
         &[],
         &survive(&[loans]),
         0,
-        &["+1 row in db.library.books", "+1 row in files:objects/texts", "no finding\n"],
+        &["+1 row in db.library.books", "+1 file in files:objects/texts", "no finding\n"],
     );
     let only = survive(&[loans, "titles: two come at once"]);
     run(&library, &[("BUGS", "lost-update")], &only, 1, &["loans is 1 instead of 2", "search.books"]);

@@ -160,7 +160,12 @@ impl Lab {
                     continue;
                 }
                 Some(listed) => match self.check_operations(listed).await {
-                    Ok(()) => self.insist(async || self.make(listed).await).await,
+                    Ok(()) => match self.insist(async || self.make(listed).await).await {
+                        Err(Obstacle::Spent(_)) if position == 0 && self.regains(listed).await => {
+                            self.insist(async || self.make(listed).await).await
+                        }
+                        result => result,
+                    },
                     Err(obstacle) => Err(obstacle),
                 },
                 None => Err(Obstacle::Void("this run's recording has no such step or operation".to_owned())),

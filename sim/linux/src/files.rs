@@ -8,6 +8,7 @@ pub use crate::machine::tapped::{
 
 use bytes::Bytes;
 use sim::net::tap::Stream;
+use std::time::Duration;
 
 /// A file, folder or link.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub struct Entry {
     pub owner: [u32; 2],
     /// Of a link, its target.
     pub content: Bytes,
+    /// Its time of modification. Without one, [`put`] takes the present.
+    pub written: Option<Duration>,
 }
 
 impl Entry {

@@ -52,6 +52,15 @@ impl Lab {
         Ok(())
     }
 
+    /// Whether an operation of `listed` has failed for what programs remember, and now works. When it was first checked, the
+    /// restart for another operation may have helped it too.
+    pub(super) async fn regains(&self, listed: &Listed) -> bool {
+        let mut lost = self.unrepeatable([listed.operation].into_iter().chain(listed.kind.other())).await;
+        let has_lost = !lost.is_empty();
+        self.regain(&mut lost).await;
+        has_lost && lost.is_empty()
+    }
+
     /// Checks that a request does again what it did in the recording. The first may find its cache expired, and fill it.
     async fn check_repeatable(&self, exchange: usize) -> Result<(), Obstacle> {
         self.insist(async || self.replay(exchange).await).await?;

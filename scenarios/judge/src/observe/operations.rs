@@ -7,7 +7,7 @@ use super::wire::habit;
 use crate::requests::vary;
 use crate::stores::{Snapshot, Table};
 use crate::{fields, requests};
-use invariants::outcomes::{Change, Entry, Part};
+use invariants::outcomes::{Change, Entry, FILES, Part};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -81,6 +81,10 @@ impl Exchange {
         }
         let words =
             |((part, sign), (count, columns)): ((&Part, &str), (usize, BTreeSet<&str>))| match (part, sign) {
+                (Part::Table(name), _) if name.starts_with(FILES) => {
+                    let sign = if sign.is_empty() { "changes " } else { sign };
+                    format!("{sign}{} in {name}", sim::text::counted(count, "file"))
+                }
                 (Part::Table(name), "") => format!("sets {} in {name}", Vec::from_iter(columns).join(", ")),
                 (Part::Table(name), _) => format!("{sign}{} in {name}", sim::text::counted(count, "row")),
                 _ => format!("+{count} {}", part.name()),

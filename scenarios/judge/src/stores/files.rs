@@ -71,6 +71,11 @@ pub(super) fn row(name: &str, content: &[u8]) -> Row {
     Row { raw: String::new(), fields: fields.map(|(column, value)| (column.to_owned(), Some(value))).into() }
 }
 
+/// What is judged of a file. Its time is only restored, since programs may take it for a version.
+fn untimed(entry: &Option<Rc<Entry>>) -> Option<Entry> {
+    entry.as_ref().map(|entry| Entry { written: None, ..Entry::clone(entry) })
+}
+
 impl File {
     /// Reads it again if it has changed.
     fn update(&mut self, is_read: bool) {
@@ -86,7 +91,7 @@ impl File {
         self.row = match &self.entry {
             _ if !is_read => stamp.map(|stamp| row(name, format!("{stamp:?}").as_bytes())),
             entry
-                if *entry == self.original
+                if untimed(entry) == untimed(&self.original)
                     || entry.iter().chain(&self.original).all(|entry| entry.is_folder()) =>
             {
                 None

@@ -184,7 +184,7 @@ impl Disk {
         };
         let owner =
             if sim::host::is_other_user() { self.attributes(0).owner } else { [file.uid(), file.gid()] };
-        Some(Entry { mode: file.mode(), owner, content })
+        Some(Entry { mode: file.mode(), owner, content, written: None })
     }
 
     /// Makes `path` what `entry` says. A file keeps its inode, so those who have it open see the change.
@@ -194,7 +194,7 @@ impl Disk {
         if volume::status(path).is_ok_and(|status| is_other(status.attributes.mode)) {
             self.remove_all(path)?;
         }
-        let Some(Entry { mode, owner, content }) = entry else {
+        let Some(Entry { mode, owner, content, written }) = entry else {
             let is_in_image = self.places(path).iter().any(|real| real.symlink_metadata().is_ok());
             return if is_in_image {
                 self.copy_directories(parent(path)).and_then(|()| self.hide(path))
@@ -204,6 +204,7 @@ impl Disk {
         };
         self.copy_directories(parent(path))?;
         let (real, attributes) = (self.real(path), Attributes { owner: *owner, ..self.attributes(*mode) });
+        let attributes = Attributes { written: written.unwrap_or(attributes.written), ..attributes };
         let is_folder = kind == Some(libc::S_IFDIR);
         match volume::status(path) {
             Ok(status) => {

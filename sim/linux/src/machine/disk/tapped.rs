@@ -65,7 +65,9 @@ pub fn stamp(path: &str) -> Option<(u64, u64, Duration)> {
 
 /// What the disk has at `path`.
 pub fn get(path: &str) -> Option<Entry> {
-    Disk::in_use()?.entry(path)
+    let entry = Disk::in_use()?.entry(path)?;
+    let status = volume::status(path).ok().filter(|_| !entry.is_folder());
+    Some(Entry { written: status.map(|status| status.attributes.written), ..entry })
 }
 
 /// The names in the folder `path`.
