@@ -108,6 +108,12 @@ fn a_file_without_its_row_is_for_the_team_to_decide() {
 }
 
 #[test]
+fn a_file_is_restored_with_its_time_and_a_query_names_the_operation() {
+    let only = survive(&["POST /index action=edit:at-once"]);
+    run(&system("pages"), &[], &only, 0, &["changes 1 file in files:/data", "1 survived, 0 failed"]);
+}
+
+#[test]
 fn a_scheduled_command_is_raced_with_itself() {
     let album = system("album");
     append(&album, "\n# @after 24h\n# @run web: python3 -S /app/web.py tag\n");
