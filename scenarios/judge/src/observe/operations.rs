@@ -516,12 +516,7 @@ fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snaps
         .extend(grown);
     for name in &BTreeSet::from_iter(written.chain(changed).chain(left_out)) - &application.lasting_keys {
         let exempt = &application.exempt;
-        let columns =
-            exempt.columns.get(&name).into_iter().flatten().map(|(column, judged)| match judged.len() {
-                0 => format!("{name}.{column}"),
-                count => format!("{name}.{column} (but for {})", sim::text::counted(count, "row")),
-            });
-        reasons.entry("reads change it too").or_default().extend(columns);
+        reasons.entry("reads change it too").or_default().extend(exempt.columns_of(&name));
         reasons.entry("it changes without requests").or_default().extend(
             exempt.rows.get(&name).map(|rows| format!("{} of {name}", sim::text::counted(rows.len(), "row"))),
         );

@@ -36,6 +36,14 @@ impl Exempt {
         spared
     }
 
+    /// The names of the columns of `table` that aren't judged.
+    pub(crate) fn columns_of(&self, table: &str) -> impl Iterator<Item = String> {
+        self.columns.get(table).into_iter().flatten().map(move |(column, judged)| match judged.len() {
+            0 => format!("{table}.{column}"),
+            count => format!("{table}.{column} (but for {})", sim::text::counted(count, "row")),
+        })
+    }
+
     /// Takes out of `entry` what isn't judged. Returns whether anything is left.
     pub(crate) fn trim(&self, entry: &mut Entry) -> bool {
         let name = entry.part.name();
