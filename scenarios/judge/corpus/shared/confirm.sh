@@ -1,12 +1,12 @@
-# What each case's `confirm.sh DIR` is made of. It starts the installed case with real processes, and runs its smoke test,
-# whose functions and variables the case then uses. The last line begins with "bug:" or "right:".
+# What each case's `confirm.sh DIR` is made of. It starts the installed case with real processes, and runs its smoke.sh,
+# if any, whose functions and variables the case then uses. The last line begins with "bug:" or "right:".
 set -eu
 if [ -z "${CONFIRMING:-}" ]; then
   case=$(cd "$(dirname "$0")" && pwd)
   CONFIRMING=1 exec "${CORPUS:-$case/..}/shared/native.py" "${1:?usage: $0 DIR}" sh "$case/confirm.sh"
 fi
 # shellcheck source=/dev/null
-. ./smoke.sh >"$SCRATCH/smoke.log"
+[ ! -e smoke.sh ] || . ./smoke.sh >"$SCRATCH/smoke.log"
 
 sql() { psql -qAt -v ON_ERROR_STOP=1 -c "$1"; }
 
@@ -34,6 +34,8 @@ until_held() {
 slow_redis() { echo "$1" >"$SCRATCH/slow"; }
 until_held_at_redis() { until [ -e "$SCRATCH/held" ]; do sleep 0.05; done; }
 mend_redis() { rm "$SCRATCH/slow"; }
+
+until_listening() { until [ -n "$(ss -Hltn "sport = $1")" ]; do sleep 0.05; done; }
 
 # verdict WHAT FOUND RIGHT
 verdict() {

@@ -1,4 +1,4 @@
-# What each case's `install.sh before|after DIR` is made of. DIR gets the compose file, the smoke test and app/.
+# What each case's `install.sh before|after DIR` is made of. DIR gets the compose file, the smoke test or recording, and app/.
 set -eu
 if [ $# -ne 2 ] || { [ "$1" != before ] && [ "$1" != after ]; }; then
   echo "usage: $0 before|after DIR" >&2
@@ -12,7 +12,9 @@ cache=${CORPUS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/hogwash-corpus}
 day=2026-12-01
 mkdir -p "$2/app" "$cache"
 project=$(cd "$2" && pwd)
-cp "$case/compose.yaml" "$case/smoke.sh" "$project"
+for file in "$case"/*.yaml "$case/smoke.sh" "$case/requests.hurl"; do
+  [ ! -e "$file" ] || cp "$file" "$project"
+done
 rm -rf "$project/app/node_modules" "$project/app/vendor"
 
 # The version that case.toml gives for this side.

@@ -6,6 +6,7 @@ Everything runs in namespaces of its own, which have only loopback and end with 
 
 import argparse
 import os
+import re
 import shlex
 import shutil
 import socket
@@ -52,8 +53,10 @@ def start_redis(scratch: Path) -> None:
     wait_for(6379, scratch)
 
 
-def environment(service: Service, project: Path) -> dict[str, str]:
+def environment(service: Service, project: Path, scratch: Path) -> dict[str, str]:
+    """Paths in /app lead to the project, and those in /data to the scratch folder."""
     values = {name: str(value) for name, value in service.get("environment", {}).items()}
+    values = {name: re.sub("^/data", str(scratch), value) for name, value in values.items()}
     return {name: f"{project}{value}" if value.startswith("/app") else value for name, value in values.items()}
 
 
@@ -63,7 +66,7 @@ def start_program(service: Service, project: Path, scratch: Path) -> None:
     subprocess.Popen(
         [*NOBODY, "sh", "-c", loop, "sh", *shlex.split(service["command"])],
         cwd=project / "app",
-        env={"PATH": os.environ["PATH"], "HOME": str(scratch), **environment(service, project)},
+        env={"PATH": os.environ["PATH"], "HOME": str(scratch), **environment(service, project, scratch)},
         stdout=sys.stderr,
     )
 
@@ -84,7 +87,7 @@ def run(project: Path, only_stores: bool, command: list[str], scratch: Path) -> 
         for service in programs:
             start_program(service, project, scratch)
         wait_for(8000, scratch)
-    settings = environment(programs[0], project)
+    settings = environment(programs[0], project, scratch)
     return subprocess.run(command, cwd=project, env={**os.environ, **settings, "SCRATCH": str(scratch)}).returncode
 
 
