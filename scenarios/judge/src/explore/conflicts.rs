@@ -31,7 +31,7 @@ impl Scene<'_> {
         [first, second].concat()
     }
 
-    fn whole_access(&self, actor: usize) -> Access {
+    pub(super) fn whole_access(&self, actor: usize) -> Access {
         let path = &self.paths[if self.are_equal() { 0 } else { actor }];
         self.lab.operations.access(path, &self.recorded(actor).entries)
     }

@@ -18,6 +18,8 @@ use std::time::Duration;
 
 /// The most steps at which one actor is held.
 const HOLDS_MAX: usize = 8;
+/// The most files that it is held in.
+const OPENS_MAX: usize = 2;
 /// The time in which the parallel calls of a held actor arrive, and that of one turn.
 const TURN: Duration = Duration::from_millis(10);
 /// An actor without a step for the first time, or without an answer for the second, waits for the held one.
@@ -31,6 +33,8 @@ enum Schedule {
     Hold(usize, Vec<Step>, usize),
     /// The same at its commit, while the job of the other runs too. A worker that remembers where it was then skips its row.
     Overtaken(usize, Vec<Step>, usize),
+    /// It has opened the file of that step, and waits before it writes.
+    Opened(usize, Vec<Step>, usize),
     /// The actors take their steps in turns. That also reaches those that share a connection, or that deadlock.
     Turns,
 }
@@ -121,6 +125,12 @@ impl Worst {
             );
         }
         schedules.sort_by_key(|(rank, _)| *rank);
+        for [held, other] in sides.iter().copied() {
+            let (path, rival) = (&scene.paths[held], scene.whole_access(other));
+            let is_shared = |step: &Step| step.objects.iter().any(|table| rival.writes.contains(table));
+            let opens = (0..path.len()).filter(|at| path[*at].opens_to_write() && is_shared(&path[*at]));
+            schedules.extend(opens.take(OPENS_MAX).map(|at| (0, Schedule::Opened(held, path.clone(), at))));
+        }
         let mut further =
             Vec::from_iter(sides.iter().map(|order| Order::of(&order[..1])).chain([Order::of(&[])]));
         further.extend(sides.iter().filter(|_| scene.has_jobs()).map(|order| Order::deferring(order)));
@@ -276,12 +286,22 @@ async fn observe(
     let (answers, step, mut story) = match schedule {
         Schedule::Hold(held, path, at) | Schedule::Overtaken(held, path, at) => {
             let lets_job_run = matches!(schedule, Schedule::Overtaken(..));
-            let Some((answers, is_blocked)) = hold(scene, *held, (path, *at), lets_job_run).await else {
+            let point = (&path[..], *at, Moment::Call);
+            let Some((answers, is_blocked)) = hold(scene, *held, point, lets_job_run).await else {
                 return Ok(None);
             };
             // An actor that had to wait may be the one that goes on with what it read before.
             let step = (!is_blocked).then(|| site(path, *at));
             (answers, step.unwrap_or_default(), vec![story(*held, path, *at, is_blocked)])
+        }
+        Schedule::Opened(held, path, at) => {
+            let Some((answers, false)) = hold(scene, *held, (path, *at, Moment::Answer), false).await else {
+                return Ok(None);
+            };
+            let (one, other, words) = (letter(*held), letter(1 - *held), &path[*at].words);
+            let story =
+                format!("{one} has opened the file of its {words}, and waits while {other} runs to its end");
+            (answers, site(path, *at), vec![story])
         }
         Schedule::Turns => {
             scene.park();
@@ -311,13 +331,13 @@ async fn observe(
 async fn hold(
     scene: &Scene<'_>,
     held: usize,
-    (path, at): (&[Step], usize),
+    (path, at, moment): (&[Step], usize, Moment),
     lets_job_run: bool,
 ) -> Option<([Answer; 2], bool)> {
     let (application, is_job, is_answered) =
         (&scene.lab.application, path[at].is_background, Cell::new(false));
     let has_timed_out = Cell::new(false);
-    aim(scene.lab, Address::of(path, at), Moment::Call, !is_job);
+    aim(scene.lab, Address::of(path, at), moment, !is_job);
     scene.park();
     let first = async {
         let response = scene.send(held).await;

@@ -167,6 +167,11 @@ impl Step {
         self.shape.is_empty()
     }
 
+    /// Whether it opens a file to write it, while its user waits.
+    pub(crate) fn opens_to_write(&self) -> bool {
+        self.kind == Kind::Disk && !self.is_background && self.words.starts_with("WRITE ")
+    }
+
     pub(crate) fn is_http(&self) -> bool {
         matches!(self.kind, Kind::HttpRead | Kind::HttpWrite)
     }
