@@ -96,6 +96,8 @@ impl Masked<'_> {
             // A request that fails may have noted when it came, or why it failed.
             _ if self.has_failure && (is_touch(difference) || !self.is_known(part)) => Class::Note,
             _ if self.is_input(part) => Class::WrongResult,
+            // Nothing keeps two writers of a file apart, so it may have parts of both.
+            (_, Difference::Changed(..)) if part.name().starts_with(super::FILES) => Class::WrongResult,
             // This part is as after one order, and the rest as after another.
             _ if self.is_as_after_one(part) => Class::WrongResult,
             (_, Difference::Doubled(_)) if !self.has_failure => Class::Decision,

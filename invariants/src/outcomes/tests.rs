@@ -77,6 +77,7 @@ fn a_lost_update_is_wrong_if_writers_read_its_table() {
     let verdict = spending("wallets", &[200, 200], "7").verdict().unwrap();
     assert_eq!((verdict.class, verdict.damage), (Class::WrongResult, Damage::Race));
     assert_eq!(verdict.evidence[0], "wallets, row 7: tokens is 7 instead of 4");
+    assert_eq!(graded(&spending("files:/notes", &[200, 200], "7")), Some((Class::WrongResult, Damage::Race)));
     assert_eq!(graded(&spending("statistics", &[200, 200], "7")), Some((Class::Note, Damage::Race)));
 }
 

@@ -132,7 +132,7 @@ fn a_scheduled_command_is_raced_with_itself() {
 fn deliver_again(files: &[&str]) {
     let (credits, only) = (system("credits"), [&survive(&["it is sent again"])[..], files].concat());
     run(&credits, &[], &only, 0, &["+1 row in credits.db.credits; finished by worker", "no finding\n"]);
-    let finding = ["[for you to decide]", "credits.db.credits has a new row twice"];
+    let finding = ["[for you to decide]", "twice: cents = 500"];
     run(&credits, &[("BUGS", "forgets")], &only, 0, &finding);
 }
 
