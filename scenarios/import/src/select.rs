@@ -135,11 +135,16 @@ pub(super) fn excluded(
             .profiles
             .iter()
             .any(|profile| profiles.iter().any(|named| named == profile || named == "*"));
+    // A shell mostly runs programs of its image, as one that sets up a store does. A server may have its own in a volume.
+    let brings_programs = || {
+        let mut words = service.command.iter().skip(1).flat_map(|word| word.split_whitespace());
+        service.image.is_empty() || !service.ports.is_empty() && words.any(|word| service.is_mounted(word))
+    };
     let can_start = |program: &String| {
         service.recipe.is_some()
             || is(BASES)
             || service.find(program).is_some()
-            || (tools::is_installed(program) && !program.ends_with("sh"))
+            || (tools::is_installed(program) && (!program.ends_with("sh") || brings_programs()))
     };
     Some(match () {
         () if without.contains(&service.name) => Excluded::Unwanted("`--without` names it".to_owned()),
@@ -177,7 +182,7 @@ pub(super) fn excluded(
             "neither it nor its Dockerfile has a command: with Docker or Podman, `--build --pull` runs that of `{image}`"
         )),
         () => Excluded::CannotRun(format!(
-            "its image {:?} isn't on this host: `--pull` fetches it, and a `command` runs the host's program in its place",
+            "its image {:?} isn't on this host: `--pull` fetches it; to run the host's programs, give it a `command` and no `image`",
             service.image
         )),
     })

@@ -100,6 +100,21 @@ fn a_mounted_virtual_environment_is_used() {
 }
 
 #[test]
+fn a_shell_runs_without_its_image_only_for_a_server_with_mounted_files() {
+    let compose = "x-s: &s { image: acme/shop, command: sh /start.sh, volumes: ['./start.sh:/start.sh'] }\n\
+                   services: { web: { <<: *s, ports: [80] }, setup: *s, bare: { command: sh -c serve } }\n";
+    let text = imported(compose, &[("start.sh", "")]);
+    assert_has(&text, &["[nodes.web]", "[nodes.bare]"]);
+    assert!(text.contains("setup is left out"), "{text}");
+    let folder = folder(&format!("{compose}x-hogwash: {{ target: setup }}"), &[("start.sh", "")]);
+    let error = Project::read(folder.path(), &Selection::default()).err().unwrap().to_string();
+    assert!(
+        error.starts_with("the `target` can't get requests, since setup is left out: its image"),
+        "{error}"
+    );
+}
+
+#[test]
 fn old_files_have_no_services_key_and_env_files_may_name_profiles() {
     assert_has(&imported("cache: { image: redis }", &[]), &["[nodes.cache]"]);
     let compose = "services: { a: { image: redis, profiles: [a] }, b: { image: redis, profiles: [b] } }";

@@ -336,12 +336,17 @@ fn exempt(
         {
             let columns: Vec<Option<&String>> = match change {
                 Change::Updated(_) => fields.iter().map(|(path, _)| Some(path)).collect(),
-                _ => vec![None],
+                Change::Added => vec![None],
+                // A read may sweep old rows out of any table.
+                Change::Removed(_) => continue,
             };
             for column in columns {
                 let (names, has_read) = changers.entry((part.name(), column)).or_default();
                 names.insert(name);
-                *has_read |= requests::is_read(&exchange.request) && exchange.response.status < 300;
+                // What a timer does after a read isn't that read's habit.
+                *has_read |= requests::is_read(&exchange.request)
+                    && exchange.response.status < 300
+                    && exchange.label.timer.is_zero();
             }
         }
     }

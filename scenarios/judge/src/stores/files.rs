@@ -6,6 +6,7 @@ use linux::files::{self, Action, Entry};
 use sim::control;
 use sim::history::{Digest, NodeIndex};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
@@ -212,9 +213,8 @@ impl Files {
     }
 
     fn counts(&self, file: &File) -> bool {
-        let is_above = |table: &String| {
-            self.made.contains_key(&file.path) && table[FILES.len()..].starts_with(&file.path)
-        };
+        // A folder may also arrive by `rename`.
+        let is_above = |table: &String| Path::new(&table[FILES.len()..]).starts_with(&file.path);
         self.learned.as_ref().is_none_or(|all| all.contains_key(&file.table) || all.keys().any(is_above))
     }
 
