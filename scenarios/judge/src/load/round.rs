@@ -3,6 +3,7 @@
 use super::{Load, PAUSE};
 use crate::lesson::Write;
 use crate::observe::idle::START;
+use crate::observe::step::Step;
 use crate::observe::{now, persist};
 use crate::requests::{self, Trace};
 use crate::rules::infer::is_word;
@@ -11,6 +12,7 @@ use crate::stores::{Snapshot, Stores};
 use crate::{fields, settings};
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Damage;
+use invariants::outcomes::FILES;
 use sim::history::{Fact, Id, Limit, Manner};
 use sim::time::{sleep, timeout};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,8 +23,8 @@ use std::time::Duration;
 const LOOK: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(16)];
 /// How long an application gets to take back what happened twice.
 const TAKING_BACK: Duration = Duration::from_secs(10);
-/// The commands by which programs remove rows or keys.
-const REMOVALS: [&str; 4] = ["DELETE", "DEL", "UNLINK", "TRUNCATE"];
+/// The commands by which programs remove rows, keys or files.
+const REMOVALS: [&str; 5] = ["DELETE", "DEL", "UNLINK", "TRUNCATE", "REMOVE"];
 
 /// A write of a round.
 #[derive(Clone)]
@@ -138,11 +140,7 @@ impl Load {
     /// The rules of the round, all that has changed in it, and the state now.
     async fn observe(&self) -> Result<(Vec<Fact>, Snapshot), String> {
         let (shown, state) = (self.read_back().await?, self.look().await?);
-        let removals = Vec::from_iter(self.application.wire.borrow().steps.iter().filter_map(|step| {
-            let removes = step.words.split(' ').next().is_some_and(|command| REMOVALS.contains(&command));
-            Some(format!("{}.{}", step.to, step.objects.first().filter(|_| removes)?))
-        }));
-        self.round.borrow_mut().pruned.extend(removals);
+        self.round.borrow_mut().pruned.extend(self.application.wire.borrow().steps.iter().flat_map(removals));
         let (round, mut facts) = (self.round.borrow(), shown);
         let calls = self.application.calls(|_| true).split_off(round.calls);
         let has_given_up = self.has_given_up(&state);
@@ -248,6 +246,17 @@ impl Load {
         }
         Ok(facts)
     }
+}
+
+/// The tables from which `step` removes something. Of SQLite, only a commit says so.
+fn removals(step: &Step) -> impl Iterator<Item = String> {
+    let writes = step.writes().filter_map(|words| words.split_once(' '));
+    writes.filter(|(command, _)| REMOVALS.contains(command)).map(|(_, object)| {
+        match object.starts_with(FILES) {
+            true => object.to_owned(),
+            false => format!("{}.{object}", step.to),
+        }
+    })
 }
 
 /// Whether an answer may be one page of a longer list.

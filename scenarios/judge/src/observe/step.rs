@@ -155,7 +155,7 @@ impl Step {
     }
 
     /// Its words, or those of each write that it commits.
-    pub(super) fn writes(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn writes(&self) -> impl Iterator<Item = &str> {
         self.words
             .split_once(" of ")
             .filter(|_| self.is_commit())
