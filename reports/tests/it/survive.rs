@@ -241,3 +241,19 @@ fn users_find_the_port_that_answers_http_or_say_that_none_does() {
     // A broken application gets no table from a port for metrics.
     assert_eq!(ask([9, 8]).code, Some(4));
 }
+
+#[test]
+fn a_limit_that_is_reached_without_the_fault_too_is_no_finding() {
+    let folder = tempfile::tempdir().unwrap();
+    let program = "import http.server as h, time\n\
+                   class Limited(h.BaseHTTPRequestHandler):\n  def do_GET(self):\n    \
+                   self.send_response(429 if time.time() % 3600 > 35 else 200); self.end_headers()\n\
+                   h.HTTPServer(('', 80), Limited).serve_forever()";
+    let service =
+        json!({"image": "python", "command": ["python3", "-c", program], "ports": [80], "restart": "always"});
+    std::fs::write(folder.path().join("compose.yaml"), json!({"services": {"app": service}}).to_string())
+        .unwrap();
+    let survey = survive(".", folder.path(), &[], &["--only", "down:app"]);
+    survey.has(0, &[]);
+    survey.says("even without the fault, requests are refused after that long");
+}

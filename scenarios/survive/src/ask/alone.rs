@@ -12,6 +12,8 @@ use anyhow::Result;
 use invariants::tolerances::{CALM_NS, UNANSWERED_NS};
 use sim::history::FailureKind;
 
+const REFUSED_ANYWAY: &str = "even without the fault, requests are refused after that long: raise rate limits, quotas and the lives of logins for the test";
+
 /// How a question is asked.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Manner {
@@ -31,6 +33,10 @@ impl Work<'_> {
             before.has_failed() && has_lasting_harm
         };
         match (answer.outcome, before.filter(is_serious)) {
+            (Outcome::Failed, _) if self.is_refused_anyway(question, manner, &answer)? => {
+                answer.outcome = Outcome::Undecided;
+                answer.causes.push(REFUSED_ANYWAY.to_owned());
+            }
             (Outcome::Failed, _) => self.explain(question, manner, &seen, &mut answer)?,
             (Outcome::Undecided, _) => answer.causes.push(
                 match (&seen.error, seen.round.as_ref().and_then(|round| round.obstacle.as_ref())) {
@@ -52,6 +58,23 @@ impl Work<'_> {
             _ => {}
         }
         Ok((seen, answer))
+    }
+
+    /// Whether `answer` only fails for refusals that never end, and these come without the fault too. The start's run is shorter.
+    fn is_refused_anyway(&self, question: &Question, manner: Manner, answer: &Answer) -> Result<bool> {
+        let is_refused = |answer: &Answer| {
+            answer.back_ns.is_none() && answer.failed.keys().any(|reason| reason.starts_with("status 4"))
+        };
+        if !is_refused(answer)
+            || answer.waited_ns.is_none()
+            || !answer.broken.is_empty()
+            || !answer.lost.is_empty()
+        {
+            return Ok(false);
+        }
+        let control = Question { harms: Vec::new(), settings: Vec::new(), load: 1, ..question.clone() };
+        let run = unless_cut(self.once(&control, Some(&Safeguard::default()), manner))?;
+        Ok(run.is_some_and(|(_, answer)| is_refused(&answer)))
     }
 
     /// The answer in one short run, which isn't stored.
