@@ -112,8 +112,10 @@ impl<'a> Survey<'a> {
 
     /// What would test the questions of `group`.
     fn advice(&self, group: &Group<'_>) -> Option<&'static str> {
-        let has_unused =
-            group.answers.iter().any(|answer| answer.outcome == Outcome::NotTested && !answer.is_void);
+        let has_unused = group
+            .answers
+            .iter()
+            .any(|answer| answer.outcome == Outcome::NotTested && !answer.is_void && !answer.is_aimed);
         (has_unused && group.is_without_figures() && !self.lacks_application()).then_some(words::TO_TEST)
     }
 
