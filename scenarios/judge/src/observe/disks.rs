@@ -4,6 +4,7 @@ use super::Application;
 use super::recording::Exchange;
 use super::step::Kind;
 use super::wire::Wire;
+use crate::requests::is_read;
 use crate::stores::{files, services};
 use invariants::outcomes::FILES;
 use sim::history::NodeIndex;
@@ -28,14 +29,18 @@ pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
 impl Application {
     /// From now on, only the folders count in which `exchanges` leave something. All others have temporary files or programs.
     pub(super) fn learn_files(&mut self, exchanges: &mut [Exchange]) {
-        let mut tables = BTreeMap::<String, bool>::new();
+        // By folder, the numbers of writes and of reads that change it.
+        let mut changers = BTreeMap::<String, [usize; 2]>::new();
         for exchange in exchanges.iter() {
-            for name in
-                exchange.entries.iter().map(|entry| entry.part.name()).filter(|name| name.starts_with(FILES))
-            {
-                *tables.entry(name.to_owned()).or_default() |= crate::requests::is_read(&exchange.request);
+            let names = BTreeSet::from_iter(exchange.entries.iter().map(|entry| entry.part.name()));
+            for name in names.into_iter().filter(|name| name.starts_with(FILES)) {
+                changers.entry(name.to_owned()).or_default()[usize::from(is_read(&exchange.request))] += 1;
             }
         }
+        // One read may make the first file of a store, which writes then change.
+        let is_of_reads =
+            |(name, [writes, reads]): (String, [usize; 2])| (name, reads > usize::from(writes > 1));
+        let tables = BTreeMap::from_iter(changers.into_iter().map(is_of_reads));
         let is_judged = |name: &str| tables.get(name) == Some(&false);
         for exchange in exchanges.iter_mut() {
             exchange

@@ -164,7 +164,7 @@ impl Application {
         let idle = &self.wire.borrow().idle;
         let polls = idle.polls.values().map(|(step, _)| step);
         let mut queues = BTreeSet::new();
-        for step in polls.chain(idle.noise.values().filter(|step| !step.is_sql)) {
+        for step in polls.chain(idle.noise.values().filter(|step| !step.is_sql && step.kind != Kind::Disk)) {
             let is_plain = step.words.split(' ').next().is_some_and(|command| PLAIN.contains(&command));
             let Some(object) = step.objects.first().filter(|object| !object.is_empty() && !is_plain) else {
                 continue;

@@ -7,6 +7,7 @@ use super::wire::habit;
 use crate::requests::vary;
 use crate::stores::{Snapshot, Table};
 use crate::{fields, requests};
+use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry, FILES, Part};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -167,25 +168,59 @@ impl Operations {
         access
     }
 
+    /// Sorts the requests into operations, and gives those of one path names that tell them apart.
     fn group(&mut self) {
+        // A field that tells some actions apart also does so for those that write alike.
+        let rough = self.grouped(&BTreeMap::new());
+        let selector = |operation: &Operation| {
+            let siblings = self.siblings(&rough, &operation.name);
+            let place = vary::telling_apart(&siblings, |word| self.is_stored(word))?;
+            Some((operation.name.clone(), place))
+        };
+        let selectors = BTreeMap::from_iter(rough.iter().filter_map(selector));
+        let mut all = self.grouped(&selectors);
+        let name = |(at, Operation { name, .. }): (usize, &Operation)| {
+            let siblings = self.siblings(&all, name);
+            let earlier = all[..at].iter().filter(|other| other.name == *name).count();
+            let label = |request: &&HttpRequest| match selectors.get(name) {
+                Some(place) => vary::selection(request, place).map(|words| format!(" {words}")),
+                None => Some(self.route(request))
+                    .filter(|route| !route.is_empty())
+                    .map(|route| format!("?{route}")),
+            };
+            let labels = Vec::from_iter(siblings.iter().map(label));
+            let own =
+                labels[earlier].clone().filter(|_| labels.iter().any(|other| *other != labels[earlier]));
+            let count = labels[..earlier].iter().filter(|other| **other == labels[earlier]).count();
+            let number = (count > 0).then(|| format!(" ({})", count + 1));
+            format!("{name}{}{}", own.unwrap_or_default(), number.unwrap_or_default())
+        };
+        let names = Vec::from_iter(all.iter().enumerate().map(name));
+        for (operation, name) in all.iter_mut().zip(names) {
+            operation.exchanges.iter().for_each(|index| self.names[*index].clone_from(&name));
+            operation.name = name;
+        }
+        self.all = all;
+    }
+
+    /// The operations, each with the name of its path. `selectors` has the field that chooses the action, by such a name.
+    fn grouped(&self, selectors: &BTreeMap<String, vary::Place>) -> Vec<Operation> {
         let is_active = |step: &Step| step.is_http() || step.is_lasting && !self.is_routine(step);
         let is_used = |exchange: &Exchange| {
             exchange.response.status < 400
                 && (!exchange.entries.is_empty() || exchange.path.iter().any(is_active))
         };
-        let is_stored = |word: &str| {
-            let fields =
-                self.exchanges.iter().flat_map(|exchange| &exchange.entries).flat_map(|entry| &entry.fields);
-            fields.into_iter().any(|(_, value)| value.as_deref() == Some(word))
-        };
-        let route = |exchange: &Exchange| vary::route(&exchange.request, is_stored);
         let mut all: Vec<Operation> = Vec::new();
         for (index, exchange) in self.exchanges.iter().enumerate().filter(|(_, exchange)| is_used(exchange)) {
+            let name = &self.names[index];
+            let action = |Exchange { request, .. }: &Exchange| {
+                (self.route(request), selectors.get(name).and_then(|place| vary::selection(request, place)))
+            };
             let is_own = |operation: &&mut Operation| {
                 let first = &self.exchanges[operation.exchanges[0]];
-                operation.name == self.names[index]
+                operation.name == *name
                     && (exchange.label.name.is_some()
-                        || route(first) == route(exchange) && self.is_same_action(first, exchange))
+                        || action(first) == action(exchange) && self.is_same_action(first, exchange))
             };
             match all.iter_mut().find(is_own) {
                 Some(operation) => {
@@ -193,35 +228,28 @@ impl Operations {
                     operation.is_write |= exchange.has_effect();
                 }
                 None => all.push(Operation {
-                    name: self.names[index].clone(),
+                    name: name.clone(),
                     exchanges: vec![index],
                     is_write: exchange.has_effect(),
                 }),
             }
         }
-        let firsts = Vec::from_iter(
-            all.iter()
-                .map(|operation| (operation.name.clone(), &self.exchanges[operation.exchanges[0]].request)),
-        );
-        for (at, operation) in all.iter_mut().enumerate() {
-            let siblings = Vec::from_iter(
-                firsts.iter().filter(|(name, _)| *name == operation.name).map(|(_, request)| *request),
-            );
-            let earlier = firsts[..at].iter().filter(|(name, _)| *name == operation.name).count();
-            let routes = Vec::from_iter(siblings.iter().map(|request| vary::route(request, is_stored)));
-            match vary::telling_apart(&siblings, is_stored).filter(|_| siblings.len() > 1) {
-                Some(words) => operation.name += &format!(" {}", words[earlier]),
-                None => {
-                    let route = &routes[earlier];
-                    let is_telling = !route.is_empty() && routes.iter().any(|other| other != route);
-                    operation.name.extend(is_telling.then(|| format!("?{route}")));
-                    let earlier = routes[..earlier].iter().filter(|other| *other == route).count();
-                    operation.name.extend((earlier > 0).then(|| format!(" ({})", earlier + 1)));
-                }
-            }
-            operation.exchanges.iter().for_each(|index| self.names[*index].clone_from(&operation.name));
-        }
-        self.all = all;
+        all
+    }
+
+    /// The first request of each operation with this `name`.
+    fn siblings(&self, all: &[Operation], name: &str) -> Vec<&HttpRequest> {
+        let named = all.iter().filter(|operation| operation.name == name);
+        named.map(|operation| &self.exchanges[operation.exchanges[0]].request).collect()
+    }
+
+    fn route(&self, request: &HttpRequest) -> String {
+        vary::route(request, |word| self.is_stored(word))
+    }
+
+    fn is_stored(&self, word: &str) -> bool {
+        let entries = self.exchanges.iter().flat_map(|exchange| &exchange.entries);
+        entries.flat_map(|entry| &entry.fields).any(|(_, value)| value.as_deref() == Some(word))
     }
 
     /// Whether two requests to one path are one action: they write alike, or they have the same fields and one only writes more.
@@ -328,11 +356,13 @@ fn exempt(
     queues: &BTreeSet<String>,
 ) {
     let exempt = &mut application.exempt;
+    // Folders have a rule of their own.
+    let is_of_server = |part: &Part| matches!(part, Part::Table(name) if !name.starts_with(FILES));
     // By table and column, who changes it, and whether a read does. Added rows have no column.
     let mut changers: BTreeMap<_, (BTreeSet<&String>, bool)> = BTreeMap::new();
     for (exchange, name) in exchanges.iter().zip(names) {
         for Entry { part, change, fields, .. } in
-            exchange.entries.iter().filter(|entry| matches!(entry.part, Part::Table(_)))
+            exchange.entries.iter().filter(|entry| is_of_server(&entry.part))
         {
             let columns: Vec<Option<&String>> = match change {
                 Change::Updated(_) => fields.iter().map(|(path, _)| Some(path)).collect(),

@@ -170,31 +170,30 @@ pub(crate) fn varied(request: &HttpRequest, places: &[Place], turn: u32) -> Http
     varied
 }
 
-/// For each of `requests`, such as `action=move`: the first field that has another plain word in each. What `is_stored` is data.
-pub(crate) fn telling_apart(
-    requests: &[&HttpRequest],
-    is_stored: impl Fn(&str) -> bool,
-) -> Option<Vec<String>> {
-    let all = Vec::from_iter(requests.iter().map(|request| values(request)));
-    all.first()?.iter().find_map(|(place, _)| {
-        let (Place::Query(name) | Place::Body(name)) = place else { return None };
-        let name = name.strip_prefix('/').unwrap_or(name);
-        let is_word = |value: &&String| {
-            (1..=WORD_MAX).contains(&value.len())
-                && !is_stored(value)
-                && value.bytes().all(|byte| byte.is_ascii_alphabetic() || b"_-.".contains(&byte))
+/// The first field that has another plain word in each of several `requests`. What `is_stored` is data.
+pub(crate) fn telling_apart(requests: &[&HttpRequest], is_stored: impl Fn(&str) -> bool) -> Option<Place> {
+    let tells = |place: &Place| {
+        let word = |request: &&HttpRequest| {
+            selection(request, place)
+                .filter(|words| words.split_once('=').is_some_and(|(_, word)| !is_stored(word)))
         };
-        let word = |values: &Vec<(Place, String)>| {
-            let value =
-                values.iter().find(|(own, _)| own == place).map(|(_, value)| value).filter(is_word)?;
-            Some(format!("{name}={value}"))
-        };
-        let words: Vec<String> = all.iter().map(word).collect::<Option<_>>()?;
-        (!name.contains('/')
-            && !super::is_credential(name)
-            && BTreeSet::from_iter(&words).len() == words.len())
-        .then_some(words)
-    })
+        requests
+            .iter()
+            .map(word)
+            .collect::<Option<BTreeSet<_>>>()
+            .is_some_and(|words| words.len() == requests.len())
+    };
+    values(requests.get(..2)?[0]).into_iter().map(|(place, _)| place).find(tells)
+}
+
+/// The field of `request` at `place` if it has a plain word, as in `action=move`.
+pub(crate) fn selection(request: &HttpRequest, place: &Place) -> Option<String> {
+    let (Place::Query(name) | Place::Body(name)) = place else { return None };
+    let name = name.strip_prefix('/').unwrap_or(name);
+    let (_, value) = values(request).into_iter().find(|(own, _)| own == place)?;
+    let is_word = (1..=WORD_MAX).contains(&value.len())
+        && value.bytes().all(|byte| byte.is_ascii_alphabetic() || b"_-.".contains(&byte));
+    (is_word && !name.contains('/') && !super::is_credential(name)).then(|| format!("{name}={value}"))
 }
 
 /// The part of its query that may choose the action, as in `controller=task&action=save`. What `is_stored` is data.

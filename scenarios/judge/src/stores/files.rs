@@ -45,6 +45,8 @@ struct File {
     is_log: bool,
     /// Whether only the start has written it.
     is_of_start: bool,
+    /// Whether its node has turned out to be a service. It then stays as the snapshots have it, and isn't restored.
+    is_left: bool,
 }
 
 #[derive(Default)]
@@ -80,6 +82,9 @@ fn untimed(entry: &Option<Rc<Entry>>) -> Option<Entry> {
 impl File {
     /// Reads it again if it has changed.
     fn update(&mut self, is_read: bool) {
+        if self.is_left {
+            return;
+        }
         let stamp = files::stamp(&self.path);
         if !files::is_ready() || std::mem::replace(&mut self.stamp, stamp) == stamp {
             return;
@@ -152,6 +157,7 @@ impl Files {
                 is_renamed,
                 is_log,
                 is_of_start: true,
+                is_left: false,
             }
         });
         // The node that wrote it first may be one that runs only once.
@@ -202,8 +208,13 @@ impl Files {
         self.all.remove(&Self::id(node, path));
     }
 
+    /// Stops to follow the files of a service. Those that a snapshot has mustn't seem removed.
     pub(crate) fn forget_all(&mut self, node: NodeIndex) {
-        self.all.retain(|(own, _), _| *own != Some(node));
+        self.all.retain(|(own, _), file| *own != Some(node) || file.row.is_some());
+        self.all
+            .iter_mut()
+            .filter(|((own, _), _)| *own == Some(node))
+            .for_each(|(_, file)| file.is_left = true);
     }
 
     fn caveat(&self, file: &File) -> Option<&'static str> {
@@ -232,7 +243,7 @@ impl Files {
         self.has_begun = true;
         let mut all = std::mem::take(&mut self.all);
         for File { node, path, table, .. } in
-            all.values().filter(|file| self.learned.is_none() && !file.is_log)
+            all.values().filter(|file| self.learned.is_none() && !file.is_log && !file.is_left)
         {
             // An empty one is only a lock.
             let is_open =
@@ -278,7 +289,7 @@ impl Files {
         let changes = self.all.iter().filter(|(_, file)| self.counts(file) && self.is_kept(file)).filter_map(
             |(id, file)| {
                 let entry = wanted.get(id).unwrap_or(&file.original);
-                (*entry != file.entry).then_some((file, entry))
+                (*entry != file.entry && !file.is_left).then_some((file, entry))
             },
         );
         let (gone, back): (Vec<_>, Vec<_>) = changes.partition(|(_, entry)| entry.is_none());
