@@ -114,6 +114,11 @@ fn a_file_is_restored_with_its_time_and_a_query_names_the_operation() {
 }
 
 #[test]
+fn an_application_that_refuses_visitors_gets_its_recording_as_load() {
+    run(&system("pages"), &[], &survive(&["crash:web"]), 0, &["survived (1)"]);
+}
+
+#[test]
 fn a_scheduled_command_is_raced_with_itself() {
     let album = system("album");
     append(&album, "\n# @after 24h\n# @run web: python3 -S /app/web.py tag\n");

@@ -67,6 +67,9 @@ pub struct Study {
     pub rules: String,
     /// Whether `GET /` gets status 500.
     pub is_home_broken: bool,
+    /// Whether it gets status 400, so that no visitor finds a page.
+    #[serde(default)]
+    pub is_home_refused: bool,
     /// The queues whose workers stop to take jobs without faults, with the number of jobs that wait.
     pub piles: BTreeMap<String, usize>,
     lesson: Lesson,

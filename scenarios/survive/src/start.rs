@@ -160,7 +160,7 @@ impl System<'_> {
         if let Learning::Failed(failure) = learning {
             return Ok(Err(failure));
         }
-        if matches!(learning, Learning::Done(_)) && self.adopt_users() {
+        if matches!(&learning, Learning::Done(study) if self.adopt_users(study)) {
             on(Phase::Learned);
         }
         Ok(self.serve(on)?.map(|mut start| {

@@ -8,6 +8,10 @@ PAGE = Path("/data/page.txt")
 
 
 class Handler(BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        self.send_response(200 if self.path == "/index" else 400)
+        self.end_headers()
+
     def do_POST(self) -> None:
         sent = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         is_current = "action=edit" not in self.path or sent["version"] == PAGE.stat().st_mtime_ns // 10**9

@@ -6,5 +6,6 @@ services:
     command: python3 -S /app/app.py
     volumes: ["./app.py:/app/app.py", "data:/data"]
     ports: ["8000:8000"]
+    restart: always
 volumes:
   data:

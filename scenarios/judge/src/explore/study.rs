@@ -25,9 +25,15 @@ impl Lab {
                 "clients don't write by `{name}`: remove its rules, or delete the file to learn all anew"
             )));
         }
-        let is_home_broken = application.until_up(START).await == Ok(500);
-        let mut study =
-            Study { notes: notes.clone(), is_home_broken, piles: self.piles().await, ..Study::default() };
+        let home = application.until_up(START).await;
+        let (is_home_broken, is_home_refused) = (home == Ok(500), home == Ok(400));
+        let mut study = Study {
+            notes: notes.clone(),
+            is_home_broken,
+            is_home_refused,
+            piles: self.piles().await,
+            ..Study::default()
+        };
         let pairs = application.wire.borrow().pairs.clone();
         study.links = self.with_twins(pairs);
         study.notes.extend(application.store_roles.is_empty().then(|| {

@@ -202,10 +202,11 @@ impl System<'_> {
         })
     }
 
-    /// Lets users repeat the requests of the study as their steady load, if that can be judged. Returns whether they do.
-    pub(super) fn adopt_users(&mut self) -> bool {
+    /// Lets users repeat the requests of the study as their steady load, if that can be judged, or no page can be visited. Returns
+    /// whether they do.
+    pub(super) fn adopt_users(&mut self, study: &Study) -> bool {
         let plan = &mut self.plan;
-        if !judge::has_load(plan) && !stores::has_app_users(plan) {
+        if !judge::has_load(plan) && !stores::has_app_users(plan) && !study.is_home_refused {
             return false;
         }
         // These users write no keys of their own.
