@@ -253,7 +253,7 @@ fn a_limit_that_is_reached_without_the_fault_too_is_no_finding() {
         json!({"image": "python", "command": ["python3", "-c", program], "ports": [80], "restart": "always"});
     std::fs::write(folder.path().join("compose.yaml"), json!({"services": {"app": service}}).to_string())
         .unwrap();
-    let survey = survive(".", folder.path(), &[], &["--only", "down:app"]);
+    let survey = survive(".", folder.path(), &[], &["--only", "down:app", "--set", "workload.pages=/a"]);
     survey.has(0, &[]);
     survey.says("even without the fault, requests are refused after that long");
 }

@@ -4,7 +4,7 @@ use super::Application;
 use super::recording::Exchange;
 use super::step::Kind;
 use super::wire::Wire;
-use crate::requests::is_read;
+use crate::requests::{is_read, vary};
 use crate::stores::{files, services};
 use invariants::outcomes::FILES;
 use sim::history::NodeIndex;
@@ -29,18 +29,7 @@ pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
 impl Application {
     /// From now on, only the folders count in which `exchanges` leave something. All others have temporary files or programs.
     pub(super) fn learn_files(&mut self, exchanges: &mut [Exchange]) {
-        // By folder, the numbers of writes and of reads that change it.
-        let mut changers = BTreeMap::<String, [usize; 2]>::new();
-        for exchange in exchanges.iter() {
-            let names = BTreeSet::from_iter(exchange.entries.iter().map(|entry| entry.part.name()));
-            for name in names.into_iter().filter(|name| name.starts_with(FILES)) {
-                changers.entry(name.to_owned()).or_default()[usize::from(is_read(&exchange.request))] += 1;
-            }
-        }
-        // One read may make the first file of a store, which writes then change.
-        let is_of_reads =
-            |(name, [writes, reads]): (String, [usize; 2])| (name, reads > usize::from(writes > 1));
-        let tables = BTreeMap::from_iter(changers.into_iter().map(is_of_reads));
+        let tables = folders(exchanges);
         let is_judged = |name: &str| tables.get(name) == Some(&false);
         for exchange in exchanges.iter_mut() {
             exchange
@@ -55,4 +44,29 @@ impl Application {
         );
         self.wire.borrow().local.borrow_mut().files.learn(tables);
     }
+}
+
+/// The folders that `exchanges` change, each with whether it is kept by reads, as a cache or the sessions are.
+fn folders(exchanges: &[Exchange]) -> BTreeMap<String, bool> {
+    let logins =
+        BTreeSet::from_iter(exchanges.iter().flat_map(|exchange| vary::credentials(&exchange.request)));
+    let has_sessions = |name: &String| {
+        let mut files = exchanges
+            .iter()
+            .filter_map(|exchange| exchange.after.get(name))
+            .flat_map(|table| table.rows.keys());
+        files.any(|file| logins.iter().any(|login| file.contains(login)))
+    };
+    // The numbers of writes and of reads that change each.
+    let mut changers = BTreeMap::<String, [usize; 2]>::new();
+    for exchange in exchanges {
+        let names = BTreeSet::from_iter(exchange.entries.iter().map(|entry| entry.part.name()));
+        for name in names.into_iter().filter(|name| name.starts_with(FILES)) {
+            changers.entry(name.to_owned()).or_default()[usize::from(is_read(&exchange.request))] += 1;
+        }
+    }
+    // A few reads may change a store too: one makes its first file, and a link deletes something.
+    let is_of_reads =
+        |name, [writes, reads]: [usize; 2]| writes < 2 * reads || reads > 0 && has_sessions(name);
+    changers.iter().map(|(name, counts)| (name.clone(), is_of_reads(name, *counts))).collect()
 }

@@ -121,7 +121,7 @@ fn of_race(comparison: &Comparison, parts: &BTreeSet<&Part>, events: &[Event]) -
         return "check and change the document in one update, or add a unique index";
     }
     if !parts.is_empty() && parts.iter().all(|part| part.name().starts_with(invariants::outcomes::FILES)) {
-        return "hold a lock from the read until the write, and create new files with O_EXCL";
+        return "hold a lock from the read until the write, write under a name of its own, and then rename the file";
     }
     match (events.is_empty() || has_sql(events), Some(added(&comparison.trial.observed)) > usual) {
         (false, _) => "check and write in one atomic step: one command, a script, or WATCH with MULTI",
