@@ -97,7 +97,7 @@ impl Masked<'_> {
             _ if self.has_failure && (is_touch(difference) || !self.is_known(part)) => Class::Note,
             _ if self.is_input(part) => Class::WrongResult,
             // Nothing keeps two writers of a file apart, so it may have parts of both.
-            (_, Difference::Changed(..)) if part.name().starts_with(super::FILES) => Class::WrongResult,
+            (_, Difference::Changed(..)) if is_folder(part) => Class::WrongResult,
             // This part is as after one order, and the rest as after another.
             _ if self.is_as_after_one(part) => Class::WrongResult,
             (_, Difference::Doubled(_)) if !self.has_failure => Class::Decision,
@@ -286,6 +286,11 @@ impl Masked<'_> {
         let calls = || self.observed.keys().filter(|part| matches!(part, Part::Call(_)));
         calls().next().is_some() && calls().all(|part| self.is_known(part))
     }
+}
+
+/// Whether it is a folder on a disk, and no bucket.
+fn is_folder(part: &Part) -> bool {
+    part.name().strip_prefix(super::FILES).is_some_and(|path| path.starts_with('/'))
 }
 
 /// Whether it may name a state, which a date, an amount or an ID doesn't.

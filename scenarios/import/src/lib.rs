@@ -128,8 +128,9 @@ impl Project {
         let mail_hosts = catchers.flat_map(|service| service.aliases.clone()).collect();
         let (mut services, absent) = select::select(services, profiles, &arguments.without, &mut notes)?;
         let target = workload.iter().find(|(key, _)| key == "target").map(|(_, name)| name.trim_matches('"'));
+        let is_lacking = cluster.is_none() && services.iter().all(|service| Some(&*service.role()) != target);
         let is_target = |names: &[String]| names.iter().any(|name| Some(&**name) == target);
-        if let Some((_, why)) = absent.iter().find(|(names, _)| cluster.is_none() && is_target(names)) {
+        if let Some((_, why)) = absent.iter().find(|(names, _)| is_lacking && is_target(names)) {
             anyhow::bail!("the `target` can't get requests, since {why}");
         }
         cluster.iter_mut().try_for_each(|cluster| cluster.fit(&mut services, &mut notes))?;

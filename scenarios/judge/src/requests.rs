@@ -47,8 +47,12 @@ pub(crate) fn procedure(request: &HttpRequest) -> String {
         let is_plain =
             |word: &&str| word.chars().all(|letter| letter.is_alphanumeric() || "-_./:".contains(letter));
         // The folder of the program tells least.
-        let folder =
-            line.split_whitespace().next().and_then(|program| program.rfind('/')).map_or(0, |at| at + 1);
+        let folder = line
+            .split_whitespace()
+            .next()
+            .filter(is_plain)
+            .and_then(|program| program.rfind('/'))
+            .map_or(0, |at| at + 1);
         let words = line.trim_start()[folder..]
             .split_whitespace()
             .take_while(is_plain)

@@ -296,6 +296,7 @@ async fn observe(
         }
         Schedule::Opened(held, path, at) => {
             let Some((answers, false)) = hold(scene, *held, (path, *at, Moment::Answer), false).await else {
+                scene.settle().await;
                 return Ok(None);
             };
             let (one, other, words) = (letter(*held), letter(1 - *held), &path[*at].words);

@@ -12,7 +12,6 @@ use crate::stores::{Snapshot, Stores};
 use crate::{fields, settings};
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Damage;
-use invariants::outcomes::FILES;
 use sim::history::{Fact, Id, Limit, Manner};
 use sim::time::{sleep, timeout};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,8 +22,8 @@ use std::time::Duration;
 const LOOK: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(16)];
 /// How long an application gets to take back what happened twice.
 const TAKING_BACK: Duration = Duration::from_secs(10);
-/// The commands by which programs remove rows, keys or files.
-const REMOVALS: [&str; 5] = ["DELETE", "DEL", "UNLINK", "TRUNCATE", "REMOVE"];
+/// The commands by which programs remove rows or keys.
+const REMOVALS: [&str; 4] = ["DELETE", "DEL", "UNLINK", "TRUNCATE"];
 
 /// A write of a round.
 #[derive(Clone)]
@@ -251,12 +250,9 @@ impl Load {
 /// The tables from which `step` removes something. Of SQLite, only a commit says so.
 fn removals(step: &Step) -> impl Iterator<Item = String> {
     let writes = step.writes().filter_map(|words| words.split_once(' '));
-    writes.filter(|(command, _)| REMOVALS.contains(command)).map(|(_, object)| {
-        match object.starts_with(FILES) {
-            true => object.to_owned(),
-            false => format!("{}.{object}", step.to),
-        }
-    })
+    writes
+        .filter(|(command, _)| REMOVALS.contains(command))
+        .map(|(_, object)| format!("{}.{object}", step.to))
 }
 
 /// Whether an answer may be one page of a longer list.

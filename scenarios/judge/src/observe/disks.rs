@@ -66,7 +66,9 @@ fn folders(exchanges: &[Exchange]) -> BTreeMap<String, bool> {
         }
     }
     // A few reads may change a store too: one makes its first file, and a link deletes something.
-    let is_of_reads =
-        |name, [writes, reads]: [usize; 2]| writes < 2 * reads || reads > 0 && has_sessions(name);
+    let all_reads = exchanges.iter().filter(|exchange| is_read(&exchange.request)).count();
+    let is_of_reads = |name, [writes, reads]: [usize; 2]| {
+        reads > 0 && (writes < 2 * reads || 2 * reads > all_reads || has_sessions(name))
+    };
     changers.iter().map(|(name, counts)| (name.clone(), is_of_reads(name, *counts))).collect()
 }

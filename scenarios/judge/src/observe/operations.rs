@@ -1,13 +1,13 @@
 //! What a recording shows: its operations, what each reads and writes, and what is nobody's work.
 
+mod grouping;
+
 use super::Application;
 use super::recording::{Exchange, Recording, Unanswered};
 use super::step::{Kind, Step};
 use super::wire::habit;
-use crate::requests::vary;
 use crate::stores::{Snapshot, Table};
 use crate::{fields, requests};
-use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry, FILES, Part};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -168,110 +168,6 @@ impl Operations {
         access
     }
 
-    /// Sorts the requests into operations, and gives those of one path names that tell them apart.
-    fn group(&mut self) {
-        // A field that tells some actions apart also does so for those that write alike.
-        let rough = self.grouped(&BTreeMap::new());
-        let selector = |operation: &Operation| {
-            let siblings = self.siblings(&rough, &operation.name);
-            let place = vary::telling_apart(&siblings, |word| self.is_stored(word))?;
-            Some((operation.name.clone(), place))
-        };
-        let selectors = BTreeMap::from_iter(rough.iter().filter_map(selector));
-        let mut all = self.grouped(&selectors);
-        let name = |(at, Operation { name, .. }): (usize, &Operation)| {
-            let siblings = self.siblings(&all, name);
-            let earlier = all[..at].iter().filter(|other| other.name == *name).count();
-            let label = |request: &&HttpRequest| match selectors.get(name) {
-                Some(place) => vary::selection(request, place).map(|words| format!(" {words}")),
-                None => Some(self.route(request))
-                    .filter(|route| !route.is_empty())
-                    .map(|route| format!("?{route}")),
-            };
-            let labels = Vec::from_iter(siblings.iter().map(label));
-            let own =
-                labels[earlier].clone().filter(|_| labels.iter().any(|other| *other != labels[earlier]));
-            let count = labels[..earlier].iter().filter(|other| **other == labels[earlier]).count();
-            let number = (count > 0).then(|| format!(" ({})", count + 1));
-            format!("{name}{}{}", own.unwrap_or_default(), number.unwrap_or_default())
-        };
-        let names = Vec::from_iter(all.iter().enumerate().map(name));
-        for (operation, name) in all.iter_mut().zip(names) {
-            operation.exchanges.iter().for_each(|index| self.names[*index].clone_from(&name));
-            operation.name = name;
-        }
-        self.all = all;
-    }
-
-    /// The operations, each with the name of its path. `selectors` has the field that chooses the action, by such a name.
-    fn grouped(&self, selectors: &BTreeMap<String, vary::Place>) -> Vec<Operation> {
-        let is_active = |step: &Step| step.is_http() || step.is_lasting && !self.is_routine(step);
-        let is_used = |exchange: &Exchange| {
-            exchange.response.status < 400
-                && (!exchange.entries.is_empty() || exchange.path.iter().any(is_active))
-        };
-        let mut all: Vec<Operation> = Vec::new();
-        for (index, exchange) in self.exchanges.iter().enumerate().filter(|(_, exchange)| is_used(exchange)) {
-            let name = &self.names[index];
-            let action = |Exchange { request, .. }: &Exchange| {
-                (self.route(request), selectors.get(name).and_then(|place| vary::selection(request, place)))
-            };
-            let is_own = |operation: &&mut Operation| {
-                let first = &self.exchanges[operation.exchanges[0]];
-                operation.name == *name
-                    && (exchange.label.name.is_some()
-                        || action(first) == action(exchange) && self.is_same_action(first, exchange))
-            };
-            match all.iter_mut().find(is_own) {
-                Some(operation) => {
-                    operation.exchanges.push(index);
-                    operation.is_write |= exchange.has_effect();
-                }
-                None => all.push(Operation {
-                    name: name.clone(),
-                    exchanges: vec![index],
-                    is_write: exchange.has_effect(),
-                }),
-            }
-        }
-        all
-    }
-
-    /// The first request of each operation with this `name`.
-    fn siblings(&self, all: &[Operation], name: &str) -> Vec<&HttpRequest> {
-        let named = all.iter().filter(|operation| operation.name == name);
-        named.map(|operation| &self.exchanges[operation.exchanges[0]].request).collect()
-    }
-
-    fn route(&self, request: &HttpRequest) -> String {
-        vary::route(request, |word| self.is_stored(word))
-    }
-
-    fn is_stored(&self, word: &str) -> bool {
-        let entries = self.exchanges.iter().flat_map(|exchange| &exchange.entries);
-        entries.flat_map(|entry| &entry.fields).any(|(_, value)| value.as_deref() == Some(word))
-    }
-
-    /// Whether two requests to one path are one action: they write alike, or they have the same fields and one only writes more.
-    fn is_same_action(&self, one: &Exchange, other: &Exchange) -> bool {
-        let writes = |exchange: &Exchange| -> BTreeSet<String> {
-            let steps = exchange
-                .path
-                .iter()
-                .filter(|step| step.is_write && !step.is_background && !self.is_routine(step));
-            // Of SQLite, only the commits are seen.
-            let seen = steps.filter(|step| !step.is_commit() || step.kind == Kind::Disk);
-            seen.flat_map(|step| step.writes()).map(str::to_owned).collect()
-        };
-        let places = |exchange: &Exchange| {
-            Vec::from_iter(vary::values(&exchange.request).into_iter().map(|(place, _)| place))
-        };
-        let (mine, theirs) = (writes(one), writes(other));
-        one.entries.is_empty() == other.entries.is_empty()
-            && (mine == theirs
-                || places(one) == places(other) && (mine.is_subset(&theirs) || theirs.is_subset(&mine)))
-    }
-
     /// A table that a request reads only after it has added to it, as to fetch a new row's defaults, is no input.
     fn inputs(&self) -> BTreeSet<String> {
         let mut inputs = self.queues.clone();
@@ -417,19 +313,23 @@ fn rows_of_writes(
     table: &str,
     column: &String,
 ) -> BTreeSet<String> {
-    let mut changers = BTreeMap::<&String, (BTreeSet<&String>, bool)>::new();
-    for (exchange, name) in exchanges.iter().zip(names) {
+    let (mut changers, mut changing) =
+        (BTreeMap::<&String, (BTreeSet<&String>, bool)>::new(), BTreeSet::new());
+    for (index, (exchange, name)) in exchanges.iter().zip(names).enumerate() {
         for Entry { change, fields, .. } in exchange.entries.iter().filter(|entry| entry.part.name() == table)
         {
             let Change::Updated(key) = change else { continue };
             if fields.iter().any(|(path, _)| path == column) {
+                changing.insert(index);
                 let (names, has_read) = changers.entry(key).or_default();
                 names.insert(name);
                 *has_read |= requests::is_read(&exchange.request);
             }
         }
     }
-    changers.retain(|_, (names, has_read)| !*has_read && names.len() < BOOKKEEPERS);
+    // What most requests change is bookkeeping also for a user who has sent few.
+    let is_habit = 2 * changing.len() > exchanges.len();
+    changers.retain(|_, (names, has_read)| !is_habit && !*has_read && names.len() < BOOKKEEPERS);
     changers.into_keys().cloned().collect()
 }
 

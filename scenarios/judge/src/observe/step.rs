@@ -45,6 +45,8 @@ pub(crate) struct Step {
     pub(crate) objects: Vec<String>,
     /// A digest of the bytes of its answer; 0 without one.
     pub(crate) answer: u64,
+    /// If it is a commit, the words of its writes.
+    pub(super) committed: Vec<String>,
     /// The call without its values.
     pub(super) shape: String,
 }
@@ -100,6 +102,7 @@ impl Step {
             at_ns,
             objects: vec![call.object.clone()],
             answer: 0,
+            committed: Vec::new(),
             shape: call.shape.clone(),
         }
     }
@@ -120,6 +123,7 @@ impl Step {
             at_ns,
             objects: Vec::new(),
             answer: 0,
+            committed: Vec::new(),
             shape: "read".to_owned(),
         }
     }
@@ -149,6 +153,7 @@ impl Step {
         self.objects =
             distinct.iter().filter_map(|words| Some(words.rsplit_once(' ')?.1.to_owned())).collect();
         (self.key, self.shape, self.is_lasting) = (key(&self.to, &distinct.join(", ")), String::new(), true);
+        self.committed.clone_from(&distinct);
         let more = distinct.drain(NAMED_MAX.min(distinct.len())..).count();
         self.words = format!("{} of {}", self.words, distinct.join(", "));
         self.words.extend((more > 0).then(|| format!(" and {more} more")));
@@ -156,11 +161,7 @@ impl Step {
 
     /// Its words, or those of each write that it commits.
     pub(crate) fn writes(&self) -> impl Iterator<Item = &str> {
-        self.words
-            .split_once(" of ")
-            .filter(|_| self.is_commit())
-            .map_or(&*self.words, |(_, all)| all)
-            .split(", ")
+        self.committed.iter().chain(self.committed.is_empty().then_some(&self.words)).map(String::as_str)
     }
 
     pub(crate) fn is_commit(&self) -> bool {

@@ -196,8 +196,8 @@ pub(crate) fn selection(request: &HttpRequest, place: &Place) -> Option<String> 
     (is_word && !name.contains('/') && !super::is_credential(name)).then(|| format!("{name}={value}"))
 }
 
-/// The part of its query that may choose the action, as in `controller=task&action=save`. What `is_stored` is data.
-pub(crate) fn route(request: &HttpRequest, is_stored: impl Fn(&str) -> bool) -> String {
+/// The parts of its query that may choose the action, such as `controller=task`. What `is_stored` is data.
+pub(crate) fn route(request: &HttpRequest, is_stored: impl Fn(&str) -> bool) -> Vec<String> {
     let part = |(place, value): (Place, String)| {
         let Place::Query(name) = place else { return None };
         let pattern = decode::pattern(&value);
@@ -207,7 +207,7 @@ pub(crate) fn route(request: &HttpRequest, is_stored: impl Fn(&str) -> bool) -> 
             && pattern.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-./*".contains(&byte));
         (is_route && !super::is_credential(&name) && !is_stored(&value)).then(|| format!("{name}={pattern}"))
     };
-    Vec::from_iter(values(request).into_iter().filter_map(part)).join("&")
+    values(request).into_iter().filter_map(part).collect()
 }
 
 /// The values of its cookies and credentials.
@@ -255,8 +255,8 @@ mod tests {
         let of = |target: &str| {
             route(&HttpRequest { target: target.to_owned(), ..HttpRequest::default() }, |word| word == "tea")
         };
-        assert_eq!(of("/?c=Task&a=save&id=7&item=tea&csrf_token=abc&ref=x9f3"), "c=Task&a=save");
-        assert_eq!(of("/index.php?to=/v2/posts/12"), "to=/v2/posts/*");
+        assert_eq!(of("/?c=Task&a=save&id=7&item=tea&csrf_token=abc&ref=x9f3"), ["c=Task", "a=save"]);
+        assert_eq!(of("/index.php?to=/v2/posts/12"), ["to=/v2/posts/*"]);
     }
 
     #[test]

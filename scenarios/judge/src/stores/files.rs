@@ -165,7 +165,7 @@ impl Files {
             file.node = node;
         }
         file.touched = control::now();
-        file.is_of_start &= !has_begun;
+        (file.is_of_start, file.is_left) = (file.is_of_start && !has_begun, false);
         file.is_log |= is_log && file.entry.is_none();
         file.is_renamed |= matches!(action, Action::Replace(_));
         // A program may write it again before the clock moves.

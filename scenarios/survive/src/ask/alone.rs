@@ -11,7 +11,10 @@ use crate::{setting, timetable};
 use anyhow::Result;
 use invariants::tolerances::{CALM_NS, UNANSWERED_NS};
 use sim::history::FailureKind;
+use std::time::Duration;
 
+/// How the reasons of failures begin that are refusals.
+const REFUSAL: &str = "status 4";
 const REFUSED_ANYWAY: &str = "even without the fault, requests are refused after that long: raise rate limits, quotas and the lives of logins for the test";
 
 /// How a question is asked.
@@ -63,9 +66,15 @@ impl Work<'_> {
     /// Whether `answer` only fails for refusals that never end, and these come without the fault too. The start's run is shorter.
     fn is_refused_anyway(&self, question: &Question, manner: Manner, answer: &Answer) -> Result<bool> {
         let is_refused = |answer: &Answer| {
-            answer.back_ns.is_none() && answer.failed.keys().any(|reason| reason.starts_with("status 4"))
+            answer.back_ns.is_none() && answer.failed.keys().any(|reason| reason.starts_with(REFUSAL))
         };
+        // Other failures may come only while the fault lasts, and just after it.
+        let seconds = Duration::from_nanos(question.length_ns + CALM_NS).as_secs_f64();
+        let excused = seconds * self.system.plan.workload.rate_per_s * f64::from(question.load);
+        let others =
+            answer.failed.iter().filter(|(reason, _)| !reason.starts_with(REFUSAL)).map(|(_, count)| count);
         if !is_refused(answer)
+            || others.sum::<usize>() as f64 > excused
             || answer.waited_ns.is_none()
             || !answer.broken.is_empty()
             || !answer.lost.is_empty()
