@@ -102,6 +102,13 @@ fn sqlite_and_files_are_judged_with_either_journal() {
 }
 
 #[test]
+fn a_held_request_that_fails_and_leaves_nothing_is_no_wrong_result() {
+    let (variables, only) =
+        ([("JOURNAL", "wal"), ("BUGS", "deferred")], survive(&["POST /graphql like:at-once"]));
+    run(&system("album"), &variables, &only, 0, &["can fail if requests overlap  [for you to decide]"]);
+}
+
+#[test]
 fn a_file_without_its_row_is_for_the_team_to_decide() {
     let only = survive(&["crashes before its COMMIT of INSERT photos"]);
     run(&system("album"), &[], &only, 0, &["[for you to decide]", "files:/data/photos"]);

@@ -73,7 +73,7 @@ def graphql(db: sqlite3.Connection, query: str, values: dict[str, int]) -> Answe
     if not query.startswith("mutation"):
         return data({"data": {"photos": db.execute("select title, likes from photos").fetchall()}})
     if "lost-update" not in BUGS:
-        db.execute("begin immediate")
+        db.execute("begin" if "deferred" in BUGS else "begin immediate")
     rows = db.execute("select likes from photos where id = :id", values).fetchall()
     if not rows:
         return data({"data": None, "errors": [{"message": "no such photo"}]})

@@ -193,11 +193,14 @@ impl Worst {
             let Some(mut comparison) = observe(scene, &schedule, Duration::ZERO).await? else { continue };
             blocking.extend(comparison.step.is_empty().then(|| schedule.clone()));
             if !is_right(&comparison) && self.is_worse(&comparison).is_some() && !self.is_final() {
-                // An order without an acknowledged request explains nothing.
-                let explains = |order: &&Order| order.has_all(2, |actor| comparison.trial.is_success(actor));
-                scene
-                    .complete(&Vec::from_iter(further.iter().filter(explains).cloned()), Duration::ZERO)
-                    .await?;
+                // An order without an acknowledged request explains nothing. Of equal ones, either stands for the other.
+                let has_successes = |order: &Order, turn: usize| {
+                    order.has_all(2, |actor| comparison.trial.is_success((actor + turn) % 2))
+                };
+                let explains =
+                    |order: &&Order| has_successes(order, 0) || scene.are_equal() && has_successes(order, 1);
+                let explaining = Vec::from_iter(further.iter().filter(explains).cloned());
+                scene.complete(&explaining, Duration::ZERO).await?;
                 comparison.trial = scene.trial(&comparison.trial.observed, |_| true);
                 let may_go_on = scene.has_jobs() || !scene.lab.operations.queues.is_empty();
                 let wait = comparison.verdict().and_then(|verdict| match verdict.damage {
