@@ -134,8 +134,10 @@ pub(crate) fn answer(response: Option<&HttpResponse>) -> Answer {
         .into_iter()
         .filter(|(name, value)| !value.is_null() && !crate::fields::is_id(name))
         .map(|(name, _)| name);
-    let location =
-        response.header("location").and_then(|url| url.split('?').next()).filter(|_| response.status >= 300);
+    let location = response
+        .header("location")
+        .and_then(|url| url.split(['?', '#']).next())
+        .filter(|_| response.status >= 300);
     let shape = fields.chain(location.map(decode::pattern)).collect();
     Answer { status: Some(response.status), shape, ..Answer::default() }
 }
@@ -194,4 +196,19 @@ fn basic_password(token: &str) -> Option<String> {
     let login =
         String::from_utf8(base64::engine::general_purpose::STANDARD.decode(token.trim()).ok()?).ok()?;
     Some(login.split_once(':')?.1.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_redirect_is_known_by_its_path_alone() {
+        let shape = |location: &str| {
+            let headers = vec![("location".to_owned(), location.to_owned())];
+            answer(Some(&HttpResponse { status: 302, headers, body: Vec::new() })).shape
+        };
+        assert_eq!(shape("/links#viuFkA"), shape("/links?page=two"));
+        assert_ne!(shape("/links"), shape("/login"));
+    }
 }
