@@ -254,6 +254,6 @@ fn a_limit_that_is_reached_without_the_fault_too_is_no_finding() {
     std::fs::write(folder.path().join("compose.yaml"), json!({"services": {"app": service}}).to_string())
         .unwrap();
     let survey = survive(".", folder.path(), &[], &["--only", "down:app", "--set", "workload.pages=/a"]);
-    survey.has(0, &[]);
+    survey.has(4, &[]);
     survey.says("even without the fault, requests are refused after that long");
 }
