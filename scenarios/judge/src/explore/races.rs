@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// The most steps at which one actor is held.
 const HOLDS_MAX: usize = 8;
-/// The most files that it is held in.
+/// The most files at which it is held between `open` and `write`.
 const OPENS_MAX: usize = 2;
 /// The time in which the parallel calls of a held actor arrive, and that of one turn.
 const TURN: Duration = Duration::from_millis(10);

@@ -15,7 +15,7 @@ pub(crate) struct Exempt {
     pub(crate) running: BTreeSet<String>,
     /// By table, the keys of the rows that are neither judged nor restored, such as heartbeats.
     pub(crate) rows: BTreeMap<String, BTreeSet<String>>,
-    /// By table, the columns whose updates aren't judged, each with the keys of the rows in which they are all the same.
+    /// By table, the columns whose updates aren't judged, each with the keys of the rows that are an exception.
     pub(crate) columns: BTreeMap<String, BTreeMap<String, BTreeSet<String>>>,
 }
 

@@ -208,7 +208,7 @@ impl Files {
         self.all.remove(&Self::id(node, path));
     }
 
-    /// Stops to follow the files of a service. Those that a snapshot has mustn't seem removed.
+    /// Stops following the files of a service. Those in a snapshot mustn't look removed.
     pub(crate) fn forget_all(&mut self, node: NodeIndex) {
         self.all.retain(|(own, _), file| *own != Some(node) || file.row.is_some());
         self.all

@@ -24,7 +24,7 @@ impl Operations {
         let name = |(at, Operation { name, .. }): (usize, &Operation)| {
             let siblings = siblings(&all, name);
             let earlier = all[..at].iter().filter(|other| other.name == *name).count();
-            // What all have may be a key.
+            // A parameter that all of them send may be a secret.
             let is_telling = |part: &&String| siblings.iter().any(|other| !routes[*other].contains(part));
             let label = |index: &usize| match selectors.get(name) {
                 Some(place) => {
