@@ -198,7 +198,7 @@ fn a_queue_and_a_worker_without_work_are_named() {
         "queues without a job: redis.jobs\n",
         "workers without work: worker\n",
     ];
-    run(&folder, &[], &arguments, 0, &lists);
+    run(&folder, &[], &arguments, 4, &lists);
 }
 
 #[test]

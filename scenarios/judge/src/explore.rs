@@ -27,7 +27,7 @@ use crate::observe::operations::Operations;
 use crate::rules::{self, Rules};
 use crate::{Failure, Shell, is_alias, settings};
 use invariants::effects::ALL_AIMS;
-use invariants::outcomes::Comparison;
+use invariants::outcomes::{Comparison, Part};
 use list::{Kind, Listed};
 use sim::history::Fact;
 use sim::net::tap::{self, Stream};
@@ -80,6 +80,8 @@ pub(crate) struct Lab {
     forgetting: RefCell<BTreeMap<String, Forgetting>>,
     /// By operation, whether it works again after a restore. Only a draft leaves that to this run.
     checked: RefCell<BTreeMap<usize, Result<(), Obstacle>>>,
+    /// By exchange, the parts that it no longer changes then.
+    unrepeated: RefCell<BTreeMap<usize, BTreeSet<Part>>>,
     /// Whether its failures are confirmed by another run.
     is_screening: bool,
 }
@@ -112,7 +114,8 @@ impl Lab {
             ..Lesson::default()
         });
         let operations = Operations::new(recording, &mut application);
-        let (silent, pause, is_harmed, probed, sources, read_tables, checked) = Default::default();
+        let (silent, pause, is_harmed, probed, sources, read_tables, checked, unrepeated) =
+            Default::default();
         Ok(Self {
             application,
             operations,
@@ -129,6 +132,7 @@ impl Lab {
             sources,
             read_tables,
             checked,
+            unrepeated,
             is_screening: false,
         })
     }

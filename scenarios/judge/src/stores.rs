@@ -27,7 +27,7 @@ use std::time::Duration;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Row {
-    /// The form from which its store makes it again.
+    /// The form from which its store makes it again. If its store reuses IDs, what tells it from other rows that had its ID.
     raw: String,
     pub(crate) fields: Fields,
 }

@@ -244,6 +244,10 @@ impl Answer {
             // Failed requests prove that users depend on it.
             () if question.untested.is_some() && seen.failed.is_empty() => Outcome::NotTested,
             () if seen.met_nothing && seen.last_failure.is_none() => Outcome::NoEffect,
+            () if question.kind.effect() == Effect::LosesDisk && !answer.has_checked_data() => {
+                answer.causes.push("no data was checked: record a write that can be repeated".to_owned());
+                Outcome::NotTested
+            }
             () => Outcome::Survived,
         };
         answer
@@ -274,6 +278,10 @@ impl Answer {
         }
         self.is_all_checked = !seen.has_unchecked()
             && seen.data.iter().any(|(store, data)| !store.is_probe && data.confirmed > 0);
+    }
+
+    fn has_checked_data(&self) -> bool {
+        self.effects.is_some() || !self.kept.is_empty() || !self.lost.is_empty()
     }
 
     /// Whether it fails for another reason than the length of an outage.

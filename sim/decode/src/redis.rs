@@ -26,6 +26,8 @@ const COUNTING: &str = "DEL EXISTS EXPIRE EXPIREAT HDEL HEXISTS HLEN HSETNX LLEN
 /// Writes that may open a connection as an inline command.
 const INLINE_WRITES: &str =
     "APPEND DECR DEL EVAL FLUSHALL HSET INCR LPOP LPUSH MULTI PUBLISH RPOP RPUSH SADD SET ZADD";
+/// Commands that memcached has too, always in lower case.
+const MEMCACHED: &str = "append decr get incr set touch";
 
 const MAX_DEPTH: usize = 64;
 const MAX_ITEMS: usize = 4096;
@@ -168,6 +170,7 @@ impl Codec for Redis {
         let name = lossy(word).to_ascii_uppercase();
         Some(match (from, word, rest[0]) {
             (Side::Client, [], b'*') => rest.get(1)?.is_ascii_digit(),
+            (Side::Client, _, b' ') if lists(MEMCACHED, &lossy(word)) => false,
             (Side::Client, _, b' ' | b'\r' | b'\n') => {
                 [READS, OTHERS, INLINE_WRITES].iter().any(|list| lists(list, &name))
             }

@@ -75,7 +75,11 @@ pub(crate) fn record(program: &Program, arguments: &RecordArgs) -> Result<Exit> 
             say(program, &format!("it needs a secret: export HURL_VARIABLE_{name}=…"));
         }
     }
-    Ok(if count(report, Outcome::Fails) > 0 { Exit::Violation } else { Exit::Success })
+    Ok(match () {
+        () if count(report, Outcome::Fails) > 0 || !recorded.crashes.is_empty() => Exit::Violation,
+        () if report.experiments == 0 => Exit::NothingRan,
+        () => Exit::Success,
+    })
 }
 
 fn is_free(path: &Path, may_replace: bool) -> Result<()> {
@@ -105,7 +109,7 @@ fn count(report: &Report, outcome: Outcome) -> usize {
     report.requests.iter().filter(|request| request.outcome == outcome).count()
 }
 
-fn json_lines(Recorded { report, logs, run }: &Recorded) -> Vec<Value> {
+fn json_lines(Recorded { report, logs, crashes, run }: &Recorded) -> Vec<Value> {
     let request = |(Request { operation, line, status, outcome, effects, why, during_ns }, logs): (
         &Request,
         &Vec<String>,
@@ -114,11 +118,11 @@ fn json_lines(Recorded { report, logs, run }: &Recorded) -> Vec<Value> {
             "effects": effects, "why": why, "logs": logs, "from-ns": during_ns[0], "to-ns": during_ns[1]})
     };
     let end = json!({"v": 1, "type": "recording-finished", "requests": report.requests.len(), "failed": count(report, Outcome::Fails),
-        "experiments": report.experiments, "warnings": report.notes, "unreached": report.unreached, "run": run});
+        "experiments": report.experiments, "warnings": report.notes, "unreached": report.unreached, "crashes": crashes, "run": run});
     report.requests.iter().zip(logs).map(request).chain([end]).collect()
 }
 
-fn text(program: &Program, Recorded { report, logs, run }: &Recorded) -> String {
+fn text(program: &Program, Recorded { report, logs, crashes, run }: &Recorded) -> String {
     let mut lines = Vec::new();
     for (Request { operation, line, status, outcome, effects, why, .. }, logs) in
         report.requests.iter().zip(logs)
@@ -138,6 +142,7 @@ fn text(program: &Program, Recorded { report, logs, run }: &Recorded) -> String 
                 .map(|text| format!("{:16}{text}", "")),
         );
     }
+    lines.extend(crashes.iter().map(|(role, why)| format!("{:16}{role}: {why}", "CRASHES")));
     lines.push(String::new());
     let Unreached { operations, tables, queues, workers } = &report.unreached;
     let most = if program.common.verbose > 0 { usize::MAX } else { NAMES_MAX };
@@ -167,7 +172,7 @@ fn text(program: &Program, Recorded { report, logs, run }: &Recorded) -> String 
     ));
     lines.extend(
         run.iter()
-            .filter(|_| failed > 0)
+            .filter(|_| failed > 0 || !crashes.is_empty())
             .map(|run| format!("all that the programs say: {} events {run} --kind note", call(program))),
     );
     lines.join("\n") + "\n"

@@ -1,4 +1,5 @@
 #= reads: first / first / deep gone link
+#= reads: 751
 #= reads: first second / deep link moved
 #= writes: answer
 x-box: &box { image: localhost/box, x-hogwash: { image: ./box.tar }, stop_grace_period: 0s }
@@ -7,7 +8,7 @@ services:
     <<: *box
     network_mode: none
     volumes: [files:/out]
-    command: sh -c 'cd /out; mkdir -p deep/er; echo first >deep/er/file; ln -s deep/er/file link; touch gone'
+    command: sh -c 'cd /out; mkdir -p deep/er; echo first >deep/er/file; ln -s deep/er/file link; touch gone; chmod 751 /out'
   writes:
     <<: *box
     network_mode: none
@@ -31,6 +32,7 @@ services:
       - -c
       - |
         echo = $$(cat /in/deep/er/file) / $$(cat /in/link) / $$(ls /in)
+        echo = $$(stat -c %a /in)
         touch /in/seen
         until [ -e /in/moved ]; do sleep 0.2; done
         echo = $$(cat /in/link) / $$(ls /in)

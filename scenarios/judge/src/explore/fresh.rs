@@ -122,6 +122,10 @@ impl Sequence<'_> {
         application.front.pinned.replace(self.replicas[self.replicas.len() - 1].clone());
         let mut entries = Vec::new();
         for index in self.later {
+            // A page may show a notice once, which the earlier reads have already taken.
+            if lab.exchange(*index).is_read() {
+                self.send(*index, &trace).await;
+            }
             entries.push(shown(&lab.operations.names[*index], self.send(*index, &trace).await.as_ref()));
         }
         if has_write {

@@ -91,10 +91,27 @@ impl Lab {
             Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]).without_reads();
         let outcome = scene.serial(&Order::of(&[0])).await?;
         let is_repeated = |part: &Part| outcome.entries.iter().any(|entry| entry.part == *part);
-        match recorded.entries.is_empty() || recorded.entries.iter().any(|entry| is_repeated(&entry.part)) {
-            true => Ok(()),
-            false => Err(Obstacle::Spent(elsewhere("it changes nothing"))),
+        let (repeated, others): (Vec<&Part>, Vec<&Part>) =
+            recorded.entries.iter().map(|entry| &entry.part).partition(|part| is_repeated(part));
+        if repeated.is_empty() && !others.is_empty() {
+            return Err(Obstacle::Spent(elsewhere("it changes nothing")));
         }
+        self.unrepeated.borrow_mut().insert(exchange, others.into_iter().cloned().collect());
+        Ok(())
+    }
+
+    /// A sentence about the effects that requests had in the recording, and lack after a restore.
+    pub(super) fn note_of_unrepeated(&self) -> Option<String> {
+        let (all, mut operations) = (self.unrepeated.borrow(), BTreeMap::<&str, Vec<&str>>::new());
+        for (exchange, parts) in all.iter() {
+            for part in parts {
+                operations.entry(part.name()).or_default().push(&self.operations.names[*exchange]);
+            }
+        }
+        let all =
+            Vec::from_iter(operations.iter().map(|(part, names)| format!("{part} for {}", names.join(", "))));
+        (!all.is_empty())
+            .then(|| format!("not judged, since it doesn't happen again after a restore: {}", all.join("; ")))
     }
 
     /// What the programs need after a restore, before the requests of these `exchanges` work.

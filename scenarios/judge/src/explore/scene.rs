@@ -353,8 +353,7 @@ impl<'a> Scene<'a> {
     fn check(&self, actor: usize, response: Option<&HttpResponse>) -> Result<(), Obstacle> {
         let recorded = self.recorded(actor);
         let (found, usual) = (requests::answer(response), requests::answer(Some(&recorded.response)));
-        let is_at_home =
-            Rc::ptr_eq(&self.state, &recorded.before) && self.actors[actor].request == recorded.request;
+        let is_at_home = self.is_at_home(actor);
         match found.status {
             Some(429) => Err(Obstacle::Limited),
             _ if found.status == usual.status
@@ -456,7 +455,26 @@ impl<'a> Scene<'a> {
             });
             references.append(&mut mirrored);
         }
-        Trial { observed: observed.clone(), references }
+        let mut observed = observed.clone();
+        observed.entries.retain(|entry| !self.is_unrepeated(&entry.part));
+        Trial { observed, references }
+    }
+
+    /// Whether its one request has changed the table `part` in the recording, but in no reference. A program remembers that it
+    /// has done that work, and rightly does it again after a restart.
+    fn is_unrepeated(&self, part: &Part) -> bool {
+        let has = |entries: &[Entry]| entries.iter().any(|entry| entry.part == *part);
+        let repeats = self.repeats(&Order::of(&[0]));
+        matches!((part, &self.actors[..], repeats), (Part::Table(_), [_], [_, ..]))
+            && self.is_at_home(0)
+            && has(&self.recorded(0).entries)
+            && !self.references.iter().flat_map(|(_, one, _)| &one.repeats).any(|repeat| has(&repeat.entries))
+    }
+
+    /// Whether `actor` is a recorded request in its recorded state.
+    fn is_at_home(&self, actor: usize) -> bool {
+        let recorded = self.recorded(actor);
+        Rc::ptr_eq(&self.state, &recorded.before) && self.actors[actor].request == recorded.request
     }
 
     /// Whether it has the same request twice, so that one order stands for both.

@@ -70,6 +70,7 @@ impl Lab {
                 }
             }
         }
+        study.notes.extend(self.note_of_unrepeated());
         let is_kept = |one: &Listed| {
             let mut operations = [one.operation].into_iter().chain(one.kind.other());
             !one.is_spare() && !operations.any(|operation| lost.contains_key(&operation))

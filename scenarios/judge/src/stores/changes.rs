@@ -80,7 +80,14 @@ pub(crate) fn changes(before: &Snapshot, after: &Snapshot) -> Vec<Entry> {
 /// An entry for each row that differs between the old and the new table with this `name`.
 pub(crate) fn of_table(name: &str, tables: [Option<&Rc<Table>>; 2]) -> Vec<Entry> {
     let (part, mut entries) = (Part::Table(name.to_owned()), Vec::new());
-    for (key, rows) in differing(tables) {
+    let reuses_ids = tables.iter().flatten().all(|table| table.new_ids.own.is_some());
+    let apart = differing(tables).into_iter().flat_map(|(key, rows)| match rows {
+        [Some(old), Some(new)] if reuses_ids && old.raw != new.raw => {
+            vec![(key, [Some(old), None]), (key, [None, Some(new)])]
+        }
+        _ => vec![(key, rows)],
+    });
+    for (key, rows) in apart {
         let (change, fields, before) = match rows {
             [None, Some(row)] => (Change::Added, fields::of_columns(row.fields.iter()), Fields::new()),
             // Time removes them too.

@@ -28,14 +28,16 @@ pub(crate) struct Database {
     /// By name, each with the pages that it was read from.
     tables: BTreeMap<String, (Schema, Vec<usize>, Rc<Table>)>,
     restores: u32,
+    /// How often it has been read anew.
+    reads: u64,
     /// Its tables when a program first opened it.
     pub(super) first: Snapshot,
 }
 
 impl Database {
     pub(crate) fn new(name: String, node: NodeIndex, path: String) -> Self {
-        let (version, image, tables, restores, first) = Default::default();
-        let mut database = Self { name, node, path, version, image, tables, restores, first };
+        let (version, image, tables, restores, reads, first) = Default::default();
+        let mut database = Self { name, node, path, version, image, tables, restores, reads, first };
         database.first = database.read().unwrap_or_default();
         database
     }
@@ -77,6 +79,7 @@ impl Database {
         let is_settled = journal.first().is_none_or(|byte| *byte == 0);
         let (is_empty, image) = (main.is_empty(), Image::new(main, &log, &journal).map(Rc::new));
         let mut tables = BTreeMap::new();
+        self.reads += 1;
         match &image {
             Some(image) => {
                 for schema in image.tables().ok_or("it is damaged")? {
@@ -115,21 +118,31 @@ impl Database {
         });
         let own = schema.columns.iter().find(|column| column.is_row_id()).map(|column| column.name.clone());
         let new_ids = NewIds { own, sources: sources.collect() };
-        let table = Table { caveat, new_ids, ..keyed(&self.name, &schema.name, &columns, all) };
+        let mut table = Table { caveat, new_ids, ..keyed(&self.name, &schema.name, &columns, all) };
+        // Once the last row is deleted, the next one gets its ID.
+        for (key, row) in table.rows.iter_mut().filter(|_| table.new_ids.own.is_some()) {
+            let known = self.tables.get(&schema.name).and_then(|(.., old)| old.rows.get(key));
+            row.raw = known.map_or_else(|| self.reads.to_string(), |old| old.raw.clone());
+        }
         Some((schema, rows.pages, Rc::new(table)))
     }
 
     /// Writes `wanted` back so that each connection drops its cache. No transaction may be open.
-    pub(crate) fn restore(&mut self, wanted: &Snapshot) -> Result<(), String> {
-        let Some(Saved::Sqlite(wanted)) = Saved::of(wanted, &self.name) else { return Ok(()) };
+    pub(crate) fn restore(&mut self, snapshot: &Snapshot) -> Result<(), String> {
+        let Some(Saved::Sqlite(wanted)) = Saved::of(snapshot, &self.name) else { return Ok(()) };
         self.read()?;
         let is_equal =
             |now: &Rc<Image>| Rc::ptr_eq(now, wanted) || now.pages().skip(1).eq(wanted.pages().skip(1));
-        if self.image.as_ref().is_none_or(is_equal) {
-            return Ok(());
+        if !self.image.as_ref().is_none_or(is_equal) {
+            self.restores += 1;
+            control::on(self.node, || self.write(wanted)).map_err(|error| error.to_string())?;
+            self.read()?;
         }
-        self.restores += 1;
-        control::on(self.node, || self.write(wanted)).map_err(|error| error.to_string())
+        // The rows that are back aren't new ones.
+        for (name, (.., table)) in &mut self.tables {
+            snapshot.get(&format!("{}.{name}", self.name)).inspect(|old| table.clone_from(old));
+        }
+        Ok(())
     }
 
     fn write(&self, wanted: &Image) -> std::io::Result<()> {

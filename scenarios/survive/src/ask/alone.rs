@@ -13,8 +13,6 @@ use invariants::tolerances::{CALM_NS, UNANSWERED_NS};
 use sim::history::FailureKind;
 use std::time::Duration;
 
-/// How the reasons of failures begin that are refusals.
-const REFUSAL: &str = "status 4";
 const REFUSED_ANYWAY: &str = "even without the fault, requests are refused after that long: raise rate limits, quotas and the lives of logins for the test";
 
 /// How a question is asked.
@@ -36,7 +34,7 @@ impl Work<'_> {
             before.has_failed() && has_lasting_harm
         };
         match (answer.outcome, before.filter(is_serious)) {
-            (Outcome::Failed, _) if self.is_refused_anyway(question, manner, &answer)? => {
+            (Outcome::Failed, _) if self.is_refused_anyway(question, manner, &seen, &answer)? => {
                 answer.outcome = Outcome::Undecided;
                 answer.causes.push(REFUSED_ANYWAY.to_owned());
             }
@@ -64,17 +62,26 @@ impl Work<'_> {
     }
 
     /// Whether `answer` only fails for refusals that never end, and these come without the fault too. The start's run is shorter.
-    fn is_refused_anyway(&self, question: &Question, manner: Manner, answer: &Answer) -> Result<bool> {
-        let is_refused = |answer: &Answer| {
-            answer.back_ns.is_none() && answer.failed.keys().any(|reason| reason.starts_with(REFUSAL))
+    fn is_refused_anyway(
+        &self,
+        question: &Question,
+        manner: Manner,
+        seen: &Seen,
+        answer: &Answer,
+    ) -> Result<bool> {
+        // A quota may end in an exception. Higher statuses say that the service is down.
+        let is_refusal = |kind: &FailureKind| matches!(kind, FailureKind::Status(400..=500));
+        let lasting = |seen: &Seen| {
+            let last = seen.last_failure.as_ref().filter(|_| seen.back_ns.is_none());
+            last.map(|(_, failed)| failed.kind).filter(is_refusal)
         };
         // Other failures may come only while the fault lasts, and just after it.
         let seconds = Duration::from_nanos(question.length_ns + CALM_NS).as_secs_f64();
         let excused = seconds * self.system.plan.workload.rate_per_s * f64::from(question.load);
         let others =
-            answer.failed.iter().filter(|(reason, _)| !reason.starts_with(REFUSAL)).map(|(_, count)| count);
-        if !is_refused(answer)
-            || others.sum::<usize>() as f64 > excused
+            seen.failed.iter().filter(|(kind, _)| Some(**kind) != lasting(seen)).map(|(_, count)| count);
+        if lasting(seen).is_none()
+            || others.sum::<u64>() as f64 > excused
             || answer.waited_ns.is_none()
             || !answer.broken.is_empty()
             || !answer.lost.is_empty()
@@ -83,7 +90,7 @@ impl Work<'_> {
         }
         let control = Question { harms: Vec::new(), settings: Vec::new(), load: 1, ..question.clone() };
         let run = unless_cut(self.once(&control, Some(&Safeguard::default()), manner))?;
-        Ok(run.is_some_and(|(_, answer)| is_refused(&answer)))
+        Ok(run.is_some_and(|(control, _)| lasting(&control) == lasting(seen)))
     }
 
     /// The answer in one short run, which isn't stored.

@@ -10,6 +10,7 @@ use invariants::logs::Severity;
 use judge::Report;
 use judge::report::Outcome;
 use sim::history::Fact;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The most lines of logs for one request.
@@ -21,6 +22,8 @@ pub struct Recorded {
     pub report: Report,
     /// For each of its requests, the complaints that programs log for the first time while it fails.
     pub logs: Vec<Vec<String>>,
+    /// By role, why its program fails, if it stays down or fails again during the requests.
+    pub crashes: BTreeMap<String, String>,
     /// The name of the stored run.
     pub run: Option<String>,
 }
@@ -57,7 +60,8 @@ impl System<'_> {
                         .map(|line| format!("{} logs: {}", line.role, short(&line.line)))
                         .collect()
                 });
-                return Ok(Ok(Recorded { logs: logs.collect(), report, run }));
+                let crashes = crashes(&watching, &report);
+                return Ok(Ok(Recorded { logs: logs.collect(), crashes, report, run }));
             }
             Some(Err(judge::Failure::Unusable(why))) => bail!(why),
             Some(Err(judge::Failure::NoDescription)) => {
@@ -73,4 +77,16 @@ impl System<'_> {
         };
         Ok(Err(Failure::new(why, &plan, &watching, run)))
     }
+}
+
+fn crashes(watching: &Watching, report: &Report) -> BTreeMap<String, String> {
+    let begun_ns = report.requests.first().map_or(0, |first| first.during_ns[0]);
+    let ended_ns = report.requests.last().map_or(0, |last| last.during_ns[1]);
+    // A program may fail until its store is there, and later for what a restore does.
+    let is_down = |role: &String| watching.logs.down().iter().any(|down| down.role == *role);
+    let failures = watching.logs.endings.iter().filter(|one| !one.is_success && one.at_ns <= ended_ns);
+    failures
+        .filter(|one| one.at_ns >= begun_ns || is_down(&one.role))
+        .map(|one| (one.role.clone(), one.why.clone()))
+        .collect()
 }

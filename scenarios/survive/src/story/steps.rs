@@ -211,6 +211,8 @@ impl<'a> Teller<'a> {
         let objects =
             events.get(cause).and_then(|event| event.call.as_ref()).map_or(&[][..], |call| &call.objects);
         let rank = |call: &Call| match () {
+            // All reads of SQLite are alike, and would crowd out the commits.
+            () if keys.contains(&call.key) && call.objects.is_empty() && !call.is_write => 3,
             () if keys.contains(&call.key) => 0,
             () if self.touches_wrong(call) => 1 + usize::from(!call.is_write),
             () if call.objects.iter().any(|object| objects.contains(object))

@@ -117,6 +117,7 @@ fn what_cannot_be_decoded_is_named_once() {
         (&b"\x16\x03\x01\x02\0"[..], Undecodable::Tls),
         (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", Undecodable::Http2),
         (b"\x3a\0\0\0\x01\0\0\0\0\0\0\0\xd4\x07", Undecodable::Unknown),
+        (b"set memcached 0 60 2\r\nhi\r\n", Undecodable::Unknown),
         (b"POST / HTTP/1.1\r\nContent-Length: x\r\n\r\n", Undecodable::Malformed),
         (&[&b"GET / HTTP/1.1\r\n"[..], &b"a: b\r\n".repeat(30_000)].concat(), Undecodable::TooLong),
     ] {

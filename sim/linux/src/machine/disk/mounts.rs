@@ -35,11 +35,11 @@ struct Versions {
 
 impl Versions {
     /// Takes note of what `node` has now.
-    fn notice(&mut self, node: &str, now: Option<Entry>, cycle: u32) {
+    fn notice(&mut self, node: &str, now: Option<Entry>, cycle: u32, is_inside: bool) {
         let before = self.seen.insert(node.to_owned(), (now.clone(), cycle));
         let is_change = match before {
-            // What a node comes with only fills a gap.
-            None => now.is_some() && self.writer.is_empty(),
+            // What a node comes with only fills a gap. Each makes the top folder for its own user.
+            None => is_inside && now.is_some() && self.writer.is_empty(),
             // A power loss may damage a copy, but only the writer's counts.
             Some((before, then)) => before != now && (then == cycle || self.writer == node),
         };
@@ -123,24 +123,26 @@ impl Disk {
         self.shared.get()?.iter().filter_map(within).min_by_key(|(_, rest)| rest.len())
     }
 
-    /// Brings `path` up to date if it is in a shared volume, and returns whether it is.
+    /// Brings `path` up to date if it belongs to a shared volume, and returns whether it is inside one.
     pub(super) fn refresh(&self, path: &str) -> bool {
-        let Some((name, rest)) = self.volume_at(path).filter(|(_, rest)| !rest.is_empty()) else {
-            return false;
-        };
-        self.refresh(parent(path));
+        let Some((name, rest)) = self.volume_at(path) else { return false };
+        let is_inside = !rest.is_empty();
+        if is_inside {
+            self.refresh(parent(path));
+        }
         let (me, key) = (sim::node::name(), (name.to_owned(), rest.to_owned()));
         let mut versions = NAMES.with_borrow_mut(|names| names.remove(&key)).unwrap_or_default();
         for (node, disk, folder) in members(name) {
-            versions.notice(&node, disk.entry(&format!("{folder}{rest}")), disk.cycle.get());
+            versions.notice(&node, disk.entry(&format!("{folder}{rest}")), disk.cycle.get(), is_inside);
         }
-        if versions.seen.get(&me).is_some_and(|(own, _)| *own != versions.latest) {
+        let is_old = versions.seen.get(&me).is_some_and(|(own, _)| *own != versions.latest);
+        if is_old && (is_inside || versions.latest.is_some()) {
             // If the disk fails, the next lookup tries again.
             let _ = self.put(path, versions.latest.as_ref());
             versions.seen.insert(me, (self.entry(path), self.cycle.get()));
         }
         NAMES.with_borrow_mut(|names| names.insert(key, versions));
-        true
+        is_inside
     }
 
     /// Brings all names in the folder `path` up to date, if it is in a shared volume.

@@ -1,0 +1,12 @@
+x-hogwash:
+  description: requests.hurl
+  effects-within: 10s
+services:
+  web:
+    image: python:3.11-slim
+    command: python3 -S /app/app.py
+    volumes: ["./app.py:/app/app.py", "data:/data"]
+    ports: ["8000:8000"]
+    restart: always
+volumes:
+  data:
