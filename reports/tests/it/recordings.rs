@@ -126,6 +126,30 @@ fn an_application_that_refuses_visitors_gets_its_recording_as_load() {
 }
 
 #[test]
+fn a_reused_id_a_remembered_cursor_and_a_notice_are_no_findings() {
+    let (board, only) = (
+        system("board"),
+        survive(&["POST /posts:with:DELETE /posts/{id}", "pins: board.db loses power", "read before"]),
+    );
+    run(&board, &[], &only, 0, &["3 survived, 0 failed"]);
+    run(&board, &[], &["record"], 0, &["happen again after a restore: files:/data/index for POST /pins\n"]);
+}
+
+#[test]
+fn record_fails_for_a_service_that_keeps_crashing() {
+    let pages = system("pages");
+    let worker = json!({"command": ["sh", "-c", "echo error: no broker; exit 3"], "restart": "always"});
+    std::fs::write(pages.path().join("worker.yaml"), json!({"services": {"worker": worker}}).to_string())
+        .unwrap();
+    run(&pages, &[], &["record", "-f", "worker.yaml"], 1, &["CRASHES         worker: ", "no broker"]);
+}
+
+#[test]
+fn a_lost_disk_is_not_survived_if_no_data_is_checked() {
+    run(&system("pages"), &[], &survive(&["lost-disk:web"]), 4, &["no data was checked"]);
+}
+
+#[test]
 fn a_scheduled_command_is_raced_with_itself() {
     let album = system("album");
     append(&album, "\n# @after 24h\n# @run web: python3 -S /app/web.py tag\n");

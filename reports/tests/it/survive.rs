@@ -244,11 +244,16 @@ fn users_find_the_port_that_answers_http_or_say_that_none_does() {
 
 #[test]
 fn a_limit_that_is_reached_without_the_fault_too_is_no_finding() {
+    [429, 500].into_iter().for_each(reach_a_limit);
+}
+
+fn reach_a_limit(status: u16) {
     let folder = tempfile::tempdir().unwrap();
     let program = "import http.server as h, time\n\
                    class Limited(h.BaseHTTPRequestHandler):\n  def do_GET(self):\n    \
-                   self.send_response(429 if time.time() % 3600 > 35 else 200); self.end_headers()\n\
-                   h.HTTPServer(('', 80), Limited).serve_forever()";
+                   self.send_response(STATUS if time.time() % 3600 > 35 else 200); self.end_headers()\n\
+                   h.HTTPServer(('', 80), Limited).serve_forever()"
+        .replace("STATUS", &status.to_string());
     let service =
         json!({"image": "python", "command": ["python3", "-c", program], "ports": [80], "restart": "always"});
     std::fs::write(folder.path().join("compose.yaml"), json!({"services": {"app": service}}).to_string())

@@ -13,7 +13,7 @@ INDEXING = threading.Lock()
 SCHEMA = """
 create table if not exists posts (id integer primary key, slug text, title text);
 create table if not exists links (id integer primary key, slug text);
-create table if not exists pins (id integer primary key);
+create table if not exists pins (id integer primary key, is_indexed);
 """
 
 
@@ -34,9 +34,11 @@ class Handler(BaseHTTPRequestHandler):
     def route(self, db: sqlite3.Connection, sent: dict[str, str]) -> object:
         slug = self.path.removeprefix("/posts/")
         if self.path == "/pins":
+            db.execute("pragma synchronous = extra")
             db.execute("insert into pins default values")
             db.commit()
             index(db)
+            db.execute("update pins set is_indexed = 1")
         elif self.command == "POST":
             slug = secrets.token_hex(8)
             db.execute("insert into posts (slug, title) values (?, ?)", (slug, sent["title"]))
