@@ -13,6 +13,7 @@ echo "$PATH $HOME $LANG $(pwd) $(nproc) $(id -u) $(id -g) $(id -un) $(umask)"; e
 touch own; mkdir folder; chown "$(id -u)" own; stat -c '%u %g %a' own folder db.sh /data/rows; cat /data/rows
 realpath /app/node_modules/lib; cat /app/node_modules/lib; ls /app/node_modules/
 echo new >/app/node_modules/cache; cat /app/node_modules/cache; (cd /app/node_modules; pwd -P; cat lib)
+echo "up $(realpath /app/node_modules/../main)"
 for found in /.c*/node_modules/l*; do echo "found $found"; done
 test -w /etc/passwd; echo $?; tool
 echo '{"fact": "submit", "id": "1"}'; echo '{"fact": "receive", "id": "1", "output": "ok"}'; exec sleep 99
@@ -55,6 +56,7 @@ impl Place {
             ("db.sh", SCRIPT),
             ("rows", "one"),
             ("app/node_modules/lib", "code"),
+            ("app/main", "code"),
             ("job.sh", "#!/bin/sh\necho $0; cat $(dirname $0)/rows"),
         ] {
             write(&checkout.join(name), text);
@@ -106,7 +108,12 @@ fn a_run_replays_in_another_checkout_with_another_path_and_names_a_file_that_dif
     let notes = ci.expect(
         &["events", &run, "--kind", "note"],
         0,
-        &["/.checkout-1/job.sh", "/.checkout-1/node_modules/lib", "found /.checkout-1/node_modules/lib"],
+        &[
+            "/.checkout-1/job.sh",
+            "=/app/node_modules/lib",
+            "up /app/main",
+            "found /.checkout-1/node_modules/lib",
+        ],
     );
     assert!(!notes.contains("No such file"), "{notes}");
     ["db.sh", "job.sh", "rows"].iter().for_each(|name| std::fs::remove_file(ci.checkout.join(name)).unwrap());

@@ -81,6 +81,11 @@ impl Study {
         self.lesson.is_draft
     }
 
+    /// Whether some of its writes can be sent again and again, even if their effects can't be counted.
+    pub fn has_repeatable_writes(&self) -> bool {
+        !self.lesson.steady.writes.is_empty()
+    }
+
     /// Gives `plan` what later runs need to know.
     pub fn teach(&self, plan: &mut Plan) {
         plan.settings

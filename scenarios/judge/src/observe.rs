@@ -102,6 +102,8 @@ pub(crate) struct Application {
     usual: Option<timers::Usual>,
     /// The number of commands that have run in services.
     runs: Cell<usize>,
+    /// How far `# @after` has set the clocks ahead.
+    pub(crate) ahead: Cell<Duration>,
     /// Whether the history tells each operation when it is first recorded.
     pub(crate) is_learning: bool,
 }
@@ -125,6 +127,7 @@ impl Application {
             poll,
             usual: None,
             runs: Cell::new(0),
+            ahead: Cell::default(),
             is_learning: false,
         }
     }

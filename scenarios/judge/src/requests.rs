@@ -44,6 +44,9 @@ pub(crate) fn kind(request: &HttpRequest) -> String {
 pub(crate) fn procedure(request: &HttpRequest) -> String {
     if request.method == RUN {
         let line = String::from_utf8_lossy(&request.body);
+        // Many lines of a crontab begin with their folder.
+        let line =
+            line.strip_prefix("cd ").and_then(|rest| rest.split_once("&&")).map_or(&*line, |(_, rest)| rest);
         let is_plain =
             |word: &&str| word.chars().all(|letter| letter.is_alphanumeric() || "-_./:".contains(letter));
         // The folder of the program tells least.

@@ -83,6 +83,20 @@ impl Lab {
             }
             hopeless += usize::from(lost.contains_key(&index));
         }
+        let lacks_call = |exchange: usize| {
+            let is_call = |part: &Part| matches!(part, Part::Call(_));
+            self.unrepeated.borrow().get(&exchange).is_some_and(|parts| parts.iter().any(is_call))
+        };
+        // A worker may remember that it has sent a message. A request that saves a call rather keeps a token.
+        for Operation { name, exchanges, .. } in &self.operations.all {
+            let first = exchanges[0];
+            if lacks_call(first) && self.exchange(first).has_job() && self.forgetting([first]).is_none() {
+                self.forgetting.borrow_mut().insert(name.clone(), Forgetting::Restart);
+                if self.replay(first).await.is_err() || lacks_call(first) {
+                    self.forgetting.borrow_mut().remove(name);
+                }
+            }
+        }
     }
 
     async fn replay(&self, exchange: usize) -> Result<(), Obstacle> {
@@ -122,6 +136,18 @@ impl Lab {
 }
 
 impl Scene<'_> {
+    /// Sets the clocks as at the end of the recording, unless its programs are restarted anyway.
+    pub(super) async fn reset_clocks(&self) {
+        let Lab { application, operations, .. } = self.lab;
+        let ahead = operations.exchanges.last().map_or(Duration::ZERO, |last| last.label.ahead);
+        let forgetting = self.lab.forgetting(self.actors.iter().map(|actor| actor.exchange));
+        if forgetting != Some(Forgetting::Restart) && application.ahead.get() < ahead {
+            application.set_ahead(ahead);
+            // What becomes due is no part of the scene.
+            application.until_quiet(WARM_UP).await;
+        }
+    }
+
     pub(super) async fn forget(&self) -> Result<(), Obstacle> {
         let (lab, exchanges) = (self.lab, || self.actors.iter().map(|actor| actor.exchange));
         match lab.forgetting(exchanges()) {
@@ -132,11 +158,17 @@ impl Scene<'_> {
                 let roles = BTreeSet::from_iter(steps.map(|step| &step.from));
                 let nodes = Vec::from_iter(roles.into_iter().flat_map(|role| lab.application.nodes(role)));
                 nodes.iter().copied().for_each(control::crash);
+                // They start at the time of the recording, so logins are valid again, and no timer is due yet.
+                let labels = exchanges().map(|index| &lab.exchange(index).label);
+                let (ahead, skipped) =
+                    labels.map(|label| (label.ahead, label.skipped)).max().unwrap_or_default();
+                lab.application.set_ahead(ahead.saturating_sub(skipped));
                 nodes.into_iter().for_each(control::bring_up);
                 lab.application.until_up(START).await.map_err(Obstacle::Spent)?;
                 sleep(WARM_UP).await;
                 // A start may write too.
                 lab.application.restore(&self.state).await.map_err(Obstacle::Spent)?;
+                lab.application.set_ahead(ahead);
             }
         }
         Ok(())

@@ -168,6 +168,7 @@ impl<'a> Scene<'a> {
     pub(super) async fn begin(&self) -> Result<(), Obstacle> {
         let Lab { application, operations, pause, .. } = self.lab;
         sleep(PAUSES[pause.get()]).await;
+        self.reset_clocks().await;
         // The reads of the last scene may have started work.
         application.until_quiet(AFTER_READS).await;
         application.restore(&self.state).await.map_err(Obstacle::Spent)?;

@@ -62,8 +62,9 @@ pub(crate) struct Label {
     /// The times of its sending, and of the end of its work.
     pub(super) during_ns: [u64; 2],
     pub(super) mails: Vec<Mail>,
-    /// How far the clocks were set ahead before it.
-    pub(super) skipped: Duration,
+    /// How far the clocks were set ahead just before it, and in all.
+    pub(crate) skipped: Duration,
+    pub(crate) ahead: Duration,
     /// Its HTTP calls.
     pub(super) served: Vec<Served>,
     /// Set if a provider sends it, with the index of the exchange whose call causes that.
@@ -322,7 +323,7 @@ impl<'a> Recorder<'a> {
         let longest_pause = longest_pause(answered_at, &path[answered..]).max(label.timer);
         let entries = application.entries(&before, &self.state);
         (label.during_ns, label.mails) = ([sent_ns, now_ns()], application.wire.borrow().new_mails());
-        label.served = application.wire.borrow().served();
+        (label.served, label.ahead) = (application.wire.borrow().served(), application.ahead.get());
         self.push(Exchange {
             request,
             response,

@@ -6,6 +6,7 @@ use super::recording::{Exchange, Unanswered};
 use crate::requests;
 use crate::requests::hurl::{self, Seen};
 use base64::Engine;
+use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::FILES;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,8 +83,8 @@ fn request(exchange: &Exchange, name: &str) -> Request {
         None if response.status >= 400 || requests::is_read(request) || exchange.has_effect() => {
             (Outcome::Works, None)
         }
-        // A login may only sign a token.
-        None if response.header("set-cookie").is_some() || !requests::given(response).is_empty() => {
+        // A login may only sign a token, and a search only answer.
+        None if response.header("set-cookie").is_some() || says_something(request, response) => {
             (Outcome::Works, None)
         }
         None => {
@@ -105,6 +106,12 @@ fn request(exchange: &Exchange, name: &str) -> Request {
         why,
         during_ns: label.during_ns,
     }
+}
+
+/// Whether `response` has a value that is no flag, and no echo of `request`.
+fn says_something(request: &HttpRequest, response: &HttpResponse) -> bool {
+    let sent = String::from_utf8_lossy(&request.body);
+    requests::given(response).iter().any(|value| value.parse::<bool>().is_err() && !sent.contains(value))
 }
 
 /// Whether `path` ends like `template`, which has `{names}`.
@@ -182,9 +189,14 @@ impl Application {
         let steps = || exchanges.iter().flat_map(|exchange| &exchange.path);
         let changed =
             exchanges.iter().flat_map(|exchange| &exchange.entries).map(|entry| entry.part.name().to_owned());
-        let written = steps()
-            .filter(|step| step.is_write && !step.objects.is_empty())
-            .flat_map(|step| step.targets(catalogue));
+        // What is added may be gone by the next snapshot. Other SQL may have changed nothing, or name no table.
+        let adds =
+            |step: &&super::Step| !step.is_sql || step.writes().any(|words| words.starts_with("INSERT"));
+        let written = steps().filter(|step| step.is_write).filter(adds).flat_map(|step| {
+            Some(step.targets(catalogue))
+                .filter(|tables| tables.len() <= step.objects.len())
+                .unwrap_or_default()
+        });
         let reached = BTreeSet::from_iter(changed.chain(written));
         let is_left = |(name, table): &(&String, &std::rc::Rc<crate::stores::Table>)| {
             !table.role.is_empty()

@@ -56,9 +56,11 @@ impl Application {
         }
     }
 
-    /// Sets all clocks ahead by `time`.
-    pub(super) fn skip(&self, time: Duration) {
-        let by_ns = i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);
-        (0..).zip(&self.deployment.nodes).for_each(|(index, _)| control::step_clock(NodeIndex(index), by_ns));
+    /// Sets all clocks so that they are `time` ahead.
+    pub(crate) fn set_ahead(&self, time: Duration) {
+        let [new_ns, old_ns] =
+            [time, self.ahead.replace(time)].map(|time| i64::try_from(time.as_nanos()).unwrap_or(i64::MAX));
+        let nodes = (0..).zip(&self.deployment.nodes).filter(|_| new_ns != old_ns);
+        nodes.for_each(|(index, _)| control::step_clock(NodeIndex(index), new_ns - old_ns));
     }
 }

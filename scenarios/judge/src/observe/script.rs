@@ -47,7 +47,7 @@ impl Recorder<'_> {
         for entry in
             entries.iter().flat_map(|entry| std::iter::repeat_n(entry, entry.options.repeat.unwrap_or(1)))
         {
-            self.application.skip(entry.options.skipped);
+            self.application.set_ahead(self.application.ahead.get().saturating_add(entry.options.skipped));
             sleep(entry.options.delay).await;
             let (first, mut result) = (self.recording.exchanges.len(), Ok(()));
             for retry in 0..=entry.options.retries {

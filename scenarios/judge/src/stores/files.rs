@@ -42,6 +42,8 @@ struct File {
     touched: Duration,
     /// Whether it was written under another name first.
     is_renamed: bool,
+    /// Whether it was first opened to append, and whether that makes it a log.
+    is_appended: bool,
     is_log: bool,
     /// Whether only the start has written it.
     is_of_start: bool,
@@ -62,6 +64,8 @@ pub(crate) struct Files {
     caveats: BTreeMap<String, &'static str>,
     /// The tables with files that were written in place. In the others, those are drafts.
     direct: BTreeSet<String>,
+    /// The tables and names of the files that programs append to and then read. They are data, and no logs.
+    journals: BTreeSet<(String, String)>,
     /// Once the recording is made: the tables that its requests change, and whether reads do.
     learned: Option<BTreeMap<String, bool>>,
 }
@@ -72,6 +76,11 @@ pub(super) fn row(name: &str, content: &[u8]) -> Row {
     let digest = || format!("{} bytes, {}", content.len(), &Digest::of(content).to_string()[..12]);
     let fields = [("content", text.map_or_else(digest, str::to_owned)), ("name", name.to_owned())];
     Row { raw: String::new(), fields: fields.map(|(column, value)| (column.to_owned(), Some(value))).into() }
+}
+
+/// The name of the file at `path`, without what looks generated.
+fn kind(path: &str) -> String {
+    decode::pattern(path.rsplit('/').next().unwrap_or(path))
 }
 
 /// What is judged of a file. Its time is only restored, since programs may take it for a version.
@@ -138,16 +147,18 @@ impl Files {
     /// Follows `path` from now on, and what is in it.
     fn follow(&mut self, node: NodeIndex, path: &str, action: Action<'_>) {
         let (table, has_begun) = (self.table(path), self.has_begun);
-        let is_log = action == Action::Append;
+        let is_appended = action == Action::Append;
+        let is_log = is_appended && !self.journals.contains(&(table.clone(), kind(path)));
         let file = self.all.entry(Self::id(node, path)).or_insert_with(|| {
-            let is_kept = has_begun && !is_log && files::stamp(path).is_some();
+            let is_kept = has_begun
+                && files::stamp(path).is_some_and(|(_, length, _)| !is_log || length <= TEXT_MAX as u64);
             let original = is_kept.then(|| files::get(path)).flatten().map(Rc::new);
             let (stamp, entry) = (original.as_ref().and_then(|_| files::stamp(path)), original.clone());
             let (path, (row, earlier, touched, is_renamed)) = (path.to_owned(), Default::default());
             File {
                 node,
                 path,
-                table,
+                table: table.clone(),
                 original,
                 stamp,
                 entry,
@@ -155,6 +166,7 @@ impl Files {
                 earlier,
                 touched,
                 is_renamed,
+                is_appended,
                 is_log,
                 is_of_start: true,
                 is_left: false,
@@ -163,6 +175,10 @@ impl Files {
         // The node that wrote it first may be one that runs only once.
         if file.path == path {
             file.node = node;
+            // A program may make the folder only after it has failed to open the file.
+            if file.stamp.is_none() && file.original.is_none() {
+                file.table = table;
+            }
         }
         file.touched = control::now();
         (file.is_of_start, file.is_left) = (file.is_of_start && !has_begun, false);
@@ -193,14 +209,26 @@ impl Files {
             let is_for_one = name.len() <= 2 || decode::pattern(name) != name || is_value;
             self.made.entry(path.to_owned()).or_insert(is_for_one);
         }
-        if action != Action::Read {
-            self.follow(node, path, action);
+        match action {
+            Action::Read => self.note_journal(node, path),
+            _ => self.follow(node, path, action),
         }
         let file = self.all.get(&Self::id(node, path))?;
         let is_folder =
             action == Action::MakeFolder || file.entry.as_ref().is_some_and(|entry| entry.is_folder());
         (self.has_begun && !is_folder && self.counts(file) && self.caveat(file).is_none())
             .then(|| file.table.clone())
+    }
+
+    /// A program reads `path`. If no snapshot has it as a log yet, it is none.
+    fn note_journal(&mut self, node: NodeIndex, path: &str) {
+        let is_new = |file: &&mut File| file.is_log && file.row.is_none() && self.learned.is_none();
+        let is_small = || files::stamp(path).is_some_and(|(_, length, _)| length <= TEXT_MAX as u64);
+        if let Some(file) = self.all.get_mut(&Self::id(node, path)).filter(is_new).filter(|_| is_small()) {
+            // One that stays open would keep its whole folder from being restored.
+            file.is_log = files::is_open(path);
+            self.journals.extend((!file.is_log).then(|| (file.table.clone(), kind(path))));
+        }
     }
 
     /// Stops to follow the files of a database.
@@ -257,8 +285,9 @@ impl Files {
         }
         all.retain(|_, file| file.matters());
         self.all = all;
-        let is_direct =
-            |file: &&File| file.row.is_some() && !file.is_renamed && !file.is_of_start && !file.is_log;
+        let is_direct = |file: &&File| {
+            file.row.is_some() && !file.is_renamed && !file.is_of_start && !file.is_log && !file.is_appended
+        };
         if self.learned.is_none() {
             self.direct.extend(self.all.values().filter(is_direct).map(|file| file.table.clone()));
         }

@@ -202,11 +202,13 @@ impl System<'_> {
         })
     }
 
-    /// Lets users repeat the requests of the study as their steady load, if that can be judged, or no page can be visited. Returns
-    /// whether they do.
+    /// Lets users repeat the requests of the study as their steady load, if that can be judged, or tests more than visits of pages.
+    /// Returns whether they do.
     pub(super) fn adopt_users(&mut self, study: &Study) -> bool {
         let plan = &mut self.plan;
-        if !judge::has_load(plan) && !stores::has_app_users(plan) && !study.is_home_refused {
+        let has_probes = stores::stores(plan).iter().any(|store| store.is_probe);
+        let tests_more = study.is_home_refused || study.has_repeatable_writes() && !has_probes;
+        if !judge::has_load(plan) && !stores::has_app_users(plan) && !tests_more {
             return false;
         }
         // These users write no keys of their own.

@@ -63,6 +63,8 @@ pub(crate) const MACHINE_DATE: Duration = Duration::from_secs(1_735_689_600);
 pub(crate) const WHITEOUT: u32 = libc::S_IFCHR;
 /// A directory that hides the machine's: an extended attribute.
 const OPAQUE: &str = "hogwash.opaque";
+/// The folder of a checkout whose files a directory shows: an extended attribute.
+const MOUNT: &str = "hogwash.mount";
 /// The number that a file had before it was copied from the machine, by which programs recognize it: an extended attribute.
 const NUMBER: &str = "hogwash.number";
 /// Directories and files of the machine that programs don't see. Those after the first three are visible in an image.
@@ -115,6 +117,7 @@ impl Disk {
         };
         disk.cycle.set(cycle);
         disk.mapped.take();
+        disk.lower.checkouts.mounts.take();
         sim::fs::format(program.file_system.unwrap_or(FileSystem::Ext4));
         if volume::list("/").is_ok_and(|names| names.is_empty()) {
             disk.fill(program.files.as_deref()).map_err(|error| match &program.files {
@@ -261,6 +264,8 @@ impl Disk {
                 volatile.push(path);
                 continue;
             }
+            let mount = status.attributes.extended.get(MOUNT).map(|source| (path.clone(), text_of(source)));
+            self.lower.checkouts.mounts.borrow_mut().extend(mount);
             let real = self.real(&path);
             if let Some(other) = first_names.get(&status.inode) {
                 fs::hard_link(other, &real)?;
@@ -296,7 +301,10 @@ impl Disk {
         };
         let is_named = |named: &String| is_below(path, named) || is_below(named, path);
         let hidden = if self.lower.image.is_some() { &HIDDEN[..3] } else { &HIDDEN };
-        if hidden.iter().any(|hidden| is_below(path, hidden)) && !self.named.iter().any(is_named) {
+        if hidden.iter().any(|hidden| is_below(path, hidden))
+            && !self.named.iter().any(is_named)
+            && self.lower.checkouts.mounted(path).is_none()
+        {
             return true;
         }
         let mut above = parent(path);

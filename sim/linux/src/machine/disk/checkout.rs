@@ -1,9 +1,11 @@
 //! Folders of the machine that a node uses in place: those around a volume's dependencies, and around a script that is started by a
-//! relative path. Programs see them as `/.checkout-N`, so that no history depends on where they are.
+//! relative path. Programs see them as `/.checkout-N`, so that no history depends on where they are. The dependencies
+//! themselves are mounted at their place in the volume.
 
 use super::paths::{os_path, text_of};
-use super::volumes::is_linked;
+use super::volumes::is_mounted;
 use crate::Program;
+use std::cell::RefCell;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Component, Path, PathBuf};
 
@@ -11,45 +13,64 @@ const NAME: &str = "/.checkout-";
 /// Another way to `/`. It tells a file that was reached by such a name from one that was reached by its own path.
 const DETOUR: &str = "/proc/self/root";
 
-/// The folders, numbered from 1.
-pub(crate) struct Checkouts(Vec<PathBuf>);
+pub(crate) struct Checkouts {
+    /// Numbered from 1.
+    folders: Vec<PathBuf>,
+    /// Folders of the disk, each with the one in a checkout whose files it shows.
+    pub(super) mounts: RefCell<Vec<(String, String)>>,
+}
+
+/// `path` with `to` in place of its folder `from`.
+fn moved(path: &str, from: &str, to: &str) -> Option<String> {
+    let rest = path.strip_prefix(from).filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
+    Some(format!("{to}{rest}"))
+}
 
 impl Checkouts {
     pub(super) fn of(program: &Program) -> Self {
         let around = |(source, target): &(PathBuf, String)| {
             let source = source.canonicalize().ok().filter(|source| source.is_dir())?;
-            Some(if is_linked(target.trim_end_matches('/')) { source.parent()?.to_owned() } else { source })
+            Some(if is_mounted(target.trim_end_matches('/')) { source.parent()?.to_owned() } else { source })
         };
         let folders = start_of(program).into_iter().chain(program.volumes.iter().filter_map(around));
-        Self(folders.filter(|_| program.root.is_none()).collect())
+        Self { folders: folders.filter(|_| program.root.is_none()).collect(), mounts: RefCell::default() }
     }
 
     /// Their names below `/`.
     pub(crate) fn names(&self) -> impl Iterator<Item = String> {
-        (1..=self.0.len()).map(|number| format!("{}{number}", &NAME[1..]))
+        (1..=self.folders.len()).map(|number| format!("{}{number}", &NAME[1..]))
     }
 
     /// What programs call the machine's `file`, if it is in one of them. The outermost counts.
     pub(crate) fn name(&self, file: &Path) -> Option<String> {
-        let within =
-            (1..).zip(&self.0).filter_map(|(number, folder)| Some((number, file.strip_prefix(folder).ok()?)));
+        let within = (1..)
+            .zip(&self.folders)
+            .filter_map(|(number, folder)| Some((number, file.strip_prefix(folder).ok()?)));
         let (number, below) =
             within.min_by_key(|(_, below)| std::cmp::Reverse(below.components().count()))?;
         let name = format!("{NAME}{number}/{}", text_of(below.as_os_str().as_bytes()));
         Some(name.trim_end_matches('/').to_owned())
     }
 
+    /// The name of `path` in its checkout, if it is in a mount.
+    pub(super) fn mounted(&self, path: &str) -> Option<String> {
+        self.mounts.borrow().iter().rev().find_map(|(target, source)| moved(path, target, source))
+    }
+
     /// Where hogwash finds `path`, if that is in one of them.
     pub(super) fn real(&self, path: &str) -> Option<PathBuf> {
-        let rest = path.strip_prefix(NAME)?;
+        let mounted = self.mounted(path);
+        let rest = mounted.as_deref().unwrap_or(path).strip_prefix(NAME)?;
         let (number, below) = rest.split_once('/').unwrap_or((rest, ""));
-        let folder = self.0.get(number.parse::<usize>().ok()?.checked_sub(1)?)?.strip_prefix("/").ok()?;
+        let folder =
+            self.folders.get(number.parse::<usize>().ok()?.checked_sub(1)?)?.strip_prefix("/").ok()?;
         Some(Path::new(DETOUR).join(folder).join(os_path(below)))
     }
 
     /// The inverse of [`Self::real`].
     pub(super) fn path(&self, real: &Path) -> Option<String> {
-        self.name(&direct(real)?)
+        let name = self.name(&direct(real)?)?;
+        self.mounts.borrow().iter().find_map(|(target, source)| moved(&name, source, target)).or(Some(name))
     }
 }
 

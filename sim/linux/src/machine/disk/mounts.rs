@@ -55,7 +55,7 @@ impl Disk {
         let is_first = self.shared.get().is_none();
         let shared = self.shared.get_or_init(|| {
             let all = program.shared.iter().map(|(name, target)| (name.clone(), mount_point(target)));
-            // A folder of dependencies may be a link to the host's.
+            // Only folders are shared.
             all.filter(|(_, path)| volume::status(path).ok().is_none_or(|status| status.is_directory))
                 .collect()
         });
@@ -120,7 +120,8 @@ impl Disk {
                 path.strip_prefix(folder.as_str()).filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
             Some((name.as_str(), rest))
         };
-        self.shared.get()?.iter().filter_map(within).min_by_key(|(_, rest)| rest.len())
+        let innermost = self.shared.get()?.iter().filter_map(within).min_by_key(|(_, rest)| rest.len());
+        innermost.filter(|_| self.lower.checkouts.mounted(path).is_none())
     }
 
     /// Brings `path` up to date if it belongs to a shared volume, and returns whether it is inside one.

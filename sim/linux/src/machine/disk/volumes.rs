@@ -1,21 +1,24 @@
 //! Puts the files of a program's volumes on a new disk, where they have always been.
 
-use super::Disk;
 use super::paths::{bytes_of, join, parent, text_of};
+use super::{Disk, MOUNT};
 use crate::inputs::{self, Use};
 use crate::{Program, Refusal};
 use sim::fs::volume;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::{fs, io};
 
-/// Folders of dependencies and tools. They have thousands of files that no service changes, so they are linked, not copied.
-const LINKED: [&str; 6] = ["node_modules", ".git", ".venv", "venv", "target", "vendor"];
+/// Folders of dependencies and tools. They have thousands of files that no service changes, so they are mounted, not copied.
+const MOUNTED: [&str; 6] = ["node_modules", ".git", ".venv", "venv", "target", "vendor"];
+
+/// The IDs that distributions give to servers, such as `www-data`. People get higher ones.
+const SERVER_ACCOUNTS: std::ops::Range<u32> = 1..1000;
 
 /// Whether the folder at `target` is one of those.
-pub(super) fn is_linked(target: &str) -> bool {
-    LINKED.contains(&target.rsplit('/').next().unwrap_or_default())
+pub(super) fn is_mounted(target: &str) -> bool {
+    MOUNTED.contains(&target.rsplit('/').next().unwrap_or_default())
 }
 
 /// The mode of a file among `texts`: scripts can be run.
@@ -104,16 +107,17 @@ impl Disk {
         if folders.iter().any(|folder| folder == target) {
             return Ok(());
         }
-        let is_folder = source.symlink_metadata()?.is_dir();
-        let known = volume::status(target).ok();
-        // A link can't leave an image.
-        let stays = is_linked(target) && self.lower.image.is_none();
-        if is_folder && !stays {
+        let file = source.symlink_metadata()?;
+        let (is_folder, known) = (file.is_dir(), volume::status(target).ok());
+        // An image has no checkouts.
+        let mount = (is_folder && is_mounted(target)).then(|| self.lower.checkouts.name(source)).flatten();
+        if is_folder && mount.is_none() {
             let target = self.folder(target);
             if known.is_some_and(|known| !known.is_directory) {
                 volume::remove(&target)?;
             }
             self.note_directories(&target)?;
+            self.keep_rights(&file, &target);
             inputs::note(source, Use::Listing);
             let mut names =
                 fs::read_dir(source)?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
@@ -130,14 +134,25 @@ impl Disk {
             Some(_) => volume::remove(target)?,
             None => drop(self.note_directories(parent(target))?),
         }
-        if !is_folder {
-            return self.install(source, target);
-        }
-        let link = self
-            .lower
-            .checkouts
-            .name(source)
-            .map_or_else(|| source.as_os_str().as_bytes().to_vec(), |name| bytes_of(&name));
-        volume::create(target, self.attributes(libc::S_IFLNK | 0o777), Some(link.into()), true)
+        let Some(mount) = mount else {
+            return self.install(source, target).map(|()| self.keep_rights(&file, target));
+        };
+        let mut attributes = self.attributes(libc::S_IFDIR | 0o755);
+        attributes.extended.insert(MOUNT.to_owned(), bytes_of(&mount));
+        volume::create(target, attributes, None, true)
+    }
+
+    /// Keeps what lets a server's own account write to the host's `file`: its owner, its group, or rights for all. Whose checkout
+    /// it is, and their umask, must not change a run.
+    fn keep_rights(&self, file: &fs::Metadata, target: &str) {
+        let Ok(status) = volume::status(target) else { return };
+        let is_kept = |id: u32| status.attributes.owner[0] == 0 && SERVER_ACCOUNTS.contains(&id);
+        volume::change(status.inode, |own| {
+            let ids = own.owner.iter_mut().zip([file.uid(), file.gid()]);
+            ids.filter(|(_, id)| is_kept(*id)).for_each(|(own, id)| *own = id);
+            if is_kept(file.gid()) || file.mode() & 0o002 != 0 {
+                own.mode = file.mode();
+            }
+        });
     }
 }
