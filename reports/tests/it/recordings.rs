@@ -150,6 +150,40 @@ fn a_lost_disk_is_not_survived_if_no_data_is_checked() {
 }
 
 #[test]
+fn a_file_that_is_appended_to_is_judged_if_it_is_read_back() {
+    let pages = system("pages");
+    append(&pages, "\n# @run web: cd /data && echo one >>index; cat index; echo two >>log\n");
+    let words = ["RUN /web echo one  +1 file in files:/data\n", "as to a log: files:/data/log\n"];
+    run(&pages, &[], &["record"], 0, &words);
+}
+
+#[test]
+fn a_request_that_has_expired_at_the_end_is_repeated_at_its_own_time() {
+    let pages = system("pages");
+    append(
+        &pages,
+        "\n# @run web: test $(date +%d) = 01 && date >/data/seen\n\n# @after 48h\n# @run web: true\n",
+    );
+    run(&pages, &[], &survive(&["RUN /web test:at-once"]), 0, &["1 survived"]);
+}
+
+#[test]
+fn a_volume_keeps_the_rights_that_a_server_needs() {
+    let pages = system("pages");
+    let made = "mkdir -m 777 open; mkdir -m 775 own; chown 33:33 own";
+    if !Command::new("sh").args(["-c", made]).current_dir(&pages).output().unwrap().status.success() {
+        return crate::skip::skip("it needs root");
+    }
+    std::fs::write(
+        pages.path().join("site.yaml"),
+        "services: { web: { volumes: ['./open:/open', './own:/own'] } }",
+    )
+    .unwrap();
+    append(&pages, "\n# @run web: stat --printf '%u %a, ' /open /own\n");
+    run(&pages, &[], &["record", "-f", "site.yaml"], 0, &["0 777, 33 775,"]);
+}
+
+#[test]
 fn a_scheduled_command_is_raced_with_itself() {
     let album = system("album");
     append(&album, "\n# @after 24h\n# @run web: python3 -S /app/web.py tag\n");
