@@ -50,6 +50,7 @@ fn postgresql_has_its_options_while_scripts_run() {
         [nodes.a.texts]
         '/docker-entrypoint-initdb.d/a.sh' = '''
             echo work_mem=7MB >>/var/lib/postgresql/data/postgresql.conf
+            createdb other || exit
             docker_process_sql -c "create table t as select current_setting('wal_level')"'''"#;
     let ask = "psql -h a -U postgres -Atc 'table t' -c 'show work_mem'";
     answers("postgres", keys, ask, "logical 7MB");

@@ -145,6 +145,18 @@ fn record_fails_for_a_service_that_keeps_crashing() {
 }
 
 #[test]
+fn record_gives_up_on_a_store_that_never_starts() {
+    if crate::survive::is_missing("redis") {
+        return;
+    }
+    let (pages, store) =
+        (system("pages"), json!({"image": "redis", "command": "--no-such-option 1", "restart": "always"}));
+    let services = json!({"services": {"store": store, "web": {"depends_on": ["store"]}}});
+    std::fs::write(pages.path().join("store.yaml"), services.to_string()).unwrap();
+    run(&pages, &[], &["record", "-f", "store.yaml"], 4, &["doesn't get ready", "store-1 ends"]);
+}
+
+#[test]
 fn a_lost_disk_is_not_survived_if_no_data_is_checked() {
     run(&system("pages"), &[], &survive(&["lost-disk:web"]), 4, &["no data was checked"]);
 }
@@ -152,8 +164,11 @@ fn a_lost_disk_is_not_survived_if_no_data_is_checked() {
 #[test]
 fn a_file_that_is_appended_to_is_judged_if_it_is_read_back() {
     let pages = system("pages");
-    append(&pages, "\n# @run web: cd /data && echo one >>index; cat index; echo two >>log\n");
-    let words = ["RUN /web echo one  +1 file in files:/data\n", "as to a log: files:/data/log\n"];
+    append(
+        &pages,
+        "\n# @run web: cd /data && echo one >>index; echo two >>log\n\n# @run web: cat /data/index\n",
+    );
+    let words = ["RUN /web echo one  +1 file in files:/data/index\n", "as to a log: files:/data/log\n"];
     run(&pages, &[], &["record"], 0, &words);
 }
 

@@ -135,16 +135,14 @@ impl Project {
         }
         cluster.iter_mut().try_for_each(|cluster| cluster.fit(&mut services, &mut notes))?;
         service::check_roles(&services)?;
-        notes.extend(notes::differences(&services, &ignored));
+        let whole = files::whole(&path);
+        notes.extend(notes::differences(&services, &ignored, whole.parent().unwrap_or(&whole)));
         services.iter().for_each(|service| service.note_env_file(&outside));
         let hidden = outside.hidden();
         notes
             .iter_mut()
             .for_each(|note| *note = sim::text::harmless(&hidden.conceal(note).replace('\n', " ")));
-        let folder = files::whole(&path)
-            .parent()
-            .and_then(Path::file_name)
-            .map(|name| name.to_string_lossy().into_owned());
+        let folder = whole.parent().and_then(Path::file_name).map(|name| name.to_string_lossy().into_owned());
         let title = name.or(folder).as_deref().and_then(role_name);
         Ok(Self {
             title: title.unwrap_or_else(|| "system".to_owned()),

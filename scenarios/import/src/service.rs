@@ -214,9 +214,10 @@ impl Service {
         own.or_else(|| self.pin.as_ref()?.image.file(path.to_str()?))
     }
 
-    /// Whether a volume has `path`, and no build makes its own.
+    /// Whether a volume or the host has `path`, and no build makes its own.
     pub(super) fn is_mounted(&self, path: &str) -> bool {
-        self.recipe.is_none() && self.find(path).is_some()
+        let is_on_host = path.starts_with('/') && Path::new(path).exists();
+        self.recipe.is_none() && (is_on_host || self.find(path).is_some())
     }
 
     pub(super) fn use_build(&mut self, built: Built) {

@@ -91,6 +91,15 @@ fn a_service_with_an_archive_gets_nothing_from_its_dockerfile_or_this_machine() 
 }
 
 #[test]
+fn a_virtual_environment_of_the_host_stays_on_the_path() {
+    let folder = tempfile::tempdir().unwrap();
+    let programs = folder.path().join("venv/bin").display().to_string();
+    std::fs::create_dir_all(&programs).unwrap();
+    let compose = format!("services: {{ a: {{ command: sh, environment: ['PATH={programs}'] }} }}");
+    assert!(imported(&compose, &[]).contains(&format!("PATH = \"{programs}:")));
+}
+
+#[test]
 fn a_mounted_virtual_environment_is_used() {
     let compose = "services: { a: { image: python, command: /venv/bin/serve, volumes: ['./own:/venv'], \
                    environment: ['PATH=/venv/bin:/other/venv/bin'] } }";

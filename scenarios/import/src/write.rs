@@ -261,7 +261,7 @@ fn order(service: &Service, all: &[Service]) -> Vec<(&'static str, String)> {
 }
 
 /// The value of the service's `user`, or why it runs as another.
-fn user(service: &Service, folder: &Path) -> Result<Option<String>, String> {
+pub(super) fn user(service: &Service, folder: &Path) -> Result<Option<String>, String> {
     if service.is_shipped() {
         return Ok((!service.user.is_empty()).then(|| quoted(&service.user)));
     }
@@ -269,14 +269,19 @@ fn user(service: &Service, folder: &Path) -> Result<Option<String>, String> {
     let is_open = |path: &Path| {
         path.ancestors().all(|above| above.metadata().is_ok_and(|above| above.permissions().mode() & 1 != 0))
     };
-    let are_open = is_open(folder)
-        && path(service, "").split(':').map(Path::new).all(|path| !path.exists() || is_open(path));
+    let path = path(service, "");
+    let closed = path.split(':').map(Path::new).find(|path| path.exists() && !is_open(path));
     if matches!(name, "" | "root" | "0") || service.known().is_some() {
         Ok(None)
     } else if !programs::known_products::is_root() {
         Err(format!("user `{name}`: it runs as the user of hogwash, who isn't root"))
-    } else if !are_open {
-        Err(format!("user `{name}`, who couldn't read this folder or the programs on the PATH"))
+    } else if !is_open(folder) {
+        Err(format!("user `{name}`, who can't read this folder: it runs as root"))
+    } else if let Some(closed) = closed {
+        Err(format!(
+            "user `{name}`, who can't read `{}`: it runs as root while that is on your PATH",
+            closed.display()
+        ))
     } else {
         // The first user that an image adds has this number.
         Ok(Some(name.parse::<u16>().unwrap_or(1000).to_string()))

@@ -39,6 +39,8 @@ use std::time::Duration;
 
 /// The pauses before each scene once the application has answered 429: they outlast the usual windows of rate limits.
 const PAUSES: [Duration; 3] = [Duration::ZERO, Duration::from_secs(11), Duration::from_secs(61)];
+/// A service that keeps crashing at its start would else be awaited for hours.
+const READY_MAX: Duration = Duration::from_secs(300);
 
 /// Why an experiment has no result.
 #[derive(Clone, Debug)]
@@ -104,7 +106,8 @@ impl Lab {
         if lesson.is_none() {
             application.start_in_turn().await;
         }
-        ready.await;
+        let unready = |_| Failure::Down("a service doesn't get ready within five minutes".to_owned());
+        sim::time::timeout(READY_MAX, ready).await.map_err(unready)?;
         let recording =
             application.record(shell, lesson.as_ref().and_then(|lesson| lesson.api.clone())).await?;
         let start = recording.start.clone();

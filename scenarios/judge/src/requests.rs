@@ -60,7 +60,11 @@ pub(crate) fn procedure(request: &HttpRequest) -> String {
             .split_whitespace()
             .take_while(is_plain)
             .map(|word| if crate::fields::is_id(word) { "*" } else { word });
-        return cut(&format!(" {}", Vec::from_iter(words).join(" ")), COMMAND_LETTERS).trim_end().to_owned();
+        let mut words = Vec::from_iter(words);
+        if words.join(" ").len() >= COMMAND_LETTERS {
+            words.iter_mut().for_each(|word| *word = word.rsplit('/').next().unwrap_or(word));
+        }
+        return cut(&format!(" {}", words.join(" ")), COMMAND_LETTERS).trim_end().to_owned();
     }
     rpc::procedure(request).map(|procedure| format!(" {}", procedure.name)).unwrap_or_default()
 }

@@ -29,7 +29,10 @@ pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
 impl Application {
     /// From now on, only the folders count in which `exchanges` leave something. All others have temporary files or programs.
     pub(super) fn learn_files(&mut self, exchanges: &mut [Exchange]) {
-        let tables = folders(exchanges);
+        let local = self.wire.borrow().local.clone();
+        let (logs, tables): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            folders(exchanges).into_iter().partition(|(name, _)| local.borrow().files.is_log(name));
+        self.exempt.tables.extend(logs.into_keys().map(|name| (name, files::LOG)));
         let is_judged = |name: &str| tables.get(name) == Some(&false);
         for exchange in exchanges.iter_mut() {
             exchange
@@ -42,7 +45,7 @@ impl Application {
         self.store_roles.extend(
             steps.filter(|step| step.kind == Kind::Disk && step.is_lasting).map(|step| step.from.clone()),
         );
-        self.wire.borrow().local.borrow_mut().files.learn(tables);
+        local.borrow_mut().files.learn(tables);
     }
 }
 

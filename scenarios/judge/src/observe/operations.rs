@@ -373,7 +373,11 @@ fn place(line: Option<usize>) -> String {
 
 /// Why the request has failed, unless its file expects that.
 pub(super) fn failure(Exchange { response, label, .. }: &Exchange) -> Option<String> {
+    let wants_tls = response.header("location").is_some_and(|url| url.starts_with("https:"));
     let advice = match response.status {
+        status @ (301 | 308) if wants_tls && label.expected != Some(status) => {
+            "clients speak plain HTTP, so turn the redirect to HTTPS off, or name the service behind the proxy in `target`"
+        }
         ..=399 => return label.problem.clone(),
         status if label.problem.is_none() && label.expected == Some(status) => return None,
         401 | 403 => "log in first, or send the header that it needs",

@@ -16,7 +16,7 @@ pub(crate) const ROLE: &str = "disk";
 const TEXT_MAX: usize = 1 << 16;
 /// The longest name of a file in Linux.
 const NAME_MAX: usize = 255;
-const LOG: &str = "files are only appended to there, as to a log";
+pub(crate) const LOG: &str = "files are only appended to there, as to a log";
 const OPEN: &str = "a program keeps a file open there, so it can't be restored";
 pub(crate) const READS: &str = "reads write there too";
 /// The longest that a call may be held before it makes its file.
@@ -30,8 +30,9 @@ pub(super) type Contents = BTreeMap<Id, Option<Rc<Entry>>>;
 struct File {
     node: NodeIndex,
     path: String,
-    /// The name of its table.
+    /// The name of its table, and its own in that.
     table: String,
+    name: String,
     /// What was there before any snapshot knew it.
     original: Option<Rc<Entry>>,
     stamp: Option<(u64, u64, Duration)>,
@@ -42,9 +43,8 @@ struct File {
     touched: Duration,
     /// Whether it was written under another name first.
     is_renamed: bool,
-    /// Whether it was first opened to append, and whether that makes it a log.
+    /// Whether it was first opened to append. It may be a log, so it has a table of its own.
     is_appended: bool,
-    is_log: bool,
     /// Whether only the start has written it.
     is_of_start: bool,
     /// Whether its node has turned out to be a service. It then stays as the snapshots have it, and isn't restored.
@@ -64,8 +64,8 @@ pub(crate) struct Files {
     caveats: BTreeMap<String, &'static str>,
     /// The tables with files that were written in place. In the others, those are drafts.
     direct: BTreeSet<String>,
-    /// The tables and names of the files that programs append to and then read. They are data, and no logs.
-    journals: BTreeSet<(String, String)>,
+    /// The tables of appended files, each with whether a program has read one. If not, they are logs.
+    appended: BTreeMap<String, bool>,
     /// Once the recording is made: the tables that its requests change, and whether reads do.
     learned: Option<BTreeMap<String, bool>>,
 }
@@ -78,9 +78,8 @@ pub(super) fn row(name: &str, content: &[u8]) -> Row {
     Row { raw: String::new(), fields: fields.map(|(column, value)| (column.to_owned(), Some(value))).into() }
 }
 
-/// The name of the file at `path`, without what looks generated.
-fn kind(path: &str) -> String {
-    decode::pattern(path.rsplit('/').next().unwrap_or(path))
+fn is_long(path: &str) -> bool {
+    files::stamp(path).is_some_and(|(_, length, _)| length > TEXT_MAX as u64)
 }
 
 /// What is judged of a file. Its time is only restored, since programs may take it for a version.
@@ -98,8 +97,7 @@ impl File {
         if !files::is_ready() || std::mem::replace(&mut self.stamp, stamp) == stamp {
             return;
         }
-        let name =
-            self.path.get(self.table.len() - FILES.len()..).unwrap_or_default().trim_start_matches('/');
+        let name = &self.name;
         self.entry = is_read.then(|| files::get(&self.path)).flatten().map(Rc::new);
         self.earlier.retain(|entry| entry.strong_count() > 0);
         self.earlier.extend(self.entry.as_ref().map(Rc::downgrade));
@@ -116,18 +114,17 @@ impl File {
         };
     }
 
-    /// Whether it exists, a snapshot has it, or a call may be about to make it.
-    fn matters(&self) -> bool {
+    /// Whether it was there at the last look, or a snapshot has it.
+    fn has_existed(&self) -> bool {
         self.stamp.is_some()
             || self.original.is_some()
             || self.earlier.iter().any(|entry| entry.strong_count() > 0)
-            || control::now() < self.touched + HELD_MAX
     }
 }
 
 impl Files {
-    /// The table of `path`: its folder, up to the first part that was made for one thing.
-    fn table(&self, path: &str) -> String {
+    /// The table of `path`: its folder, up to the first part that was made for one thing. Then its name there.
+    fn place(&self, path: &str, is_appended: bool) -> (String, String) {
         let mut folder = "";
         for (end, _) in path.match_indices('/').skip(1) {
             if self.made.get(&path[..end]) == Some(&true) {
@@ -135,8 +132,13 @@ impl Files {
             }
             folder = &path[..end];
         }
+        let table = match path.rsplit('/').next().filter(|_| is_appended) {
+            Some(name) => format!("{folder}/{}", decode::pattern(name)),
+            None if folder.is_empty() => "/".to_owned(),
+            None => folder.to_owned(),
+        };
         // Rules name it as one word.
-        format!("{FILES}{}", if folder.is_empty() { "/" } else { folder }).replace(' ', "_")
+        (format!("{FILES}{table}").replace(' ', "_"), path[folder.len()..].trim_start_matches('/').to_owned())
     }
 
     /// That of `path` on the current `node`.
@@ -146,12 +148,18 @@ impl Files {
 
     /// Follows `path` from now on, and what is in it.
     fn follow(&mut self, node: NodeIndex, path: &str, action: Action<'_>) {
-        let (table, has_begun) = (self.table(path), self.has_begun);
-        let is_appended = action == Action::Append;
-        let is_log = is_appended && !self.journals.contains(&(table.clone(), kind(path)));
-        let file = self.all.entry(Self::id(node, path)).or_insert_with(|| {
-            let is_kept = has_begun
-                && files::stamp(path).is_some_and(|(_, length, _)| !is_log || length <= TEXT_MAX as u64);
+        let (id, has_begun) = (Self::id(node, path), self.has_begun);
+        let known = self.all.get(&id);
+        // A program may make the folder only after it has failed to open the file.
+        let is_placed = known.is_some_and(File::has_existed);
+        let is_appended =
+            known.is_some_and(|file| file.is_appended) || action == Action::Append && !is_placed;
+        let (table, name) = self.place(path, is_appended);
+        if is_appended {
+            self.appended.entry(table.clone()).or_default();
+        }
+        let file = self.all.entry(id).or_insert_with(|| {
+            let is_kept = has_begun && files::stamp(path).is_some() && !(is_appended && is_long(path));
             let original = is_kept.then(|| files::get(path)).flatten().map(Rc::new);
             let (stamp, entry) = (original.as_ref().and_then(|_| files::stamp(path)), original.clone());
             let (path, (row, earlier, touched, is_renamed)) = (path.to_owned(), Default::default());
@@ -159,6 +167,7 @@ impl Files {
                 node,
                 path,
                 table: table.clone(),
+                name: name.clone(),
                 original,
                 stamp,
                 entry,
@@ -167,7 +176,6 @@ impl Files {
                 touched,
                 is_renamed,
                 is_appended,
-                is_log,
                 is_of_start: true,
                 is_left: false,
             }
@@ -175,14 +183,12 @@ impl Files {
         // The node that wrote it first may be one that runs only once.
         if file.path == path {
             file.node = node;
-            // A program may make the folder only after it has failed to open the file.
-            if file.stamp.is_none() && file.original.is_none() {
-                file.table = table;
+            if !is_placed {
+                (file.table, file.name, file.is_appended) = (table, name, is_appended);
             }
         }
         file.touched = control::now();
         (file.is_of_start, file.is_left) = (file.is_of_start && !has_begun, false);
-        file.is_log |= is_log && file.entry.is_none();
         file.is_renamed |= matches!(action, Action::Replace(_));
         // A program may write it again before the clock moves.
         file.stamp = file.stamp.map(|(inode, length, _)| (inode, length, Duration::MAX));
@@ -209,26 +215,17 @@ impl Files {
             let is_for_one = name.len() <= 2 || decode::pattern(name) != name || is_value;
             self.made.entry(path.to_owned()).or_insert(is_for_one);
         }
-        match action {
-            Action::Read => self.note_journal(node, path),
-            _ => self.follow(node, path, action),
+        if action != Action::Read {
+            self.follow(node, path, action);
         }
         let file = self.all.get(&Self::id(node, path))?;
+        if action == Action::Read && self.has_begun {
+            self.appended.entry(file.table.clone()).and_modify(|is_read| *is_read = true);
+        }
         let is_folder =
             action == Action::MakeFolder || file.entry.as_ref().is_some_and(|entry| entry.is_folder());
         (self.has_begun && !is_folder && self.counts(file) && self.caveat(file).is_none())
             .then(|| file.table.clone())
-    }
-
-    /// A program reads `path`. If no snapshot has it as a log yet, it is none.
-    fn note_journal(&mut self, node: NodeIndex, path: &str) {
-        let is_new = |file: &&mut File| file.is_log && file.row.is_none() && self.learned.is_none();
-        let is_small = || files::stamp(path).is_some_and(|(_, length, _)| length <= TEXT_MAX as u64);
-        if let Some(file) = self.all.get_mut(&Self::id(node, path)).filter(is_new).filter(|_| is_small()) {
-            // One that stays open would keep its whole folder from being restored.
-            file.is_log = files::is_open(path);
-            self.journals.extend((!file.is_log).then(|| (file.table.clone(), kind(path))));
-        }
     }
 
     /// Stops to follow the files of a database.
@@ -247,8 +244,12 @@ impl Files {
 
     fn caveat(&self, file: &File) -> Option<&'static str> {
         let is_of_reads = self.learned.as_ref().is_some_and(|all| all.get(&file.table) == Some(&true));
-        let own = file.is_log.then_some(LOG).or(self.caveats.get(&file.table).copied());
-        own.or(is_of_reads.then_some(READS))
+        self.caveats.get(&file.table).copied().or(is_of_reads.then_some(READS))
+    }
+
+    /// Whether programs append to the files of `table`, and none has read one.
+    pub(crate) fn is_log(&self, table: &str) -> bool {
+        self.appended.get(table) == Some(&false)
     }
 
     fn counts(&self, file: &File) -> bool {
@@ -270,24 +271,24 @@ impl Files {
     pub(crate) fn read(&mut self) -> Snapshot {
         self.has_begun = true;
         let mut all = std::mem::take(&mut self.all);
-        for File { node, path, table, .. } in
-            all.values().filter(|file| self.learned.is_none() && !file.is_log && !file.is_left)
+        for File { node, path, table, is_appended, .. } in
+            all.values().filter(|file| self.learned.is_none() && !file.is_left)
         {
             // An empty one is only a lock.
             let is_open =
                 || files::is_open(path) && files::stamp(path).is_some_and(|(_, length, _)| length > 0);
-            self.caveats.extend(control::on(*node, is_open).then(|| (table.clone(), OPEN)));
+            let is_left_out = control::on(*node, || is_open() || *is_appended && is_long(path));
+            self.caveats.extend(is_left_out.then(|| (table.clone(), if *is_appended { LOG } else { OPEN })));
         }
         all.retain(|_, file| self.counts(file));
         for file in all.values_mut() {
             let is_kept = self.is_kept(file);
             control::on(file.node, || file.update(is_kept));
         }
-        all.retain(|_, file| file.matters());
+        // A call may be about to make it.
+        all.retain(|_, file| file.has_existed() || control::now() < file.touched + HELD_MAX);
         self.all = all;
-        let is_direct = |file: &&File| {
-            file.row.is_some() && !file.is_renamed && !file.is_of_start && !file.is_log && !file.is_appended
-        };
+        let is_direct = |file: &&File| file.row.is_some() && !file.is_renamed && !file.is_of_start;
         if self.learned.is_none() {
             self.direct.extend(self.all.values().filter(is_direct).map(|file| file.table.clone()));
         }
@@ -296,7 +297,7 @@ impl Files {
         let mut tables = BTreeMap::<String, Table>::new();
         for file in self.all.values().filter(|file| !is_draft(file)) {
             let Some(row) = file.row.clone() else { continue };
-            let name = if file.is_log { format!("{FILES}{}", file.path) } else { file.table.clone() };
+            let name = file.table.clone();
             let (role, object, caveat) = (ROLE.to_owned(), name.clone(), self.caveat(file));
             let table = tables.entry(name).or_insert(Table {
                 role,

@@ -42,6 +42,8 @@ if ! [ -f $PGDATA/hogwash-ready ]; then
     sql() { psql -v ON_ERROR_STOP=1 --no-psqlrc --quiet --username "$POSTGRES_USER" --dbname "$POSTGRES_DB" "$@"; }
     # The image sources scripts, which may call this function of its own.
     own='docker_process_sql() { psql -v ON_ERROR_STOP=1 --no-psqlrc --username "$POSTGRES_USER" --dbname "$POSTGRES_DB" "$@"; }; '
+    # The image runs them as this user.
+    export PGUSER="${PGUSER:-postgres}"
     for file in /docker-entrypoint-initdb.d/*; do
       case "$file" in
         *.sh)
