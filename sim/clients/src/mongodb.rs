@@ -24,6 +24,8 @@ pub(super) struct Connection {
     is_journaled: bool,
     /// Whether the node may be a secondary.
     has_others: bool,
+    /// The read concern in a replica set. With a weaker one than `linearizable`, a session may go back after an election.
+    read_concern: Option<String>,
 }
 
 impl Speak for Connection {
@@ -32,18 +34,32 @@ impl Speak for Connection {
         let given = &settings.login.database;
         let (database, options) = given.split_once('?').unwrap_or((given, ""));
         let database = if database.is_empty() { "hogwash" } else { database }.to_owned();
-        Ok(Self {
+        let mut connection = Self {
             wire,
             database,
             is_journaled: options.contains("journal=true"),
             has_others: settings.replicas.len() > 1,
-        })
+            read_concern: None,
+        };
+        if connection.has_others {
+            let server = connection.ask("isMaster", json!({})).await.map_err(|trouble| match trouble {
+                Trouble::Unknown(why) => Trouble::Unavailable(why),
+                other => other,
+            })?;
+            // A member has no `setName` until its set is initiated, and says why in `info`.
+            let is_member = ["setName", "info"].iter().any(|field| server.get(field).is_some());
+            let level = options.split('&').find_map(|option| option.strip_prefix("readConcernLevel="));
+            connection.read_concern = is_member.then(|| level.unwrap_or("linearizable").to_owned());
+        }
+        Ok(connection)
     }
 
     async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, Trouble> {
         let mut arguments = json!({"filter": {"_id": key}});
         if is_local && self.has_others {
             arguments["$readPreference"] = json!({"mode": "nearest"});
+        } else if let Some(level) = &self.read_concern {
+            arguments["readConcern"] = json!({"level": level});
         }
         let answer = self.ask("find", arguments).await?;
         Ok(answer["cursor"]["firstBatch"]["0"]["value"].as_str().map(str::to_owned))
