@@ -8,6 +8,7 @@
 //! a defect, and faults no harsher than they were.
 
 mod control;
+mod early;
 mod pace;
 mod passes;
 mod tester;
@@ -201,9 +202,20 @@ pub fn shrink(
     let tried = tried.before(broken.at_ns);
     let before = Size::of(aims::with(plan, &tried).as_ref().unwrap_or(plan));
     events(&Event::Begun { broken: &broken, size: before });
-    let control = Control::of(plan, &broken.invariant, stack, pace, options.jobs);
-    let calm = (!plan.faults.is_empty()).then(|| Plan { faults: Vec::new(), ..plan.clone() });
-    if let Some(holds) = calm.and_then(|calm| control.holds(&calm, stack, pace)) {
+    let answer = Answer::to(&broken, verdict);
+    let (short, early_runs) = early::shortest(plan, &broken, &answer, stack, pace);
+    let controlled = |plan: Plan| {
+        let control = Control::of(&plan, &broken.invariant, stack, pace, options.jobs);
+        let calm = (!plan.faults.is_empty()).then(|| Plan { faults: Vec::new(), ..plan.clone() });
+        (calm.and_then(|calm| control.holds(&calm, stack, pace)), control, plan)
+    };
+    // One that fails without its faults may only be too short.
+    let short = short.map(controlled).filter(|(holds, ..)| *holds == Some(true));
+    let (holds_without_faults, control, short) = short.unwrap_or_else(|| controlled(plan.clone()));
+    if short != *plan {
+        events(&Event::Smaller { what: "the run's end", size: Size::of(&short), runs: 1 + early_runs });
+    }
+    if let Some(holds) = holds_without_faults {
         events(&Event::Tried { without: "its faults", holds });
     }
     let base = options.without_variant.as_ref();
@@ -212,10 +224,11 @@ pub fn shrink(
         events(&Event::Tried { without: "its variant", holds });
     }
     // These first answers may take all the time. A smaller plan is run twice in the end.
-    let pace = pace.ending(first.wall * 2);
-    let mut tester = Tester::new(stack, options, Answer::to(&broken, verdict), control, pace);
+    let pace =
+        pace.ending(first.wall.mul_f64(2.0 * short.duration_ns as f64 / plan.duration_ns.max(1) as f64));
+    let mut tester = Tester::new(stack, options, answer, control, pace).after(early_runs);
     let base = base.filter(|_| holds_without_variant == Some(false));
-    let begin = base.map_or(plan, |base| passes::without_variant(plan, base, &mut tester, events));
+    let begin = base.map_or(&short, |base| passes::without_variant(&short, base, &mut tester, events));
     let mut smallest = passes::shorten(begin, &broken, &tried, &mut tester, events);
     tester.control_settings(&smallest);
     loop {

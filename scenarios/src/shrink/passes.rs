@@ -22,7 +22,7 @@ const PARTS_MAX: usize = 16;
 const SHARE_OF_MIN: usize = 10;
 
 /// Whether the law demands a share of all requests.
-fn judges_shares(law: &str) -> bool {
+pub(super) fn judges_shares(law: &str) -> bool {
     [service::SERVICE.name, service::RESILIENCE.name].contains(&law)
 }
 
@@ -439,7 +439,7 @@ fn with_length(plan: &Plan, index: usize, length_ns: u64) -> Plan {
 }
 
 /// The plan with a shorter duration, also for faults that wait for a trigger.
-fn with_duration(plan: &Plan, duration_ns: u64) -> Plan {
+pub(super) fn with_duration(plan: &Plan, duration_ns: u64) -> Plan {
     let mut plan = Plan { duration_ns, ..plan.clone() };
     plan.workload.steps.retain(|step| step.at_ns < duration_ns);
     for fault in plan.faults.iter_mut().filter(|fault| fault.after.is_some()) {

@@ -120,6 +120,11 @@ impl<'a> Tester<'a> {
         }
     }
 
+    /// Counts `runs` that were made without it.
+    pub(super) fn after(self, runs: u32) -> Self {
+        Self { runs: self.runs + runs, ..self }
+    }
+
     /// From now on, what alone saves `plan` must save each smaller one.
     pub(super) fn control_settings(&mut self, plan: &Plan) {
         self.control.keep_settings(plan, self.stack, self.pace, self.jobs);

@@ -1,0 +1,81 @@
+//! Cuts a long run of programs short before anything else is tried, since each later run costs as much as it lasts.
+
+use super::pace::Pace;
+use super::passes::{judges_shares, with_duration};
+use super::{Answer, Outcome};
+use crate::aims;
+use crate::store::Broken;
+use sim::plan::Plan;
+use sim::stack::Stack;
+use std::sync::Arc;
+
+const SECOND: u64 = 1_000_000_000;
+/// In a shorter run, starting the programs costs most.
+const LONG_NS: u64 = 30 * SECOND;
+/// Time between the warm start and a fault that is moved forward.
+const LEAD_NS: u64 = 5 * SECOND;
+
+/// A much shorter plan with the same violation, if there is one, and the number of plans that were tried.
+pub(super) fn shortest(
+    plan: &Plan,
+    broken: &Broken,
+    answer: &Answer,
+    stack: &Arc<dyn Stack>,
+    pace: Pace<'_>,
+) -> (Option<Plan>, u32) {
+    let is_long = plan.is_programs() && plan.duration_ns > LONG_NS;
+    if !is_long || aims::are_set(plan) || judges_shares(&broken.invariant) {
+        return (None, 0);
+    }
+    let mut runs = 0;
+    let found =
+        guesses(plan, shown_ns(plan, broken)).into_iter().take_while(|_| !pace.is_over()).find(|guess| {
+            runs += 1;
+            answer.outcome(guess, stack, pace) == Some(Outcome::Same)
+        });
+    (found, runs)
+}
+
+/// When the violation first shows. Many laws judge only at the end, but name a request.
+fn shown_ns(plan: &Plan, broken: &Broken) -> u64 {
+    let of = |client| sim::workload::operations(&plan.workload, plan.seed, client, plan.duration_ns);
+    let named =
+        (0..plan.workload.clients).flat_map(of).filter(|operation| broken.ids.contains(&operation.id));
+    named.map(|operation| operation.at_ns).min().unwrap_or(broken.at_ns)
+}
+
+/// Plans that end soon after `shown_ns`, the shortest first.
+fn guesses(plan: &Plan, shown_ns: u64) -> Vec<Plan> {
+    let Some(first_ns) = plan.faults.iter().map(|fault| fault.start_ns).min() else { return Vec::new() };
+    let from_ns = if shown_ns < plan.duration_ns { shown_ns.max(first_ns) } else { first_ns };
+    let ends = [3, 10, 30].map(|seconds| (from_ns + seconds * SECOND).next_multiple_of(SECOND));
+    let cut = ends.map(|end_ns| until(plan, end_ns.min(plan.duration_ns)));
+    let mut guesses = Vec::from_iter(cut.iter().filter_map(|cut| only_from(cut, from_ns)));
+    guesses.extend(cut);
+    guesses.retain(|guess| guess.duration_ns <= plan.duration_ns / 4 * 3);
+    guesses.sort_by_key(|guess| guess.duration_ns);
+    guesses.dedup();
+    guesses
+}
+
+/// `plan`, whose load and faults end at `end_ns`.
+fn until(plan: &Plan, end_ns: u64) -> Plan {
+    let mut plan = plan.clone();
+    plan.faults.retain(|fault| fault.start_ns < end_ns);
+    plan.faults.iter_mut().for_each(|fault| fault.end_ns = fault.end_ns.min(end_ns));
+    with_duration(&plan, end_ns)
+}
+
+/// `plan` without the faults that were over before the last one until `at_ns` began. The others come early, if that saves much.
+fn only_from(plan: &Plan, at_ns: u64) -> Option<Plan> {
+    let last_ns =
+        plan.faults.iter().map(|fault| fault.start_ns).filter(|start_ns| *start_ns <= at_ns).max()?;
+    let mut plan = plan.clone();
+    plan.faults.retain(|fault| fault.end_ns > last_ns);
+    let first_ns = plan.faults.iter().map(|fault| fault.start_ns).min()?;
+    let saved_ns = first_ns.checked_sub(plan.disk.warm_ns + LEAD_NS)? / SECOND * SECOND;
+    for fault in &mut plan.faults {
+        (fault.start_ns, fault.end_ns) = (fault.start_ns - saved_ns, fault.end_ns - saved_ns);
+    }
+    (saved_ns > plan.duration_ns / 2).then(|| with_duration(&plan, plan.duration_ns - saved_ns))
+}
