@@ -45,10 +45,14 @@ impl Cluster {
         &self.group.roles[0]
     }
 
+    /// Whether a target can name its leader, which must be that of one role.
+    pub(crate) fn names_leader(&self) -> bool {
+        self.has_leader && self.group.roles.len() == 1
+    }
+
     /// The target for the leader, with `rank` 0, or for a follower.
     pub fn member(&self, rank: usize) -> String {
-        // Targets name the leader of one role.
-        if self.has_leader && self.group.roles.len() == 1 {
+        if self.names_leader() {
             Member { role: self.name(), rank }.to_string()
         } else {
             self.group.nodes[rank].clone()

@@ -121,6 +121,54 @@ fn the_sweep_of_a_cluster_begins_with_partitions_and_a_shared_power_loss() {
 }
 
 #[test]
+fn shrinking_cuts_a_long_run_short_and_moves_its_fault_forward() {
+    if lacks_redis() {
+        return;
+    }
+    let folder = Folder::new(
+        "duration = '200s'\ndrain = '2s'\nnodes.db.run = 'redis-server --hz 1'\n\
+         workload = { client = 'redis', rate = '2/s', keys = 2 }\n\
+         fault = [{ at = '100s', for = '1s', inject.crash = { role = 'db' } }]",
+    );
+    let (_, text) = folder.hogwash(&format!(
+        "shrink x.toml --jobs 1 --no-explain --quiet --message-format json {}",
+        crate::NO_LIMIT
+    ));
+    let shrunk: Value = serde_json::from_str(text.lines().last().unwrap()).expect(&text);
+    assert!(shrunk["after"]["duration-ns"].as_u64().unwrap() < 40_000_000_000, "{text}");
+}
+
+#[test]
+fn the_sweep_of_a_cluster_finds_a_node_that_can_not_restart_after_it_has_caught_up() {
+    // A model-made bug: a node that has missed messages, without a restart or a pause, leaves a file that stops its next start.
+    let swept = Folder::new(
+        r#"duration = "4s"
+drain = "1s"
+[nodes.db]
+count = 3
+run = ["python3", "-I", "-S", "-c", """
+import os, socket, time
+if os.path.exists('/snapshot'): raise SystemExit('error: a bad snapshot')
+own, link, missed = socket.gethostname(), socket.socket(type=socket.SOCK_DGRAM), 0
+link.bind(('', 7000)); link.setblocking(False)
+peers = [socket.gethostbyname(peer) for peer in ('db-1', 'db-2', 'db-3') if peer != own]
+while True:
+    for peer in peers: link.sendto(b'x', (peer, 7000))
+    print('{"fact": "check", "name": "up", "ok": true}', flush=True)
+    time.sleep(1); missed += 1
+    try:
+        while link.recv(9):
+            if missed > 9: open('/snapshot', 'w').close()
+            missed = 0
+    except OSError: pass
+"""]"#,
+    )
+    .sweep();
+    assert!(swept["finds"][0]["message"].as_str().unwrap().contains("a bad snapshot"), "{swept}");
+    assert_eq!(swept["strikes"]["clock"]["struck"], 0, "it is among the first runs: {swept}");
+}
+
+#[test]
 fn a_loss_that_needs_only_a_crash_is_not_booked_under_clock_steps() {
     if lacks_redis() {
         return;

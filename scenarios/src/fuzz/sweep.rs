@@ -8,6 +8,7 @@
 
 mod blame;
 mod census;
+mod churn;
 mod clocks;
 mod clusters;
 mod files;
@@ -29,6 +30,7 @@ use super::work::{Made, Work, lock};
 use super::{Batch, Events, Run, RunResult, Struck, Summary, Target};
 use crate::error::ScenarioError;
 use crate::{describe, plan_file, planner, store};
+use blame::Blamed;
 use census::{Census, Counter, Until};
 use pairs::Pairs;
 use queue::{Job, Queue};
@@ -180,8 +182,8 @@ struct Sweep<'a> {
 
 /// What a job found out.
 enum Outcome {
-    /// The run of a strike, and the family of the faults that it needs.
-    Struck(Box<Entry>, Family),
+    /// The run of a strike, and the faults that it needs.
+    Struck(Box<Entry>, Blamed),
     Counted(Census),
     /// Time was up, or it couldn't run.
     Nothing,
@@ -223,26 +225,30 @@ impl Sweep<'_> {
             return Ok(swept);
         }
         (swept.counted_until_ns, swept.is_undecided) = (census.full_ns(), census.is_undecided);
-        let system = System::of(warm, &start, &census);
+        let mut system = System::of(warm, &start, &census);
+        let clusters = clusters::find(&system, &counter)?;
+        system.is_cluster = !clusters.is_empty() && system.plan.is_programs();
         swept.warm_ns = system.plan.disk.warm_ns;
         swept.moments = points::count(&system, &census);
         swept.roles = system.roles.iter().map(|role| role.name.clone()).collect();
-        let mut queue = Queue::default();
+        let mut queue = Queue::new(system.is_cluster);
         let points = points::merge(&system, &census.moments, swept.warm_ns, &|_| true);
         let at_points = [points::first_start(&system, &start), points::steady(&system, &points)];
         let at_times = [timed::all(&system), clocks::all(&system, &points), mixes::all(&system)];
-        let clusters = clusters::find(&system, &counter)?;
         let mut of_clusters = clusters::all(&system, &clusters);
         let second = of_clusters.len().min(1);
         of_clusters.splice(second..second, timed::blackouts(&system));
         // Runs of a service in Rust are cheap, so no family needs a head start.
-        let opens = |strike: &Strike| strike.rank == 0 && !clusters.is_empty() && system.plan.is_programs();
+        let opens = |strike: &Strike| strike.rank == 0 && system.is_cluster;
         let (opening, later): (Vec<Strike>, Vec<Strike>) = of_clusters.into_iter().partition(opens);
         opening.into_iter().for_each(|strike| queue.open_with(strike));
         for strike in [later].into_iter().chain(at_times).chain(at_points).flatten() {
             queue.add(Job::Strike(strike));
         }
-        swept.state = self.strike_all(&system, &mut Pairs::new(&census), &mut queue, runs);
+        for cluster in clusters.iter().filter(|_| system.is_cluster) {
+            clusters::failover(&system, cluster).into_iter().for_each(|cut| queue.add(Job::Count(cut)));
+        }
+        swept.state = self.strike_all(&system, &mut Pairs::new(&census, &points), &mut queue, runs);
         (swept.strikes, swept.finds) = (queue.counts, queue.finds);
         Ok(swept)
     }
@@ -277,24 +283,27 @@ impl Sweep<'_> {
     }
 
     fn strike_all(&self, system: &System, pairs: &mut Pairs, queue: &mut Queue, runs: &mut u64) -> State {
-        let mut done = 0;
+        let (mut done, mut known) = (0, Vec::new());
         loop {
             let jobs: Vec<Job> =
                 std::iter::from_fn(|| queue.next()).take((done / 2).clamp(ROUND.0, ROUND.1)).collect();
             if jobs.is_empty() {
                 return State::Complete;
             }
-            let outcomes = self.round(system, &jobs, *runs);
+            let outcomes = self.round(system, &jobs, &known, *runs);
             done += jobs.len();
             *runs += jobs.len() as u64;
             let is_whole = !outcomes.iter().any(|outcome| matches!(outcome, Outcome::Nothing));
             for (job, outcome) in jobs.into_iter().zip(outcomes) {
                 match (job, outcome) {
-                    (Job::Strike(strike), Outcome::Struck(entry, family)) => {
-                        queue.struck(&strike, family, &entry);
-                        pairs.after(strike, &entry).into_iter().for_each(|job| queue.add(job));
+                    (Job::Strike(strike), Outcome::Struck(entry, blamed)) => {
+                        queue.struck(&strike, blamed.family, &entry);
+                        known.extend((system.is_cluster && entry.result.has_failed()).then_some(blamed));
+                        pairs.after(system, strike, &entry).into_iter().for_each(|job| queue.add(job));
                     }
-                    (Job::Count(first), Outcome::Counted(census)) if !census.has_failed => {
+                    (Job::Count(first), Outcome::Counted(census))
+                        if !census.has_failed || first.family == Family::Partition =>
+                    {
                         pairs
                             .seconds(system, &first, &census)
                             .into_iter()
@@ -310,7 +319,7 @@ impl Sweep<'_> {
     }
 
     /// Does `jobs` on all threads. The first has the index `first` in the batch.
-    fn round(&self, system: &System, jobs: &[Job], first: u64) -> Vec<Outcome> {
+    fn round(&self, system: &System, jobs: &[Job], known: &[Blamed], first: u64) -> Vec<Outcome> {
         let next = AtomicUsize::new(0);
         let outcomes = Mutex::new(Vec::from_iter(jobs.iter().map(|_| Outcome::Nothing)));
         let take_jobs = || {
@@ -318,7 +327,7 @@ impl Sweep<'_> {
                 let index = next.fetch_add(1, Ordering::Relaxed);
                 let Some(job) = jobs.get(index).filter(|_| !(self.is_over)()) else { return };
                 let outcome = match job {
-                    Job::Strike(strike) => self.strike(system, strike, first + index as u64),
+                    Job::Strike(strike) => self.strike(system, strike, known, first + index as u64),
                     Job::Count(strike) => {
                         let plan = census::listening(&strike.plan(system), strike.at_ns + 1);
                         let census =
@@ -340,7 +349,13 @@ impl Sweep<'_> {
         outcomes.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn strike(&self, system: &System, strike: &Strike, batch_index: u64) -> Result<Outcome, ScenarioError> {
+    fn strike(
+        &self,
+        system: &System,
+        strike: &Strike,
+        known: &[Blamed],
+        batch_index: u64,
+    ) -> Result<Outcome, ScenarioError> {
         let mut plan = strike.plan(system);
         let Made { mut result, mut faults } = self.work.run(&plan)?;
         let own = &plan.faults[self.plan.faults.len()..];
@@ -354,7 +369,12 @@ impl Sweep<'_> {
             || main.is_some_and(|fault| faults.without_effect.contains(&fault.name))
             || series.any(|series| !series.is_empty() && !series.iter().any(|fault| has_happened(&fault)));
         let (first, mut family) = (self.plan.faults.len(), strike.family);
-        for names in blame::suspects(family, own) {
+        let mut suspects = blame::suspects(family, own);
+        // Several long runs aren't worth explaining a failure again.
+        if suspects.len() > 1 && known.iter().any(|known| known.explains(&result, own)) {
+            suspects.clear();
+        }
+        for names in suspects {
             let mut fewer = plan.clone();
             fewer.faults.retain(|fault| !names.contains(&fault.name));
             let is_smaller = (first + 1..plan.faults.len()).contains(&fewer.faults.len());
@@ -375,8 +395,9 @@ impl Sweep<'_> {
                 .then(|| self.write(&plan, &run))
                 .flatten(),
         });
+        let blamed = Blamed::new(&result, &plan.faults[first..], family);
         let entry = Entry { batch_index, run, result, stored: None, faults };
-        Ok(Outcome::Struck(Box::new(self.report(&plan, entry)), family))
+        Ok(Outcome::Struck(Box::new(self.report(&plan, entry)), blamed))
     }
 
     fn report(&self, plan: &Plan, mut entry: Entry) -> Entry {

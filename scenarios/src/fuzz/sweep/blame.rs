@@ -13,7 +13,7 @@ fn family_of(fault: &Fault) -> Family {
             Family::Disk
         }
         Inject::Damage(_) | Inject::LostDisk(_) => Family::Damage,
-        Inject::Cut(_) | Inject::Flap(_) => Family::Partition,
+        Inject::Cut(_) | Inject::Flap(_) | Inject::Clog(_) => Family::Partition,
         Inject::Crash(_) if fault.after.is_some() => Family::Crash,
         Inject::PowerLoss(_) if fault.after.is_some() => Family::PowerLoss,
         _ => Family::Outage,
@@ -50,11 +50,33 @@ pub(super) fn family(family: Family, needed: &[Fault]) -> Family {
     }
 }
 
+/// A failure, and the kinds of faults that it needs.
+pub(super) struct Blamed {
+    ways: BTreeSet<String>,
+    kinds: BTreeSet<&'static str>,
+    pub(super) family: Family,
+}
+
+impl Blamed {
+    pub(super) fn new(result: &RunResult, needed: &[Fault], family: Family) -> Self {
+        Self { ways: ways(result), kinds: kinds(needed), family }
+    }
+
+    /// Whether a run with these `faults` most likely shows only this failure again.
+    pub(super) fn explains(&self, result: &RunResult, faults: &[Fault]) -> bool {
+        let ways = ways(result);
+        !ways.is_empty() && ways.is_subset(&self.ways) && self.kinds.is_subset(&kinds(faults))
+    }
+}
+
+/// The fingerprints of a run's unexpected violations.
+fn ways(result: &RunResult) -> BTreeSet<String> {
+    let RunResult::Ended(summary) = result else { return BTreeSet::new() };
+    causes::unexpected(summary).into_iter().map(|one| one.fingerprint).collect()
+}
+
 /// Whether `other` breaks all laws that `result` does, in the same ways.
 pub(super) fn is_same(result: &RunResult, other: &RunResult) -> bool {
-    let (RunResult::Ended(result), RunResult::Ended(other)) = (result, other) else { return false };
-    let [ways, others] = [result, other].map(|summary| {
-        BTreeSet::from_iter(causes::unexpected(summary).into_iter().map(|one| one.fingerprint))
-    });
+    let [ways, others] = [result, other].map(ways);
     !ways.is_empty() && ways.is_subset(&others)
 }

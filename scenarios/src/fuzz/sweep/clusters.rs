@@ -1,9 +1,10 @@
 //! Strikes at clusters: partitions, lost leaders and shared domains. A cluster's runs are costly, so the first have several.
 
 use super::census::{Counter, Until};
+use super::churn::{self, AWAY_NS};
 use super::strike::{DOWN_NS, Family, LONG_NS, SECOND, Strike};
 use super::system::{System, on, without};
-use super::timed::ABSENCE_NS;
+use super::timed::{ABSENCE_NS, ELECTION_NS};
 use crate::error::ScenarioError;
 use crate::partitions::{self, Cluster, Group, Shape};
 use invariants::tolerances::{RETURN_OUTAGE_NS, SERVED_WITHIN_NS};
@@ -93,10 +94,83 @@ fn of(system: &System, cluster: &Cluster) -> Vec<Strike> {
         cuts(1, &[2, 6, 12, 32].map(|seconds| (Shape::Leader, seconds * SECOND))).lasting(),
     ];
     let possible = PARTIAL.into_iter().filter(|shape| cluster.partition(*shape).is_some());
-    strikes.extend(possible.map(|shape| cuts(2, &[(shape, ABSENCE_NS)]).lasting()));
+    strikes.extend(possible.map(|shape| partial(system, cuts(2, &[(shape, ABSENCE_NS)]))));
     strikes
         .extend((0..).zip(&cluster.group.nodes).map(|(rank, last)| stale_first(system, cluster, last, rank)));
+    if system.is_cluster {
+        strikes.extend(churn::all(system, cluster, start_ns(system)));
+        for (rank, node) in (0..).zip(cluster.group.nodes.chunks(1).rev()) {
+            strikes.push(left_behind(system, cluster, node, rank));
+            strikes.extend(without_names(system, cluster, node, 1 + 2 * rank));
+        }
+        strikes.extend(lost_leaders(system, cluster));
+    }
     strikes
+}
+
+/// Few clusters fail over from a node that half works. So that outage counts only if the scenario asks for it, and then comes early.
+fn partial(system: &System, mut strike: Strike) -> Strike {
+    let is_named =
+        system.plan.expect.get(invariants::outages::LAW.name).is_some_and(|verdict| verdict == "held");
+    if !system.is_cluster || !is_named && system.plan.objectives.errors_for_ns.is_none() {
+        return strike.lasting();
+    }
+    strike.rank = 1;
+    strike
+}
+
+/// The leader fails in each way for longer than a failover may take. If it isn't known, each node does.
+fn lost_leaders(system: &System, cluster: &Cluster) -> Vec<Strike> {
+    let mut strikes = Vec::new();
+    for rank in 0..if cluster.names_leader() { 1 } else { cluster.group.nodes.len() } {
+        let leader = || on(&[cluster.member(rank)]);
+        let one = |family, rank, inject| {
+            Strike::new(family, rank, cluster.name())
+                .at(start_ns(system), ABSENCE_NS, inject)
+                .followed_by(ELECTION_NS)
+        };
+        strikes.extend([
+            one(Family::Outage, 0, Inject::PowerLoss(leader())),
+            one(Family::Outage, 1, Inject::Pause(leader())),
+            one(Family::Outage, 1, Inject::Crash(leader())),
+        ]);
+        if system.roles.iter().any(|role| role.name == cluster.name() && !role.files.is_empty()) {
+            strikes.push(one(Family::Disk, 1, Inject::FullDisk(leader())));
+            strikes.push(partial(system, one(Family::Disk, 2, Inject::StuckDisk(leader()))));
+        }
+    }
+    strikes
+}
+
+/// `node` misses nearly all that the scenario does, and catches up. Then the others go down in turn, so that it may lead.
+fn left_behind(system: &System, cluster: &Cluster, node: &[String], rank: u32) -> Strike {
+    let away_ns = (system.at(100) - system.at(10)).max(STEP_NS);
+    let back =
+        Strike::new(Family::Outage, rank, cluster.name()).at(system.at(10), away_ns, Inject::Crash(on(node)));
+    let others = without(&cluster.group.nodes, node);
+    let crashes = others.chunks(1).take(2).map(|other| (other, AWAY_NS)).chain([(node, DOWN_NS)]);
+    let crash = |strike: Strike, (node, length_ns)| {
+        let at_ns = strike.over_ns + ELECTION_NS;
+        strike.at(at_ns, length_ns, Inject::Crash(on(node)))
+    };
+    crashes.fold(back, crash).lasting().followed_by(ELECTION_NS)
+}
+
+/// `node` restarts while no server can look up names, or while the others can't, as when a container's name goes with it.
+fn without_names(system: &System, cluster: &Cluster, node: &[String], rank: u32) -> [Strike; 2] {
+    [system.nodes(), without(&system.nodes(), node)].map(|nodes| {
+        Strike::new(Family::Outage, rank, cluster.name())
+            .at(start_ns(system), AWAY_NS, Inject::NoNames(on(&nodes)))
+            .at(start_ns(system) + DOWN_NS, LONG_NS, Inject::Crash(on(node)))
+            .lasting()
+            .followed_by(ELECTION_NS)
+    })
+}
+
+/// A cut with an election and a catch-up, whose calls are counted and struck.
+pub(super) fn failover(system: &System, cluster: &Cluster) -> Option<Strike> {
+    let strike = Strike::new(Family::Partition, 0, cluster.name()).lasting().followed_by(ELECTION_NS);
+    Some(strike.at(start_ns(system), STEP_NS, cluster.partition(Shape::Leader)?))
 }
 
 /// All nodes but `last` go down, and return without its newest changes once it is down too. They must not go on without those.

@@ -71,7 +71,7 @@ fn mix(system: &System, role: &Role, mut strike: Strike, kinds: &[Kind], rng: &m
     strike.into_series()
 }
 
-fn draw<T: Copy>(choices: &[T], rng: &mut Stream) -> T {
+pub(super) fn draw<T: Copy>(choices: &[T], rng: &mut Stream) -> T {
     *rng.pick(choices).expect("there are choices")
 }
 

@@ -24,6 +24,8 @@ const PAIR_RANK_MAX: u32 = 1;
 pub(super) struct Pairs {
     /// Whether the run without strikes shows that the system works.
     is_decidable: bool,
+    /// The kinds of points of the run without strikes.
+    usual: BTreeSet<u64>,
     /// The marks that any run has reached.
     marks: BTreeSet<String>,
     /// By kind and role of a strike, how often calls were counted after one.
@@ -33,8 +35,9 @@ pub(super) struct Pairs {
 }
 
 impl Pairs {
-    pub(super) fn new(census: &Census) -> Self {
+    pub(super) fn new(census: &Census, points: &[Point<'_>]) -> Self {
         Self {
+            usual: points.iter().map(|point| point.kind).collect(),
             is_decidable: !census.is_undecided,
             marks: census.marks.clone(),
             counts: BTreeMap::new(),
@@ -43,13 +46,13 @@ impl Pairs {
     }
 
     /// The next job if the system has survived `strike`: its longer run, or a count if it may do something new afterwards.
-    pub(super) fn after(&mut self, strike: Strike, entry: &Entry) -> Option<Job> {
+    pub(super) fn after(&mut self, system: &System, strike: Strike, entry: &Entry) -> Option<Job> {
         let RunResult::Ended(summary) = &entry.result else { return None };
         if entry.result.has_failed() || entry.run.strike.as_ref().is_some_and(|struck| struck.missed) {
             return None;
         }
         if self.is_decidable && census::is_undecided(summary) {
-            return strike.prolonged().map(Job::Strike);
+            return strike.prolonged(system).map(Job::Strike);
         }
         let known = self.marks.len();
         self.marks.extend(summary.marks.keys().cloned());
@@ -68,8 +71,34 @@ impl Pairs {
         Some(Job::Count(strike.then(strike.family, rank, &strike.role)))
     }
 
+    /// Strikes at the files that a cluster changes in the election after the cut `first`, and in the catch-up after its end.
+    /// Calls that it never makes without faults come first.
+    fn in_failover(&self, system: &System, first: &Strike, census: &Census) -> Vec<Strike> {
+        let (from_ns, mut strikes) = (first.at_ns + 1, Vec::new());
+        for is_healed in [true, false] {
+            let mut points = points::merge(system, &census.moments, from_ns, &|moment| {
+                (moment.at_ns >= first.over_ns) == is_healed
+            });
+            points.retain(|point| point.has_file() && point.is_of_new_kind);
+            for point in
+                points.iter().filter(|point| matches!(point.harm, Harm::Crash | Harm::PowerLossOfOne))
+            {
+                let is_usual = self.usual.contains(&point.kind);
+                if is_healed || !is_usual {
+                    let second =
+                        first.then(Family::Recovery, point.rank + u32::from(is_usual), &point.role.name);
+                    strikes.push(point.add_to(second, from_ns, system));
+                }
+            }
+        }
+        strikes
+    }
+
     /// The new strikes that follow `first`, whose run counted `census`.
     pub(super) fn seconds(&mut self, system: &System, first: &Strike, census: &Census) -> Vec<Strike> {
+        if system.is_cluster && first.family == Family::Partition {
+            return self.in_failover(system, first, census);
+        }
         let answers = census.moments.iter().rev().filter(|moment| {
             moment.at_ns >= first.over_ns && matches!(moment.step, Step::Call { name: "answer", .. })
         });

@@ -79,6 +79,8 @@ pub(super) struct Point<'a> {
     pub(super) rank: u32,
     /// The same for this call and harm between the same two calls, in every run.
     pub(super) key: u64,
+    /// The same for its call on its kind of file.
+    pub(super) kind: u64,
     /// Whether it stands for its call on its kind of file, whatever the neighbours.
     pub(super) is_of_new_kind: bool,
     /// Whether it is the answer to a change, after which work may be left to do.
@@ -202,6 +204,7 @@ pub(super) fn merge<'a>(
                     harm,
                     rank,
                     key,
+                    kind: group.keys[0],
                     is_of_new_kind,
                     is_promise: group.name == "answer" && group.returned && group.changes,
                     work_ns,

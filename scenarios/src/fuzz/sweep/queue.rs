@@ -14,8 +14,11 @@ pub(super) enum Job {
 }
 
 /// How long a family waits after a turn, which grows with the rank of its strike. Those that have found most known bugs of public servers wait least.
-fn pause(family: Family) -> u64 {
+fn pause(family: Family, is_cluster: bool) -> u64 {
     match family {
+        Family::Mix if is_cluster => 1,
+        Family::Recovery if is_cluster => 2,
+        Family::Clock if is_cluster => 4,
         Family::Clock | Family::Outage | Family::CrashSeries => 2,
         Family::PowerLossSeries => 3,
         Family::Damage | Family::Disk | Family::Mix | Family::Partition => 4,
@@ -46,6 +49,7 @@ impl Record {
 
 #[derive(Default)]
 pub(super) struct Queue {
+    is_cluster: bool,
     /// By [`Strike::means`].
     records: BTreeMap<(&'static str, bool), Record>,
     /// The strikes that come before the families take turns.
@@ -70,18 +74,24 @@ struct Lane {
 }
 
 impl Queue {
+    pub(super) fn new(is_cluster: bool) -> Self {
+        Self { is_cluster, ..Self::default() }
+    }
+
     pub(super) fn add(&mut self, job: Job) {
         let (family, rank) = match &job {
             Job::Strike(strike) => {
                 self.counts.entry(strike.family).or_default().planned += u64::from(!strike.is_prolonged());
                 (strike.family, strike.rank)
             }
-            Job::Count(strike) if strike.down.is_empty() => (Family::Pair, strike.rank),
+            Job::Count(strike) if strike.down.is_empty() && strike.family != Family::Partition => {
+                (Family::Pair, strike.rank)
+            }
             Job::Count(strike) => (Family::Recovery, strike.rank),
         };
         let lane = self.lanes.entry(family).or_default();
         if lane.jobs.is_empty() {
-            lane.turn = lane.turn.max(self.now + pause(family) / 2);
+            lane.turn = lane.turn.max(self.now + pause(family, self.is_cluster) / 2);
         }
         self.added += 1;
         lane.jobs.insert((rank, self.added), job);
@@ -110,7 +120,7 @@ impl Queue {
                 lane.turn += 1;
                 continue;
             }
-            lane.turn += pause(*family) * (2 + u64::from(rank));
+            lane.turn += pause(*family, self.is_cluster) * (2 + u64::from(rank));
             return Some(job);
         }
     }

@@ -13,6 +13,8 @@ const DOWN_NS: u64 = 500 * MILLISECOND;
 const STRIKES_MAX: usize = 10;
 /// A series may last this long even if the load is shorter, since starting a run costs more than going on.
 const SPAN_NS: u64 = 12 * SECOND;
+/// The same for a cluster, which needs longer between two strikes.
+const CLUSTER_SPAN_NS: u64 = 45 * SECOND;
 /// Points of a higher rank differ only in neighbours that a series can't aim at.
 const RANK_MAX: u32 = 3;
 
@@ -20,7 +22,8 @@ const RANK_MAX: u32 = 3;
 pub(super) fn spread(system: &System, points: &[Point<'_>]) -> Vec<Strike> {
     let gap_ns = DOWN_NS + system.recovery_ns();
     let load_ns = system.plan.duration_ns.saturating_sub(system.plan.disk.warm_ns).max(1);
-    let laps = SPAN_NS.div_ceil(load_ns).min(STRIKES_MAX as u64);
+    let span_ns = if system.is_cluster { CLUSTER_SPAN_NS } else { SPAN_NS };
+    let laps = span_ns.div_ceil(load_ns).min(STRIKES_MAX as u64);
     let mut points: Vec<&Point<'_>> = points.iter().filter(|point| point.rank <= RANK_MAX).collect();
     points.sort_by_key(|point| point.rank);
     let mut all: Vec<(Family, Vec<(u64, &Point<'_>)>)> = Vec::new();

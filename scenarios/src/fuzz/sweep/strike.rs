@@ -3,6 +3,7 @@
 use super::census;
 use super::system::System;
 use crate::fuzz::RunResult;
+use invariants::tolerances::{FAILOVER_OUTAGE_NS, SERVED_WITHIN_NS};
 use invariants::{errors, outages, processes, recovers, service};
 use serde::Serialize;
 use sim::fault::{After, Fault, Inject};
@@ -24,6 +25,8 @@ pub(super) const COMMITTED_NS: u64 = 100 * MILLISECOND;
 const AFTER_NS: u64 = 2 * SECOND;
 /// The same if that was too short to decide whether the system recovers.
 const PROLONGED_NS: u64 = 20 * SECOND;
+/// The same for a cluster, which has the time of a failover.
+const CLUSTER_PROLONGED_NS: u64 = FAILOVER_OUTAGE_NS + SERVED_WITHIN_NS;
 
 /// A family of strikes. Families take turns, so that each has had its likeliest strikes when time is up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -96,6 +99,7 @@ pub(super) struct Strike {
     pub(super) role: String,
     pub(super) down: Vec<String>,
     is_cold: bool,
+    is_prolonged: bool,
     /// Whether it is one fault after another, or one that no failover ends.
     pub(super) is_lasting: bool,
     /// The faults of each series, of which only one must happen.
@@ -118,6 +122,7 @@ impl Strike {
             role,
             down,
             is_cold,
+            is_prolonged: false,
             is_lasting: false,
             series: Vec::new(),
             after_ns,
@@ -141,17 +146,19 @@ impl Strike {
 
     /// Makes all its faults one series.
     pub(super) fn into_series(mut self) -> Self {
+        self.series.clear();
         self.series.push(0..self.faults.len());
         self.lasting()
     }
 
     pub(super) fn is_prolonged(&self) -> bool {
-        self.after_ns == PROLONGED_NS
+        self.is_prolonged
     }
 
     /// The same with a longer load after it, unless it has that or more.
-    pub(super) fn prolonged(&self) -> Option<Self> {
-        (self.after_ns < PROLONGED_NS).then(|| Self { rank: 0, after_ns: PROLONGED_NS, ..self.clone() })
+    pub(super) fn prolonged(&self, system: &System) -> Option<Self> {
+        let after_ns = if system.is_cluster { CLUSTER_PROLONGED_NS } else { PROLONGED_NS };
+        (self.after_ns < after_ns).then(|| Self { rank: 0, after_ns, is_prolonged: true, ..self.clone() })
     }
 
     /// Whether its run shows no recovery, although it is prolonged.
@@ -163,7 +170,15 @@ impl Strike {
     pub(super) fn then(&self, family: Family, rank: u32, role: &str) -> Self {
         // The empty series keeps later faults from joining an earlier one.
         let series = self.series.iter().cloned().chain(std::iter::once(0..0)).collect();
-        Self { family, rank, role: role.to_owned(), after_ns: AFTER_NS, series, ..self.clone() }
+        Self {
+            family,
+            rank,
+            role: role.to_owned(),
+            after_ns: AFTER_NS,
+            is_prolonged: false,
+            series,
+            ..self.clone()
+        }
     }
 
     /// Adds a fault at a time.
@@ -256,9 +271,15 @@ impl Strike {
         // A node may refuse to start without its data, though its clients wait for it.
         let may_refuse = is_emptied || has(|inject| matches!(inject, Inject::Damage(_)));
         // Limits of outages are meant for one fault.
-        let is_repeated = self.is_lasting || self.family == Family::Disk;
+        let tests_failover =
+            self.faults.iter().all(|fault| fault.end_ns > fault.start_ns + FAILOVER_OUTAGE_NS);
+        let is_repeated = self.is_lasting || self.family == Family::Disk && !tests_failover;
+        // A program may refuse to start without the names of its peers.
+        let starts_without_names = self.faults.iter().any(
+            |fault| matches!(&fault.inject, Inject::NoNames(on) if on.nodes.iter().any(|node| self.down.contains(node))),
+        );
         [
-            (processes::LAW.name, is_emptied),
+            (processes::LAW.name, is_emptied || starts_without_names),
             (recovers::LAW.name, may_refuse),
             (errors::LAW.name, may_refuse),
             (outages::LAW.name, may_refuse || is_repeated),

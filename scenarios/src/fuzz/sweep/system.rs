@@ -21,6 +21,8 @@ pub(super) struct System {
     pub(super) plan: Plan,
     /// The roles under test.
     pub(super) roles: Vec<Role>,
+    /// Whether it has programs that form a cluster, whose runs are costly and whose recovery may be slow.
+    pub(super) is_cluster: bool,
 }
 
 pub(super) struct Role {
@@ -52,7 +54,7 @@ impl System {
             others.into_iter().partition(|role| asks(role) && !role.files.is_empty());
         let roles =
             [servers, embedded, others].into_iter().find(|roles| !roles.is_empty()).unwrap_or_default();
-        Self { plan, roles }
+        Self { plan, roles, is_cluster: false }
     }
 
     /// The role of `node`, if it is under test.
