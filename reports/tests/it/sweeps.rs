@@ -268,6 +268,16 @@ fn a_primary_whose_replicas_have_another_role_gets_flipped_bits_but_one_with_onl
 }
 
 #[test]
+fn a_scenario_with_its_own_warm_start_is_not_struck_in_its_first_start() {
+    let script = "[ ! -e log ] || fail 'a restart'; add log; serve $(date +%s%N); sleep 999";
+    let is_struck = |rest| {
+        let (_, lines) = Folder::new(script, rest).fuzz("x.toml --sweep --fail-fast --jobs 1");
+        lines.last().unwrap()["sweeps"][0]["strikes"]["first-start"].is_object()
+    };
+    assert_eq!(["", "[disk]\nwarm = '500ms'"].map(is_struck), [true, false]);
+}
+
+#[test]
 fn a_mix_finds_what_needs_faults_of_two_kinds_that_no_other_family_has() {
     let script = "[ ! -e log ] || is_again=1; add log
         while true; do

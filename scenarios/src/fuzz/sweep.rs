@@ -233,7 +233,10 @@ impl Sweep<'_> {
         swept.roles = system.roles.iter().map(|role| role.name.clone()).collect();
         let mut queue = Queue::new(system.is_cluster);
         let points = points::merge(&system, &census.moments, swept.warm_ns, &|_| true);
-        let at_points = [points::first_start(&system, &start), points::steady(&system, &points)];
+        // A scenario with its own warm start is about a system that is set up already.
+        let cold =
+            if self.plan.disk.warm_ns == 0 { points::first_start(&system, &start) } else { Vec::new() };
+        let at_points = [cold, points::steady(&system, &points)];
         let at_times = [timed::all(&system), clocks::all(&system, &points), mixes::all(&system)];
         let mut of_clusters = clusters::all(&system, &clusters);
         let second = of_clusters.len().min(1);

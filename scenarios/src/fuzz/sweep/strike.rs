@@ -2,6 +2,7 @@
 
 use super::census;
 use super::system::System;
+use super::timed::REPLICAS_MIN;
 use crate::fuzz::RunResult;
 use invariants::tolerances::{FAILOVER_OUTAGE_NS, SERVED_WITHIN_NS};
 use invariants::{errors, outages, processes, recovers, service};
@@ -259,17 +260,22 @@ impl Strike {
             let end_ns = if fault.end_ns == 0 { plan.duration_ns } else { fault.end_ns };
             plan.faults.push(Fault { name: format!("sweep-{number}"), end_ns, ..fault.clone() });
         }
-        let excused = self.excused(plan.stack == PROGRAMS);
+        let excused = self.excused(system);
         plan.expect.extend(excused.into_iter().map(|law| (law.to_owned(), "any".to_owned())));
         plan
     }
 
     /// The laws that a correct system may break under this strike.
-    fn excused(&self, are_programs: bool) -> Vec<&'static str> {
+    fn excused(&self, system: &System) -> Vec<&'static str> {
         let has = |is_it: fn(&Inject) -> bool| self.faults.iter().any(|fault| is_it(&fault.inject));
-        let is_emptied = are_programs && has(|inject| matches!(inject, Inject::LostDisk(_)));
+        let is_emptied = system.plan.stack == PROGRAMS && has(|inject| matches!(inject, Inject::LostDisk(_)));
+        // A failed sync leaves a hole in a file, which is damage if other replicas have the data.
+        let is_replica =
+            system.roles.iter().any(|role| role.name == self.role && role.nodes.len() >= REPLICAS_MIN);
+        let has_hole =
+            system.is_cluster && is_replica && has(|inject| matches!(inject, Inject::FailedSync(_)));
         // A node may refuse to start without its data, though its clients wait for it.
-        let may_refuse = is_emptied || has(|inject| matches!(inject, Inject::Damage(_)));
+        let may_refuse = is_emptied || has_hole || has(|inject| matches!(inject, Inject::Damage(_)));
         // Limits of outages are meant for one fault.
         let tests_failover =
             self.faults.iter().all(|fault| fault.end_ns > fault.start_ns + FAILOVER_OUTAGE_NS);

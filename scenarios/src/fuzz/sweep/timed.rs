@@ -13,7 +13,7 @@ pub(super) const ABSENCE_NS: u64 = 50 * SECOND;
 /// The usual time that a supervisor gives a program to stop.
 const GRACE_NS: u64 = 10 * SECOND;
 /// With fewer replicas, no majority is left to repair damage.
-const REPLICAS_MIN: usize = 3;
+pub(super) const REPLICAS_MIN: usize = 3;
 /// The ways to damage a file, and where. Its newest data is the likeliest to be still in use.
 const DAMAGES: [(FileDamage, f64); 8] = [
     (FileDamage::Flip, 0.5),
