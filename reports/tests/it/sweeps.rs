@@ -278,6 +278,18 @@ fn a_scenario_with_its_own_warm_start_is_not_struck_in_its_first_start() {
 }
 
 #[test]
+fn a_check_that_fails_with_other_words_is_another_find() {
+    let script = r#"say() { echo "{\"fact\": \"check\", \"name\": \"time\", \"ok\": false, \"detail\": \"$1 $now\"}"; }
+        now=$(date +%s); serve $(date +%s%N)
+        [ $now -ge 1767225600 ] || say behind; [ $now -le 1767229000 ] || say ahead; sleep 999"#;
+    let (_, lines) = Folder::new(script, "").fuzz("x.toml --sweep");
+    let finds = lines.last().unwrap()["sweeps"][0]["finds"].as_array().unwrap();
+    for word in ["behind", "ahead"] {
+        assert!(finds.iter().any(|find| find["message"].as_str().unwrap().contains(word)), "{finds:?}");
+    }
+}
+
+#[test]
 fn a_mix_finds_what_needs_faults_of_two_kinds_that_no_other_family_has() {
     let script = "[ ! -e log ] || is_again=1; add log
         while true; do

@@ -33,6 +33,20 @@ fn pause(family: Family, is_cluster: bool) -> u64 {
 /// By how many ranks a strike is put off if it would most likely show a known bug again.
 const SPENT_RANKS: u32 = 6;
 
+/// The most finds for the details of one check, which may be random words.
+const DETAILS_MAX: usize = 8;
+
+/// Whether a client's check fails with other words than before. One check often notices several bugs.
+fn is_new_detail(details: &mut BTreeMap<String, BTreeSet<String>>, broken: &Broken) -> bool {
+    if broken.invariant != invariants::checks::LAW.name {
+        return false;
+    }
+    let words = broken.message.split("; ").take(1).flat_map(str::split_whitespace);
+    let plain = words.filter(|word| !word.contains(|sign: char| sign.is_ascii_digit())).collect();
+    let known = details.entry(broken.fingerprint.clone()).or_default();
+    known.len() < DETAILS_MAX && known.insert(plain)
+}
+
 /// How the runs with a kind of fault have ended.
 #[derive(Default)]
 struct Record {
@@ -58,6 +72,8 @@ pub(super) struct Queue {
     /// The turn of the last job.
     now: u64,
     added: u64,
+    /// By the fingerprint of a check, the words with which it has failed.
+    details: BTreeMap<String, BTreeSet<String>>,
     pub(super) counts: BTreeMap<Family, Count>,
     pub(super) finds: Vec<Find>,
 }
@@ -156,14 +172,18 @@ impl Queue {
         }
         let RunResult::Ended(summary) = &entry.result else { return };
         let mut new = causes::unexpected(summary);
+        let mut reworded = new.clone();
+        reworded.retain(|one| is_new_detail(&mut self.details, one));
         new.retain(|one| lane.known.insert(one.fingerprint.clone()));
+        new.truncate(1);
+        reworded.retain(|one| new.iter().all(|first| first.fingerprint != one.fingerprint));
         let find = |Broken { invariant, message, .. }| Find {
             family,
             law: invariant,
             message,
             strike: struck.clone(),
         };
-        self.finds.extend(new.into_iter().next().map(find));
+        self.finds.extend(new.into_iter().chain(reworded).map(find));
         let law = invariants::recovers::LAW.name.to_owned();
         if !has_failed && strike.hangs(&entry.result) && lane.known.insert(law.clone()) {
             let message = "undecided, also with a longer load, but not without these faults".to_owned();
