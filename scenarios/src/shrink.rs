@@ -231,14 +231,7 @@ pub fn shrink(
     let begin = base.map_or(&short, |base| passes::without_variant(&short, base, &mut tester, events));
     let mut smallest = passes::shorten(begin, &broken, &tried, &mut tester, events);
     tester.control_settings(&smallest);
-    loop {
-        let round = passes::round(&smallest, &broken, &mut tester, events);
-        if round == smallest || tester.is_spent() {
-            smallest = round;
-            break;
-        }
-        smallest = round;
-    }
+    smallest = rounds(smallest, &broken, &mut tester, events);
     let (limit, runs) = (reached.get().copied(), tester.runs());
     let complete = !tester.is_spent() && limit.is_none();
     let answers = tester.into_answers();
@@ -271,6 +264,17 @@ pub fn shrink(
         answers,
         failed,
     })
+}
+
+/// Repeats all reductions until none helps, or runs or time are spent.
+fn rounds(mut plan: Plan, broken: &Broken, tester: &mut Tester<'_>, events: &dyn Fn(&Event<'_>)) -> Plan {
+    loop {
+        let round = passes::round(&plan, broken, tester, events);
+        if round == plan || tester.is_spent() {
+            return round;
+        }
+        plan = round;
+    }
 }
 
 /// What is left of a plan that had to break several laws breaks the one that was kept; the others may hold now, and may be broken
