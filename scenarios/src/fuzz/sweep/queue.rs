@@ -14,8 +14,11 @@ pub(super) enum Job {
 }
 
 /// How long a family waits after a turn, which grows with the rank of its strike. Those that have found most known bugs of public servers wait least.
-fn pause(family: Family) -> u64 {
+fn pause(family: Family, is_cluster: bool) -> u64 {
     match family {
+        Family::Mix if is_cluster => 1,
+        Family::Recovery if is_cluster => 2,
+        Family::Clock if is_cluster => 4,
         Family::Clock | Family::Outage | Family::CrashSeries => 2,
         Family::PowerLossSeries => 3,
         Family::Damage | Family::Disk | Family::Mix | Family::Partition => 4,
@@ -29,6 +32,20 @@ fn pause(family: Family) -> u64 {
 
 /// By how many ranks a strike is put off if it would most likely show a known bug again.
 const SPENT_RANKS: u32 = 6;
+
+/// The most finds for the details of one check, which may be random words.
+const DETAILS_MAX: usize = 8;
+
+/// Whether a client's check fails with other words than before. One check often notices several bugs.
+fn is_new_detail(details: &mut BTreeMap<String, BTreeSet<String>>, broken: &Broken) -> bool {
+    if broken.invariant != invariants::checks::LAW.name {
+        return false;
+    }
+    let words = broken.message.split("; ").take(1).flat_map(str::split_whitespace);
+    let plain = words.filter(|word| !word.contains(|sign: char| sign.is_ascii_digit())).collect();
+    let known = details.entry(broken.fingerprint.clone()).or_default();
+    known.len() < DETAILS_MAX && known.insert(plain)
+}
 
 /// How the runs with a kind of fault have ended.
 #[derive(Default)]
@@ -46,6 +63,7 @@ impl Record {
 
 #[derive(Default)]
 pub(super) struct Queue {
+    is_cluster: bool,
     /// By [`Strike::means`].
     records: BTreeMap<(&'static str, bool), Record>,
     /// The strikes that come before the families take turns.
@@ -54,6 +72,8 @@ pub(super) struct Queue {
     /// The turn of the last job.
     now: u64,
     added: u64,
+    /// By the fingerprint of a check, the words with which it has failed.
+    details: BTreeMap<String, BTreeSet<String>>,
     pub(super) counts: BTreeMap<Family, Count>,
     pub(super) finds: Vec<Find>,
 }
@@ -70,18 +90,24 @@ struct Lane {
 }
 
 impl Queue {
+    pub(super) fn new(is_cluster: bool) -> Self {
+        Self { is_cluster, ..Self::default() }
+    }
+
     pub(super) fn add(&mut self, job: Job) {
         let (family, rank) = match &job {
             Job::Strike(strike) => {
                 self.counts.entry(strike.family).or_default().planned += u64::from(!strike.is_prolonged());
                 (strike.family, strike.rank)
             }
-            Job::Count(strike) if strike.down.is_empty() => (Family::Pair, strike.rank),
+            Job::Count(strike) if strike.down.is_empty() && strike.family != Family::Partition => {
+                (Family::Pair, strike.rank)
+            }
             Job::Count(strike) => (Family::Recovery, strike.rank),
         };
         let lane = self.lanes.entry(family).or_default();
         if lane.jobs.is_empty() {
-            lane.turn = lane.turn.max(self.now + pause(family) / 2);
+            lane.turn = lane.turn.max(self.now + pause(family, self.is_cluster) / 2);
         }
         self.added += 1;
         lane.jobs.insert((rank, self.added), job);
@@ -110,7 +136,7 @@ impl Queue {
                 lane.turn += 1;
                 continue;
             }
-            lane.turn += pause(*family) * (2 + u64::from(rank));
+            lane.turn += pause(*family, self.is_cluster) * (2 + u64::from(rank));
             return Some(job);
         }
     }
@@ -146,14 +172,18 @@ impl Queue {
         }
         let RunResult::Ended(summary) = &entry.result else { return };
         let mut new = causes::unexpected(summary);
+        let mut reworded = new.clone();
+        reworded.retain(|one| is_new_detail(&mut self.details, one));
         new.retain(|one| lane.known.insert(one.fingerprint.clone()));
+        new.truncate(1);
+        reworded.retain(|one| new.iter().all(|first| first.fingerprint != one.fingerprint));
         let find = |Broken { invariant, message, .. }| Find {
             family,
             law: invariant,
             message,
             strike: struck.clone(),
         };
-        self.finds.extend(new.into_iter().next().map(find));
+        self.finds.extend(new.into_iter().chain(reworded).map(find));
         let law = invariants::recovers::LAW.name.to_owned();
         if !has_failed && strike.hangs(&entry.result) && lane.known.insert(law.clone()) {
             let message = "undecided, also with a longer load, but not without these faults".to_owned();
