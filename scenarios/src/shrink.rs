@@ -210,7 +210,7 @@ pub fn shrink(
         (calm.and_then(|calm| control.holds(&calm, stack, pace)), control, plan)
     };
     // One that fails without its faults may only be too short.
-    let short = short.map(controlled).filter(|(holds, ..)| *holds == Some(true));
+    let short = short.map(controlled).filter(|(holds, ..)| *holds != Some(false));
     let (holds_without_faults, control, short) = short.unwrap_or_else(|| controlled(plan.clone()));
     if short != *plan {
         events(&Event::Smaller { what: "the run's end", size: Size::of(&short), runs: 1 + early_runs });
@@ -227,7 +227,8 @@ pub fn shrink(
     let pace =
         pace.ending(first.wall.mul_f64(2.0 * short.duration_ns as f64 / plan.duration_ns.max(1) as f64));
     let mut tester = Tester::new(stack, options, answer, control, pace).after(early_runs);
-    let base = base.filter(|_| holds_without_variant == Some(false));
+    // It has the full length, so it is no gain over a plan that was cut short.
+    let base = base.filter(|_| holds_without_variant == Some(false) && short == *plan);
     let begin = base.map_or(&short, |base| passes::without_variant(&short, base, &mut tester, events));
     let mut smallest = passes::shorten(begin, &broken, &tried, &mut tester, events);
     tester.control_settings(&smallest);

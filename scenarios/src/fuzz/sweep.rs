@@ -374,7 +374,8 @@ impl Sweep<'_> {
         let (first, mut family) = (self.plan.faults.len(), strike.family);
         let mut suspects = blame::suspects(family, own);
         // Several long runs aren't worth explaining a failure again.
-        if suspects.len() > 1 && known.iter().any(|known| known.explains(&result, own)) {
+        if let Some(known) = known.iter().find(|known| suspects.len() > 1 && known.explains(&result, own)) {
+            family = known.family;
             suspects.clear();
         }
         for names in suspects {

@@ -37,6 +37,10 @@ pub(super) fn suspects(family: Family, faults: &[Fault]) -> Vec<BTreeSet<String>
         }
         // Later faults come first, since the failure is often there before them.
         Family::Partition => faults.iter().rev().map(|fault| [fault.name.clone()].into()).collect(),
+        // A failover's cut is hit even if it fails alone.
+        Family::Recovery if faults.first().is_some_and(|first| family_of(first) == Family::Partition) => {
+            vec![names(&|fault| family_of(fault) != Family::Partition)]
+        }
         _ => Vec::new(),
     }
 }
