@@ -11,7 +11,7 @@ use std::process::Command;
 const SCRIPT: &str = r#"
 echo "$PATH $HOME $LANG $(pwd) $(nproc) $(id -u) $(id -g) $(id -un) $(umask)"; env
 touch own; mkdir folder; chown "$(id -u)" own; stat -c '%u %g %a' own folder db.sh /data/rows; cat /data/rows
-realpath /app/node_modules/lib; cat /app/node_modules/lib; ls /app/node_modules/
+echo; realpath /app/node_modules/lib; cat /app/node_modules/lib; ls /app/node_modules/
 echo new >/app/node_modules/cache; cat /app/node_modules/cache; (cd /app/node_modules; pwd -P; cat lib)
 echo "up $(realpath /app/node_modules/../main)"
 for found in /.c*/node_modules/l*; do echo "found $found"; done

@@ -157,6 +157,24 @@ fn record_gives_up_on_a_store_that_never_starts() {
 }
 
 #[test]
+fn a_secret_with_a_key_of_letters_is_one_table_and_is_raced_for() {
+    if crate::survive::is_missing("redis") {
+        return;
+    }
+    let (once, only) = (system("once"), survive(&["POST /secrets/{id}:at-once"]));
+    let words = ["+1 row in redis.* (expiring)", "-1 row in redis.* (expiring)", "no serial order gives"];
+    run(&once, &[], &only, 0, &words);
+}
+
+#[test]
+fn the_load_waits_for_an_application_whose_home_page_is_served_first() {
+    if !crate::survive::is_missing("redis") {
+        let only = [&survive(&["crash:web"])[..], &["--costs=none"]].concat();
+        run(&system("once"), &[], &only, 0, &["web crashes: exactly once"]);
+    }
+}
+
+#[test]
 fn a_lost_disk_is_not_survived_if_no_data_is_checked() {
     run(&system("pages"), &[], &survive(&["lost-disk:web"]), 4, &["no data was checked"]);
 }

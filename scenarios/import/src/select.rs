@@ -138,7 +138,8 @@ pub(super) fn excluded(
     // A shell mostly runs programs of its image, as one that sets up a store does. A server may have its own in a volume.
     let brings_programs = || {
         let mut words = service.command.iter().skip(1).flat_map(|word| word.split_whitespace());
-        service.image.is_empty() || !service.ports.is_empty() && words.any(|word| service.is_mounted(word))
+        service.image.is_empty()
+            || !service.ports.is_empty() && words.any(|word| service.find(word).is_some())
     };
     let can_start = |program: &String| {
         service.recipe.is_some()

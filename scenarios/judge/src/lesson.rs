@@ -31,6 +31,8 @@ pub(crate) enum Forgetting {
     /// Their caches expire in this time.
     Wait(Duration),
     Restart,
+    /// All restart at the time of the recording, before `# @after`: logins are valid again, and no timer is due yet.
+    Rewind,
 }
 
 /// How to make a steady load of the recording.

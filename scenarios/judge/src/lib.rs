@@ -13,6 +13,7 @@
 
 mod explore;
 mod fields;
+mod ids;
 mod lesson;
 mod load;
 mod observe;

@@ -6,6 +6,7 @@ mod disks;
 mod expiring;
 pub(crate) mod front;
 pub(crate) mod idle;
+mod new_ids;
 pub(crate) mod operations;
 mod recorder;
 pub(crate) mod recording;
@@ -206,6 +207,7 @@ impl Application {
                 exchange.await
             }
         };
+        answer.iter().for_each(|(response, _)| self.learn_keys(request, response));
         answer.map(|(response, bytes)| (crate::requests::unmasked(request, response), bytes))
     }
 

@@ -58,6 +58,7 @@ pub(crate) fn procedure(request: &HttpRequest) -> String {
             .map_or(0, |at| at + 1);
         let words = line.trim_start()[folder..]
             .split_whitespace()
+            .skip_while(|word| word.contains('=') && !word.contains(['"', '\'']))
             .take_while(is_plain)
             .map(|word| if crate::fields::is_id(word) { "*" } else { word });
         let mut words = Vec::from_iter(words);
@@ -118,8 +119,16 @@ fn as_sent_and_decoded(value: &str) -> impl Iterator<Item = String> {
     [value.to_owned()].into_iter().chain(decoded)
 }
 
-/// An answer's status and first words.
+/// Where `response` leads, without the query.
+pub(crate) fn location(response: &HttpResponse) -> Option<&str> {
+    response.header("location")?.split(['?', '#']).next()
+}
+
+/// An answer's status, and its first words or where it redirects to.
 pub(crate) fn brief(response: &HttpResponse) -> String {
+    if let Some(url) = location(response).filter(|url| response.status / 100 == 3 && !url.is_empty()) {
+        return format!("{} to {}", response.status, cut(url, BRIEF_LETTERS));
+    }
     let mut text = String::from_utf8_lossy(&response.body);
     if text.trim_start().starts_with('<') {
         text = html::Page::of(&text).gist().into();
@@ -141,11 +150,8 @@ pub(crate) fn answer(response: Option<&HttpResponse>) -> Answer {
         .into_iter()
         .filter(|(name, value)| !value.is_null() && !crate::fields::is_id(name))
         .map(|(name, _)| name);
-    let location = response
-        .header("location")
-        .and_then(|url| url.split(['?', '#']).next())
-        .filter(|_| response.status >= 300);
-    let shape = fields.chain(location.map(decode::pattern)).collect();
+    let location = location(response).filter(|_| response.status >= 300);
+    let shape = fields.chain(location.map(crate::ids::pattern)).collect();
     Answer { status: Some(response.status), shape, ..Answer::default() }
 }
 

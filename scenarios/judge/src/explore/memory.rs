@@ -13,11 +13,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The waits outlast the usual times of caches: ten seconds, a minute, and five minutes.
-const WAYS: [Forgetting; 4] = [
+const WAYS: [Forgetting; 5] = [
     Forgetting::Wait(Duration::from_secs(11)),
     Forgetting::Wait(Duration::from_secs(61)),
     Forgetting::Wait(Duration::from_secs(310)),
     Forgetting::Restart,
+    Forgetting::Rewind,
 ];
 /// After this many operations that no way helps, the search ends. Each costs a restart.
 const HOPELESS_MAX: usize = 3;
@@ -44,6 +45,7 @@ impl Lab {
         for index in operations.filter(|_| self.lesson.is_draft) {
             if !self.checked.borrow().contains_key(&index) {
                 let mut lost = self.unrepeatable([index]).await;
+                self.regain_calls(&self.operations.all[index]).await;
                 self.regain(&mut lost).await;
                 self.checked.borrow_mut().insert(index, lost.remove(&index).map_or(Ok(()), Err));
             }
@@ -73,7 +75,8 @@ impl Lab {
         let mut hopeless = 0;
         for index in Vec::from_iter(spent.map(|(index, _)| *index)) {
             let Operation { name, exchanges, .. } = &self.operations.all[index];
-            for way in WAYS.into_iter().filter(|_| hopeless < HOPELESS_MAX) {
+            let ways = WAYS.into_iter().filter(|way| *way != Forgetting::Rewind || !self.ahead().is_zero());
+            for way in ways.filter(|_| hopeless < HOPELESS_MAX) {
                 self.forgetting.borrow_mut().insert(name.clone(), way);
                 if self.check_repeatable(exchanges[0]).await.is_ok() {
                     lost.remove(&index);
@@ -83,20 +86,25 @@ impl Lab {
             }
             hopeless += usize::from(lost.contains_key(&index));
         }
-        let lacks_call = |exchange: usize| {
-            let is_call = |part: &Part| matches!(part, Part::Call(_));
-            self.unrepeated.borrow().get(&exchange).is_some_and(|parts| parts.iter().any(is_call))
-        };
-        // A worker may remember that it has sent a message. A request that saves a call rather keeps a token.
-        for Operation { name, exchanges, .. } in &self.operations.all {
-            let first = exchanges[0];
-            if lacks_call(first) && self.exchange(first).has_job() && self.forgetting([first]).is_none() {
-                self.forgetting.borrow_mut().insert(name.clone(), Forgetting::Restart);
-                if self.replay(first).await.is_err() || lacks_call(first) {
-                    self.forgetting.borrow_mut().remove(name);
-                }
+    }
+
+    /// A worker may remember that it has sent a message. A request that saves a call rather keeps a token, which isn't worth restarts.
+    pub(super) async fn regain_calls(&self, Operation { name, exchanges, .. }: &Operation) {
+        let (first, is_call) = (exchanges[0], |part: &Part| matches!(part, Part::Call(_)));
+        let lacks_call =
+            || self.unrepeated.borrow().get(&first).is_some_and(|parts| parts.iter().any(is_call));
+        if lacks_call() && self.exchange(first).has_job() && self.forgetting([first]).is_none() {
+            let way = if self.ahead().is_zero() { Forgetting::Restart } else { Forgetting::Rewind };
+            self.forgetting.borrow_mut().insert(name.clone(), way);
+            if self.replay(first).await.is_err() || lacks_call() {
+                self.forgetting.borrow_mut().remove(name);
             }
         }
+    }
+
+    /// How far the clocks are ahead at the end of the recording.
+    fn ahead(&self) -> Duration {
+        self.operations.exchanges.last().map_or(Duration::ZERO, |last| last.label.ahead)
     }
 
     async fn replay(&self, exchange: usize) -> Result<(), Obstacle> {
@@ -125,7 +133,7 @@ impl Lab {
         let all =
             Vec::from_iter(operations.iter().map(|(part, names)| format!("{part} for {}", names.join(", "))));
         (!all.is_empty())
-            .then(|| format!("not judged, since it doesn't happen again after a restore: {}", all.join("; ")))
+            .then(|| format!("not tested, since it doesn't happen again after a restore: {}", all.join("; ")))
     }
 
     /// What the programs need after a restore, before the requests of these `exchanges` work.
@@ -136,12 +144,11 @@ impl Lab {
 }
 
 impl Scene<'_> {
-    /// Sets the clocks as at the end of the recording, unless its programs are restarted anyway.
+    /// Sets the clocks as at the end of the recording, unless it has a time of its own.
     pub(super) async fn reset_clocks(&self) {
-        let Lab { application, operations, .. } = self.lab;
-        let ahead = operations.exchanges.last().map_or(Duration::ZERO, |last| last.label.ahead);
+        let (application, ahead) = (&self.lab.application, self.lab.ahead());
         let forgetting = self.lab.forgetting(self.actors.iter().map(|actor| actor.exchange));
-        if forgetting != Some(Forgetting::Restart) && application.ahead.get() < ahead {
+        if forgetting != Some(Forgetting::Rewind) && application.ahead.get() < ahead {
             application.set_ahead(ahead);
             // What becomes due is no part of the scene.
             application.until_quiet(WARM_UP).await;
@@ -150,27 +157,35 @@ impl Scene<'_> {
 
     pub(super) async fn forget(&self) -> Result<(), Obstacle> {
         let (lab, exchanges) = (self.lab, || self.actors.iter().map(|actor| actor.exchange));
+        let steps = exchanges().flat_map(|index| &lab.exchange(index).path);
         match lab.forgetting(exchanges()) {
             None => {}
             Some(Forgetting::Wait(time)) => sleep(time).await,
-            Some(Forgetting::Restart) => {
-                let steps = exchanges().flat_map(|index| &lab.exchange(index).path);
-                let roles = BTreeSet::from_iter(steps.map(|step| &step.from));
-                let nodes = Vec::from_iter(roles.into_iter().flat_map(|role| lab.application.nodes(role)));
-                nodes.iter().copied().for_each(control::crash);
-                // They start at the time of the recording, so logins are valid again, and no timer is due yet.
+            Some(Forgetting::Restart) => self.restart(steps.map(|step| step.from.clone()).collect()).await?,
+            Some(Forgetting::Rewind) => {
                 let labels = exchanges().map(|index| &lab.exchange(index).label);
                 let (ahead, skipped) =
                     labels.map(|label| (label.ahead, label.skipped)).max().unwrap_or_default();
+                // Any scheduler would wait for a time that is now far off.
+                let all = lab.operations.exchanges.iter().flat_map(|exchange| &exchange.path);
+                let mut roles = BTreeSet::from_iter(all.map(|step| step.from.clone()));
+                roles.extend(lab.application.wire.borrow().idle.polls.keys().map(|(role, _)| role.clone()));
                 lab.application.set_ahead(ahead.saturating_sub(skipped));
-                nodes.into_iter().for_each(control::bring_up);
-                lab.application.until_up(START).await.map_err(Obstacle::Spent)?;
-                sleep(WARM_UP).await;
-                // A start may write too.
-                lab.application.restore(&self.state).await.map_err(Obstacle::Spent)?;
+                self.restart(roles).await?;
                 lab.application.set_ahead(ahead);
             }
         }
         Ok(())
+    }
+
+    async fn restart(&self, roles: BTreeSet<String>) -> Result<(), Obstacle> {
+        let application = &self.lab.application;
+        let nodes = Vec::from_iter(roles.iter().flat_map(|role| application.nodes(role)));
+        nodes.iter().copied().for_each(control::crash);
+        nodes.into_iter().for_each(control::bring_up);
+        application.until_up(START).await.map_err(Obstacle::Spent)?;
+        sleep(WARM_UP).await;
+        // A start may write too.
+        application.restore(&self.state).await.map_err(Obstacle::Spent)
     }
 }

@@ -55,7 +55,10 @@ impl Lab {
         // Only repeats tell whether a write without a stored effect shows in a read.
         let steady =
             if with_load || !self.unseen().is_empty() { self.steady().await } else { Steady::default() };
-        // This comes last, since tokens may expire in its waits.
+        // These come last, since sessions may end in their restarts and waits.
+        for operation in &self.operations.all {
+            self.regain_calls(operation).await;
+        }
         self.regain(&mut lost).await;
         self.completed(overview, &lost, steady)
     }

@@ -1,8 +1,8 @@
 //! Sends the start of the recording without a look at its steps, since a steady load only needs what it makes.
 
-use super::Application;
-use super::idle::START;
+use super::idle::{RETRY, START};
 use super::recording::{Exchange, Recorder, Recording};
+use super::{Application, now};
 use crate::lesson::{Lesson, Spot, Steady};
 use crate::{Failure, Shell, requests};
 use decode::{HttpRequest, HttpResponse};
@@ -13,6 +13,8 @@ pub(super) struct Brisk<'a> {
     pub(super) steady: &'a Steady,
     /// Whether a write has come after the last one that is needed.
     pub(super) is_over: bool,
+    /// Until then, a proxy may serve the home page while the application behind it still starts.
+    starts_until: Duration,
 }
 
 impl Spot {
@@ -50,7 +52,7 @@ impl Application {
         let localhost = self.prepare(shell).await?;
         let (recording, brisk) = (
             Recording { api: lesson.api.clone(), ..Recording::default() },
-            Brisk { steady: &lesson.steady, is_over: false },
+            Brisk { steady: &lesson.steady, is_over: false, starts_until: now() + START / 4 },
         );
         let recording = Recorder::new(self, recording, Some(brisk)).play(shell, localhost).await?;
         sleep(lesson.steady.settling).await;
@@ -72,6 +74,15 @@ impl Recorder<'_> {
             return;
         }
         let mut answer = self.application.exchange(&request).await;
+        let has_started =
+            exchanges.iter().any(|one| !requests::is_read(&one.request) && one.response.status < 400);
+        let is_starting = |(HttpResponse { status, .. }, _): &(HttpResponse, _)| {
+            matches!(status, 502 | 503) && !has_started && self.label.expected != Some(*status)
+        };
+        while answer.as_ref().is_ok_and(is_starting) && now() < brisk.starts_until {
+            sleep(RETRY).await;
+            answer = self.application.exchange(&request).await;
+        }
         let follows_write = exchanges
             .iter()
             .rfind(|one| !requests::is_read(&one.request))

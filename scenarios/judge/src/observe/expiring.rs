@@ -6,7 +6,7 @@ use super::step::Step;
 use super::wire::habit;
 use crate::requests::{self, vary};
 use crate::stores::{self, Snapshot};
-use invariants::outcomes::Entry;
+use invariants::outcomes::{Change, Entry, Part};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -17,6 +17,19 @@ const SECRET_MIN: usize = 8;
 
 fn changes(name: &str, before: &Snapshot, after: &Snapshot) -> Vec<Entry> {
     stores::of_table(name, [before.get(name), after.get(name)])
+}
+
+/// The keys that `exchange` itself removes from the table `name`. No outcome has them, but they make it a write, whose answers are judged.
+fn removals(name: &str, Exchange { before, after, path, .. }: &Exchange) -> Vec<Entry> {
+    let writes = path.iter().any(|step| step.is_lasting && step.targets(before).contains(name));
+    let keys = before.get(name).filter(|_| writes).into_iter().flat_map(|table| table.rows.keys());
+    let removal = |key: &String| {
+        let (part, change) = (Part::Table(name.to_owned()), Change::Removed(key.clone()));
+        Entry { part, change, fields: Vec::new(), before: Vec::new() }
+    };
+    keys.filter(|key| after.get(name).is_none_or(|table| !table.rows.contains_key(*key)))
+        .map(removal)
+        .collect()
 }
 
 /// Why the table `name` is no data.
@@ -62,7 +75,12 @@ impl Application {
                 None => self.lasting_keys.extend(is_written.then(|| name.clone())),
             }
         }
-        exchanges.iter_mut().for_each(|one| one.expiring = self.expiring(&one.before, &one.after));
+        for exchange in exchanges {
+            exchange.expiring = self.expiring(&exchange.before, &exchange.after);
+            for name in &self.lasting_keys {
+                exchange.expiring.append(&mut removals(name, exchange));
+            }
+        }
     }
 
     /// The changes of those keys from `before` to `after`.

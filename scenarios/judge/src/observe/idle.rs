@@ -14,7 +14,7 @@ use std::time::Duration;
 pub(crate) const START: Duration = Duration::from_secs(120);
 /// How long the first requests wait for an answer, and the pause between them.
 const HOME_MAX: Duration = Duration::from_secs(10);
-const RETRY: Duration = Duration::from_millis(500);
+pub(super) const RETRY: Duration = Duration::from_millis(500);
 /// The time from the first answer until the start is over.
 const WARM_UP: Duration = Duration::from_secs(8);
 /// One of the two watches. What happens in both is a habit.

@@ -228,7 +228,7 @@ fn names(exchanges: &[Exchange]) -> Vec<String> {
             });
             let (word, suffix) = segment.split_at(suffix.unwrap_or(segment.len()));
             let is_version = word.split_once('.').is_some_and(|(major, _)| major.parse::<u8>().is_ok());
-            if fields::is_id(word) && !is_version || is_key(word) {
+            if fields::is_id(word) && !is_version || is_key(word) || crate::ids::is_seen(word) {
                 format!("{{id}}{suffix}")
             } else {
                 segment.to_owned()
@@ -372,8 +372,9 @@ fn place(line: Option<usize>) -> String {
 }
 
 /// Why the request has failed, unless its file expects that.
-pub(super) fn failure(Exchange { response, label, .. }: &Exchange) -> Option<String> {
-    let wants_tls = response.header("location").is_some_and(|url| url.starts_with("https:"));
+pub(super) fn failure(Exchange { request, response, label, .. }: &Exchange) -> Option<String> {
+    let wants_tls = requests::location(response)
+        .is_some_and(|url| url.starts_with("https:") && url.ends_with(requests::path(request)));
     let advice = match response.status {
         status @ (301 | 308) if wants_tls && label.expected != Some(status) => {
             "clients speak plain HTTP, so turn the redirect to HTTPS off, or name the service behind the proxy in `target`"

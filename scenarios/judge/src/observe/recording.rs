@@ -356,6 +356,7 @@ impl<'a> Recorder<'a> {
     }
 
     fn push(&mut self, exchange: Exchange) {
+        super::new_ids::learn_location(&exchange);
         let operation = exchange.label.name.clone().unwrap_or_else(|| requests::kind(&exchange.request));
         let is_write = !exchange.entries.is_empty() && exchange.response.status < 400;
         if self.application.is_learning && is_write && self.writes.insert(operation.clone()) {

@@ -88,11 +88,7 @@ fn request(exchange: &Exchange, name: &str) -> Request {
             (Outcome::Works, None)
         }
         None => {
-            let goal = response
-                .header("location")
-                .map(|url| format!(" to {}", url.split('?').next().unwrap_or(url)));
-            let answer =
-                goal.map_or_else(|| requests::brief(response), |goal| format!("{}{goal}", response.status));
+            let answer = requests::brief(response);
             (Outcome::NoEffect, Some(format!("it changes nothing that can be seen, and gets {answer}")))
         }
     };

@@ -146,6 +146,21 @@ impl Step {
             (if is_read { Kind::HttpRead } else { Kind::HttpWrite }, !is_read, !is_read);
     }
 
+    /// Takes the [IDs](crate::ids) that are known by now out of its keys.
+    pub(super) fn hide_ids(&mut self) {
+        for object in self.objects.iter_mut().filter(|_| self.kind == Kind::Message) {
+            let general = crate::ids::hidden(object.clone());
+            if general != *object {
+                for text in [&mut self.words, &mut self.shape].into_iter().chain(&mut self.committed) {
+                    *text = text.replace(&*object, &general);
+                }
+                // Only a commit has no shape, and only a commit has writes.
+                self.key = key(&self.to, &(self.shape.clone() + &self.committed.join(", ")));
+                *object = general;
+            }
+        }
+    }
+
     /// Makes it the commit of the writes with these words.
     pub(crate) fn commits(&mut self, writes: impl Iterator<Item = String>) {
         let mut distinct: Vec<String> = Vec::new();

@@ -124,6 +124,8 @@ pub(crate) struct Wire {
     /// The writes to SQL databases since then that are habits, and so not among the steps.
     pub(super) habitual: BTreeMap<Habit, Step>,
     pub(crate) last_step_ns: u64,
+    /// The keys of Redis that the open requests have set.
+    pub(super) set_keys: Vec<String>,
     /// The number of requests that wait for their answer.
     pub(super) open_requests: usize,
     pub(crate) outgoing: Vec<Outgoing>,
@@ -313,6 +315,10 @@ impl Wire {
             return Passage::Pass;
         }
         let mut step = Step::of(&call, self.role(link.caller), self.role(written.callee), written.at_ns);
+        step.hide_ids();
+        if call.protocol == Protocol::Redis && call.action.contains("SET") && self.open_requests > 0 {
+            self.set_keys.extend(call.text.split(' ').nth(1).map(str::to_owned));
+        }
         if let Some((product, request)) = self.products.get(&step.to).zip(call.http.as_ref()) {
             step.is_about(product.access(request), &request.method);
         }

@@ -146,7 +146,15 @@ fn values(response: &HttpResponse) -> Vec<(String, String)> {
                         .map(|value| (format!("cookie {cookie}"), value)),
                 );
             }
-            ("location", _) => add_link(&mut all, value),
+            ("location", _) => {
+                add_link(&mut all, value);
+                // A random ID needn't look like one, but it keeps its place and length.
+                let parts = super::location(response).into_iter().flat_map(|url| url.split('/')).enumerate();
+                let mixed = parts.filter(|(_, part)| is_mixed(part));
+                all.extend(
+                    mixed.map(|(at, part)| (format!("location {at} {}/id", part.len()), part.to_owned())),
+                );
+            }
             ("date" | "expires" | "content-length" | "content-type", _) => {}
             _ => all.push((format!("header {name}"), value.clone())),
         }
@@ -162,6 +170,13 @@ fn values(response: &HttpResponse) -> Vec<(String, String)> {
         attribute("href").or(attribute("action")).into_iter().for_each(|link| add_link(&mut all, link));
     }
     all
+}
+
+/// Whether `word` has small letters, and digits or capitals inside.
+fn is_mixed(word: &str) -> bool {
+    word.bytes().all(|letter| letter.is_ascii_alphanumeric())
+        && word.bytes().any(|letter| letter.is_ascii_lowercase())
+        && word.bytes().skip(1).any(|letter| !letter.is_ascii_lowercase())
 }
 
 /// Each part of a link has the link's pattern as its place.

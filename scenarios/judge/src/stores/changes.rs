@@ -82,7 +82,8 @@ pub(crate) fn of_table(name: &str, tables: [Option<&Rc<Table>>; 2]) -> Vec<Entry
     let (part, mut entries) = (Part::Table(name.to_owned()), Vec::new());
     let reuses_ids = tables.iter().flatten().all(|table| table.new_ids.own.is_some());
     let apart = differing(tables).into_iter().flat_map(|(key, rows)| match rows {
-        [Some(old), Some(new)] if reuses_ids && old.raw != new.raw => {
+        // An equal row may be the old one, whose deletion a power loss has undone.
+        [Some(old), Some(new)] if reuses_ids && old.raw != new.raw && old.fields != new.fields => {
             vec![(key, [Some(old), None]), (key, [None, Some(new)])]
         }
         _ => vec![(key, rows)],

@@ -66,6 +66,8 @@ pub(crate) struct Files {
     direct: BTreeSet<String>,
     /// The tables of appended files, each with whether a program has read one. If not, they are logs.
     appended: BTreeMap<String, bool>,
+    /// The open files with the number of a process, which are no data unless that changes while they stay open.
+    locks: BTreeMap<Id, (File, Option<u32>)>,
     /// Once the recording is made: the tables that its requests change, and whether reads do.
     learned: Option<BTreeMap<String, bool>>,
 }
@@ -114,6 +116,12 @@ impl File {
         };
     }
 
+    /// Its content, if that is a number and a program keeps it open.
+    fn open_number(&self) -> Option<u32> {
+        let read = || files::is_open(&self.path).then(|| files::part(&self.path, NAME_MAX)).flatten();
+        String::from_utf8_lossy(&control::on(self.node, read)?).trim().parse().ok()
+    }
+
     /// Whether it was there at the last look, or a snapshot has it.
     fn has_existed(&self) -> bool {
         self.stamp.is_some()
@@ -149,6 +157,11 @@ impl Files {
     /// Follows `path` from now on, and what is in it.
     fn follow(&mut self, node: NodeIndex, path: &str, action: Action<'_>) {
         let (id, has_begun) = (Self::id(node, path), self.has_begun);
+        if let Some((_, number)) = self.locks.get_mut(&id) {
+            // A new process writes its own.
+            *number = None;
+            return;
+        }
         let known = self.all.get(&id);
         // A program may make the folder only after it has failed to open the file.
         let is_placed = known.is_some_and(File::has_existed);
@@ -268,7 +281,26 @@ impl Files {
         self.learned = Some(tables);
     }
 
+    fn sort_out_locks(&mut self) {
+        if !self.has_begun {
+            for (id, file) in std::mem::take(&mut self.all) {
+                match file.open_number() {
+                    None => drop(self.all.insert(id, file)),
+                    number => drop(self.locks.insert(id, (file, number))),
+                }
+            }
+        } else if self.learned.is_none() {
+            let (locks, data) =
+                std::mem::take(&mut self.locks).into_iter().partition(|(_, (file, number))| {
+                    number.zip(file.open_number()).is_none_or(|(old, new)| old == new)
+                });
+            self.locks = locks;
+            self.all.extend(data.into_iter().map(|(id, (file, _))| (id, file)));
+        }
+    }
+
     pub(crate) fn read(&mut self) -> Snapshot {
+        self.sort_out_locks();
         self.has_begun = true;
         let mut all = std::mem::take(&mut self.all);
         for File { node, path, table, is_appended, .. } in

@@ -100,7 +100,7 @@ impl Redis {
                 _ if ttl != "0" => (Some(EXPIRES), EXPIRING),
                 _ => (None, ""),
             };
-            let object = decode::pattern(&key);
+            let object = crate::ids::pattern(&key);
             let table = tables.entry(format!("{role}.{object}{suffix}"));
             let table = table.or_insert(Table { role, object, has_key: true, caveat, ..Table::default() });
             if let ("stream", [state, consumers]) = (kind.as_str(), pairs) {

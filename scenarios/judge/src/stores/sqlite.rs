@@ -140,7 +140,13 @@ impl Database {
         }
         // The rows that are back aren't new ones.
         for (name, (.., table)) in &mut self.tables {
-            snapshot.get(&format!("{}.{name}", self.name)).inspect(|old| table.clone_from(old));
+            let old = snapshot.get(&format!("{}.{name}", self.name));
+            let Some(old) = old.filter(|old| !Rc::ptr_eq(old, table) && old.rows != table.rows) else {
+                continue;
+            };
+            for (key, row) in &mut Rc::make_mut(table).rows {
+                old.rows.get(key).inspect(|old| row.raw.clone_from(&old.raw));
+            }
         }
         Ok(())
     }

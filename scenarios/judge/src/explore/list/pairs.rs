@@ -42,7 +42,7 @@ impl<'a> Profile<'a> {
                 reads: accesses().flat_map(|one| one.reads.clone()).collect(),
                 writes: accesses().flat_map(|one| one.writes.clone()).collect(),
             },
-            needs_restarts: lab.forgetting(indexes()) == Some(Forgetting::Restart),
+            needs_restarts: lab.forgetting(indexes()) >= Some(Forgetting::Restart),
             steps: Digest::of(format!("{:?}", Vec::from_iter(steps)).as_bytes()),
             only_adds: operation.is_write
                 && changes().all(|change| *change == Change::Added)

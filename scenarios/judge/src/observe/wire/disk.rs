@@ -96,10 +96,6 @@ impl Wire {
             return None;
         }
         let table = local.borrow_mut().files.hear(node, path, action)?;
-        // A log that grows after the answer would look like a job.
-        if self.open_requests == 0 && local.borrow().files.is_log(&table) {
-            return None;
-        }
         let mut step = self.on_disk(Step::of_file(&role, files::ROLE, verb, table, now_ns()));
         step.is_unasked = step.is_background || self.open_requests == 0;
         if self.is_learning_idle {

@@ -57,6 +57,11 @@ impl Checkouts {
         self.mounts.borrow().iter().rev().find_map(|(target, source)| moved(path, target, source))
     }
 
+    /// Whether `folder` is a mount, or has one below it.
+    pub(super) fn has_mount(&self, folder: &str) -> bool {
+        self.mounts.borrow().iter().any(|(target, _)| Path::new(target).starts_with(folder))
+    }
+
     /// Where hogwash finds `path`, if that is in one of them.
     pub(super) fn real(&self, path: &str) -> Option<PathBuf> {
         let mounted = self.mounted(path);

@@ -292,7 +292,8 @@ impl Thread {
             Resolved::Nothing(_) if exchanges => return Err(Errno(libc::ENOENT)),
             Resolved::Nothing(path) => self.new_path(&path)?,
         };
-        if is_in_memory(&from) != is_in_memory(&to) {
+        let moves_mount = disk.lower.checkouts.has_mount(&from);
+        if moves_mount || is_in_memory(&from) != is_in_memory(&to) {
             return Err(Errno(libc::EXDEV));
         }
         if volume::status(&to).is_ok_and(|status| status.is_directory)

@@ -13,7 +13,7 @@ use std::{fs, io};
 /// Folders of dependencies and tools. They have thousands of files that no service changes, so they are mounted, not copied.
 const MOUNTED: [&str; 6] = ["node_modules", ".git", ".venv", "venv", "target", "vendor"];
 
-/// The IDs that distributions give to servers, such as `www-data`. People get higher ones.
+/// The IDs that distributions give to servers, such as `www-data`.
 const SERVER_ACCOUNTS: std::ops::Range<u32> = 1..1000;
 
 /// Whether the folder at `target` is one of those.
@@ -146,11 +146,19 @@ impl Disk {
     /// it is, and their umask, must not change a run.
     fn keep_rights(&self, file: &fs::Metadata, target: &str) {
         let Ok(status) = volume::status(target) else { return };
-        let is_kept = |id: u32| status.attributes.owner[0] == 0 && SERVER_ACCOUNTS.contains(&id);
+        let of_project = |is: &dyn Fn(&fs::Metadata) -> bool| {
+            sim::host::locate(Path::new(".")).metadata().is_ok_and(|project| is(&project))
+        };
+        let is_kept = |id: u32| {
+            status.attributes.owner[0] == 0
+                && SERVER_ACCOUNTS.contains(&id)
+                && !of_project(&|project| [project.uid(), project.gid()].contains(&id))
+        };
+        let is_for_all = file.mode() & 0o002 != 0 && !of_project(&|project| project.mode() & 0o1002 == 0o002);
         volume::change(status.inode, |own| {
             let ids = own.owner.iter_mut().zip([file.uid(), file.gid()]);
             ids.filter(|(_, id)| is_kept(*id)).for_each(|(own, id)| *own = id);
-            if is_kept(file.gid()) || file.mode() & 0o002 != 0 {
+            if is_kept(file.gid()) || is_for_all {
                 own.mode = file.mode();
             }
         });
