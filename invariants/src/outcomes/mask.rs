@@ -6,6 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Stands for a volatile value.
 pub const VOLATILE: &str = "…";
 
+/// If only one in this many values of one length and place is repeated, that is chance.
+const CHANCE: usize = 5;
+
 /// A part, and a column or JSON path.
 type Place<'a> = (&'a Part, &'a str);
 
@@ -37,6 +40,19 @@ impl<'a> Mask<'a> {
             for (place, value) in group.iter().flatten() {
                 if !group.iter().all(|repeat| repeat.contains(&(*place, *value))) {
                     stable.entry(*place).or_default().remove(value);
+                }
+            }
+        }
+        // Among many short random values, two repeats share a few.
+        for first in groups.iter().map(|group| &group[0]) {
+            let mut alike = BTreeMap::<_, Vec<&str>>::new();
+            first
+                .iter()
+                .for_each(|(place, value)| alike.entry((*place, value.len())).or_default().push(value));
+            for ((place, _), values) in alike {
+                let stable = stable.entry(place).or_default();
+                if values.iter().filter(|value| stable.contains(*value)).count() * CHANCE <= values.len() {
+                    stable.retain(|value| !values.contains(value));
                 }
             }
         }

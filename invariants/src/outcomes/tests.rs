@@ -368,3 +368,17 @@ fn a_key_that_expires_counts_only_after_successes_and_is_for_the_team() {
     assert_eq!(graded(&spending(&cart, &[200, 200], "4")), None);
     assert_eq!(graded(&spending(&cart, &[200, 409], "4")), None);
 }
+
+#[test]
+fn a_short_random_value_that_two_repeats_share_is_masked() {
+    let orders = |slugs: &str| {
+        let rows = slugs.split(' ').map(|slug| added("orders", &format!("slug={slug}")));
+        Vec::from_iter(rows)
+    };
+    let verdict = |usual: &str, found: &str| {
+        let references = vec![reference(&[200, 200], &orders(usual))];
+        graded(&comparison(Disturbance::Race, outcome(&[200, 200], &orders(found)), references))
+    };
+    assert_eq!(verdict("A# B# C# D# GY", "A3 B3 C3 D3 E3"), None);
+    assert_ne!(verdict("A# B# C# D# main", "A3 B3 C3 D3 E3"), None);
+}

@@ -136,6 +136,31 @@ fn a_reused_id_a_remembered_cursor_and_a_notice_are_no_findings() {
 }
 
 #[test]
+fn what_a_program_removes_at_each_start_is_no_damage_of_a_crash() {
+    let words = ["1 finding\n 1. Each deployment drops requests", "2 survived, 1 failed"];
+    run(&system("board"), &[], &survive(&["PUT /posts/{id}: web"]), 1, &words);
+}
+
+#[test]
+fn sessions_that_only_logins_write_are_left_out() {
+    let board = system("board");
+    append(&board, "\nPOST http://localhost:8000/login\nCookie: id=4f9a1c77e02b5d38a6c1\n{}\n");
+    run(&board, &[], &["record"], 0, &["it has sessions: files:/tmp"]);
+}
+
+#[test]
+fn an_outside_domain_has_a_mail_server() {
+    let pages = system("pages");
+    let query = r"bytes(5) + b'\1' + bytes(6) + b'\7example\3com\0\0\x0f\0\1'";
+    let script = format!(
+        "from socket import *; s = socket(type=SOCK_DGRAM); s.sendto({query}, ('127.0.0.11', 53)); print(s.recv(512)[7], 'MX')"
+    );
+    append(&pages, &format!("\n# @run web: python3 -c \"{script}\"\n"));
+    std::fs::write(pages.path().join("outside.yaml"), "x-hogwash: { outside: true }").unwrap();
+    run(&pages, &[], &["record", "-f", "outside.yaml"], 0, &["gets 200 1 MX"]);
+}
+
+#[test]
 fn record_fails_for_a_service_that_keeps_crashing() {
     let pages = system("pages");
     let worker = json!({"command": ["sh", "-c", "echo error: no broker; exit 3"], "restart": "always"});
@@ -203,7 +228,7 @@ fn a_request_that_has_expired_at_the_end_is_repeated_at_its_own_time() {
 #[test]
 fn a_volume_keeps_the_rights_that_a_server_needs() {
     let pages = system("pages");
-    let made = "mkdir -m 777 open; mkdir -m 775 own; chown 33:33 own";
+    let made = "chmod 755 .; mkdir -m 777 open; mkdir -m 775 own; chown 33:33 own";
     if !Command::new("sh").args(["-c", made]).current_dir(&pages).output().unwrap().status.success() {
         return crate::skip::skip("it needs root");
     }
@@ -214,6 +239,11 @@ fn a_volume_keeps_the_rights_that_a_server_needs() {
     .unwrap();
     append(&pages, "\n# @run web: stat --printf '%u %a, ' /open /own\n");
     run(&pages, &[], &["record", "-f", "site.yaml"], 0, &["0 777, 33 775,"]);
+    let job = "services: { job: { command: sleep infinity, user: www-data } }";
+    std::fs::write(pages.path().join("job.yaml"), job).unwrap();
+    append(&pages, "\n# @run job: id -un\n");
+    let record = ["record", "-f", "site.yaml", "-f", "job.yaml"];
+    run(&pages, &[("PATH", "/usr/bin:/bin")], &record, 0, &["gets 200 www-data"]);
 }
 
 #[test]

@@ -182,6 +182,10 @@ pub(super) fn excluded(
         () if service.recipe.is_some() => Excluded::CannotRun(format!(
             "neither it nor its Dockerfile has a command: with Docker or Podman, `--build --pull` runs that of `{image}`"
         )),
+        () if service.image.is_empty() && !service.command.is_empty() => Excluded::CannotRun(format!(
+            "it has no image, and its program `{}` is neither on this host nor in its volumes",
+            service.command[0]
+        )),
         () => Excluded::CannotRun(format!(
             "its image {:?} isn't on this host: `--pull` fetches it; to run the host's programs, give it a `command` and no `image`",
             service.image

@@ -283,8 +283,12 @@ pub(super) fn user(service: &Service, folder: &Path) -> Result<Option<String>, S
             closed.display()
         ))
     } else {
+        // Programs see the host's accounts, so `www-data` must be the one that another service changes to.
+        let accounts = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+        let account =
+            accounts.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')?.split(':').nth(1));
         // The first user that an image adds has this number.
-        Ok(Some(name.parse::<u16>().unwrap_or(1000).to_string()))
+        Ok(Some(account.unwrap_or(name).parse::<u16>().unwrap_or(1000).to_string()))
     }
 }
 

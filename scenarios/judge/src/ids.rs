@@ -11,7 +11,7 @@ thread_local! {
     static FIXED: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
 }
 
-/// The fewest letters of such an ID.
+/// The fewest letters of an ID that is like a word.
 const LETTERS_MIN: usize = 5;
 
 /// The keys or paths that differ only in one ID.
@@ -37,7 +37,8 @@ pub(crate) fn is_plain(word: &str) -> bool {
 /// Takes note of the word in `text`, a key or a path, that `is_id`. One such as `order` in `order:17` is only a prefix.
 pub(crate) fn learn(text: &str, is_id: impl Fn(&str) -> bool) {
     let mut words = text.split(|letter| !is_letter(letter));
-    let may_be_id = |word: &str| word.len() >= LETTERS_MIN && word.contains(char::is_alphabetic);
+    let may_be_id =
+        |word: &str| (word.len() >= LETTERS_MIN || !is_plain(word)) && word.contains(char::is_alphabetic);
     let Some(id) = words.find(|word| may_be_id(word) && is_id(word)) else { return };
     let Some((before, after)) = text.split_once(id) else { return };
     if is_plain(id) && (!after.is_empty() || decode::pattern(before) != before) {
@@ -84,8 +85,9 @@ mod tests {
     fn an_id_without_digits_is_known_by_an_earlier_one_in_its_place() {
         learn("paste:ihiwosafaz", |word| word == "ihiwosafaz");
         learn("/i4XWnXZr", |_| true);
-        assert_eq!(["paste:itokecaken", "/qRstUvwx"].map(pattern), ["paste:*", "/*"]);
-        let others = ["paste:about", "notes:itokecaken", "/settings"];
+        learn("/XA", |_| true);
+        assert_eq!(["paste:itokecaken", "/qRstUvwx", "/MA"].map(pattern), ["paste:*", "/*", "/*"]);
+        let others = ["paste:about", "notes:itokecaken", "/settings", "/en"];
         assert_eq!(others.map(pattern), others);
     }
 

@@ -33,7 +33,9 @@ def index(db: sqlite3.Connection) -> None:
 class Handler(BaseHTTPRequestHandler):
     def route(self, db: sqlite3.Connection, sent: dict[str, str]) -> object:
         slug = self.path.removeprefix("/posts/")
-        if self.path == "/pins":
+        if self.path == "/login":
+            Path("/tmp", self.headers["Cookie"]).write_text("ann")
+        elif self.path == "/pins":
             db.execute("pragma synchronous = extra")
             db.execute("insert into pins default values")
             db.commit()
@@ -72,5 +74,7 @@ indexed = [-1]
 notices: dict[str, str] = {}
 with connect() as first:
     first.executescript(SCHEMA)
+    # Links last until the next start.
+    first.executescript("delete from links")
     index(first)
 ThreadingHTTPServer(("", 8000), Handler).serve_forever()

@@ -109,6 +109,8 @@ impl Lab {
     ) -> Result<Comparison, Obstacle> {
         let with_reads = what != Circumstance::Text && !answer.is_open();
         let within = if answer.is_open() { Duration::ZERO } else { self.within };
+        let restarted =
+            if let Circumstance::Stop(role) = &what { [role.clone()].into() } else { BTreeSet::new() };
         let disturbance = Disturbance::Circumstance { what, earlier };
         let compared = |scene: &Scene<'_>, outcome: &Outcome| {
             scene.comparison(disturbance.clone(), scene.trial(outcome, |_| true))
@@ -126,6 +128,7 @@ impl Lab {
             self.is_harmed.set(persist(self.within / 4, recovers).await.is_err());
             if !self.is_harmed.get() {
                 scene.complete(&[], took).await?;
+                scene.learn_start(restarted, &observed).await?;
             }
         }
         Ok(compared(&scene, &observed))

@@ -14,6 +14,7 @@ use sim::history::Fact;
 use sim::net::tap;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The most tries of a call that are recorded.
@@ -48,6 +49,7 @@ impl Lab {
         let at = at
             .or_else(|| path.iter().rposition(|step| step.is_lasting && !step.is_background))
             .ok_or_else(missed)?;
+        let processes = Vec::from_iter(self.nodes().map(|node| (node, control::process(node))));
         let (answer, earlier) = self.hit(&scene, &path, at, fault).await?.ok_or_else(missed)?;
         let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
         let step = site(&path, at);
@@ -61,11 +63,18 @@ impl Lab {
             });
         }
         let tries_ns = self.tries(&path, at);
-        let mut comparison = self.judge_alone(scene, answer, earlier, story, step).await?;
+        let has_restarted = |role: &String| {
+            self.application
+                .nodes(role)
+                .into_iter()
+                .any(|node| !processes.contains(&(node, control::process(node))))
+        };
+        let restarted = path.iter().map(|step| step.from.clone()).filter(has_restarted).collect();
+        let mut comparison = self.judge_alone(scene, answer, earlier, restarted).await?;
         if let Disturbance::Fault { tries_ns: own, .. } = &mut comparison.disturbance {
             *own = tries_ns;
         }
-        Ok(comparison)
+        Ok(Comparison { story: vec![story], step, ..comparison })
     }
 
     /// Sends the request of `scene` with the fault. Returns its answer and what had changed at the fault, if it comes to that step.
@@ -141,8 +150,7 @@ impl Lab {
         mut scene: Scene<'_>,
         answer: Answer,
         earlier: Vec<Entry>,
-        story: String,
-        step: String,
+        restarted: BTreeSet<String>,
     ) -> Result<Comparison, Obstacle> {
         let (of_refusals, mut lasting) = (RefCell::default(), None);
         let compared = |scene: &Scene<'_>, first: &Outcome, retried: Option<&Outcome>| {
@@ -197,13 +205,14 @@ impl Lab {
                 if retried.is_some() {
                     of_refusals.replace(self.probe(scene.actors[0].exchange).await?.of_refusals);
                 }
+                scene.learn_start(restarted, &first).await?;
             }
         }
         let mut comparison = compared(&scene, &first, retried.as_ref());
         if let Disturbance::Fault { lasting: own, .. } = &mut comparison.disturbance {
             *own = lasting;
         }
-        Ok(Comparison { story: vec![story], step, ..comparison })
+        Ok(comparison)
     }
 
     /// The answer to the request in its recorded state, unless it has its status and changes all that it did then.

@@ -1,12 +1,12 @@
 //! A restore doesn't take back what programs remember, such as a cached session. Time or a restart does.
 
 use super::list::Listed;
-use super::scene::{Actor, Order, Scene, elsewhere};
+use super::scene::{Actor, Order, Scene, elsewhere, is_same_change};
 use super::{Lab, Obstacle};
 use crate::lesson::Forgetting;
 use crate::observe::idle::START;
 use crate::observe::operations::Operation;
-use invariants::outcomes::Part;
+use invariants::outcomes::{Entry, Outcome, Part};
 use sim::control;
 use sim::time::sleep;
 use std::collections::{BTreeMap, BTreeSet};
@@ -161,7 +161,11 @@ impl Scene<'_> {
         match lab.forgetting(exchanges()) {
             None => {}
             Some(Forgetting::Wait(time)) => sleep(time).await,
-            Some(Forgetting::Restart) => self.restart(steps.map(|step| step.from.clone()).collect()).await?,
+            Some(Forgetting::Restart) => {
+                self.restart(steps.map(|step| step.from.clone()).collect()).await?;
+                // A start may write too.
+                lab.application.restore(&self.state).await.map_err(Obstacle::Spent)?;
+            }
             Some(Forgetting::Rewind) => {
                 let labels = exchanges().map(|index| &lab.exchange(index).label);
                 let (ahead, skipped) =
@@ -172,6 +176,7 @@ impl Scene<'_> {
                 roles.extend(lab.application.wire.borrow().idle.polls.keys().map(|(role, _)| role.clone()));
                 lab.application.set_ahead(ahead.saturating_sub(skipped));
                 self.restart(roles).await?;
+                lab.application.restore(&self.state).await.map_err(Obstacle::Spent)?;
                 lab.application.set_ahead(ahead);
             }
         }
@@ -185,7 +190,27 @@ impl Scene<'_> {
         nodes.into_iter().for_each(control::bring_up);
         application.until_up(START).await.map_err(Obstacle::Spent)?;
         sleep(WARM_UP).await;
-        // A start may write too.
-        application.restore(&self.state).await.map_err(Obstacle::Spent)
+        Ok(())
+    }
+
+    /// A start has its own work, such as removing expired rows. If `observed` has changes that no reference has, this restarts
+    /// the `roles` without a request, and notes which of them that makes too.
+    pub(super) async fn learn_start(
+        &mut self,
+        roles: BTreeSet<String>,
+        observed: &Outcome,
+    ) -> Result<(), Obstacle> {
+        let references = self.trial(observed, |_| true).references;
+        let usual = || references.iter().flat_map(|one| &one.repeats).flat_map(|repeat| &repeat.entries);
+        let is_extra = |entry: &Entry| {
+            matches!(entry.part, Part::Table(_)) && !usual().any(|own| is_same_change(own, entry))
+        };
+        if !roles.is_empty() && observed.entries.iter().any(is_extra) {
+            self.begin().await?;
+            self.restart(roles).await?;
+            self.settle().await;
+            self.of_start = self.changes().await?.into_iter().filter(is_extra).collect();
+        }
+        Ok(())
     }
 }

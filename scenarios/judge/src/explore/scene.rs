@@ -102,6 +102,11 @@ pub(super) fn elsewhere(behaviour: &str) -> String {
     )
 }
 
+/// Whether both add to one part, or do the same to one row.
+pub(super) fn is_same_change(one: &Entry, other: &Entry) -> bool {
+    one.part == other.part && one.change == other.change
+}
+
 /// Whether nothing is wrong that a person should look at.
 pub(super) fn is_right(comparison: &Comparison) -> bool {
     comparison.verdict().is_none_or(|verdict| verdict.class == Class::Note)
@@ -122,6 +127,8 @@ pub(super) struct Scene<'a> {
     /// Its steps when it comes second.
     pub(super) later_paths: Vec<Vec<Step>>,
     is_limited: Cell<bool>,
+    /// What its programs change whenever they start, and its requests don't.
+    pub(super) of_start: Vec<Entry>,
 }
 
 impl<'a> Scene<'a> {
@@ -137,6 +144,7 @@ impl<'a> Scene<'a> {
             later_paths: paths.clone(),
             paths,
             is_limited: Cell::new(false),
+            of_start: Vec::new(),
         }
     }
 
@@ -458,6 +466,10 @@ impl<'a> Scene<'a> {
         }
         let mut observed = observed.clone();
         observed.entries.retain(|entry| !self.is_unrepeated(&entry.part));
+        for own in &self.of_start {
+            let found = observed.entries.iter().position(|entry| is_same_change(entry, own));
+            found.into_iter().for_each(|at| drop(observed.entries.remove(at)));
+        }
         Trial { observed, references }
     }
 

@@ -53,12 +53,11 @@ impl Application {
 fn folders(exchanges: &[Exchange]) -> BTreeMap<String, bool> {
     let logins =
         BTreeSet::from_iter(exchanges.iter().flat_map(|exchange| vary::credentials(&exchange.request)));
-    let has_sessions = |name: &String| {
-        let mut files = exchanges
-            .iter()
-            .filter_map(|exchange| exchange.after.get(name))
-            .flat_map(|table| table.rows.keys());
-        files.any(|file| logins.iter().any(|login| file.contains(login)))
+    // The numbers of its files that are named by a login, and of all.
+    let sessions = |name: &String| {
+        let tables = exchanges.iter().filter_map(|exchange| exchange.after.get(name));
+        let files = BTreeSet::from_iter(tables.flat_map(|table| table.rows.keys()));
+        (files.iter().filter(|file| logins.iter().any(|login| file.contains(login))).count(), files.len())
     };
     // The numbers of writes and of reads that change each.
     let mut changers = BTreeMap::<String, [usize; 2]>::new();
@@ -71,7 +70,8 @@ fn folders(exchanges: &[Exchange]) -> BTreeMap<String, bool> {
     // A few reads may change a store too: one makes its first file, and a link deletes something.
     let all_reads = exchanges.iter().filter(|exchange| is_read(&exchange.request)).count();
     let is_of_reads = |name, [writes, reads]: [usize; 2]| {
-        reads > 0 && (writes < 2 * reads || 2 * reads > all_reads || has_sessions(name))
+        let (sessions, files) = sessions(name);
+        sessions > 0 && (reads > 0 || 2 * sessions >= files) || writes < 2 * reads || 2 * reads > all_reads
     };
     changers.iter().map(|(name, counts)| (name.clone(), is_of_reads(name, *counts))).collect()
 }

@@ -8,7 +8,10 @@ use invariants::outcomes::Change;
 
 fn is_sent(request: &HttpRequest, word: &str) -> bool {
     let sent = format!("{} {}", request.target, String::from_utf8_lossy(&request.body));
-    sent.to_lowercase().contains(&word.to_lowercase())
+    let (sent, word) = (sent.to_lowercase(), word.to_lowercase());
+    // A short one may be part of a token by chance.
+    let is_whole = |(at, _)| !sent[at + word.len()..].starts_with(char::is_alphanumeric);
+    sent.match_indices(&word).any(is_whole)
 }
 
 impl Application {

@@ -18,7 +18,7 @@ const TEXT_MAX: usize = 1 << 16;
 const NAME_MAX: usize = 255;
 pub(crate) const LOG: &str = "files are only appended to there, as to a log";
 const OPEN: &str = "a program keeps a file open there, so it can't be restored";
-pub(crate) const READS: &str = "reads write there too";
+pub(crate) const READS: &str = "reads write there too, or it has sessions";
 /// The longest that a call may be held before it makes its file.
 const HELD_MAX: Duration = Duration::from_secs(60);
 

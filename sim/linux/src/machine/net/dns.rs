@@ -27,6 +27,7 @@ const RECORDS_MOST: usize = 25;
 /// Types of records.
 const A: u16 = 1;
 const PTR: u16 = 12;
+const MX: u16 = 15;
 const NO_SUCH_NAME: u8 = 3;
 
 /// Starts the server, unless it runs.
@@ -99,6 +100,10 @@ async fn reply(query: &[u8], names: &[String]) -> Option<Vec<u8>> {
     let mut found =
         if kind == PTR { pointer(&name, names).into_iter().collect() } else { addresses(&name).await };
     let code = if found.is_empty() { NO_SUCH_NAME } else { 0 };
+    // Applications check that a user's domain takes mail. It is its own mail server, with the preference 10.
+    if code == 0 && name.contains('.') {
+        found.push((MX, vec![0, 10, 0xC0, 12]));
+    }
     // A name without a record of the type that was asked for has an empty answer.
     found.retain(|(of, _)| *of == kind);
     let mut reply = header[..2].to_vec();
