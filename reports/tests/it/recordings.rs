@@ -126,6 +126,21 @@ fn an_application_that_refuses_visitors_gets_its_recording_as_load() {
 }
 
 #[test]
+fn the_load_has_the_recorded_reads_if_no_write_can_be_repeated() {
+    let pages = system("pages");
+    let source = pages.path().join("app.py");
+    let once = std::fs::read_to_string(&source)
+        .unwrap()
+        .replace("not in self.path", "not in self.path and not PAGE.exists()");
+    std::fs::write(
+        source,
+        once.replace("else 400", "else 401").replace("sent[\"version\"]", "sent.get(\"version\")"),
+    )
+    .unwrap();
+    run(&pages, &[], &survive(&["crash:web"]), 0, &["clients have learned the application", "survived (1)"]);
+}
+
+#[test]
 fn a_reused_id_a_remembered_cursor_and_a_notice_are_no_findings() {
     let (board, only) = (
         system("board"),

@@ -82,9 +82,10 @@ impl Study {
         self.lesson.is_draft
     }
 
-    /// Whether some of its writes can be sent again and again, even if their effects can't be counted.
-    pub fn has_repeatable_writes(&self) -> bool {
-        !self.lesson.steady.writes.is_empty()
+    /// Whether it has writes that can be sent again and again, or reads after its writes. Their effects needn't be countable.
+    pub fn has_repeatable_requests(&self) -> bool {
+        let steady = &self.lesson.steady;
+        !steady.writes.is_empty() || steady.last.is_some() && !steady.reads.is_empty()
     }
 
     /// Gives `plan` what later runs need to know.

@@ -304,6 +304,7 @@ impl<'a> Scene<'a> {
             let answer = self.lab.application.send(traced.as_ref().unwrap_or(request)).await.ok();
             entries.push(shown(&self.lab.operations.names[*read], answer.as_ref()));
         }
+        self.lab.application.wire.borrow_mut().recorder.reads(&entries);
         entries
     }
 

@@ -48,12 +48,15 @@ impl Lab {
             .filter(|main| Some(*main) != usual && all.iter().all(|(own, _)| own != main))
         {
             let earlier = self.repeatable(&firsts, Some(main)).await;
-            if all.is_empty() || earlier.iter().any(|(own, _)| *own == main) {
+            if earlier.iter().any(|(own, _)| *own == main || all.is_empty()) {
                 (last, all) = (Some(main), earlier);
             }
         }
         let with_jobs =
             exchanges.iter().filter(|exchange| exchange.has_job() && exchange.label.timer.is_zero());
+        // The load's part of the recording ends at the next write.
+        let is_end = |index: &usize| Some(*index) > last && !requests::is_read(&exchanges[*index].request);
+        let end = (0..exchanges.len()).find(is_end).unwrap_or(exchanges.len());
         let mut steady = Steady {
             last: last.and_then(|last| Spot::of(&exchanges[..=last])),
             settling: with_jobs
@@ -61,7 +64,7 @@ impl Lab {
                 .max()
                 .unwrap_or_default(),
             stores: self.application.store_roles.clone(),
-            reads: exchanges
+            reads: exchanges[..end]
                 .iter()
                 .filter(|one| one.is_read())
                 .map(|one| requests::kind(&one.request))

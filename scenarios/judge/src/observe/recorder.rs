@@ -35,6 +35,8 @@ struct Attempt {
     meanings: BTreeMap<Stream, (Vec<String>, Vec<String>)>,
     /// Digests of the changes that were seen in it, or of what its read has shown.
     changes: BTreeSet<u64>,
+    /// Those of what later reads have shown. Only they tell which attempt has left a cache stale.
+    reads: BTreeSet<u64>,
     /// Whether it has a fault, or requests that overlap.
     is_disturbed: bool,
 }
@@ -158,6 +160,10 @@ impl Recorder {
 
     pub(crate) fn changes(&mut self, entries: &[Entry]) {
         self.attempts.last_mut().map(|attempt| attempt.changes.insert(digest(entries.iter())));
+    }
+
+    pub(crate) fn reads(&mut self, entries: &[Entry]) {
+        self.attempts.last_mut().map(|attempt| attempt.reads.insert(digest(entries.iter())));
     }
 
     /// A call of `caller` that is work, or a poll.
@@ -380,6 +386,7 @@ impl Recorder {
 
     /// The attempt that has led to `outcome`. Of several, the first that is held at `step`.
     fn attempt(&self, outcome: &Outcome, is_disturbed: bool, step: &str) -> Option<&Attempt> {
+        let reads = digest(outcome.entries.iter().filter(|entry| matches!(entry.part, Part::Read(_))));
         let fit = |attempt: &&Attempt| {
             let events = || attempt.events.values();
             let has_answers = outcome.answers.iter().enumerate().all(|(actor, answer)| {
@@ -389,7 +396,7 @@ impl Recorder {
             let held = events().flat_map(|event| &event.call).filter(|call| call.is_held);
             let is_at_step =
                 held.min_by_key(|call| call.write.at_ns).is_some_and(|call| step.starts_with(&call.words));
-            (attempt.is_disturbed == is_disturbed, has_answers, is_at_step)
+            (attempt.is_disturbed == is_disturbed, has_answers, attempt.reads.contains(&reads), is_at_step)
         };
         // Later reads are no part of an attempt, but one that overlaps a write is all of its outcome.
         let counts = |entry: &&Entry| {

@@ -200,12 +200,16 @@ pub(crate) fn selection(request: &HttpRequest, place: &Place) -> Option<String> 
 pub(crate) fn route(request: &HttpRequest, is_stored: impl Fn(&str) -> bool) -> Vec<String> {
     let part = |(place, value): (Place, String)| {
         let Place::Query(name) = place else { return None };
+        // A flag such as `?delete` is its own value.
+        let is_flag = request.target.split(['?', '&']).any(|part| part == name);
+        let (before, value) =
+            if is_flag { (String::new(), name.clone()) } else { (format!("{name}="), value) };
         let pattern = decode::pattern(&value);
         let is_route = pattern.len() <= WORD_MAX
             && (pattern == value || value.starts_with('/'))
             && pattern.contains(|letter: char| letter.is_ascii_alphabetic())
             && pattern.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-./*".contains(&byte));
-        (is_route && !super::is_credential(&name) && !is_stored(&value)).then(|| format!("{name}={pattern}"))
+        (is_route && !super::is_credential(&name) && !is_stored(&value)).then(|| before + &pattern)
     };
     values(request).into_iter().filter_map(part).collect()
 }
@@ -257,6 +261,7 @@ mod tests {
         };
         assert_eq!(of("/?c=Task&a=save&id=7&item=tea&csrf_token=abc&ref=x9f3"), ["c=Task", "a=save"]);
         assert_eq!(of("/index.php?to=/v2/posts/12"), ["to=/v2/posts/*"]);
+        assert_eq!(of("/script.php?end_async&note=&x9f3"), ["end_async"]);
     }
 
     #[test]

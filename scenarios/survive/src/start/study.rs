@@ -207,7 +207,7 @@ impl System<'_> {
     pub(super) fn adopt_users(&mut self, study: &Study) -> bool {
         let plan = &mut self.plan;
         let has_probes = stores::stores(plan).iter().any(|store| store.is_probe);
-        let tests_more = study.is_home_refused || study.has_repeatable_writes() && !has_probes;
+        let tests_more = study.is_home_refused || study.has_repeatable_requests() && !has_probes;
         if !judge::has_load(plan) && !stores::has_app_users(plan) && !tests_more {
             return false;
         }

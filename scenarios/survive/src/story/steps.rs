@@ -1,7 +1,7 @@
 //! Chooses the few events of a timeline that tell a story.
 
 use super::{Kind, Step, Weight};
-use invariants::outcomes::{Circumstance, Comparison, Disturbance, FILES, Part};
+use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, FILES, Part};
 use judge::timeline::{Call, Difference, End, Event, Timelines};
 use sim::history::Digest;
 use sim::text::counted;
@@ -291,7 +291,7 @@ impl<'a> Teller<'a> {
 
 /// What a user does. `earlier` are the events before.
 fn of_user(event: &Event, earlier: &[Event]) -> String {
-    let answer = event.status.map_or("no answer".to_owned(), |status| format!("status {status}"));
+    let answer = Answer { status: event.status, ..Answer::default() }.words();
     let same = earlier.iter().rfind(|other| other.kind == Kind::Request && other.text == event.text);
     match (event.kind, same, &event.difference) {
         (Kind::Answer, ..) if event.times > 0 => {
