@@ -14,7 +14,7 @@ use survive::targets::Targets;
 pub(super) const COLUMNS: [&str; 4] = ["data", "back after", "longest outage", "users saw"];
 pub(super) const NO_EFFECT: &str = "the fault hit nothing";
 /// What would test a part on which no request depends.
-pub(super) const TO_TEST: &str = "To test a part, give clients requests that need it: an OpenAPI description, or `http-create` and `http-read`.";
+pub(super) const TO_TEST: &str = "To test a part, give clients requests that need it: a recording, an OpenAPI description, or `http-create` and `http-read`.";
 /// Number of questions that a finding names.
 const NAMED_MOST: usize = 3;
 

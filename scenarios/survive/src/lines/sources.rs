@@ -104,6 +104,12 @@ fn is_carrier(file: &str) -> bool {
     }
 }
 
+/// Whether `file` is a script that pip has put into a virtual environment, such as `venv/bin/gunicorn`.
+fn is_launcher(file: &Path) -> bool {
+    file.parent()
+        .is_some_and(|folder| folder.ends_with("bin") && folder.with_file_name("pyvenv.cfg").exists())
+}
+
 impl Sources {
     pub(super) fn new(plan: &Plan, project: &Path) -> Self {
         let volumes = |node: &sim::plan::NodePlan| {
@@ -126,6 +132,7 @@ impl Sources {
             let is_installed = installed(frame.file).is_some();
             let found = self.find(sent.nodes[0], &frame).filter(|_| frame.line > 0);
             match found {
+                Some((location, _)) if is_launcher(Path::new(&location.file)) => break,
                 Some((location, true)) if stack.own.is_none() => stack.own = Some(location),
                 Some((location, true)) if stack.callers.len() < CALLERS_MAX => stack.callers.push(location),
                 _ if stack.own.is_some() => break,
@@ -285,6 +292,15 @@ fn files(project: &Path) -> BTreeMap<String, Vec<PathBuf>> {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_script_of_a_virtual_environment_is_no_code_of_the_application() {
+        let folder = tempfile::tempdir().unwrap();
+        let script = folder.path().join("bin/gunicorn");
+        assert!(!super::is_launcher(&script));
+        std::fs::write(folder.path().join("pyvenv.cfg"), "").unwrap();
+        assert!(super::is_launcher(&script) && !super::is_launcher(&folder.path().join("app/main.py")));
+    }
+
     #[test]
     fn a_line_keeps_its_code_and_loses_its_passwords() {
         for (code, shown) in [

@@ -2,7 +2,7 @@
 
 use invariants::effects::Damage;
 use invariants::outcomes::{Change, Circumstance, Comparison, Delivery, Disturbance, FILES, Part};
-use judge::timeline::Event;
+use judge::timeline::{Call, Event};
 use std::collections::BTreeSet;
 
 /// `parts` are those that are wrong.
@@ -15,8 +15,9 @@ pub(super) fn usual(
     let mut held = events.iter().flat_map(|event| &event.call).filter(|call| call.is_held);
     let is_call =
         parts.iter().any(|part| matches!(part, Part::Call(_))) || held.any(|call| call.words.contains(" /"));
-    let lasting = events.iter().flat_map(|event| &event.call).filter(|call| call.is_lasting);
-    let callees = BTreeSet::from_iter(lasting.map(|call| &call.to));
+    let mut lasting = events.iter().flat_map(|event| &event.call).filter(|call| call.is_lasting);
+    let callees = BTreeSet::from_iter(lasting.clone().map(|call| &call.to));
+    let is_on_files = |call: &Call| call.objects.iter().any(|table| table.starts_with(FILES));
     match (damage, &comparison.disturbance) {
         (Damage::HalfDone | Damage::Lost, _) if super::steps::is_overtaken(events) => {
             "a job has overtaken its request: queue it only after these writes, or check its state and write in one atomic step"
@@ -48,6 +49,9 @@ pub(super) fn usual(
         }
         (Damage::DoneTwice, _) => {
             "store a unique key of the request or job in the same transaction as its effect, and skip the work if it is there"
+        }
+        (Damage::TornRead, _) if !callees.is_empty() && lasting.all(is_on_files) => {
+            "write each file under another name and rename it, and let a read expect that a file is gone"
         }
         (Damage::TornRead, _) if !events.is_empty() && !has_sql(events) => {
             "read all keys in one atomic step (MULTI, or a script), and write them in one too"
