@@ -9,6 +9,7 @@ mod grade;
 mod mask;
 mod oracle;
 mod service;
+mod start;
 #[cfg(test)]
 mod tests;
 
@@ -244,6 +245,9 @@ pub struct Comparison {
     pub queues: BTreeSet<String>,
     /// The team's lines that accept differences.
     pub accepted: BTreeSet<String>,
+    /// What the restarted programs change without any request too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub of_start: Vec<Entry>,
 }
 
 /// How much a difference weighs, the worst first.

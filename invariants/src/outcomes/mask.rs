@@ -8,6 +8,8 @@ pub const VOLATILE: &str = "…";
 
 /// If only one in this many values of one length and place is repeated, that is chance.
 const CHANCE: usize = 5;
+/// A longer random value is hardly ever repeated.
+const SHORT_MAX: usize = 3;
 
 /// A part, and a column or JSON path.
 type Place<'a> = (&'a Part, &'a str);
@@ -49,7 +51,7 @@ impl<'a> Mask<'a> {
             first
                 .iter()
                 .for_each(|(place, value)| alike.entry((*place, value.len())).or_default().push(value));
-            for ((place, _), values) in alike {
+            for ((place, _), values) in alike.into_iter().filter(|((_, length), _)| *length <= SHORT_MAX) {
                 let stable = stable.entry(place).or_default();
                 if values.iter().filter(|value| stable.contains(*value)).count() * CHANCE <= values.len() {
                     stable.retain(|value| !values.contains(value));

@@ -100,6 +100,7 @@ impl Comparison {
             .chain([self.of_expiring(), self.of_refused_callback()])
             .flatten()
             .min_by_key(|verdict| verdict.class)
+            .map(|whole| self.apart_from_start(whole))
     }
 
     /// Whether both requests of a race get the same number, which they never do one after the other.

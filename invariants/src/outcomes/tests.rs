@@ -58,6 +58,7 @@ fn comparison(disturbance: Disturbance, observed: Outcome, references: Vec<Refer
         inputs: ["wallets", "orders", "jobs"].map(str::to_owned).into(),
         queues: ["jobs".to_owned()].into(),
         accepted: BTreeSet::new(),
+        of_start: Vec::new(),
     }
 }
 
@@ -381,4 +382,20 @@ fn a_short_random_value_that_two_repeats_share_is_masked() {
     };
     assert_eq!(verdict("A# B# C# D# GY", "A3 B3 C3 D3 E3"), None);
     assert_ne!(verdict("A# B# C# D# main", "A3 B3 C3 D3 E3"), None);
+    assert_ne!(verdict("aaaa# bbbb# cccc# dddd# owner", "aaaa3 bbbb3 cccc3 dddd3 eeee3"), None);
+}
+
+#[test]
+fn the_work_of_a_start_is_a_decision_and_hides_no_other_damage() {
+    let (order, reset) = (added("orders", "item=tea"), updated("wallets", "tokens=3", "tokens=0"));
+    let class = |found: &[Entry]| {
+        let references = vec![reference(&[200], std::slice::from_ref(&order))];
+        let stop =
+            Disturbance::Circumstance { what: Circumstance::Stop("web".to_owned()), earlier: Vec::new() };
+        let whole = comparison(stop, outcome(&[200], found), references);
+        graded(&Comparison { of_start: vec![reset.clone()], ..whole }).map(|(class, _)| class)
+    };
+    assert_eq!(class(&[order.clone(), reset.clone()]), Some(Class::Decision));
+    assert_eq!(class(std::slice::from_ref(&reset)), Some(Class::WrongResult));
+    assert_eq!(class(&[order.clone(), updated("wallets", "debt=0", "debt=5")]), Some(Class::WrongResult));
 }

@@ -151,9 +151,10 @@ fn a_reused_id_a_remembered_cursor_and_a_notice_are_no_findings() {
 }
 
 #[test]
-fn what_a_program_removes_at_each_start_is_no_damage_of_a_crash() {
-    let words = ["1 finding\n 1. Each deployment drops requests", "2 survived, 1 failed"];
-    run(&system("board"), &[], &survive(&["PUT /posts/{id}: web"]), 1, &words);
+fn what_a_program_removes_at_each_start_is_for_the_team_to_decide() {
+    let words =
+        ["[for you to decide]", "links has lost row 1", "a restart does that without any request too"];
+    run(&system("board"), &[], &survive(&["PUT /posts/{id}: web crashes"]), 0, &words);
 }
 
 #[test]

@@ -37,10 +37,12 @@ pub(crate) fn is_plain(word: &str) -> bool {
 /// Takes note of the word in `text`, a key or a path, that `is_id`. One such as `order` in `order:17` is only a prefix.
 pub(crate) fn learn(text: &str, is_id: impl Fn(&str) -> bool) {
     let mut words = text.split(|letter| !is_letter(letter));
-    let may_be_id =
-        |word: &str| (word.len() >= LETTERS_MIN || !is_plain(word)) && word.contains(char::is_alphabetic);
-    let Some(id) = words.find(|word| may_be_id(word) && is_id(word)) else { return };
-    let Some((before, after)) = text.split_once(id) else { return };
+    let may_be_id = |word: &str| {
+        (word.len() >= LETTERS_MIN || !is_plain(word) && text.ends_with(word))
+            && word.contains(char::is_alphabetic)
+    };
+    let Some(id) = words.rfind(|word| may_be_id(word) && is_id(word)) else { return };
+    let Some((before, after)) = text.rsplit_once(id) else { return };
     if is_plain(id) && (!after.is_empty() || decode::pattern(before) != before) {
         return;
     }
@@ -94,7 +96,8 @@ mod tests {
     #[test]
     fn prefixes_pages_and_queues_keep_their_names() {
         pattern("celery");
-        ["order:17", "/k3x9a", "ihiwos"].iter().for_each(|text| learn(text, |_| true));
+        ["order:17", "/k3x9a", "/v1/doc", "ihiwos"].iter().for_each(|text| learn(text, |_| true));
         assert_eq!(["stock:18", "/login", "celery"].map(pattern), ["stock:*", "/login", "celery"]);
+        assert!(!is_seen("v1"));
     }
 }

@@ -82,7 +82,7 @@ impl Study {
         self.lesson.is_draft
     }
 
-    /// Whether it has writes that can be sent again and again, or reads after its writes. Their effects needn't be countable.
+    /// Whether it has writes, and they or its reads can be sent again and again. Their effects needn't be countable.
     pub fn has_repeatable_requests(&self) -> bool {
         let steady = &self.lesson.steady;
         !steady.writes.is_empty() || steady.last.is_some() && !steady.reads.is_empty()

@@ -228,6 +228,7 @@ impl Lab {
             inputs: BTreeSet::new(),
             queues: BTreeSet::new(),
             accepted: self.accepted.clone(),
+            of_start: Vec::new(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A restore doesn't take back what programs remember, such as a cached session. Time or a restart does.
 
 use super::list::Listed;
-use super::scene::{Actor, Order, Scene, elsewhere, is_same_change};
+use super::scene::{Actor, Order, Scene, elsewhere};
 use super::{Lab, Obstacle};
 use crate::lesson::Forgetting;
 use crate::observe::idle::START;
@@ -203,7 +203,8 @@ impl Scene<'_> {
         let references = self.trial(observed, |_| true).references;
         let usual = || references.iter().flat_map(|one| &one.repeats).flat_map(|repeat| &repeat.entries);
         let is_extra = |entry: &Entry| {
-            matches!(entry.part, Part::Table(_)) && !usual().any(|own| is_same_change(own, entry))
+            matches!(entry.part, Part::Table(_))
+                && !usual().any(|own| own.part == entry.part && own.change == entry.change)
         };
         if !roles.is_empty() && observed.entries.iter().any(is_extra) {
             self.begin().await?;

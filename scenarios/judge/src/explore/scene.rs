@@ -102,11 +102,6 @@ pub(super) fn elsewhere(behaviour: &str) -> String {
     )
 }
 
-/// Whether both add to one part, or do the same to one row.
-pub(super) fn is_same_change(one: &Entry, other: &Entry) -> bool {
-    one.part == other.part && one.change == other.change
-}
-
 /// Whether nothing is wrong that a person should look at.
 pub(super) fn is_right(comparison: &Comparison) -> bool {
     comparison.verdict().is_none_or(|verdict| verdict.class == Class::Note)
@@ -467,10 +462,6 @@ impl<'a> Scene<'a> {
         }
         let mut observed = observed.clone();
         observed.entries.retain(|entry| !self.is_unrepeated(&entry.part));
-        for own in &self.of_start {
-            let found = observed.entries.iter().position(|entry| is_same_change(entry, own));
-            found.into_iter().for_each(|at| drop(observed.entries.remove(at)));
-        }
         Trial { observed, references }
     }
 
@@ -512,6 +503,7 @@ impl<'a> Scene<'a> {
             inputs: self.lab.operations.inputs.clone(),
             queues: self.lab.operations.queues.clone(),
             accepted: self.lab.accepted.clone(),
+            of_start: self.of_start.clone(),
         }
     }
 }

@@ -71,7 +71,7 @@ fn folders(exchanges: &[Exchange]) -> BTreeMap<String, bool> {
     let all_reads = exchanges.iter().filter(|exchange| is_read(&exchange.request)).count();
     let is_of_reads = |name, [writes, reads]: [usize; 2]| {
         let (sessions, files) = sessions(name);
-        sessions > 0 && (reads > 0 || 2 * sessions >= files) || writes < 2 * reads || 2 * reads > all_reads
+        sessions > 0 && (reads > 0 || 2 * sessions > files) || writes < 2 * reads || 2 * reads > all_reads
     };
     changers.iter().map(|(name, counts)| (name.clone(), is_of_reads(name, *counts))).collect()
 }

@@ -10,7 +10,11 @@ fn is_sent(request: &HttpRequest, word: &str) -> bool {
     let sent = format!("{} {}", request.target, String::from_utf8_lossy(&request.body));
     let (sent, word) = (sent.to_lowercase(), word.to_lowercase());
     // A short one may be part of a token by chance.
-    let is_whole = |(at, _)| !sent[at + word.len()..].starts_with(char::is_alphanumeric);
+    let is_whole = |(at, _): (usize, &str)| {
+        let (before, after) = (&sent[..at], &sent[at + word.len()..]);
+        let is_apart = !before.ends_with(char::is_alphanumeric) || before.bytes().nth_back(2) == Some(b'%');
+        is_apart && !after.starts_with(char::is_alphanumeric)
+    };
     sent.match_indices(&word).any(is_whole)
 }
 

@@ -66,8 +66,9 @@ pub(crate) struct Files {
     direct: BTreeSet<String>,
     /// The tables of appended files, each with whether a program has read one. If not, they are logs.
     appended: BTreeMap<String, bool>,
-    /// The open files with the number of a process, which are no data unless that changes while they stay open.
-    locks: BTreeMap<Id, (File, Option<u32>)>,
+    /// The open files with the number of a process, which are no data unless that changes without a restart. Each has that
+    /// number, and which start of its node has written it.
+    locks: BTreeMap<Id, (File, [u32; 2])>,
     /// Once the recording is made: the tables that its requests change, and whether reads do.
     learned: Option<BTreeMap<String, bool>>,
 }
@@ -116,10 +117,11 @@ impl File {
         };
     }
 
-    /// Its content, if that is a number and a program keeps it open.
-    fn open_number(&self) -> Option<u32> {
+    /// Its content, if that is a number and a program keeps it open, and the number of its node's process.
+    fn open_number(&self) -> Option<[u32; 2]> {
         let read = || files::is_open(&self.path).then(|| files::part(&self.path, NAME_MAX)).flatten();
-        String::from_utf8_lossy(&control::on(self.node, read)?).trim().parse().ok()
+        let number = String::from_utf8_lossy(&control::on(self.node, read)?).trim().parse().ok()?;
+        Some([number, control::process(self.node)?])
     }
 
     /// Whether it was there at the last look, or a snapshot has it.
@@ -157,9 +159,7 @@ impl Files {
     /// Follows `path` from now on, and what is in it.
     fn follow(&mut self, node: NodeIndex, path: &str, action: Action<'_>) {
         let (id, has_begun) = (Self::id(node, path), self.has_begun);
-        if let Some((_, number)) = self.locks.get_mut(&id) {
-            // A new process writes its own.
-            *number = None;
+        if self.locks.contains_key(&id) {
             return;
         }
         let known = self.all.get(&id);
@@ -286,13 +286,13 @@ impl Files {
             for (id, file) in std::mem::take(&mut self.all) {
                 match file.open_number() {
                     None => drop(self.all.insert(id, file)),
-                    number => drop(self.locks.insert(id, (file, number))),
+                    Some(number) => drop(self.locks.insert(id, (file, number))),
                 }
             }
         } else if self.learned.is_none() {
             let (locks, data) =
-                std::mem::take(&mut self.locks).into_iter().partition(|(_, (file, number))| {
-                    number.zip(file.open_number()).is_none_or(|(old, new)| old == new)
+                std::mem::take(&mut self.locks).into_iter().partition(|(_, (file, [old, then]))| {
+                    file.open_number().is_none_or(|[new, now]| new == *old || now != *then)
                 });
             self.locks = locks;
             self.all.extend(data.into_iter().map(|(id, (file, _))| (id, file)));
