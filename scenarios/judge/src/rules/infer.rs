@@ -46,8 +46,11 @@ impl Repeat {
                 (_, Change::Updated(_)) if !queues.contains(&table) => {
                     let is_number =
                         |(_, value): &&(String, Option<String>)| value.as_deref().and_then(amount).is_some();
+                    // A sum has one value of each row, and which of a list comes first is chance.
+                    let is_single = |path: &String| fields.iter().filter(|(own, _)| own == path).count() == 1;
                     let numbers = fields
                         .iter()
+                        .filter(|(path, _)| is_single(path))
                         .filter(is_number)
                         .filter(|(path, _)| before.iter().filter(is_number).any(|(old, _)| old == path));
                     counts.extend(numbers.map(|(path, _)| {
@@ -215,6 +218,13 @@ mod tests {
             repeat("a", [&[&from], &[&to], &[&to]])
         };
         assert_eq!(lines(&[vec![likes([1, 2]), likes([2, 3])]]), [["+1 sum of a.stats->likes"]]);
+    }
+
+    #[test]
+    fn the_numbers_of_a_growing_list_are_no_sum() {
+        let grown = |from: &str, to: &str| repeat("a", [&[from], &[to], &[to]]);
+        let repeats = vec![grown("ids=[1]", "ids=[1,2]"), grown("ids=[1,2]", "ids=[1,2,3]")];
+        assert_eq!(lines(&[repeats]), [[""; 0]]);
     }
 
     #[test]
