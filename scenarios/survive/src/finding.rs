@@ -79,6 +79,10 @@ impl<'a> Sign<'a> {
     }
 }
 
+fn harms<'a>(signs: &[Sign<'a>]) -> BTreeSet<(Damage, &'a str)> {
+    signs.iter().filter_map(Sign::harm).collect()
+}
+
 /// The findings of `answers`, ranked. The answers may be to any questions.
 pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
     let mut groups: Vec<Vec<Sign<'_>>> = Vec::new();
@@ -90,11 +94,14 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
     }
     let mut causes: Vec<Vec<Sign<'_>>> = Vec::new();
     for group in groups {
-        let harms: BTreeSet<_> = group.iter().filter_map(Sign::harm).collect();
-        match causes
-            .iter_mut()
-            .find(|known| known.iter().filter_map(Sign::harm).any(|harm| harms.contains(&harm)))
-        {
+        let own = harms(&group);
+        // One step that all operations take, such as noting the time of a change, mustn't join their other bugs.
+        let is_same = |known: &&mut Vec<Sign<'_>>| {
+            let known = harms(known);
+            !own.is_disjoint(&known) && (own.is_subset(&known) || known.is_subset(&own))
+        };
+        match causes.iter_mut().find(is_same) {
+            Some(known) if own.len() > harms(known).len() => drop(known.splice(..0, group)),
             Some(known) => known.extend(group),
             None => causes.push(group),
         }
@@ -286,6 +293,10 @@ mod tests {
         let findings = findings(&answers);
         assert_eq!(Vec::from_iter(findings.iter().map(|finding| finding.answers.len())), [2, 1, 1]);
         assert_eq!(findings[0].evidence, ["the same happens to PUT /c"]);
+        let (file, row) =
+            (("PUT /a", "crash at a file", Some("api")), ("PUT /c", "crash at a row", Some("api")));
+        let each_has_its_own = [cut("PUT /a"), file, cut("PUT /c"), row].map(failed);
+        assert_eq!(super::findings(&each_has_its_own).len(), 2);
     }
 
     #[test]
