@@ -158,6 +158,12 @@ fn what_a_program_removes_at_each_start_is_for_the_team_to_decide() {
 }
 
 #[test]
+fn a_commit_that_a_power_loss_undoes_gets_the_setting_of_sqlite_as_its_fix() {
+    let only = survive(&["POST /posts: board.db loses power"]);
+    run(&system("board"), &[], &only, 1, &["acknowledged, and then lost", "PRAGMA synchronous = EXTRA"]);
+}
+
+#[test]
 fn sessions_that_only_logins_write_are_left_out() {
     let board = system("board");
     append(&board, "\nPOST http://localhost:8000/login\nCookie: id=4f9a1c77e02b5d38a6c1\n{}\n");
