@@ -18,7 +18,9 @@ pub(super) fn usual(
     let mut lasting = events.iter().flat_map(|event| &event.call).filter(|call| call.is_lasting);
     let callees = BTreeSet::from_iter(lasting.clone().map(|call| &call.to));
     let is_on_files = |call: &Call| call.objects.iter().any(|table| table.starts_with(FILES));
-    let is_on_sqlite = |call: &Call| call.write.access.is_some() && !is_on_files(call);
+    let is_lost_by_sqlite = |call: &Call| {
+        call.write.access.is_some() && parts.iter().any(|part| part.name().starts_with(&call.to))
+    };
     match (damage, &comparison.disturbance) {
         (Damage::HalfDone | Damage::Lost, _) if super::steps::is_overtaken(events) => {
             "a job has overtaken its request: queue it only after these writes, or check its state and write in one atomic step"
@@ -44,7 +46,7 @@ pub(super) fn usual(
         (Damage::HalfDone, _) if callees.len() > 1 || is_call => {
             "store the work that is still due in the same transaction, and let a worker retry it until it is done (an outbox)"
         }
-        (Damage::Lost, _) if callees.len() == 1 && lasting.clone().all(is_on_sqlite) => {
+        (Damage::Lost, _) if lasting.clone().any(is_lost_by_sqlite) => {
             "answer with success only after the commit, and set `PRAGMA synchronous = EXTRA`: otherwise a power loss can undo SQLite's last commit"
         }
         (Damage::HalfDone, _) => "make these writes in one transaction",
