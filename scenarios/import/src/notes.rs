@@ -27,7 +27,7 @@ pub(super) fn differences(services: &[Service], ignored: &[String], folder: &Pat
     notes.extend((!shared.is_empty()).then(|| {
         let names =
             Vec::from_iter(shared.iter().map(|name| format!("`{}`", crate::files::name(name)))).join(", ");
-        format!("services share the files in {names} when they open them, but no locks or sockets there")
+        format!("services share the files and locks in {names}, but no sockets there")
     }));
     notes
 }

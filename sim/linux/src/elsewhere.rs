@@ -110,6 +110,14 @@ pub mod inside {
 
     /// Does nothing.
     pub fn replace_disk() {}
+
+    /// There are no volumes here.
+    ///
+    /// # Errors
+    /// Never.
+    pub async fn share_volumes(_: crate::Program) -> Result<(), crate::Refusal> {
+        Ok(())
+    }
 }
 
 /// No node has programs here.

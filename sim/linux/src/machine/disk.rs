@@ -16,6 +16,7 @@ mod direct;
 pub(crate) mod files;
 mod folders;
 pub(crate) mod inherited;
+mod inodes;
 pub(crate) mod leftovers;
 mod lengths;
 mod locks;
@@ -26,6 +27,7 @@ mod mounts;
 pub(crate) mod names;
 mod opening;
 pub(crate) mod paths;
+mod shared;
 pub(crate) mod status;
 mod syncs;
 pub(crate) mod tapped;
@@ -77,6 +79,7 @@ const DIRECTORIES: [(&str, u32); 4] =
     [("/dev/shm", 0o1777), ("/run", 0o755), ("/tmp", 0o1777), ("/var/tmp", 0o1777)];
 
 pub(crate) struct Disk {
+    node: sim::history::NodeIndex,
     /// Holds `root`, and files that are only in memory.
     base: PathBuf,
     root: PathBuf,
@@ -115,6 +118,7 @@ impl Disk {
             Some(disk) => disk,
             None => Rc::new(Self::new(program).map_err(failed)?),
         };
+        disk.publish();
         disk.cycle.set(cycle);
         disk.mapped.take();
         disk.lower.checkouts.mounts.take();
@@ -127,6 +131,7 @@ impl Disk {
             disk.add_volumes(program)?;
         }
         disk.restore().map_err(failed)?;
+        disk.publish();
         DISKS.with_borrow_mut(|disks| disks.insert(node.clone(), disk.clone()));
         Ok(disk)
     }
@@ -140,7 +145,7 @@ impl Disk {
     /// Forgets the current node's disk.
     pub(crate) fn forget() {
         let name = sim::node::name();
-        drop(DISKS.with_borrow_mut(|disks| disks.remove(&name)));
+        DISKS.with_borrow_mut(|disks| disks.remove(&name)).iter().for_each(|disk| disk.publish());
     }
 
     fn new(program: &Program) -> io::Result<Self> {
@@ -148,6 +153,7 @@ impl Disk {
         let root = base.join("disk");
         let (mapped, named) = (RefCell::default(), named(program));
         let mut disk = Self {
+            node: sim::control::current().expect("programs run on nodes"),
             base,
             root,
             cycle: Cell::new(0),

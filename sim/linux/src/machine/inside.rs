@@ -85,3 +85,18 @@ pub fn replace_disk() {
     Disk::forget();
     sim::control::current().into_iter().for_each(sim::control::replace_disk);
 }
+
+/// Shows other nodes what a rehearsal of `program` has left in its shared volumes.
+///
+/// # Errors
+/// If they can't be mounted.
+pub fn share_volumes(program: Program) -> impl Future<Output = Result<(), Refusal>> + Send {
+    Here::new(async move {
+        if !program.shared.is_empty() {
+            let disk = Disk::of_this_node(&program).await?;
+            disk.mount(&program)?;
+            disk.publish_all();
+        }
+        Ok(())
+    })
+}

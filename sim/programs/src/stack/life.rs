@@ -29,6 +29,9 @@ pub(super) async fn run(program: Program, process: Process) {
     let running = linux::aliases::Running::new(&process.node.name);
     if let Some(start) = &start {
         start.replay(&program).await;
+        if let Err(refusal) = linux::inside::share_volumes(program.clone()).await {
+            node::record(sim::history::Fact::RunError { reason: refusal.to_string() });
+        }
     }
     if process.incarnation == 1 {
         let after: Vec<&str> = option("after").split_whitespace().collect();

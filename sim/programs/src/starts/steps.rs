@@ -91,8 +91,28 @@ impl<'a> Role<'a> {
     }
 
     fn is_remembered(self) -> bool {
-        // Other nodes must see what it writes to a shared volume.
-        self.option("remember") != "false" && self.option("shared").is_empty()
+        self.option("remember") != "false" && (self.option("shared").is_empty() || self.is_first_in_volumes())
+    }
+
+    fn volumes(self) -> BTreeSet<String> {
+        let words = crate::command::words(self.option("shared")).unwrap_or_default();
+        words.iter().filter_map(|word| Some(word.rsplit_once(':')?.0.to_owned())).collect()
+    }
+
+    /// Whether it has ended before any other node uses one of its shared volumes.
+    fn is_first_in_volumes(self) -> bool {
+        let roles = self.deployment.nodes.iter().map(|node| Self { name: &node.role, ..self });
+        let sharing = roles.filter(|role| !role.volumes().is_disjoint(&self.volumes()));
+        self.ends() && sharing.filter(|role| !role.waits_for(self.name)).count() == 1
+    }
+
+    /// Also by way of others.
+    fn waits_for(self, name: &str) -> bool {
+        let (mut open, mut awaited) = (vec![self], BTreeSet::new());
+        while let Some(role) = open.pop() {
+            open.extend(role.after().filter(|other| awaited.insert(other.name)));
+        }
+        awaited.contains(name)
     }
 
     /// Whether others wait for its end, and not for its port.

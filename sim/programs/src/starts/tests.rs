@@ -190,3 +190,26 @@ fn a_migration_is_remembered_with_its_database() {
     assert_eq!(number(1), number(2));
     assert_eq!(Vec::from_iter(starts(&plan(3, &settings, "[]")).into_keys()), ["db-1", "migrate-1"]);
 }
+
+#[test]
+fn a_migration_is_remembered_with_a_shared_volume_that_nobody_uses_before_it() {
+    let step = format!("sh -c 'mkdir /v/d; {RANDOM} >/v/d/n; chmod 777 /v'");
+    let mut settings = vec![
+        ("step.run", &*step),
+        ("step.once", "true"),
+        ("step.shared", "data:/v"),
+        ("a.run", "sh -c 'echo seen $(stat -c %a /w; cat /w/d/n); sleep 9'"),
+        ("a.after", "step"),
+        ("a.shared", "data:/w"),
+    ];
+    let seen = |settings: &[_]| {
+        [1, 2].map(|seed| {
+            run(&plan(seed, settings, "[]")).0.into_iter().find(|line| line.starts_with("seen 777 ")).unwrap()
+        })
+    };
+    let [one, other] = seen(&settings);
+    assert_eq!(one, other);
+    settings.extend([("early.run", "sleep 9"), ("early.shared", "data:/w")]);
+    let [one, other] = seen(&settings);
+    assert_ne!(one, other);
+}

@@ -24,4 +24,5 @@ mod static_programs;
 mod surroundings;
 mod terminals;
 mod threads;
+mod volumes;
 mod worlds;

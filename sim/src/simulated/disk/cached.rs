@@ -176,6 +176,14 @@ impl Disk {
         }
     }
 
+    pub(crate) fn settle_file(&mut self, handle: Handle) {
+        if let Ok(file) = self.file(handle) {
+            let content = self.open_content(file);
+            content.write_back();
+            content.unsynced_since_ns = None;
+        }
+    }
+
     pub(crate) fn part(&mut self, handle: Handle, offset: u64, length: usize) -> Bytes {
         let cycle = self.cycle;
         self.file(handle).map_or(Bytes::new(), |file| self.open_content(file).read(offset, length, cycle).0)

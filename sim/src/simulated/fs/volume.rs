@@ -202,6 +202,11 @@ pub fn settle() {
     with(|disk, _| disk.settle());
 }
 
+/// The same for the content of one file.
+pub fn settle_file(file: &File) {
+    with(|disk, _| disk.settle_file(file.handle));
+}
+
 /// A part of a file as the simulated disk has it.
 pub fn part(file: &File, offset: u64, length: usize) -> Bytes {
     with(|disk, _| disk.part(file.handle, offset, length))

@@ -3,6 +3,7 @@
 //! The kernel has each file open as the program asked for it, and decides on offsets, appends and access. The world has a
 //! duplicate of that description, writes through it, and reports each change to the simulated disk at the same moment.
 
+use super::inodes::Opened;
 use super::is_in_memory;
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::host::Host;
@@ -39,6 +40,8 @@ pub(crate) struct File {
     /// Whether a map may keep its description, and so its locks, after it is closed.
     pub(super) was_mapped: Cell<bool>,
     pub(super) host: Weak<Host>,
+    /// Set in a shared volume.
+    pub(super) shared: Option<Opened>,
 }
 
 impl Drop for File {
@@ -132,6 +135,12 @@ impl File {
     pub(super) fn is_written(&self) {
         let now = now(true);
         volume::change(self.inode, |file| (file.written, file.changed) = (now, now));
+        self.shared.iter().for_each(|shared| shared.0.was_written(self.inode));
+    }
+
+    /// Gives the simulated disk what other nodes have written to it.
+    pub(super) fn catch_up(&self) {
+        self.shared.iter().for_each(|shared| shared.0.catch_up(&self.handle));
     }
 
     /// What a program may do with it [without a hand-over](may).
@@ -140,7 +149,7 @@ impl File {
         let is_on_disk = !self.is_in_memory();
         when(true, may::SEEK)
             | when(volume::is_cached(&self.handle), may::READ)
-            | when(is_on_disk, may::WRITE)
+            | when(is_on_disk && self.shared.is_none(), may::WRITE)
     }
 
     /// The program has written `bytes` at `at`, as it was promised that it could.
@@ -155,6 +164,7 @@ impl File {
         if bytes.is_empty() {
             return Ok(0);
         }
+        self.catch_up();
         let appends = self.flags() & libc::O_APPEND != 0;
         let start = match at {
             _ if appends => self.length(),

@@ -23,6 +23,7 @@ impl Thread {
             _ => return Err(Errno(libc::EINVAL)),
         };
         volume::writable().await?;
+        file.catch_up();
         let before = file.length();
         if number == call::ftruncate {
             // SAFETY: a system call on numbers.
@@ -129,6 +130,7 @@ impl Thread {
         let now = now(true);
         let inode = volume::status(&path)?.inode;
         volume::change(inode, |file| (file.written, file.changed) = (now, now));
+        self.process.host.disk.was_written(&path);
         self.process.host.tell_watches(&path, inode, libc::IN_MODIFY);
         Ok(0)
     }

@@ -1,17 +1,21 @@
 //! Locks on files. The kernel has them, and the world waits for them.
 
 use crate::machine::errno::{Answer, Errno};
+use crate::machine::io::open::FileKind;
 use crate::machine::page::call;
 use crate::machine::process::Process;
 use crate::machine::process::thread::Thread;
 use std::rc::Rc;
 use std::task::Poll;
+use std::time::Duration;
 
 /// Size of a `struct flock`, and the place of the owner in it.
 const LOCK_BYTES: usize = 32;
 const OWNER: u64 = 24;
 /// Number of waiting processes in a row that Linux follows in search of a deadlock.
 const CHAIN_MAX: usize = 10;
+/// The pause between attempts to lock a file of a shared volume. Other nodes wake nobody here.
+const RETRY: Duration = Duration::from_millis(10);
 
 impl Thread {
     /// Waits for a lock on a part of a file. The kernel has the locks, the world polls them.
@@ -48,8 +52,10 @@ impl Thread {
         self.tries(call::fcntl, args)?;
         let owner = self.int(args[2] + OWNER)?;
         let processes = self.process.host.processes.borrow();
-        if let Some(process) = processes.values().find(|process| owner > 0 && process.pid.get() == owner) {
-            self.put_int(args[2] + OWNER, process.number);
+        if owner > 0 && self.int(args[2])? as i16 != libc::F_UNLCK as i16 {
+            // Linux gives 0 for a process of another container.
+            let process = processes.values().find(|process| process.pid.get() == owner);
+            self.put_int(args[2] + OWNER, process.map_or(0, |process| process.number));
         }
         Ok(0)
     }
@@ -67,16 +73,21 @@ impl Thread {
     async fn lock(&self, number: i64, args: [u64; 6]) -> Answer {
         let busy = [-libc::EAGAIN as isize, -libc::EACCES as isize];
         let mut has_waited = false;
-        let locked = self.wait(None, |_| match self.perform(number, args) {
+        let mut attempt = || match self.perform(number, args) {
             result if !busy.contains(&result) => Poll::Ready(Ok(result)),
             // The last of a cycle to ask gets the error.
             _ if !std::mem::replace(&mut has_waited, true) && self.would_deadlock() => {
                 Poll::Ready(Err(Errno(libc::EDEADLK)))
             }
             _ => Poll::Pending,
-        });
-        let result = locked.await?.unwrap_or(Ok(0))?;
-        self.process.host.waker.wake_by_ref();
-        Ok(result)
+        };
+        let is_shared = self
+            .open(args[0])
+            .is_ok_and(|open| matches!(&open.kind, FileKind::File(file) if file.shared.is_some()));
+        loop {
+            if let Some(result) = self.wait(is_shared.then_some(RETRY), |_| attempt()).await? {
+                return result.inspect(|_| self.process.host.waker.wake_by_ref());
+            }
+        }
     }
 }

@@ -75,6 +75,7 @@ impl Thread {
         let Ok(open) = self.open(args[4]) else { return Ok(asked) };
         let FileKind::File(file) = &open.kind else { return Err(Errno(libc::ENODEV)) };
         file.was_mapped.set(true);
+        file.catch_up();
         // `MAP_SHARED_VALIDATE` has this bit, too.
         let is_shared = args[3] as i32 & libc::MAP_SHARED != 0;
         if !is_shared || !file.may_write() || file.is_in_memory() {

@@ -292,6 +292,7 @@ impl Thread {
             Resolved::Nothing(_) if exchanges => return Err(Errno(libc::ENOENT)),
             Resolved::Nothing(path) => self.new_path(&path)?,
         };
+        disk.refresh_tree(&from);
         let moves_mount = disk.lower.checkouts.has_mount(&from);
         if moves_mount || is_in_memory(&from) != is_in_memory(&to) {
             return Err(Errno(libc::EXDEV));

@@ -1,6 +1,7 @@
 //! Opens and creates files.
 
 use super::files::{File, Folder, OURS};
+use super::inodes::Opened;
 use super::paths::{Resolved, names_directory};
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::io::open::{FileKind, Open};
@@ -104,6 +105,8 @@ impl Thread {
         }
         if !creates && !writes {
             self.before_reading(&path).await?;
+            // Another node may have replaced it while this call was held.
+            self.process.host.disk.refresh(&path);
         }
         self.open_on_disk(path, flags, mode, false, may_defer)
     }
@@ -142,7 +145,9 @@ impl Thread {
         if is_new {
             disk.uncover(&path);
         }
-        if let Some(descriptor) = self.free_descriptor().filter(|_| may_defer)
+        // Another node may look before that turn.
+        if let Some(descriptor) =
+            self.free_descriptor().filter(|_| may_defer && disk.volume_at(&path).is_none())
             && self.opens_for_certain(&path, &real, flags, is_new)
         {
             let attributes =
@@ -193,8 +198,9 @@ impl Thread {
         let (access, flags) = (flags & libc::O_ACCMODE, Cell::new(flags & (OURS | libc::O_PATH)));
         *self.process.host.open_counts.borrow_mut().entry(inode).or_default() += 1;
         let host = Rc::downgrade(&self.process.host);
+        let shared = self.process.host.disk.inode(&path).map(Opened::new);
         let (path, was_mapped) = (RefCell::new(path), Cell::new(false));
-        Ok(File { handle, inode, path, kernel, access, flags, was_mapped, host })
+        Ok(File { handle, inode, path, kernel, access, flags, was_mapped, host, shared })
     }
 
     fn insert_file(&self, descriptor: i32, file: File, flags: i32, is_new: bool) -> Answer<()> {

@@ -273,6 +273,7 @@ impl Thread {
         let Ok(open) = self.open(descriptor) else { return Ok(None) };
         let mode = match &open.kind {
             FileKind::File(file) => {
+                file.catch_up();
                 let known = volume::status_of(&file.handle).ok_or(Errno(libc::EBADF))?;
                 return Ok(Some(Status::known(&known, mount(&file.path.borrow()).0)));
             }

@@ -20,8 +20,10 @@ impl Thread {
         match &open.kind {
             FileKind::File(file) if file.flags.get() & libc::O_PATH != 0 => return Err(Errno(libc::EBADF)),
             FileKind::File(file) => {
+                file.catch_up();
                 self.process.host.report_maps(Some(file.inode));
                 volume::sync_file(&file.handle, data_only).await?;
+                file.shared.iter().for_each(|shared| shared.0.was_synced(file.inode));
             }
             FileKind::Folder(folder) => {
                 let path = folder.path.borrow().clone();

@@ -18,6 +18,7 @@ use sim::time::sleep;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::os::unix::fs::FileExt;
+use std::rc::Rc;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -56,29 +57,35 @@ pub fn shared_name(path: &str) -> Option<String> {
     Disk::in_use()?.volume_at(path).map(|(name, rest)| format!("{name}{rest}"))
 }
 
+/// The current node's disk, with what others have done to `path`.
+fn refreshed(path: &str) -> Option<Rc<Disk>> {
+    Disk::in_use().inspect(|disk| _ = disk.refresh(path))
+}
+
 /// The inode, length and time of change of `path`, as a program that looks it up would get them.
 pub fn stamp(path: &str) -> Option<(u64, u64, Duration)> {
-    Disk::in_use()?.refresh(path);
+    refreshed(path)?;
     let status = volume::status(path).ok()?;
     Some((status.inode, status.length, status.attributes.changed))
 }
 
 /// What the disk has at `path`.
 pub fn get(path: &str) -> Option<Entry> {
-    let entry = Disk::in_use()?.entry(path)?;
+    let entry = refreshed(path)?.described(path, true)?;
     let status = volume::status(path).ok().filter(|_| !entry.is_folder());
     Some(Entry { written: status.map(|status| status.attributes.written), ..entry })
 }
 
 /// The names in the folder `path`.
 pub fn names(path: &str) -> Vec<String> {
+    refreshed(path).iter().for_each(|disk| disk.refresh_listing(path));
     volume::list(path).into_iter().flatten().map(|(name, _)| name).collect()
 }
 
 /// Up to `length` bytes from the start of a file, with what was written through maps.
 pub fn part(path: &str, length: usize) -> Option<Vec<u8>> {
     let (file, mut bytes) =
-        (fs::OpenOptions::new().read(true).open(Disk::in_use()?.real(path)).ok()?, vec![0; length]);
+        (fs::OpenOptions::new().read(true).open(refreshed(path)?.real(path)).ok()?, vec![0; length]);
     let length = file.read_at(&mut bytes, 0).ok()?;
     bytes.truncate(length);
     Some(bytes)
@@ -97,8 +104,9 @@ pub fn is_open(path: &str) -> bool {
 /// # Errors
 /// If the disk fails.
 pub fn put(path: &str, entry: Option<&Entry>) -> io::Result<()> {
-    let disk = Disk::in_use().ok_or(io::ErrorKind::NotFound)?;
+    let disk = refreshed(path).ok_or(io::ErrorKind::NotFound)?;
     disk.put(path, entry)?;
+    disk.was_written(path);
     volume::settle();
     Ok(())
 }
@@ -108,7 +116,7 @@ pub fn put(path: &str, entry: Option<&Entry>) -> io::Result<()> {
 /// # Errors
 /// If the file doesn't exist, or the disk fails.
 pub fn set_part(path: &str, parts: &[(u64, &[u8])], length: Option<u64>) -> io::Result<()> {
-    let disk = Disk::in_use().ok_or(io::ErrorKind::NotFound)?;
+    let disk = refreshed(path).ok_or(io::ErrorKind::NotFound)?;
     let (file, cached) = (volume::open(path)?, fs::OpenOptions::new().write(true).open(disk.real(path))?);
     for (at, bytes) in parts {
         volume::write(&file, *at, Bytes::copy_from_slice(bytes))?;
@@ -120,6 +128,7 @@ pub fn set_part(path: &str, parts: &[(u64, &[u8])], length: Option<u64>) -> io::
     }
     let now = now(true);
     volume::change(volume::status(path)?.inode, |file| (file.written, file.changed) = (now, now));
+    disk.was_written(path);
     volume::settle();
     Ok(())
 }
