@@ -8,6 +8,7 @@ mod expiring;
 mod grade;
 mod mask;
 mod oracle;
+mod refusals;
 mod service;
 mod start;
 #[cfg(test)]
@@ -103,6 +104,9 @@ pub struct Answer {
     /// In a race, the short values with a digit in those fields, unless a request has them too.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub numbers: BTreeMap<String, String>,
+    /// For a status of success, short digests of its fields' names, and of its texts without a digit.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub wording: BTreeSet<u16>,
 }
 
 /// All that some requests led to.

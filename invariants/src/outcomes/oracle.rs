@@ -35,7 +35,7 @@ impl Answer {
 }
 
 impl Trial {
-    fn usual_answers(&self, request: usize) -> impl Iterator<Item = &Answer> {
+    pub(super) fn usual_answers(&self, request: usize) -> impl Iterator<Item = &Answer> {
         let repeats = self.references.iter().flat_map(|reference| &reference.repeats);
         repeats.filter_map(move |repeat| repeat.answers.get(request)?.as_ref())
     }
@@ -95,12 +95,18 @@ impl Trial {
 impl Comparison {
     /// How the outcome differs from all references; `None` if it equals one.
     pub fn verdict(&self) -> Option<Verdict> {
-        [self.of_effects(), self.of_numbers(), self.of_recovery(), self.of_failures(), self.of_retries()]
-            .into_iter()
-            .chain([self.of_expiring(), self.of_refused_callback()])
-            .flatten()
-            .min_by_key(|verdict| verdict.class)
-            .map(|whole| self.apart_from_start(whole))
+        [
+            self.of_effects().map(|verdict| self.unless_refused(verdict)),
+            self.of_numbers(),
+            self.of_recovery(),
+            self.of_failures(),
+            self.of_retries(),
+        ]
+        .into_iter()
+        .chain([self.of_expiring(), self.of_refused_callback()])
+        .flatten()
+        .min_by_key(|verdict| verdict.class)
+        .map(|whole| self.apart_from_start(whole))
     }
 
     /// Whether both requests of a race get the same number, which they never do one after the other.
@@ -129,7 +135,7 @@ impl Comparison {
         self.of_answers(Class::Decision, Damage::Race, evidence)
     }
 
-    fn of_effects(&self) -> Option<Verdict> {
+    pub(super) fn of_effects(&self) -> Option<Verdict> {
         let earlier = self.disturbance.earlier().unwrap_or_default();
         let retry =
             if let Disturbance::Fault { retry, .. } = &self.disturbance { retry.as_ref() } else { None };

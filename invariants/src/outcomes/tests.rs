@@ -169,6 +169,24 @@ fn an_error_in_an_answer_with_status_200_is_no_success() {
 }
 
 #[test]
+fn a_lost_write_is_a_decision_only_if_its_answer_has_other_words() {
+    let class = |wording: &[u16], left| {
+        let mut race = spending("wallets", &[200, 200], left);
+        let repeats = race.trial.references.iter_mut().flat_map(|reference| &mut reference.repeats);
+        repeats
+            .flat_map(|repeat| &mut repeat.answers)
+            .flatten()
+            .for_each(|answer| answer.wording = [1, 2].into());
+        race.trial.observed.answers[1].as_mut().unwrap().wording.extend(wording);
+        graded(&race).unwrap().0
+    };
+    assert_eq!(class(&[1, 3], "7"), Class::Decision);
+    for (wording, left) in [(&[1, 2][..], "7"), (&[1], "7"), (&[1, 2, 3], "7"), (&[1, 3], "5")] {
+        assert_eq!(class(wording, left), Class::WrongResult, "{wording:?}");
+    }
+}
+
+#[test]
 fn one_column_may_have_volatile_and_stable_values() {
     let rows = |colour: &str| [added("orders", "value=#"), added("orders", &format!("value={colour}"))];
     let with = |colour| {

@@ -102,6 +102,22 @@ fn sqlite_and_files_are_judged_with_either_journal() {
 }
 
 #[test]
+fn a_worker_in_another_container_is_judged_in_the_same_sqlite_file() {
+    let (comments, only) =
+        (system("comments"), survive(&["worker crashes before", "POST /comments:at-once"]));
+    run(&comments, &[], &only, 0, &["sets comments in blog.db.totals; finished by worker", "no finding\n"]);
+    run(&comments, &[("BUGS", "two-commits")], &only, 1, &["comments is 2 instead of 1"]);
+}
+
+#[test]
+fn under_load_a_refusal_with_status_200_is_no_acknowledgement() {
+    let (comments, only) =
+        (system("comments"), [&survive(&["clock-behind:web"])[..], &["--costs=none"]].concat());
+    run(&comments, &[], &only, 0, &["exactly once", "fail: status 200", "requests depend on web, worker"]);
+    run(&comments, &[("BUGS", "lies")], &only, 1, &["acknowledged, and then lost"]);
+}
+
+#[test]
 fn a_held_request_that_fails_and_leaves_nothing_is_no_wrong_result() {
     let (variables, only) =
         ([("JOURNAL", "wal"), ("BUGS", "deferred")], survive(&["POST /graphql like:at-once"]));

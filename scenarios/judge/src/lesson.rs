@@ -67,6 +67,9 @@ pub(crate) struct Write {
     pub(crate) rules: Vec<Rule>,
     /// The kind of a read that shows its text, if no store does.
     pub(crate) view: Option<String>,
+    /// The [wording](crate::requests::wording) that all its answers have.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) wording: BTreeSet<u16>,
 }
 
 impl Write {

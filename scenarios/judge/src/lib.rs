@@ -62,6 +62,9 @@ pub struct Study {
     pub links: Vec<(String, String)>,
     /// Those that do for a request of the steady load.
     pub loaded: Vec<(String, String)>,
+    /// The roles that work for those requests. One may call nobody, and share a volume instead.
+    #[serde(default)]
+    pub working: Vec<String>,
     /// What isn't judged, and why.
     pub notes: Vec<String>,
     /// What each operation leads to, as a file that a team can keep.

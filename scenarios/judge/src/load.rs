@@ -162,7 +162,7 @@ impl Load {
         self.restraint.earn();
         self.tell(Fact::Submit { id, attempt: 1 });
         if self.writes.is_empty() || !self.reads.is_empty() && !turn.is_multiple_of(WRITES_ONE_IN) {
-            self.send(id, &self.reads[nth(self.reads.len(), turn - turn / WRITES_ONE_IN)]).await;
+            self.send(id, &self.reads[nth(self.reads.len(), turn - turn / WRITES_ONE_IN)], None).await;
         } else {
             let share = if self.reads.is_empty() { 1 } else { WRITES_ONE_IN };
             self.write(id, nth(self.writes.len(), turn / share), turn).await;
@@ -175,7 +175,7 @@ impl Load {
         // Earlier requests of the recording may have the nearest other texts.
         let request = vary::varied(&self.exchanges[*index].request, &write.places, turn + 20);
         self.tell(Fact::Perform { id, operation: write.name.clone() });
-        let response = self.send(id, &request).await;
+        let response = self.send(id, &request, Some(write)).await;
         self.round.borrow_mut().sent.push(Sent {
             id,
             position,
@@ -185,28 +185,32 @@ impl Load {
         });
     }
 
-    /// Sends a request once, with the values that users have now.
-    async fn ask(&self, request: &HttpRequest) -> io::Result<HttpResponse> {
-        let request = self.trace.borrow().apply(request);
-        self.application.announce(&request);
-        Ok(self.application.front.ask(&request, self.timeout).await?.0)
+    /// Sends a request once, which may be one of a `write`. An error inside its answer gives that a status of failure.
+    async fn ask(&self, request: &HttpRequest, write: Option<&Write>) -> io::Result<HttpResponse> {
+        self.application.announce(request);
+        let response =
+            requests::unmasked(request, self.application.front.ask(request, self.timeout).await?.0);
+        Ok(match write {
+            Some(write) => requests::unmasked_by(&write.wording, response),
+            None => response,
+        })
     }
 
     /// Sends a request whose first attempt is recorded, and returns its answer if it succeeds. As SDKs do, users repeat only reads,
     /// and writes with an idempotency key.
-    async fn send(&self, id: Id, request: &HttpRequest) -> Option<HttpResponse> {
-        let (restraint, is_write) = (self.restraint, !crate::requests::is_read(request));
+    async fn send(&self, id: Id, request: &HttpRequest, write: Option<&Write>) -> Option<HttpResponse> {
+        let (restraint, is_write) = (self.restraint, write.is_some());
         let retries =
             if !is_write || requests::key_header(request).is_some() { restraint.retries } else { 0 };
         for attempt in 1.. {
             let answer = match restraint.admit() {
-                Some(_admitted) => self.ask_or_start_over(request).await,
+                Some(_admitted) => self.ask_or_start_over(request, write).await,
                 // The answer of a gateway that has too many requests under way.
                 None => Ok(Some(HttpResponse { status: 503, body: SHED.into(), ..HttpResponse::default() })),
             };
             let (kind, detail) = match answer {
                 Ok(Some(response)) if response.status >= 400 => {
-                    (FailureKind::Status(response.status.into()), requests::brief(&response))
+                    (FailureKind::Status(requests::status(&response).into()), requests::brief(&response))
                 }
                 Ok(response) => {
                     if is_write && response.is_some() {
@@ -230,7 +234,8 @@ impl Load {
 
     /// Records that an attempt has failed. Returns whether it is retried, which it is only if it `may_retry`.
     fn failed(&self, id: Id, attempt: u32, (kind, detail): (FailureKind, String), may_retry: bool) -> bool {
-        let status = if let FailureKind::Status(status) = kind { status } else { u32::MAX };
+        // An error inside a success may be the server's.
+        let status = if let FailureKind::Status(status @ 400..) = kind { status } else { u32::MAX };
         // A conflict may be an earlier attempt that is still at work.
         let is_final = status < 500 && !matches!(status, 408 | 409 | 425 | 429);
         let then = match () {

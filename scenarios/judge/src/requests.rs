@@ -16,6 +16,7 @@ use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::{Answer, Fields, HIDDEN_ERROR};
 use sim::history::Digest;
 use sim::secrets::{is_harmless, password_fields};
+use std::collections::BTreeSet;
 
 /// The most letters of an answer that a message quotes.
 const BRIEF_LETTERS: usize = 120;
@@ -76,12 +77,20 @@ pub(crate) fn is_read(request: &HttpRequest) -> bool {
 }
 
 /// `response`, with a status of failure if it has an error inside.
-pub(crate) fn unmasked(request: &HttpRequest, mut response: HttpResponse) -> HttpResponse {
-    if rpc::hides_error(request, &response) {
-        response.headers.push((STATUS.to_owned(), response.status.to_string()));
-        response.status = HIDDEN_ERROR;
-    }
-    response
+pub(crate) fn unmasked(request: &HttpRequest, response: HttpResponse) -> HttpResponse {
+    if rpc::hides_error(request, &response) { as_failure(response) } else { response }
+}
+
+/// The same if it has other words in place of half of the `usual` [`wording`].
+pub(crate) fn unmasked_by(usual: &BTreeSet<u16>, response: HttpResponse) -> HttpResponse {
+    let is_other =
+        |own: BTreeSet<u16>| !own.is_subset(usual) && 2 * usual.difference(&own).count() >= usual.len();
+    if !usual.is_empty() && is_other(wording(&response)) { as_failure(response) } else { response }
+}
+
+fn as_failure(mut response: HttpResponse) -> HttpResponse {
+    response.headers.push((STATUS.to_owned(), response.status.to_string()));
+    HttpResponse { status: HIDDEN_ERROR, ..response }
 }
 
 /// The status that the application has sent.
@@ -152,7 +161,27 @@ pub(crate) fn answer(response: Option<&HttpResponse>) -> Answer {
         .map(|(name, _)| name);
     let location = location(response).filter(|_| response.status >= 300);
     let shape = fields.chain(location.map(crate::ids::pattern)).collect();
-    Answer { status: Some(response.status), shape, ..Answer::default() }
+    Answer { status: Some(response.status), shape, wording: wording(response), ..Answer::default() }
+}
+
+/// See [`Answer::wording`]. The digests are too short to give a secret away.
+pub(crate) fn wording(response: &HttpResponse) -> BTreeSet<u16> {
+    // FNV-1a, which is the same in every build.
+    let digest = |parts: &[&str]| {
+        let bytes = parts.iter().flat_map(|part| part.bytes());
+        let hash =
+            bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+        (hash >> 16 ^ hash) as u16
+    };
+    let mut wording = BTreeSet::new();
+    for (path, value) in (response.status / 100 == 2).then(|| values(response)).into_iter().flatten() {
+        let Some(value) = value else { continue };
+        wording.insert(digest(&[&path]));
+        wording.extend(
+            (!value.bytes().any(|byte| byte.is_ascii_digit())).then(|| digest(&[&path, "=", &value])),
+        );
+    }
+    wording
 }
 
 /// The values of an answer. A page has one for each text, so that a token or a time in it doesn't hide the others.

@@ -119,9 +119,10 @@ pub(crate) fn headline<'a>(comparison: &'a Comparison, verdict: &Verdict) -> (&'
         (Damage::Fails, Some(Circumstance::Restart(role))) => {
             (role, format!("the first request after a restart of {role} fails, though {role} is back"))
         }
-        (Damage::Fails, Some(Circumstance::Stop(role))) => {
-            (role, format!("each deployment drops requests: {role} doesn't finish them after SIGTERM"))
-        }
+        (Damage::Fails, Some(Circumstance::Stop(role))) => (
+            role,
+            format!("each deployment drops requests: {role} doesn't finish them after its stop signal"),
+        ),
         (Damage::Fails, Some(Circumstance::Burst)) => {
             (operation, format!("{operation} hangs or fails if many requests come at once"))
         }

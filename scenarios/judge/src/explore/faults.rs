@@ -205,7 +205,8 @@ impl Lab {
                 if retried.is_some() {
                     of_refusals.replace(self.probe(scene.actors[0].exchange).await?.of_refusals);
                 }
-                scene.learn_start(restarted, &first).await?;
+                // The finding stands, also if the programs don't start once more.
+                self.is_harmed.set(scene.learn_start(restarted, &first).await.is_err());
             }
         }
         let mut comparison = compared(&scene, &first, retried.as_ref());

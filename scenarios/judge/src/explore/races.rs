@@ -194,9 +194,10 @@ impl Worst {
             blocking.extend(comparison.step.is_empty().then(|| schedule.clone()));
             if !is_right(&comparison) && self.is_worse(&comparison).is_some() && !self.is_final() {
                 // An order without an acknowledged request explains nothing. Of equal ones, either stands for the other.
-                let has_successes = |order: &Order, turn: usize| {
-                    order.has_all(2, |actor| comparison.trial.is_success((actor + turn) % 2))
-                };
+                let is_done =
+                    |actor| comparison.trial.is_success(actor) && !comparison.trial.may_be_refused(actor);
+                let has_successes =
+                    |order: &Order, turn: usize| order.has_all(2, |actor| is_done((actor + turn) % 2));
                 let explains =
                     |order: &&Order| has_successes(order, 0) || scene.are_equal() && has_successes(order, 1);
                 let explaining = Vec::from_iter(further.iter().filter(explains).cloned());

@@ -158,6 +158,8 @@ impl Lab {
             } else {
                 self.view(index, &repeats[position][0], &responses[position][0]).await
             };
+            let answers = responses[position].iter().chain([&self.exchange(index).response]);
+            let wording = answers.map(requests::wording).reduce(|all, one| &all & &one).unwrap_or_default();
             let spot = Spot::of(&self.operations.exchanges[..=index]);
             steady.writes.extend(spot.map(|spot| Write {
                 name: names[position].clone(),
@@ -165,6 +167,7 @@ impl Lab {
                 places,
                 rules,
                 view,
+                wording,
             }));
         }
         if steady.writes.iter().any(Write::is_judged) {
@@ -260,7 +263,8 @@ fn is_lasting(exchange: &Exchange) -> bool {
     let removes = entries.iter().any(|entry| matches!(entry.change, Change::Removed(_)))
         && !entries.iter().any(is_new_row);
     !["DELETE", crate::requests::RUN].contains(&request.method.as_str())
-        && !crate::requests::is_read(request)
+        // A GET may be all that gives a worker its jobs, as a tracked link is.
+        && (!crate::requests::is_read(request) || exchange.has_job() && !entries.is_empty())
         && response.status < 400
         && label.timer.is_zero()
         && !removes

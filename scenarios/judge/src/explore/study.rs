@@ -79,7 +79,9 @@ impl Lab {
             !one.is_spare() && !operations.any(|operation| lost.contains_key(&operation))
         };
         study.experiments.extend(list::all(self).into_iter().filter(is_kept).map(|listed| listed.experiment));
-        study.loaded = self.loaded(&steady);
+        let loaded = self.loaded(&steady);
+        study.working = loaded.iter().flat_map(|(from, _)| self.application.twins(from)).collect();
+        study.loaded = self.with_twins(loaded);
         for name in self.unseen() {
             let view =
                 steady.writes.iter().find(|write| write.name == *name).and_then(|write| write.view.as_ref());
@@ -95,8 +97,8 @@ impl Lab {
         }
     }
 
-    /// The roles that call each other for the requests of `steady`.
-    fn loaded(&self, steady: &Steady) -> Vec<(String, String)> {
+    /// Each role with what it calls for the requests of `steady`.
+    fn loaded(&self, steady: &Steady) -> BTreeSet<(String, String)> {
         let exchanges = &self.operations.exchanges;
         let writes = steady
             .writes
@@ -104,7 +106,7 @@ impl Lab {
             .filter(|write| write.is_judged())
             .filter_map(|write| write.spot.find(exchanges));
         let steps = writes.flat_map(|index| &exchanges[index].path);
-        self.with_twins(steps.map(|step| (step.from.clone(), step.to.clone())).collect())
+        steps.map(|step| (step.from.clone(), step.to.clone())).collect()
     }
 
     fn with_twins(&self, pairs: BTreeSet<(String, String)>) -> Vec<(String, String)> {

@@ -34,7 +34,8 @@ pub(super) async fn send(load: Rc<Load>) {
         for request in requests {
             for _ in 0..front.count() {
                 sim::node::record(Fact::Poison { request: quoted(&request) });
-                match load.ask(&request).await {
+                let current = load.trace.borrow().apply(&request);
+                match load.ask(&current, None).await {
                     // A proxy answers for a replica that doesn't.
                     Ok(response) if response.status != 502 => break,
                     Err(error) if error.kind() == std::io::ErrorKind::ConnectionRefused => break,

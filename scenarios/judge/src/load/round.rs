@@ -221,7 +221,7 @@ impl Load {
             let target = things.apply(&own).target;
             if !answers.contains_key(&target) {
                 let fails = |error| format!("{effect} fails: {error}");
-                let mut answer = self.ask_or_start_over(&own).await.map_err(fails)?;
+                let mut answer = self.ask_or_start_over(&own, None).await.map_err(fails)?;
                 // A user who has started over has new things, and the write is in an old one.
                 let current = self.trace.borrow().apply(&own);
                 if current.target != target {

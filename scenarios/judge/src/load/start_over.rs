@@ -2,9 +2,11 @@
 //! thing from an outage, without reading a word of the answer.
 
 use super::Load;
+use crate::lesson::Write;
 use crate::observe::now;
 use crate::requests::{self, Trace, vary};
 use decode::{HttpRequest, HttpResponse};
+use invariants::outcomes::HIDDEN_ERROR;
 use sim::history::Fact;
 use sim::time::sleep;
 use std::collections::BTreeSet;
@@ -28,8 +30,13 @@ pub(super) struct Restarts {
 
 impl Load {
     /// The answer; `None` for a refusal by a service that works.
-    pub(super) async fn ask_or_start_over(&self, request: &HttpRequest) -> io::Result<Option<HttpResponse>> {
-        let (response, kind) = (self.ask(request).await?, requests::kind(request));
+    pub(super) async fn ask_or_start_over(
+        &self,
+        request: &HttpRequest,
+        write: Option<&Write>,
+    ) -> io::Result<Option<HttpResponse>> {
+        let current = || self.trace.borrow().apply(request);
+        let (response, kind) = (self.ask(&current(), write).await?, requests::kind(request));
         if response.status < 400 {
             self.restarts.borrow_mut().used_up.remove(&kind);
         }
@@ -40,12 +47,12 @@ impl Load {
         } else if !self.start_over().await {
             return Ok(Some(response));
         }
-        let again = self.ask(request).await?;
+        let again = self.ask(&current(), write).await?;
         if response.status == 401 && again.status < 400 {
             self.tell(Fact::LoggedOut {});
         }
-        // A user who can't get in again has an outage.
-        let is_used_up = is_refusal(&again) && again.status != 401;
+        // A user who can't get in again has an outage, and an error inside a success may be one.
+        let is_used_up = is_refusal(&again) && ![401, HIDDEN_ERROR].contains(&again.status);
         self.restarts.borrow_mut().used_up.extend(is_used_up.then_some(kind));
         Ok((!is_used_up).then_some(again))
     }
@@ -69,14 +76,14 @@ impl Load {
         let (mut trace, mut usual, mut has_written) = (Trace::default(), 0, false);
         for (index, exchange) in self.exchanges.iter().enumerate() {
             let request = trace.apply(&vary::varied(&exchange.request, &[], turn));
-            self.application.announce(&request);
-            match self.application.front.ask(&request, self.timeout).await {
-                Ok((live, _)) if live.status == exchange.response.status => {
+            let write = self.writes.iter().find(|(own, _)| *own == index).map(|(_, write)| write);
+            match self.ask(&request, write).await {
+                Ok(live) if live.status == exchange.response.status => {
                     trace.learn(&exchange.request, &exchange.response, &live);
                     usual += 1;
-                    has_written |= self.writes.iter().any(|(own, _)| *own == index);
+                    has_written |= write.is_some();
                 }
-                Ok((live, _)) if live.status < 500 => {}
+                Ok(live) if live.status < 500 => {}
                 _ => {
                     (usual, has_written) = (0, false);
                     break;

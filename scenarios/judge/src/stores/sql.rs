@@ -110,6 +110,8 @@ pub(super) struct Database<D> {
     sources: Vec<Source>,
     /// By name and checksum, the tables that some snapshot still has.
     known: BTreeMap<(String, String), Weak<Table>>,
+    /// Keeps those of the last read there. A restore reads again.
+    recent: Snapshot,
     /// By name, the large tables, each with the reason if it has no shadow.
     large: BTreeMap<String, Option<&'static str>>,
     may_watch: bool,
@@ -127,6 +129,7 @@ impl<D: Dialect> Database<D> {
             prefix,
             sources: Vec::new(),
             known: BTreeMap::new(),
+            recent: Snapshot::new(),
             large: BTreeMap::new(),
             may_watch: false,
             catalogue: None,
@@ -188,6 +191,7 @@ impl<D: Dialect> Database<D> {
     /// All tables. `query` gives their checksums.
     async fn all(&mut self, query: &str) -> Result<Snapshot, String> {
         let mut snapshot = self.by_checksums(query).await?;
+        self.recent.clone_from(&snapshot);
         let is_large = |source: &&Source| {
             self.large.contains_key(&self.name(source))
                 || self.may_watch

@@ -66,7 +66,7 @@ pub(super) fn usual(
             "catch the conflict or deadlock, and retry or answer with status 409; take locks in one order"
         }
         (Damage::Fails, Disturbance::Circumstance { what: Circumstance::Stop(_), .. }) => {
-            "on SIGTERM, stop accepting connections and finish the open requests (graceful shutdown)"
+            "on the stop signal (usually SIGTERM), stop accepting connections and finish the open requests (graceful shutdown)"
         }
         (Damage::Fails, Disturbance::Circumstance { what: Circumstance::Burst, .. }) => {
             "hold at most one pooled connection for each request, and none during a call to another service"
