@@ -104,7 +104,7 @@ pub struct Answer {
     /// In a race, the short values with a digit in those fields, unless a request has them too.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub numbers: BTreeMap<String, String>,
-    /// For a status of success, short digests of its fields' names, and of its texts without a digit.
+    /// For status 200, short digests of its fields' names, and of its texts without a digit.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub wording: BTreeSet<u16>,
 }

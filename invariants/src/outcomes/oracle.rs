@@ -298,6 +298,12 @@ impl Comparison {
         let weighty =
             || graded.iter().filter(|(class, _)| *class < Class::Note).map(|(_, difference)| difference);
         let is_read = |part: &Part| matches!(part, Part::Read(_));
+        // A restart may write to a table that the request never does.
+        let is_aside = |part: &Part| {
+            !masked.is_known(part)
+                && weighty().all(|one| one.entry().part != *part)
+                && weighty().next().is_some()
+        };
         let is_doubled = |one: &Difference| {
             matches!(one, Difference::Doubled(_)) || one.values().iter().any(Value::is_doubled)
         };
@@ -317,7 +323,11 @@ impl Comparison {
                 Damage::Stale
             }
             Disturbance::Race | Disturbance::Circumstance { what: Circumstance::Burst, .. } => Damage::Race,
-            _ if trial.is_success(0) && masked.observed.keys().all(is_read) => Damage::Lost,
+            _ if trial.is_success(0)
+                && masked.observed.keys().all(|part| is_read(part) || is_aside(part)) =>
+            {
+                Damage::Lost
+            }
             _ if weighty().any(is_doubled) => Damage::DoneTwice,
             _ if weighty().next().is_some_and(is_changed_call) => Damage::OtherValues,
             _ => Damage::HalfDone,

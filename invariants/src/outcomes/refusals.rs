@@ -23,7 +23,7 @@ impl Trial {
 }
 
 impl Comparison {
-    /// `verdict`; or a decision, if all is right but that a request with such an answer has had no effect.
+    /// `verdict`; or one that the team can accept, if all is right but that a request with such an answer has had no effect.
     pub(super) fn unless_refused(&self, mut verdict: Verdict) -> Verdict {
         let is_explained = |request: usize| {
             let mut refused = self.clone();
@@ -33,8 +33,8 @@ impl Comparison {
         };
         let mut doubtful =
             (0..self.trial.observed.answers.len()).filter(|request| self.trial.may_be_refused(*request));
-        if verdict.class < Class::Decision && doubtful.any(is_explained) {
-            verdict.class = Class::Decision;
+        if verdict.class == Class::WrongResult && doubtful.any(is_explained) {
+            verdict.class = Class::Call;
             let remark = "the answer has unusual words; if they are a refusal, only its status is wrong";
             verdict.evidence.insert(1.min(verdict.evidence.len()), remark.to_owned());
         }

@@ -180,7 +180,7 @@ fn a_lost_write_is_a_decision_only_if_its_answer_has_other_words() {
         race.trial.observed.answers[1].as_mut().unwrap().wording.extend(wording);
         graded(&race).unwrap().0
     };
-    assert_eq!(class(&[1, 3], "7"), Class::Decision);
+    assert_eq!(class(&[1, 3], "7"), Class::Call);
     for (wording, left) in [(&[1, 2][..], "7"), (&[1], "7"), (&[1, 2, 3], "7"), (&[1, 3], "5")] {
         assert_eq!(class(wording, left), Class::WrongResult, "{wording:?}");
     }

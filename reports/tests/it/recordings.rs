@@ -179,6 +179,63 @@ fn a_commit_that_a_power_loss_undoes_gets_the_setting_of_sqlite_as_its_fix() {
     run(&system("board"), &[], &only, 1, &["acknowledged, and then lost", "PRAGMA synchronous = EXTRA"]);
 }
 
+/// Replaces a text in the file `name`.
+fn edit(folder: &TempDir, name: &str, old: &str, new: &str) {
+    let text = std::fs::read_to_string(folder.path().join(name)).unwrap();
+    assert!(text.contains(old), "{text}");
+    std::fs::write(folder.path().join(name), text.replace(old, new)).unwrap();
+}
+
+#[test]
+fn undone_commits_are_one_finding_whatever_files_the_start_writes() {
+    let board = system("board");
+    edit(
+        &board,
+        "app.py",
+        r#"first.executescript("delete from links")"#,
+        r#"Path("/started").write_text("yes")"#,
+    );
+    let only = survive(&["POST /posts: board.db loses power", "PUT /posts/{id}: board.db loses power"]);
+    run(&board, &[], &only, 1, &["1 finding\n", "acknowledged, and then lost", "2 failed"]);
+}
+
+#[test]
+fn a_download_for_one_time_is_raced_for() {
+    let pages = system("pages");
+    let once = "if self.path == '/page' and PAGE.exists():\n            self.path = PAGE.read_text() and '/index'\n            \
+                PAGE.unlink(missing_ok=True)\n        self.send_response(200 if self.path";
+    edit(&pages, "app.py", "self.send_response(200 if self.path", once);
+    edit(&pages, "app.py", "HTTPServer", "ThreadingHTTPServer");
+    let requests =
+        "POST http://localhost:8000/index\n{\"text\": \"green\"}\n\nGET http://localhost:8000/page\n";
+    std::fs::write(pages.path().join("requests.hurl"), requests).unwrap();
+    run(
+        &pages,
+        &[],
+        &survive(&["GET /page:at-once"]),
+        0,
+        &["-1 file in files:/data", "no serial order gives"],
+    );
+}
+
+#[test]
+fn a_service_starts_after_all_that_its_dependency_waits_for_and_from_its_own_path() {
+    let comments = system("comments");
+    let services = json!({"services": {
+        "migrate": {"command": "sh -c 'sleep 3; python3 -S /app/app.py migrate'"},
+        "late": {
+            "command": "check-db", "depends_on": ["worker"],
+            "environment": {"PATH": "/tools:/usr/bin:/bin"}, "volumes": ["./tools:/tools", "data:/data"],
+        },
+    }});
+    std::fs::write(comments.path().join("late.yaml"), services.to_string()).unwrap();
+    let tool = r"mkdir tools; printf '#!/bin/sh\ntest -e /data/blog.db && sleep infinity; echo error: no database' >tools/check-db; chmod +x tools/*";
+    assert!(Command::new("sh").args(["-c", tool]).current_dir(&comments).status().unwrap().success());
+    run(&comments, &[], &["record", "-f", "late.yaml"], 0, &["programs: late, "]);
+    edit(&comments, "late.yaml", r#"["worker"]"#, "[]");
+    run(&comments, &[], &["record", "-f", "late.yaml"], 1, &["CRASHES         late: ", "no database"]);
+}
+
 #[test]
 fn sessions_that_only_logins_write_are_left_out() {
     let board = system("board");

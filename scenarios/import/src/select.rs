@@ -141,10 +141,15 @@ pub(super) fn excluded(
         service.image.is_empty()
             || !service.ports.is_empty() && words.any(|word| service.find(word).is_some())
     };
+    let is_on_own_path = |program: &String| {
+        let mut folders = service.environment.get("PATH").into_iter().flat_map(|path| path.split(':'));
+        folders.any(|folder| service.find(&format!("{folder}/{program}")).is_some())
+    };
     let can_start = |program: &String| {
         service.recipe.is_some()
             || is(BASES)
             || service.find(program).is_some()
+            || is_on_own_path(program)
             || (tools::is_installed(program) && (!program.ends_with("sh") || brings_programs()))
     };
     Some(match () {

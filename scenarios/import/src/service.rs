@@ -264,7 +264,7 @@ impl Service {
         let template = variables::TEMPLATES.iter().find_map(|end| self.find(&format!(".env{end}")));
         if let Some(template) = template.filter(|_| self.find(".env").is_none()) {
             let name = template.file_name().unwrap_or_default().to_string_lossy();
-            notes.push(format!("`.env` doesn't exist, so `{name}` is used"));
+            notes.push(format!("`.env` doesn't exist, so `{name}` is used; an empty `.env` prevents that"));
             self.mounts.push((template.clone(), files::within(&self.folder, ".env")));
         }
         if self.command.is_empty() && image_name(&self.image) == "node" && self.find("package.json").is_some()

@@ -204,7 +204,8 @@ impl Load {
             if !is_write || requests::key_header(request).is_some() { restraint.retries } else { 0 };
         for attempt in 1.. {
             let answer = match restraint.admit() {
-                Some(_admitted) => self.ask_or_start_over(request, write).await,
+                // A repeat may rightly get other words.
+                Some(_admitted) => self.ask_or_start_over(request, write.filter(|_| attempt == 1)).await,
                 // The answer of a gateway that has too many requests under way.
                 None => Ok(Some(HttpResponse { status: 503, body: SHED.into(), ..HttpResponse::default() })),
             };

@@ -293,6 +293,7 @@ impl Application {
         let mut entries = stores::changes(&before, after);
         entries.retain_mut(|entry| self.exempt.trim(entry));
         let wire = self.wire.borrow();
+        entries.retain(|entry| !wire.local.borrow().files.is_dropped(entry.part.name()));
         self.usual.iter().for_each(|usual| usual.drop_timed(&mut entries, &wire, after));
         // What a receiver keeps in a store is judged there.
         let has_store = |role: &String| {

@@ -164,7 +164,7 @@ pub(crate) fn answer(response: Option<&HttpResponse>) -> Answer {
     Answer { status: Some(response.status), shape, wording: wording(response), ..Answer::default() }
 }
 
-/// See [`Answer::wording`]. The digests are too short to give a secret away.
+/// See [`Answer::wording`].
 pub(crate) fn wording(response: &HttpResponse) -> BTreeSet<u16> {
     // FNV-1a, which is the same in every build.
     let digest = |parts: &[&str]| {
@@ -174,12 +174,11 @@ pub(crate) fn wording(response: &HttpResponse) -> BTreeSet<u16> {
         (hash >> 16 ^ hash) as u16
     };
     let mut wording = BTreeSet::new();
-    for (path, value) in (response.status / 100 == 2).then(|| values(response)).into_iter().flatten() {
+    for (path, value) in (response.status == 200).then(|| values(response)).into_iter().flatten() {
         let Some(value) = value else { continue };
+        let is_text = !value.bytes().any(|byte| byte.is_ascii_digit()) && !is_credential(&path);
         wording.insert(digest(&[&path]));
-        wording.extend(
-            (!value.bytes().any(|byte| byte.is_ascii_digit())).then(|| digest(&[&path, "=", &value])),
-        );
+        wording.extend(is_text.then(|| digest(&[&path, "=", &value])));
     }
     wording
 }

@@ -75,7 +75,12 @@ impl<'a> Sign<'a> {
         let ((damage, operation), Answer { question, is_aimed, roles, .. }) = (self.damage()?, self.answer);
         let fault = question.strip_prefix(operation.as_str()).unwrap_or(question);
         let step = self.broken.map(|broken| broken.step.as_str()).filter(|step| !step.is_empty());
-        (!is_aimed || !roles.is_empty()).then_some(fault).or(step).map(|cause| (*damage, cause))
+        // A write that is lost as a whole is the fault of its step, whatever hits that.
+        let is_by_step = *damage == Damage::Lost && step.is_some();
+        (!is_aimed || !roles.is_empty() && !is_by_step)
+            .then_some(fault)
+            .or(step)
+            .map(|cause| (*damage, cause))
     }
 }
 

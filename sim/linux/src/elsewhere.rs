@@ -159,6 +159,9 @@ pub(crate) mod tapped {
     /// Does nothing.
     pub fn watch(_: std::collections::BTreeSet<sim::history::NodeIndex>, _: Watcher) {}
 
+    /// Does nothing.
+    pub fn report_locks_as_busy(_: bool) {}
+
     /// Never.
     pub fn is_ready() -> bool {
         false

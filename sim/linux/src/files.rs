@@ -1,9 +1,9 @@
 //! Watches what programs do to their files, holds single calls, and changes files under running programs.
 //!
-//! All but [`watch`] work on the current node: call them within [`sim::control::on`]. Watching alone changes nothing in a run.
+//! All but [`watch`] and [`report_locks_as_busy`] work on the current node: call them within [`sim::control::on`]. Watching alone changes nothing in a run.
 
 pub use crate::machine::tapped::{
-    get, is_open, is_ready, names, part, put, set_part, shared_name, stamp, watch,
+    get, is_open, is_ready, names, part, put, report_locks_as_busy, set_part, shared_name, stamp, watch,
 };
 
 use bytes::Bytes;

@@ -8,6 +8,7 @@ use crate::observe::step::{Address, Step, site};
 use crate::observe::{now, persist};
 use crate::requests;
 use futures_util::future::join;
+use invariants::effects::Damage;
 use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, Entry, Outcome};
 use sim::control;
 use sim::history::Fact;
@@ -74,6 +75,10 @@ impl Lab {
         if let Disturbance::Fault { tries_ns: own, .. } = &mut comparison.disturbance {
             *own = tries_ns;
         }
+        // A store that forgets a commit does so for any request.
+        let is_forgotten =
+            fault == Fault::PowerLoss && comparison.verdict().is_some_and(|one| one.damage == Damage::Lost);
+        let step = if is_forgotten { format!("a commit to {}", path[at].to) } else { step };
         Ok(Comparison { story: vec![story], step, ..comparison })
     }
 
@@ -205,8 +210,7 @@ impl Lab {
                 if retried.is_some() {
                     of_refusals.replace(self.probe(scene.actors[0].exchange).await?.of_refusals);
                 }
-                // The finding stands, also if the programs don't start once more.
-                self.is_harmed.set(scene.learn_start(restarted, &first).await.is_err());
+                scene.learn_start(restarted, &first).await?;
             }
         }
         let mut comparison = compared(&scene, &first, retried.as_ref());

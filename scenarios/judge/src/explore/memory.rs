@@ -187,6 +187,8 @@ impl Scene<'_> {
         let application = &self.lab.application;
         let nodes = Vec::from_iter(roles.iter().flat_map(|role| application.nodes(role)));
         nodes.iter().copied().for_each(control::crash);
+        // A start may take the steps of a job.
+        application.unpark();
         nodes.into_iter().for_each(control::bring_up);
         application.until_up(START).await.map_err(Obstacle::Spent)?;
         sleep(WARM_UP).await;
@@ -208,7 +210,11 @@ impl Scene<'_> {
         };
         if !roles.is_empty() && observed.entries.iter().any(is_extra) {
             self.begin().await?;
-            self.restart(roles).await?;
+            if self.restart(roles).await.is_err() {
+                // The finding stands.
+                self.lab.is_harmed.set(true);
+                return Ok(());
+            }
             self.settle().await;
             self.of_start = self.changes().await?.into_iter().filter(is_extra).collect();
         }

@@ -332,6 +332,17 @@ async fn observe(
     Ok(Some(Comparison { step, story, ..compared(&outcome) }))
 }
 
+/// Waits until the rival of an actor that is held at `step` gets no further.
+async fn until_blocked(Lab { application, .. }: &Lab, step: &Step) {
+    let (logged, quiet) = (application.logged(), || timeout(BLOCKED[1], application.until_quiet(BLOCKED[0])));
+    let _ = quiet().await;
+    // SQLite takes its lock within a mutex, which may keep the rival from its first read.
+    if step.kind == Kind::Disk && step.is_sql && !step.is_background && application.logged() == logged {
+        linux::files::report_locks_as_busy(true);
+        let _ = quiet().await;
+    }
+}
+
 /// The answers, and whether the other actor had to wait for the held one.
 async fn hold(
     scene: &Scene<'_>,
@@ -365,10 +376,11 @@ async fn hold(
         }
         let waiting = Vec::from_iter([caught].into_iter().chain(application.open_trap()));
         let release = || {
+            linux::files::report_locks_as_busy(false);
             has_timed_out.set(!is_job && is_answered.get());
             waiting.iter().for_each(|held| tap::release(held.stream));
         };
-        let blocked = pin!(timeout(BLOCKED[1], application.until_quiet(BLOCKED[0])));
+        let blocked = pin!(until_blocked(scene.lab, &path[at]));
         Some(match select(pin!(scene.send(1 - held)), blocked).await {
             Either::Left((response, _)) => {
                 if lets_job_run {

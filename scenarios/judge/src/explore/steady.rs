@@ -52,6 +52,16 @@ impl Lab {
                 (last, all) = (Some(main), earlier);
             }
         }
+        // A recording that cleans up, and then goes on, has taken away what its first writes need.
+        let removal = (0..exchanges.len()).find(|index| removes(&exchanges[*index]) && Some(*index) < last);
+        if let Some(before) = firsts.iter().copied().filter(|index| Some(*index) < removal).max() {
+            let earlier = self.repeatable(&firsts, Some(before)).await;
+            let worth =
+                |all: &[Repeatable]| (all.iter().any(|(index, _)| exchanges[*index].has_job()), all.len());
+            if worth(&earlier) > worth(&all) {
+                (last, all) = (Some(before), earlier);
+            }
+        }
         let with_jobs =
             exchanges.iter().filter(|exchange| exchange.has_job() && exchange.label.timer.is_zero());
         // The load's part of the recording ends at the next write.
@@ -260,12 +270,16 @@ impl Lab {
 /// Whether an exchange is a write that takes nothing away, and after which nothing happens by itself.
 fn is_lasting(exchange: &Exchange) -> bool {
     let Exchange { request, response, entries, label, .. } = exchange;
-    let removes = entries.iter().any(|entry| matches!(entry.change, Change::Removed(_)))
-        && !entries.iter().any(is_new_row);
-    !["DELETE", crate::requests::RUN].contains(&request.method.as_str())
+    request.method != crate::requests::RUN
         // A GET may be all that gives a worker its jobs, as a tracked link is.
         && (!crate::requests::is_read(request) || exchange.has_job() && !entries.is_empty())
         && response.status < 400
         && label.timer.is_zero()
-        && !removes
+        && !removes(exchange)
+}
+
+fn removes(Exchange { request, entries, .. }: &Exchange) -> bool {
+    request.method == "DELETE"
+        || entries.iter().any(|entry| matches!(entry.change, Change::Removed(_)))
+            && !entries.iter().any(is_new_row)
 }

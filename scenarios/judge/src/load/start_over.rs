@@ -1,5 +1,5 @@
 //! A user who is refused starts over: logs in, and makes its things anew. That tells an ended session, a used-up quota or a lost
-//! thing from an outage, without reading a word of the answer.
+//! thing from an outage.
 
 use super::Load;
 use crate::lesson::Write;
@@ -41,6 +41,10 @@ impl Load {
             self.restarts.borrow_mut().used_up.remove(&kind);
         }
         if !is_refusal(&response) {
+            return Ok(Some(response));
+        } else if response.status == HIDDEN_ERROR {
+            // It may have been done, so only later requests get the new login.
+            self.start_over().await;
             return Ok(Some(response));
         } else if self.restarts.borrow().used_up.contains(&kind) && response.status != 401 {
             return Ok(None);

@@ -6,7 +6,7 @@ use super::step::Kind;
 use super::wire::Wire;
 use crate::requests::{is_read, vary};
 use crate::stores::{files, services};
-use invariants::outcomes::FILES;
+use invariants::outcomes::{Change, FILES};
 use sim::history::NodeIndex;
 use sim::stack::Deployment;
 use std::cell::RefCell;
@@ -49,6 +49,19 @@ impl Application {
     }
 }
 
+/// Whether it removes a file that its URL names, as a download for one time does.
+fn consumes(Exchange { request, entries, .. }: &Exchange) -> bool {
+    let is_named = |file: &str| {
+        let name = file.rsplit('/').next().unwrap_or(file);
+        request
+            .target
+            .split(['/', '?', '&', '='])
+            .any(|word| !word.is_empty() && (word == name || name.split('.').next() == Some(word)))
+    };
+    let mut of_files = entries.iter().filter(|entry| entry.part.name().starts_with(FILES));
+    of_files.any(|entry| matches!(&entry.change, Change::Removed(file) if is_named(file)))
+}
+
 /// The folders that `exchanges` change, each with whether it is kept by reads, as a cache or the sessions are.
 fn folders(exchanges: &[Exchange]) -> BTreeMap<String, bool> {
     let logins =
@@ -64,7 +77,8 @@ fn folders(exchanges: &[Exchange]) -> BTreeMap<String, bool> {
     for exchange in exchanges {
         let names = BTreeSet::from_iter(exchange.entries.iter().map(|entry| entry.part.name()));
         for name in names.into_iter().filter(|name| name.starts_with(FILES)) {
-            changers.entry(name.to_owned()).or_default()[usize::from(is_read(&exchange.request))] += 1;
+            changers.entry(name.to_owned()).or_default()
+                [usize::from(is_read(&exchange.request) && !consumes(exchange))] += 1;
         }
     }
     // A few reads may change a store too: one makes its first file, and a link deletes something.

@@ -265,6 +265,12 @@ impl Files {
         self.appended.get(table) == Some(&false)
     }
 
+    /// Whether `table` is a folder that no request changes. Only the snapshots of the recording still have it.
+    pub(crate) fn is_dropped(&self, table: &str) -> bool {
+        let is_folder = table.strip_prefix(FILES).is_some_and(|path| path.starts_with('/'));
+        is_folder && self.learned.as_ref().is_some_and(|all| !all.contains_key(table))
+    }
+
     fn counts(&self, file: &File) -> bool {
         // A folder may also arrive by `rename`.
         let is_above = |table: &String| Path::new(&table[FILES.len()..]).starts_with(&file.path);

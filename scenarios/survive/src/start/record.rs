@@ -84,7 +84,11 @@ fn crashes(watching: &Watching, report: &Report) -> BTreeMap<String, String> {
     let ended_ns = report.requests.last().map_or(0, |last| last.during_ns[1]);
     // A program may fail until its store is there, and later for what a restore does.
     let is_down = |role: &String| watching.logs.down().iter().any(|down| down.role == *role);
-    let failures = watching.logs.endings.iter().filter(|one| !one.is_success && one.at_ns <= ended_ns);
+    let failures = watching
+        .logs
+        .endings
+        .iter()
+        .filter(|one| (!one.is_success || one.has_error && is_down(&one.role)) && one.at_ns <= ended_ns);
     failures
         .filter(|one| one.at_ns >= begun_ns || is_down(&one.role))
         .map(|one| (one.role.clone(), one.why.clone()))

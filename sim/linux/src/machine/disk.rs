@@ -145,7 +145,7 @@ impl Disk {
     /// Forgets the current node's disk.
     pub(crate) fn forget() {
         let name = sim::node::name();
-        DISKS.with_borrow_mut(|disks| disks.remove(&name)).iter().for_each(|disk| disk.publish());
+        DISKS.with_borrow_mut(|disks| disks.remove(&name)).iter().for_each(|disk| disk.leave());
     }
 
     fn new(program: &Program) -> io::Result<Self> {

@@ -34,7 +34,7 @@ pub(super) async fn run(program: Program, process: Process) {
         }
     }
     if process.incarnation == 1 {
-        let after: Vec<&str> = option("after").split_whitespace().collect();
+        let after = awaited(deployment, role);
         let port =
             |role: &str| if after.contains(&role) { health::awaited_port(deployment, role) } else { 0 };
         all_answer(deployment, port).await;
@@ -89,6 +89,23 @@ pub(super) async fn run(program: Program, process: Process) {
         });
     }
     node::record(end.into());
+}
+
+/// The roles in the `after` of `role`. One that shows nothing but its start stands for those that it waits for itself.
+fn awaited<'a>(deployment: &'a Deployment, role: &str) -> Vec<&'a str> {
+    let option = |role: &str, key| deployment.program(role, key).unwrap_or_default();
+    let (mut all, mut next) = (Vec::from_iter(option(role, "after").split_whitespace()), 0);
+    while let Some(other) = all.get(next).copied() {
+        if health::awaited_port(deployment, other) == 0
+            && option(other, "once") != "true"
+            && option(other, "health").is_empty()
+        {
+            let earlier = option(other, "after").split_whitespace();
+            all.append(&mut earlier.filter(|name| *name != role && !all.contains(name)).collect());
+        }
+        next += 1;
+    }
+    all
 }
 
 /// Gives the node what its role says about its address.

@@ -77,6 +77,15 @@ fn a_file_that_nobody_has_seen_outlives_a_power_loss_if_it_was_synced() {
 }
 
 #[test]
+fn a_power_loss_takes_nothing_back_that_another_node_has_synced() {
+    let first = "if os.path.exists('/ran'): print(open('f').read()[:3], os.listdir('d')); raise SystemExit\n\
+        os.mkdir('/ran'); open('f', 'w').write('old'); os.sync(); sleep(0.4); open('f', 'a').write('er'); os.mkdir('d'); sleep(9)";
+    let second = "sleep(0.2); open('g', 'w').write('new'); os.rename('g', 'f'); os.sync(); sleep(0.4); open('d/h', 'w'); os.sync()";
+    let world = sharing([first, second]).fault("1s..2s", &power_loss(&["a"]));
+    (1..7).for_each(|seed| assert_eq!(world.run(seed).output("a")[0], "new ['h']", "seed {seed}"));
+}
+
+#[test]
 fn a_folder_moves_with_the_files_of_other_nodes() {
     let write = "os.makedirs('d/e'); open('d/e/f', 'w').write('moved'); sleep(2); print(os.listdir(), open('g/e/f').read())";
     assert_eq!(sharing([write, "sleep(1); os.rename('d', 'g')"]).run(1).output("a")[0], "['g'] moved");

@@ -8,7 +8,7 @@ use sim::control;
 use sim::fs::{File, volume};
 use sim::history::NodeIndex;
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
@@ -35,8 +35,8 @@ pub(super) struct Inode {
     number: u64,
     /// The node that has last written or synced it, and its time of modification.
     written: Cell<(Option<NodeIndex>, Duration)>,
-    /// The copies that are up to date.
-    current: RefCell<BTreeSet<CopyId>>,
+    /// Each with whether it is up to date.
+    copies: RefCell<BTreeMap<CopyId, bool>>,
     /// The number of its open descriptions.
     opened: Cell<usize>,
 }
@@ -57,10 +57,13 @@ impl Inode {
         if let Some(known) = INODES.with_borrow(|all| all.get(&number)?.upgrade()) {
             return Some(known);
         }
-        let (written, (current, opened)) = (Cell::new((control::current(), now(true))), Default::default());
-        let inode = Rc::new(Self { folder: FOLDER.with(Rc::clone), number, written, current, opened });
+        let (written, (copies, opened)) = (Cell::new((control::current(), now(true))), Default::default());
+        let inode = Rc::new(Self { folder: FOLDER.with(Rc::clone), number, written, copies, opened });
         fs::create_dir_all(&inode.folder.0).and_then(|()| fs::hard_link(real, inode.path())).ok()?;
-        volume::status(path).iter().for_each(|status| inode.was_written(status.inode));
+        if let Ok(status) = volume::status(path) {
+            inode.copies.borrow_mut().insert(copy_id(status.inode), true);
+            inode.was_written(status.inode);
+        }
         INODES.with_borrow_mut(|all| all.insert(number, Rc::downgrade(&inode)));
         Some(inode)
     }
@@ -75,18 +78,34 @@ impl Inode {
 
     /// Whether it is lost with the page cache of `node`. What another node has open stays in that one's.
     pub(super) fn depends_on(&self, node: NodeIndex) -> bool {
-        self.written.get().0 == Some(node) && self.opened.get() == 0
+        let copies = self.copies.borrow();
+        let own = || copies.iter().filter(|((owner, ..), _)| *owner == Some(node));
+        let last = own().map(|((_, cycle, _), _)| cycle).max();
+        // A copy lags on a full disk, or if its node has another under an earlier name.
+        let is_whole = own().all(|((_, cycle, _), is_current)| *is_current || Some(cycle) != last);
+        self.written.get().0 == Some(node) && self.opened.get() == 0 && is_whole
+    }
+
+    /// The disk of `node` is gone.
+    pub(super) fn leave(&self, node: NodeIndex) {
+        self.copies.borrow_mut().retain(|(owner, ..), _| *owner != Some(node));
+        self.written.update(|(writer, time)| (writer.filter(|writer| *writer != node), time));
+    }
+
+    fn is_current(&self, copy: u64) -> bool {
+        *self.copies.borrow_mut().entry(copy_id(copy)).or_default()
     }
 
     /// The current node has changed it, and its own `copy` too.
     pub(super) fn was_written(&self, copy: u64) {
         self.written.set((control::current(), volume::attributes(copy).unwrap_or_default().written));
-        self.current.replace([copy_id(copy)].into());
+        let own = copy_id(copy);
+        self.copies.borrow_mut().iter_mut().for_each(|(id, is_current)| *is_current &= *id == own);
     }
 
-    /// The current node's copy is durable.
-    pub(super) fn was_synced(&self, copy: u64) {
-        if self.current.borrow().contains(&copy_id(copy)) {
+    /// The current node has synced its `copy`, or may write through a map. So its disk decides what is durable.
+    pub(super) fn take_over(&self, copy: u64) {
+        if self.is_current(copy) {
             self.written.set((control::current(), self.written.get().1));
         }
     }
@@ -94,7 +113,7 @@ impl Inode {
     /// Gives the current node's `copy` what others have written. That is durable at once, since they may have synced it.
     pub(super) fn catch_up(&self, copy: &File) {
         let Some(status) = volume::status_of(copy) else { return };
-        if self.current.borrow().contains(&copy_id(status.inode)) {
+        if self.is_current(status.inode) {
             return;
         }
         let copied = fs::OpenOptions::new().read(true).open(self.path()).and_then(|content| {
@@ -106,7 +125,7 @@ impl Inode {
             let times = (self.written.get().1, now(true));
             volume::change(status.inode, |own| (own.written, own.changed) = times);
             volume::settle_file(copy);
-            self.current.borrow_mut().insert(copy_id(status.inode));
+            self.copies.borrow_mut().insert(copy_id(status.inode), true);
         }
     }
 }

@@ -83,6 +83,7 @@ impl Thread {
         }
         let at = self.perform(call::mmap, args);
         if at > 0 {
+            file.shared.iter().for_each(|shared| shared.0.take_over(file.inode));
             self.is_mapped(file, args[2] as i32 & libc::PROT_WRITE != 0)?;
         }
         Ok(Reply::Answer(at))

@@ -74,8 +74,13 @@ impl Versions {
 
     /// Whether a power loss of `node` may damage the latest version.
     fn depends_on(&self, node: NodeIndex) -> bool {
-        let inode = self.latest.as_ref().and_then(|version| version.inode.as_ref());
-        inode.map_or(self.writer == Some(node), |inode| inode.depends_on(node))
+        let is_used = self.seen.iter().any(|(other, seen)| *other != node && seen.version.is_some());
+        match &self.latest {
+            Some(Version { inode: Some(inode), .. }) => inode.depends_on(node),
+            // Others may have synced files in it.
+            Some(Version { entry, .. }) if entry.is_folder() && is_used => false,
+            _ => self.writer == Some(node),
+        }
     }
 }
 
@@ -110,6 +115,10 @@ impl Disk {
             if own.version != *latest && (is_inside || latest.is_some()) {
                 // If the disk fails, the next lookup tries again.
                 let is_done = self.adopt(path, own.version.as_ref(), latest.as_ref()).is_ok();
+                if own.stamp.is_some_and(|(old, ..)| stamp(path).is_none_or(|(new, ..)| new != old)) {
+                    // Otherwise its power loss could bring back what another node has durably replaced.
+                    volume::settle();
+                }
                 *own = self.look(path);
                 if let Some((latest, own)) = latest.as_mut().zip(own.version.as_ref()).filter(|_| is_done) {
                     // A file of an image has got its inode only now.
@@ -130,7 +139,16 @@ impl Disk {
         let folders =
             members(name).into_iter().flat_map(|(disk, folder)| disk.places(&format!("{folder}{rest}")));
         let entries = folders.flat_map(|folder| fs::read_dir(folder).into_iter().flatten().flatten());
-        let names: BTreeSet<String> = entries.map(|entry| text_of(entry.file_name().as_bytes())).collect();
+        let mut names = BTreeSet::from_iter(entries.map(|entry| text_of(entry.file_name().as_bytes())));
+        // The only node that had a name may be gone.
+        NAMES.with_borrow(|all| {
+            let above = format!("{rest}/");
+            let below = all.range((name.to_owned(), above.clone())..(name.to_owned(), format!("{rest}0")));
+            let known = below
+                .filter(|(_, versions)| versions.latest.is_some())
+                .map(|((_, own), _)| &own[above.len()..]);
+            names.extend(known.filter(|own| !own.contains('/')).map(str::to_owned));
+        });
         for name in names {
             self.refresh(&join(path, &name));
         }
@@ -152,6 +170,21 @@ impl Disk {
         NAMES.with_borrow_mut(|names| {
             for ((name, rest), versions) in names {
                 self.folder_of(name).iter().for_each(|folder| versions.notice(self, folder, rest));
+            }
+        });
+    }
+
+    /// Its node gets another disk, as a new pod does. What it has written stays in the volumes.
+    pub(super) fn leave(&self) {
+        self.publish();
+        NAMES.with_borrow_mut(|names| {
+            for versions in names.values_mut() {
+                versions.seen.remove(&self.node);
+                versions
+                    .latest
+                    .iter()
+                    .flat_map(|version| &version.inode)
+                    .for_each(|inode| inode.leave(self.node));
             }
         });
     }

@@ -23,7 +23,7 @@ impl Thread {
                 file.catch_up();
                 self.process.host.report_maps(Some(file.inode));
                 volume::sync_file(&file.handle, data_only).await?;
-                file.shared.iter().for_each(|shared| shared.0.was_synced(file.inode));
+                file.shared.iter().for_each(|shared| shared.0.take_over(file.inode));
             }
             FileKind::Folder(folder) => {
                 let path = folder.path.borrow().clone();

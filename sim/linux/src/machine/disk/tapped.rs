@@ -34,6 +34,7 @@ thread_local! {
     static WATCHED: RefCell<BTreeSet<NodeIndex>> = const { RefCell::new(BTreeSet::new()) };
     /// The last instant at which calls were shown, and their number.
     static SHOWN: Cell<(Duration, usize)> = const { Cell::new((Duration::ZERO, 0)) };
+    static ARE_LOCKS_BUSY: Cell<bool> = const { Cell::new(false) };
     static WATCHER: RefCell<Option<Watcher>> = const { RefCell::new(None) };
 }
 
@@ -41,6 +42,11 @@ thread_local! {
 pub fn watch(nodes: BTreeSet<NodeIndex>, watcher: Watcher) {
     WATCHED.set(nodes);
     WATCHER.set(Some(watcher));
+}
+
+/// While this is set, a held attempt to lock fails as if the lock were taken. That frees a mutex that can't be seen, such as Go's.
+pub fn report_locks_as_busy(are_busy: bool) {
+    ARE_LOCKS_BUSY.set(are_busy);
 }
 
 fn is_watched() -> bool {
@@ -241,7 +247,8 @@ impl Thread {
         };
         if let Some(Hold::Before(gate)) = hold {
             // SQLite asks within a mutex of its process. Told that the lock is taken, it lets the others in, and asks again.
-            pass(gate, |waited| waited >= OBSTRUCTION_MAX && self.obstructs()).await?;
+            let may_obstruct = || ARE_LOCKS_BUSY.get() && self.process.threads.borrow().len() > 1;
+            pass(gate, |waited| may_obstruct() || waited >= OBSTRUCTION_MAX && self.obstructs()).await?;
         }
         let result = self.perform(call::fcntl, args);
         // The kernel has the locks, and others may wait for this one.
