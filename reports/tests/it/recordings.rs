@@ -200,6 +200,30 @@ fn undone_commits_are_one_finding_whatever_files_the_start_writes() {
 }
 
 #[test]
+fn a_commit_is_lost_also_if_nobody_opens_the_database_at_the_start() {
+    let board = system("board");
+    edit(
+        &board,
+        "app.py",
+        "with connect() as first:",
+        "with contextlib.suppress(OSError), open('/data/once', 'x'), connect() as first:",
+    );
+    run(
+        &board,
+        &[],
+        &survive(&["PUT /posts/{id}: board.db loses power"]),
+        1,
+        &["acknowledged, and then lost"],
+    );
+}
+
+#[test]
+fn new_files_do_not_make_up_for_those_of_a_lost_disk() {
+    let only = [&survive(&["lost-disk:web", "crash:web"])[..], &["--costs=none"]].concat();
+    run(&system("pastes"), &[], &only, 1, &["is on one disk only", "web crashes: exactly once"]);
+}
+
+#[test]
 fn a_download_for_one_time_is_raced_for() {
     let pages = system("pages");
     let once = "if self.path == '/page' and PAGE.exists():\n            self.path = PAGE.read_text() and '/index'\n            \
@@ -214,7 +238,7 @@ fn a_download_for_one_time_is_raced_for() {
         &[],
         &survive(&["GET /page:at-once"]),
         0,
-        &["-1 file in files:/data", "no serial order gives"],
+        &["-1 file in files:/data", "no serial order gives", "claim it by a rename"],
     );
 }
 
@@ -463,6 +487,15 @@ fn sessions_locks_caches_and_limits_that_expire_are_named_and_cause_no_finding()
         "change them too: redis.shown (expiring)",
     ];
     run(&system("carts"), &[], &survive(&CARTS), 0, &words);
+}
+
+#[test]
+fn a_lost_job_is_not_blamed_on_the_disk_of_a_worker_without_data() {
+    if crate::survive::is_missing("redis") {
+        return;
+    }
+    let (carts, only) = (system("carts"), [&survive(&["lost-disk:worker"])[..], &["--costs=none"]].concat());
+    run(&carts, &[("BUGS", "skips-pending")], &only, 1, &["stays half done", "[wrong result]"]);
 }
 
 #[test]

@@ -85,6 +85,11 @@ impl Study {
         self.lesson.is_draft
     }
 
+    /// Whether `role` keeps data that is judged.
+    pub fn is_store(&self, role: &str) -> bool {
+        self.lesson.steady.stores.contains(role)
+    }
+
     /// Whether it has writes, and they or its reads can be sent again and again. Their effects needn't be countable.
     pub fn has_repeatable_requests(&self) -> bool {
         let steady = &self.lesson.steady;

@@ -254,10 +254,9 @@ impl Answer {
     }
 
     fn note_effects(&mut self, question: &Question, round: &Round) {
-        match question
-            .subject()
-            .filter(|_| question.kind.effect() == Effect::LosesDisk && !round.broken.is_empty())
-        {
+        match question.subject().filter(|_| {
+            question.kind.effect() == Effect::LosesDisk && !question.is_stateless && !round.broken.is_empty()
+        }) {
             // No program can keep what was only on that disk.
             Some(role) => {
                 self.lost.insert(role.to_owned(), round.broken.iter().map(|broken| broken.count).sum());

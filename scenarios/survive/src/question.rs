@@ -208,6 +208,8 @@ pub struct Question {
     pub untested: Option<String>,
     /// Whether it can't fail either, so that it needs no run.
     pub is_skipped: bool,
+    /// Whether its subject keeps no data, so that a lost disk explains no loss.
+    pub(crate) is_stateless: bool,
     /// Set if it takes away only what users should be served without.
     pub(crate) spare: Option<Spare>,
     pub(crate) harms: Vec<Harm>,
@@ -260,6 +262,7 @@ impl Question {
             is_rare: false,
             untested: None,
             is_skipped: false,
+            is_stateless: false,
             spare: None,
             harms: Vec::new(),
             steps: String::new(),

@@ -78,7 +78,10 @@ pub fn questions(plan: &Plan, idle: &BTreeSet<String>, start: &Start) -> Vec<Que
         ready_ns: start.ready_ns,
     }
     .questions();
-    all.iter_mut().for_each(|question| mark_untested(plan, start, question));
+    for question in &mut all {
+        mark_untested(plan, start, question);
+        question.is_stateless = question.subject().is_some_and(|role| start.stateless.contains(role));
+    }
     experiments(start).into_iter().chain(all).collect()
 }
 

@@ -64,6 +64,8 @@ pub struct Start {
     pub(crate) pairs: crate::routes::Pairs,
     /// The application's roles that nobody connects to: they fetch their work.
     pub workers: BTreeSet<String>,
+    /// Those of them that keep no data on their disks.
+    pub(crate) stateless: BTreeSet<String>,
     /// The stores in which all that the application writes expires.
     pub expiring: BTreeSet<String>,
     /// The containers of a cluster that end, or don't get ready.

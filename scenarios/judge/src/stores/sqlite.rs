@@ -23,7 +23,7 @@ pub(crate) struct Database {
     pub(crate) node: NodeIndex,
     pub(crate) path: String,
     /// The headers at the last read, if they stand for its contents.
-    version: Option<[Option<Vec<u8>>; 2]>,
+    version: Option<[Option<Vec<u8>>; 3]>,
     image: Option<Rc<Image>>,
     /// By name, each with the pages that it was read from.
     tables: BTreeMap<String, (Schema, Vec<usize>, Rc<Table>)>,
@@ -53,8 +53,10 @@ impl Database {
         files::get(&format!("{}{suffix}", self.path)).map(|file| file.content.into()).unwrap_or_default()
     }
 
-    fn headers(&self) -> [Option<Vec<u8>>; 2] {
-        [files::part(&self.path, HEADERS[0]), files::part(&format!("{}-shm", self.path), HEADERS[1])]
+    fn headers(&self) -> [Option<Vec<u8>>; 3] {
+        let start = |suffix: &str, length| files::part(&format!("{}{suffix}", self.path), length);
+        // A power loss may bring back a journal, which undoes the last commit at the next use.
+        [start("", HEADERS[0]), start("-shm", HEADERS[1]), start("-journal", 1)]
     }
 
     /// Its tables after the last commit. An error says why they can't be read.

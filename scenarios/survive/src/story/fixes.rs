@@ -133,6 +133,10 @@ fn of_race(comparison: &Comparison, parts: &BTreeSet<&Part>, events: &[Event]) -
     if !parts.is_empty() && parts.iter().all(|part| part.name().starts_with(invariants::outcomes::FILES)) {
         return "hold a lock from the read until the write, write under a name of its own, and then rename the file";
     }
+    let mut calls = events.iter().flat_map(|event| &event.call).peekable();
+    if calls.peek().is_some() && calls.all(|call| call.write.access.is_some()) && !has("COMMIT") {
+        return "let the call itself decide, and not a check before it: create the file with O_EXCL, or claim it by a rename";
+    }
     match (events.is_empty() || has_sql(events), Some(added(&comparison.trial.observed)) > usual) {
         (false, _) => "check and write in one atomic step: one command, a script, or WATCH with MULTI",
         (true, true) => {
