@@ -218,9 +218,17 @@ fn a_commit_is_lost_also_if_nobody_opens_the_database_at_the_start() {
 }
 
 #[test]
-fn new_files_do_not_make_up_for_those_of_a_lost_disk() {
-    let only = [&survive(&["lost-disk:web", "crash:web"])[..], &["--costs=none"]].concat();
-    run(&system("pastes"), &[], &only, 1, &["is on one disk only", "web crashes: exactly once"]);
+fn the_empty_files_of_a_full_disk_do_not_make_up_for_those_of_a_lost_one() {
+    let only = [&survive(&["lost-disk:web", "full-disk:web"])[..], &["--costs=none"]].concat();
+    run(&system("pastes"), &[], &only, 1, &["is on one disk only"]);
+}
+
+#[test]
+fn a_database_that_is_renamed_is_one_new_file() {
+    let board = system("board");
+    let backup = "import os, sqlite3; sqlite3.connect('/data/board.db').backup(sqlite3.connect('/data/new')); os.rename('/data/new', '/data/old')";
+    append(&board, &format!("\n# @run web: python3 -Sc \"{backup}\"\n"));
+    run(&board, &[], &["record"], 0, &["-Sc  +1 file in files:/data\n"]);
 }
 
 #[test]

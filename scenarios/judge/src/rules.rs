@@ -117,7 +117,7 @@ pub(crate) fn value(row: &Row, column: &str) -> Option<String> {
     at(&row.fields, column).or_else(inner).or_else(length).flatten()
 }
 
-pub(crate) fn whole(count: usize) -> i64 {
+fn whole(count: usize) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX).saturating_mul(ONE)
 }
 

@@ -213,11 +213,19 @@ impl Work<'_> {
         let (mut rest, mut alone, mut is_broken) = (Vec::new(), Vec::new(), false);
         for (position, (index, seen)) in indexes.iter().zip(seen).enumerate() {
             let answer = Answer::new(&self.targets, &self.questions[*index], &seen);
+            // What a later fault leaves behind may have made up for a loss.
+            let is_late = seen.round.as_ref().zip(slots.get(position + 1)).is_some_and(|(round, next)| {
+                let is_own = slots[..position].iter().all(|earlier| earlier.window.from_ns < round.from_ns);
+                is_own && round.judged > 0 && round.to_ns > Some(next.window.from_ns)
+            });
             if is_broken || (!seen.is_over && position > 0) {
                 rest.push(*index);
             } else if let Some(cut) = cut.filter(|_| !seen.is_over) {
                 self.cut_off(*index, cut, None);
-            } else if matches!(answer.outcome, Outcome::Failed | Outcome::Undecided) || seen.has_unchecked() {
+            } else if matches!(answer.outcome, Outcome::Failed | Outcome::Undecided)
+                || seen.has_unchecked()
+                || is_late
+            {
                 // A round that isn't right goes on through the later questions.
                 is_broken = answer.back_ns.is_none()
                     || seen.round.as_ref().is_some_and(|round| !round.broken.is_empty());

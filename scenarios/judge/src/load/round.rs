@@ -8,7 +8,7 @@ use crate::observe::{now, persist};
 use crate::requests::{self, Trace};
 use crate::rules::infer::is_word;
 use crate::rules::{self, Count, Rule};
-use crate::stores::{Snapshot, Stores, files};
+use crate::stores::{Snapshot, Stores};
 use crate::{fields, settings};
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Damage;
@@ -170,7 +170,7 @@ impl Load {
             effect: count.to_string(),
             amount: count.between(&round.before, &state, &calls),
         };
-        facts.extend(counts.into_iter().map(effect).chain(self.vanished(&state)));
+        facts.extend(counts.into_iter().map(effect));
         for Sent { id, position, mark, .. } in round.sent.iter().filter(|sent| sent.response.is_some()) {
             let tables = self.writes[*position]
                 .1
@@ -191,34 +191,6 @@ impl Load {
             }
         }
         Ok((facts, state))
-    }
-
-    /// A breach for each folder that lacks older files, though no program has removed any. The files of a user who has started
-    /// over would make up for them in the totals.
-    fn vanished(&self, state: &Snapshot) -> Vec<Fact> {
-        let (round, mut folders) = (self.round.borrow(), BTreeMap::new());
-        let removes =
-            |step: &Step| step.to == files::ROLE && step.is_write && !step.words.starts_with("WRITE ");
-        if round.has_others && !self.application.wire.borrow().steps.iter().any(removes) {
-            for (_, write) in &self.writes {
-                let counted = write.counts().filter(|(_, limit, _)| *limit != Limit::Any);
-                folders.extend(counted.filter_map(|(count, ..)| Some((count.table()?, &write.name))));
-            }
-        }
-        let breach = |(name, operation): (&String, &String)| {
-            let older = round.before.get(name).filter(|table| table.role == files::ROLE)?.rows.keys();
-            let gone =
-                older.filter(|file| state.get(name).is_none_or(|now| !now.rows.contains_key(*file))).count();
-            let effect = format!("older files in {name}");
-            let rule = Fact::Rule {
-                operation: operation.clone(),
-                effect: effect.clone(),
-                limit: Limit::Exactly,
-                amount: 0,
-            };
-            (gone > 0).then(|| [rule, Fact::Effect { effect, amount: -rules::whole(gone) }])
-        };
-        folders.into_iter().filter_map(breach).flatten().collect()
     }
 
     /// Whether a row has come into a state in this round that it never has without faults, such as `failed`. Totals don't say what

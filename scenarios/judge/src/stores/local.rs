@@ -3,6 +3,7 @@
 use super::files::{Files, Id};
 use super::sqlite::Database;
 use super::{Pending, Saved, Snapshot, Store};
+use linux::files::Action;
 use sim::control;
 use sim::history::NodeIndex;
 use std::borrow::Cow;
@@ -33,6 +34,18 @@ impl Local {
     pub(crate) fn database_of(&self, node: NodeIndex, path: &str) -> Option<Id> {
         let main = BESIDE.iter().find_map(|suffix| path.strip_suffix(suffix)).unwrap_or(path);
         Some(Files::id(node, main)).filter(|id| self.databases.contains_key(id))
+    }
+
+    /// See [`Files::hear`].
+    pub(crate) fn hear(&mut self, node: NodeIndex, path: &str, action: Action<'_>) -> Option<String> {
+        let table = self.files.hear(node, path, action);
+        // A database that is renamed, as a finished backup is, would else come back with each restore.
+        if let Action::Replace(source) = action
+            && self.database_of(node, source).is_some()
+        {
+            self.files.forget(node, source);
+        }
+        table
     }
 
     /// Takes `path` of the current `node` for a database.

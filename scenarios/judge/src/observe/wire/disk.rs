@@ -95,7 +95,7 @@ impl Wire {
             self.disks.unread.extend(is_for_request.then_some(role));
             return None;
         }
-        let table = local.borrow_mut().files.hear(node, path, action)?;
+        let table = local.borrow_mut().hear(node, path, action)?;
         let mut step = self.on_disk(Step::of_file(&role, files::ROLE, verb, table, now_ns()));
         step.is_unasked = step.is_background || self.open_requests == 0;
         if self.is_learning_idle {
