@@ -204,8 +204,7 @@ impl Load {
             if !is_write || requests::key_header(request).is_some() { restraint.retries } else { 0 };
         for attempt in 1.. {
             let answer = match restraint.admit() {
-                // A repeat may rightly get other words.
-                Some(_admitted) => self.ask_or_start_over(request, write.filter(|_| attempt == 1)).await,
+                Some(_admitted) => self.ask_or_start_over(request, write).await,
                 // The answer of a gateway that has too many requests under way.
                 None => Ok(Some(HttpResponse { status: 503, body: SHED.into(), ..HttpResponse::default() })),
             };

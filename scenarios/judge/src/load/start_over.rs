@@ -42,7 +42,7 @@ impl Load {
         }
         if !is_refusal(&response) {
             return Ok(Some(response));
-        } else if response.status == HIDDEN_ERROR {
+        } else if response.status == HIDDEN_ERROR && write.is_some() {
             // It may have been done, so only later requests get the new login.
             self.start_over().await;
             return Ok(Some(response));
