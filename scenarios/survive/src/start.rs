@@ -164,6 +164,11 @@ impl System<'_> {
         }
         if matches!(&learning, Learning::Done(study) if self.adopt_users(study)) {
             on(Phase::Learned);
+        } else if matches!(&learning, Learning::Done(study) if !study.operations.is_empty()) {
+            waits.push(
+                "under load, no request's effects are judged: record a write that adds a row each time, without a token for one use"
+                    .to_owned(),
+            );
         }
         Ok(self.serve(on)?.map(|mut start| {
             waits.retain(|warning| !start.warnings.contains(warning));
