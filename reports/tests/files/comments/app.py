@@ -1,4 +1,4 @@
-"""Comments, which a worker in another container counts in the same SQLite file. Refusals have status 200. Its bugs are model-made."""
+"""Comments that a worker counts in the same SQLite file. Refusals have status 200. Its bugs are model-made."""
 
 import contextlib
 import json
