@@ -166,19 +166,16 @@ pub(crate) fn answer(response: Option<&HttpResponse>) -> Answer {
 
 /// See [`Answer::wording`].
 pub(crate) fn wording(response: &HttpResponse) -> BTreeSet<u16> {
-    // FNV-1a, which is the same in every build.
-    let digest = |parts: &[&str]| {
-        let bytes = parts.iter().flat_map(|part| part.bytes());
-        let hash =
-            bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
-        (hash >> 16 ^ hash) as u16
+    let digest = |text: &str| {
+        let Digest([low, high, ..]) = Digest::of(text.as_bytes());
+        u16::from_le_bytes([low, high])
     };
     let mut wording = BTreeSet::new();
     for (path, value) in (response.status == 200).then(|| values(response)).into_iter().flatten() {
         let Some(value) = value else { continue };
         let is_text = !value.bytes().any(|byte| byte.is_ascii_digit()) && !is_credential(&path);
-        wording.insert(digest(&[&path]));
-        wording.extend(is_text.then(|| digest(&[&path, "=", &value])));
+        wording.insert(digest(&path));
+        wording.extend(is_text.then(|| digest(&format!("{path}={value}"))));
     }
     wording
 }
