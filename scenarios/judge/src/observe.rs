@@ -6,6 +6,7 @@ mod disks;
 mod expiring;
 pub(crate) mod front;
 pub(crate) mod idle;
+pub(crate) mod jobs;
 mod new_ids;
 pub(crate) mod operations;
 mod recorder;
@@ -16,6 +17,7 @@ mod script;
 pub(crate) mod step;
 mod timers;
 mod twins;
+pub(crate) mod unseen;
 mod walk;
 pub(crate) mod wire;
 
@@ -91,6 +93,7 @@ pub(crate) struct Application {
     pub(crate) deployment: Arc<Deployment>,
     pub(crate) front: Front,
     pub(crate) wire: Rc<RefCell<Wire>>,
+    logs: Rc<RefCell<jobs::Logs>>,
     /// Taken out while they are used.
     stores: Cell<Stores>,
     pub(crate) store_roles: BTreeSet<String>,
@@ -120,6 +123,7 @@ impl Application {
         Self {
             front: Front::new(&deployment),
             deployment,
+            logs: jobs::Logs::watch(wire.clone()),
             wire,
             stores,
             store_roles,

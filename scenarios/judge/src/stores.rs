@@ -13,7 +13,7 @@ pub(crate) mod services;
 mod sql;
 mod sqlite;
 
-pub(crate) use changes::{Exempt, changes, of_table};
+pub(crate) use changes::{Exempt, changes, has_changed, of_table, unread_changes};
 pub(crate) use local::Local;
 
 use clients::query::{self, Language};
@@ -48,6 +48,8 @@ pub(crate) struct Table {
     pub(crate) lifetime: Option<Duration>,
     /// Why it isn't judged.
     pub(crate) caveat: Option<&'static str>,
+    /// If its rows aren't read, a digest of the bytes that hold them.
+    digest: Option<sim::history::Digest>,
     new_ids: NewIds,
     saved: Option<Rc<Saved>>,
 }

@@ -16,6 +16,7 @@ mod http;
 mod json;
 mod leader;
 mod lines;
+pub mod logs;
 mod memcached;
 mod messages;
 mod mongodb;

@@ -31,6 +31,7 @@ pub fn notice(fact: &Fact) {
         | Fact::Confirm { .. }
         | Fact::Commit { .. }
         | Fact::Found { .. } => SERVED.set(Some(true)),
+        Fact::Note { text } => crate::logs::pass_on(text),
         _ => {}
     }
 }

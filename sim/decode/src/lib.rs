@@ -121,7 +121,7 @@ impl Output {
 pub struct Decoder {
     protocol: Option<Protocol>,
     codec: Option<Box<dyn Codec>>,
-    has_failed: bool,
+    failure: Option<Undecodable>,
     client: Input,
     server: Input,
     out: Output,
@@ -130,7 +130,7 @@ pub struct Decoder {
 impl Decoder {
     /// Takes the next bytes of one side, and returns the messages that they complete.
     pub fn feed(&mut self, from: Side, bytes: &[u8]) -> Vec<Message> {
-        if self.has_failed {
+        if self.failure.is_some() {
             return Vec::new();
         }
         // In pieces, so that a huge write is never copied whole.
@@ -138,7 +138,7 @@ impl Decoder {
             if let Err(Stop::Failed(reason)) = self.decode(from, piece) {
                 let mut messages = std::mem::take(&mut self.out.messages);
                 messages.push(Message::Undecodable(reason));
-                *self = Self { protocol: self.protocol, has_failed: true, ..Self::default() };
+                *self = Self { protocol: self.protocol, failure: Some(reason), ..Self::default() };
                 return messages;
             }
         }
@@ -156,6 +156,11 @@ impl Decoder {
     /// The protocol, once it is recognised.
     pub fn protocol(&self) -> Option<Protocol> {
         self.protocol
+    }
+
+    /// Why it has stopped decoding, if it has.
+    pub fn failure(&self) -> Option<Undecodable> {
+        self.failure
     }
 
     fn decode(&mut self, from: Side, bytes: &[u8]) -> Step {

@@ -7,6 +7,8 @@ pub use journals::log_of_first_page;
 pub use schema::{Column, Schema};
 
 use crate::text::hex;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
 const MAGIC: &[u8] = b"SQLite format 3\0";
 /// The length of the header of the first page.
@@ -34,6 +36,51 @@ pub struct Rows {
     pub all: Vec<(Option<i64>, Values)>,
     /// The numbers of the pages that hold them.
     pub pages: Vec<usize>,
+}
+
+/// Where a table is stored.
+#[derive(Debug, Default)]
+pub struct Layout {
+    /// The number of its rows.
+    pub rows: usize,
+    /// For each page of its tree, that page and those into which its rows overflow.
+    nodes: BTreeMap<usize, Vec<usize>>,
+}
+
+impl Layout {
+    /// The numbers of all its pages.
+    pub fn pages(&self) -> impl Iterator<Item = usize> {
+        self.nodes.values().flatten().copied()
+    }
+}
+
+/// A row, with its `rowid` if it has one.
+type Row = (Option<i64>, Values);
+
+/// For two versions of a table, the rows that only each has. Equal pages aren't decoded. `None` if one is damaged.
+pub fn differing_rows([(old, old_table), (new, new_table)]: [(&Image, &Schema); 2]) -> Option<[Vec<Row>; 2]> {
+    let (mut shared, others) = (old.layout(old_table)?.nodes, new.layout(new_table)?.nodes);
+    shared.retain(|at, pages| {
+        others.contains_key(at) && pages.iter().all(|page| old.page(*page) == new.page(*page))
+    });
+    let rows = |image: &Image, table: &Schema| {
+        let (rows, _) = image.records(table.root, usize::MAX, &|at| !shared.contains_key(&at))?;
+        Some(BTreeSet::from_iter(by_column(rows, table).all))
+    };
+    let (old, new) = (rows(old, old_table)?, rows(new, new_table)?);
+    Some([old.difference(&new), new.difference(&old)].map(|rows| rows.cloned().collect()))
+}
+
+/// Puts the stored values in the order of the columns of `table`.
+fn by_column(mut rows: Rows, table: &Schema) -> Rows {
+    for (id, stored) in &mut rows.all {
+        let value = |column: &Column| match column.place {
+            Some(place) => stored.get_mut(place)?.take(),
+            None => id.map(|id| id.to_string()),
+        };
+        *stored = table.columns.iter().map(value).collect();
+    }
+    rows
 }
 
 /// The big-endian number of `length` bytes at `at`.
@@ -83,25 +130,24 @@ impl Image {
 
     /// Its tables, but for virtual ones and those of SQLite itself. `None` if it is damaged.
     pub fn tables(&self) -> Option<Vec<Schema>> {
-        Some(schema::all(self.records(1, usize::MAX)?.all.into_iter().map(|(_, values)| values)))
+        Some(schema::all(self.records(1, usize::MAX, &|_| true)?.0.all.into_iter().map(|(_, values)| values)))
     }
 
     /// The rows of `table`, but not many more than `most`. `None` if it is damaged.
     pub fn rows(&self, table: &Schema, most: usize) -> Option<Rows> {
-        let mut rows = self.records(table.root, most)?;
-        for (id, stored) in &mut rows.all {
-            let value = |column: &Column| match column.place {
-                Some(place) => stored.get_mut(place)?.take(),
-                None => id.map(|id| id.to_string()),
-            };
-            *stored = table.columns.iter().map(value).collect();
-        }
-        Some(rows)
+        Some(by_column(self.records(table.root, most, &|_| true)?.0, table))
     }
 
-    fn records(&self, root: usize, most: usize) -> Option<Rows> {
-        let (mut rows, mut left) = (Rows::default(), vec![root]);
+    /// Where `table` is stored. `None` if it is damaged.
+    pub fn layout(&self, table: &Schema) -> Option<Layout> {
+        Some(self.records(table.root, usize::MAX, &|_| false)?.1)
+    }
+
+    /// Walks a tree, and decodes the rows of each page that `is_wanted`.
+    fn records(&self, root: usize, most: usize, is_wanted: &dyn Fn(usize) -> bool) -> Option<(Rows, Layout)> {
+        let (mut rows, mut layout, mut left) = (Rows::default(), Layout::default(), vec![root]);
         while let Some(at) = left.pop().filter(|_| rows.all.len() <= most) {
+            let (first, is_wanted) = (rows.pages.len(), is_wanted(at));
             let (page, start) = (self.visit(at, &mut rows.pages)?, if at == 1 { HEADER } else { 0 });
             let kind = page[start];
             let is_inner = matches!(kind, INDEX_INNER | TABLE_INNER);
@@ -120,11 +166,15 @@ impl Image {
                     let length = usize::try_from(varint(&mut cell)?).ok()?;
                     let id = if kind == TABLE_LEAF { Some(varint(&mut cell)?) } else { None };
                     let payload = self.payload(cell, length, kind, &mut rows.pages)?;
-                    rows.all.push((id, record(&payload)?));
+                    layout.rows += 1;
+                    if is_wanted {
+                        rows.all.push((id, record(&payload)?));
+                    }
                 }
             }
+            layout.nodes.insert(at, rows.pages[first..].to_vec());
         }
-        Some(rows)
+        Some((rows, layout))
     }
 
     /// In a damaged file, pages may form a cycle.
@@ -134,11 +184,17 @@ impl Image {
     }
 
     /// The `length` bytes that begin in `cell`, and go on in other pages.
-    fn payload(&self, cell: &[u8], length: usize, kind: u8, visited: &mut Vec<usize>) -> Option<Vec<u8>> {
+    fn payload<'a>(
+        &self,
+        cell: &'a [u8],
+        length: usize,
+        kind: u8,
+        visited: &mut Vec<usize>,
+    ) -> Option<Cow<'a, [u8]>> {
         let usable = self.page_size - usize::from(self.bytes[20]);
         let most = if kind == TABLE_LEAF { usable - 35 } else { (usable - 12) * 64 / 255 - 23 };
         if length <= most {
-            return cell.get(..length).map(<[u8]>::to_vec);
+            return cell.get(..length).map(Cow::Borrowed);
         }
         let least = (usable - 12) * 32 / 255 - 23;
         let local =
@@ -149,7 +205,7 @@ impl Image {
             payload.extend_from_slice(&page[4..usable.min(4 + length - payload.len())]);
             next = number(page, 0, 4)?;
         }
-        Some(payload)
+        Some(payload.into())
     }
 }
 

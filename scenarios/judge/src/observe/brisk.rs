@@ -97,7 +97,7 @@ impl Recorder<'_> {
         }
         let Ok((response, bytes)) = answer else { return };
         hand_over((response.clone(), bytes));
-        let (before, after, path, entries, expiring, calls) = Default::default();
+        let (before, after, path, entries, expiring, calls, unseen, failed_jobs) = Default::default();
         let (label, longest_pause, server) = (std::mem::take(&mut self.label), Duration::ZERO, None);
         exchanges.push(Exchange {
             request,
@@ -108,6 +108,8 @@ impl Recorder<'_> {
             entries,
             expiring,
             calls,
+            unseen,
+            failed_jobs,
             longest_pause,
             label,
             server,

@@ -5,6 +5,7 @@ mod grouping;
 use super::Application;
 use super::recording::{Exchange, Line, Recording, Unanswered};
 use super::step::{Kind, Step};
+use super::unseen::Unseen;
 use super::wire::habit;
 use crate::stores::{Snapshot, Table};
 use crate::{fields, requests};
@@ -90,9 +91,10 @@ impl Exchange {
                 (Part::Table(name), _) => format!("{sign}{} in {name}", sim::text::counted(count, "row")),
                 _ => format!("+{count} {}", part.name()),
             };
-        let workers = BTreeSet::from_iter(
+        let mut workers = BTreeSet::from_iter(
             self.path.iter().filter(|step| step.is_background && step.is_write).map(|step| &*step.from),
         );
+        workers.retain(|role| self.failed_jobs.iter().all(|job| job.role != *role));
         let later =
             (!workers.is_empty()).then(|| format!("finished by {}", Vec::from_iter(workers).join(" and ")));
         Vec::from_iter(counts.into_iter().map(words).chain(later)).join("; ")
@@ -116,8 +118,14 @@ impl Operations {
         failures.extend(unanswered.iter().map(|Unanswered { name, line, why, .. }| {
             format!("{name}{} fails: {why}", place(line.as_ref()))
         }));
+        let jobs =
+            exchanges.iter().zip(&names).filter_map(|(one, name)| Some((name, one.failed_jobs.first()?)));
+        failures.extend(BTreeMap::from_iter(jobs).iter().map(|(name, job)| format!("after {name}, {job}")));
         notes.extend(failures.clone());
         notes.extend(unjudged(application, &exchanges, &catalogue));
+        let unseen = BTreeSet::from_iter(exchanges.iter().flat_map(|exchange| &exchange.unseen));
+        notes
+            .extend(unseen.iter().filter(|one| matches!(one, Unseen::Write { .. })).map(ToString::to_string));
         for exchange in &mut exchanges {
             exchange.entries.retain_mut(|entry| application.exempt.trim(entry));
             exchange.path.retain(|step| !application.wire.borrow().idle.noise.contains_key(&habit(step)));
@@ -431,27 +439,6 @@ fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snaps
         .filter(|role| !application.store_roles.contains(*role))
         .map(|role| format!("the files of {role}"));
     reasons.entry("only the calls to that service are").or_default().extend(disks);
-    let stores = exchanges
-        .iter()
-        .flat_map(|exchange| &exchange.path)
-        .filter(|step| step.kind == Kind::Sql && step.is_write);
-    let unread = BTreeSet::from_iter(
-        stores.map(|step| step.to.clone()).filter(|role| !application.store_roles.contains(role)),
-    );
-    // A pool of connections passes its calls on.
-    let is_last = |role: &String| wire.pairs.iter().all(|(from, _)| from != role);
-    reasons
-        .entry("hogwash can't log in there")
-        .or_default()
-        .extend(unread.into_iter().filter(is_last).map(|role| format!("all data of {role}")));
-    let grown = exchanges.iter().flat_map(|Exchange { before, after, .. }| {
-        let has_grown = |(name, table): &(&String, &Rc<Table>)| !table.is_comparable(before.get(*name));
-        after.iter().filter(has_grown).map(|(name, _)| name.clone())
-    });
-    reasons
-        .entry("one request takes it beyond 50 000 rows; use `prepare` for that")
-        .or_default()
-        .extend(grown);
     for name in &BTreeSet::from_iter(written.chain(changed).chain(left_out)) - &application.lasting_keys {
         let exempt = &application.exempt;
         reasons.entry("reads change it too").or_default().extend(exempt.columns_of(&name));
@@ -462,6 +449,7 @@ fn unjudged(application: &Application, exchanges: &[Exchange], catalogue: &Snaps
             reasons.entry(why).or_default().push(name);
         }
     }
+    reasons.values_mut().for_each(Vec::dedup);
     reasons.retain(|_, names| !names.is_empty());
     let mut notes = Vec::from_iter(
         reasons.into_iter().map(|(why, names)| format!("not judged, since {why}: {}", names.join(", "))),

@@ -4,8 +4,10 @@
 
 use super::brisk::Brisk;
 use super::command::{Asked, Localhost, Running};
+use super::jobs::FailedJob;
 use super::step::Step;
 use super::timers::Usual;
+use super::unseen::Unseen;
 use super::wire::habit;
 use super::{Application, now, now_ns};
 use crate::requests::hurl::{Callback, Served};
@@ -41,6 +43,9 @@ pub(crate) struct Exchange {
     pub(crate) expiring: Vec<Entry>,
     /// All its calls. `entries` lack those whose receiver has a store.
     pub(crate) calls: Vec<Entry>,
+    /// What `entries` lack.
+    pub(crate) unseen: BTreeSet<Unseen>,
+    pub(crate) failed_jobs: Vec<FailedJob>,
     /// The longest time without a step, from its answer to its last one.
     pub(crate) longest_pause: Duration,
     pub(crate) label: Label,
@@ -146,8 +151,9 @@ impl Application {
         let is_unexplored =
             matches!(settings::source(&self.deployment), Source::Description) && recording.api.is_none();
         let described = if is_unexplored { Some(self.description().await?) } else { None };
-        let timer = settings::longest_timer(&self.deployment);
+        let (timer, idle_ns) = (settings::longest_timer(&self.deployment), now_ns());
         self.watch_idle(&BTreeSet::new(), timer).await.map_err(Failure::Down)?;
+        self.logs.borrow_mut().learn_usual(idle_ns, &self.wire.borrow().nodes);
         self.stagger_polls(timer).await;
         if let Some(described) = described {
             recording.api = Some(self.explore(described, &mut recording.notes).await?);
@@ -341,6 +347,8 @@ impl<'a> Recorder<'a> {
         self.push(Exchange {
             request,
             response,
+            unseen: application.unseen(&before, &self.state),
+            failed_jobs: application.failed_jobs(),
             before,
             after: self.state.clone(),
             path,

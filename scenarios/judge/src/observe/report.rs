@@ -62,7 +62,7 @@ pub enum Outcome {
     Works,
     /// It is a write that is accepted, and changes nothing that can be seen.
     NoEffect,
-    /// It is refused, gets no answer, or can't be sent.
+    /// It is refused, gets no answer or can't be sent, or its job ends in an error.
     Fails,
 }
 
@@ -81,8 +81,13 @@ pub struct Unreached {
 
 fn request(exchange: &Exchange, name: &str) -> Request {
     let Exchange { request, response, label, .. } = exchange;
-    let (outcome, why) = match operations::failure(exchange) {
+    let failure =
+        operations::failure(exchange).or_else(|| exchange.failed_jobs.first().map(ToString::to_string));
+    let (outcome, why) = match failure {
         Some(why) => (Outcome::Fails, Some(why)),
+        None if !exchange.unseen.is_empty() => {
+            (Outcome::Works, exchange.unseen.first().map(|unseen| format!("not judged: {unseen}")))
+        }
         None if response.status >= 400 || requests::is_read(request) || exchange.has_effect() => {
             (Outcome::Works, None)
         }

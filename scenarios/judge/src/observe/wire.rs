@@ -1,5 +1,6 @@
 //! Turns the calls between services into steps, and holds back those that an experiment asks for.
 
+mod decoding;
 mod disk;
 
 use super::step::{Kind, Step};
@@ -7,7 +8,7 @@ use crate::requests::hurl::Served;
 use crate::requests::mail::Mail;
 use crate::stores::Local;
 use crate::stores::services::{self, Product};
-use decode::{Call, Decoder, HttpResponse, Message, Protocol, Reply, Side, Verb};
+use decode::{Call, Decoder, HttpResponse, Message, Protocol, Reply, Verb};
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Passage, Stream, Written};
 use sim::plan::NodePlan;
@@ -68,6 +69,8 @@ pub(crate) struct Idle {
     pub(crate) polls: BTreeMap<Habit, (Step, BTreeMap<NodeIndex, Vec<u64>>)>,
     /// Heartbeats and health checks.
     pub(crate) noise: BTreeMap<Habit, Step>,
+    /// The caller, callee and length of each message that can't be decoded.
+    undecoded: BTreeSet<(String, String, usize)>,
 }
 
 struct Link {
@@ -98,7 +101,7 @@ pub(crate) struct Wire {
     /// The role that stands in for outside services.
     outside: Option<String>,
     /// By role, the stores that speak HTTP.
-    products: BTreeMap<String, Product>,
+    pub(super) products: BTreeMap<String, Product>,
     links: BTreeMap<Stream, Link>,
     /// The roles that others connect to. All others fetch their work.
     called: BTreeSet<String>,
@@ -116,6 +119,8 @@ pub(crate) struct Wire {
     pub(crate) pairs: BTreeSet<(String, String)>,
     /// Links that can't be decoded, and why.
     pub(crate) undecodable: BTreeSet<String>,
+    /// The caller and callee of those that were used since the log was last cleared.
+    pub(super) undecoded: BTreeSet<(String, String, decode::Undecodable)>,
     pub(crate) idle: Idle,
     pub(crate) is_learning_idle: bool,
     /// The steps since the log was last cleared, and how many came before.
@@ -193,6 +198,7 @@ impl Wire {
     pub(crate) fn clear(&mut self) {
         self.cleared += std::mem::take(&mut self.steps).len();
         self.outgoing.clear();
+        self.undecoded.clear();
         self.habitual.clear();
         self.recorder.begin_attempt();
         self.links.retain(|stream, _| tap::is_open(*stream));
@@ -223,16 +229,7 @@ impl Wire {
             self.links.insert(written.stream, link);
             return if is_used_up { Passage::Pass } else { self.hear(written) };
         };
-        let side = if written.is_callers { Side::Client } else { Side::Server };
-        match side {
-            Side::Server => link.answers.write(written.bytes),
-            Side::Client if link.open.is_empty() => link.answers = DefaultHasher::new(),
-            Side::Client => {}
-        }
-        let messages = match written.bytes {
-            [] => link.decoder.close(side),
-            bytes => link.decoder.feed(side, bytes),
-        };
+        let messages = self.decode(&mut link, &written);
         let roles = (self.role(link.caller), self.role(written.callee));
         let is_cut = written.is_callers
             && (self.isolated == Some(link.caller)
@@ -252,13 +249,7 @@ impl Wire {
                 Message::Call(_) if is_cut => Passage::Pass,
                 Message::Call(call) => self.call(&mut link, call, &written),
                 Message::Reply(reply) => self.reply(&mut link, &reply, written.at_ns),
-                Message::Undecodable(why) => {
-                    let pair = (self.role(link.caller).to_owned(), link.host.clone());
-                    if !self.gateways.contains(&pair) {
-                        self.undecodable.insert(format!("{} to {} ({why})", pair.0, pair.1));
-                    }
-                    Passage::Pass
-                }
+                Message::Undecodable(_) => Passage::Pass,
             };
             passage = if passage == Passage::Hold || wanted == Passage::Pass { passage } else { wanted };
         }

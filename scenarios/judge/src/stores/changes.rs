@@ -77,6 +77,27 @@ pub(crate) fn changes(before: &Snapshot, after: &Snapshot) -> Vec<Entry> {
     entries
 }
 
+/// Whether a row of the store `role` differs.
+pub(crate) fn has_changed(role: &str, before: &Snapshot, after: &Snapshot) -> bool {
+    let mut own = after.iter().filter(|(_, table)| table.role == role);
+    own.any(|(name, table)| !differing([before.get(name), Some(table)]).is_empty())
+}
+
+/// The tables that have changed, and whose rows can't be compared, each with the reason.
+pub(crate) fn unread_changes<'a>(
+    before: &'a Snapshot,
+    after: &'a Snapshot,
+) -> impl Iterator<Item = (&'a Table, &'static str)> {
+    after.iter().filter_map(|(name, table)| {
+        if !table.is_comparable(before.get(name)) {
+            return Some((&**table, "one request takes it beyond 50 000 rows; use `prepare` for that"));
+        }
+        let why = table.caveat.filter(|_| table.digest != before.get(name).and_then(|old| old.digest))?;
+        // An index follows from the rows that were written with it.
+        (why != super::sqlite::SHADOW || !has_changed(&table.role, before, after)).then_some((&**table, why))
+    })
+}
+
 /// An entry for each row that differs between the old and the new table with this `name`.
 pub(crate) fn of_table(name: &str, tables: [Option<&Rc<Table>>; 2]) -> Vec<Entry> {
     let (part, mut entries) = (Part::Table(name.to_owned()), Vec::new());

@@ -221,6 +221,10 @@ impl Files {
 
     /// Takes note of a call on the current `node`. If it is a step, returns its table.
     pub(crate) fn hear(&mut self, node: NodeIndex, path: &str, action: Action<'_>) -> Option<String> {
+        // Python compiles a module at its first import, which may be during a request.
+        if path.split('/').any(|name| name == "__pycache__") {
+            return None;
+        }
         if action == Action::MakeFolder && files::stamp(path).is_none() {
             let name = path.rsplit('/').next().unwrap_or_default();
             let stems = [name, name.split('.').next().unwrap_or(name)];

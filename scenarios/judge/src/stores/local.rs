@@ -27,6 +27,7 @@ pub(crate) struct Local {
     pub(crate) locked: BTreeSet<Id>,
     /// By name, why a database can't be read.
     pub(crate) unreadable: BTreeMap<String, &'static str>,
+    watches_large_tables: bool,
 }
 
 impl Local {
@@ -60,7 +61,10 @@ impl Local {
         let is_free = |name: &String| self.databases.values().all(|other| other.name != *name);
         let name =
             [file.clone()].into_iter().chain((2..).map(|count| format!("{file}#{count}"))).find(is_free);
-        self.databases.insert(id, Database::new(name.unwrap_or(file), node, path.to_owned()));
+        self.databases.insert(
+            id,
+            Database::new(name.unwrap_or(file), node, path.to_owned(), self.watches_large_tables),
+        );
     }
 
     /// `snapshot` with the databases that no program had opened then, as they were when one did.
@@ -68,7 +72,8 @@ impl Local {
         let mut whole = Cow::Borrowed(snapshot);
         for database in self.databases.values() {
             if !database.first.is_empty() && Saved::of(snapshot, &database.name).is_none() {
-                whole.to_mut().extend(database.first.clone());
+                let missing = database.first.iter().filter(|(name, _)| !snapshot.contains_key(*name));
+                whole.to_mut().extend(missing.map(|(name, table)| (name.clone(), table.clone())));
             }
         }
         whole
@@ -79,7 +84,10 @@ impl Local {
         for database in self.databases.values_mut() {
             match database.read() {
                 Ok(tables) => snapshot.extend(tables),
-                Err(why) => _ = self.unreadable.insert(database.name.clone(), why),
+                Err(why) => {
+                    self.unreadable.insert(database.name.clone(), why);
+                    snapshot.extend(database.unread(why));
+                }
             }
         }
         snapshot
@@ -106,5 +114,11 @@ impl Store for Rc<RefCell<Local>> {
             }
             self.borrow_mut().restore(wanted)
         })
+    }
+
+    fn watch_large_tables(&mut self) {
+        let mut local = self.borrow_mut();
+        local.watches_large_tables = true;
+        local.databases.values_mut().for_each(Database::watch_large_tables);
     }
 }

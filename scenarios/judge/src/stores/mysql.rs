@@ -5,9 +5,12 @@ use super::{Row, Store, json};
 use clients::query;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// MariaDB's periods of versioned rows are left out, since no restore can set them.
 const COLUMNS: &str = "select concat('[', group_concat(json_array(table_schema, table_name, column_name, data_type, column_key, extra) \
     order by ordinal_position), ']') from information_schema.columns join information_schema.tables using (table_schema, table_name) \
-    where table_type = 'BASE TABLE' and table_schema not in ('mysql', 'sys', 'information_schema', 'performance_schema', 'hogwash')";
+    where table_type in ('BASE TABLE', 'SYSTEM VERSIONED') \
+    /*M!100304 and coalesce(generation_expression, '') not in ('ROW START', 'ROW END') */ \
+    and table_schema not in ('mysql', 'sys', 'information_schema', 'performance_schema', 'hogwash')";
 /// The types whose values are no text, by the end of their names.
 const BINARY: [&str; 8] =
     ["blob", "binary", "bit", "geometry", "point", "linestring", "polygon", "collection"];

@@ -16,7 +16,7 @@ const UNSIGNED: &str = "UNSIGNED-PAYLOAD";
 
 pub(super) struct S3 {
     server: Server,
-    /// By path and `ETag`, the objects of the last read.
+    /// By path and entry in the listing, the objects of the last read.
     known: BTreeMap<(String, String), Row>,
 }
 
@@ -92,18 +92,22 @@ impl S3 {
         self.ask(HttpRequest { method: method.to_owned(), target, ..HttpRequest::default() }).await
     }
 
-    /// The key and `ETag` of each object.
+    /// The key of each object, and its entry in the listing. MinIO adds the metadata and tags to that.
     async fn objects(&self, bucket: &str) -> Result<Vec<(String, String)>, String> {
         let mut all: Vec<(String, String)> = Vec::new();
         loop {
             let after =
                 all.last().map(|(key, _)| format!("&start-after={}", encoded(key))).unwrap_or_default();
-            let page = self.plain("GET", format!("/{bucket}?encoding-type=url&list-type=2{after}")).await?;
+            let page = self
+                .plain("GET", format!("/{bucket}?encoding-type=url&list-type=2&metadata=true{after}"))
+                .await?;
             let page = String::from_utf8_lossy(&page.body);
             for object in elements(&page, "Contents") {
-                let [key, tag] = ["Key", "ETag"].map(|name| elements(object, name).concat());
+                let key = elements(object, "Key").concat();
                 all.extend(
-                    form_urlencoded::parse(key.as_bytes()).next().map(|(key, _)| (key.into_owned(), tag)),
+                    form_urlencoded::parse(key.as_bytes())
+                        .next()
+                        .map(|(key, _)| (key.into_owned(), object.to_owned())),
                 );
             }
             if elements(&page, "IsTruncated") != ["true"] {
@@ -112,14 +116,22 @@ impl S3 {
         }
     }
 
-    async fn object(&self, path: &str, key: &str) -> Result<Row, String> {
+    async fn object(&self, (path, entry): &(String, String), key: &str) -> Result<Row, String> {
         let HttpResponse { mut headers, body, .. } = self.plain("GET", path.to_owned()).await?;
         headers.retain(|(name, _)| {
-            ["content-type", "content-encoding", "content-disposition"].contains(&&**name)
+            ["content-type", "content-encoding", "content-disposition", "content-language", "cache-control"]
+                .contains(&&**name)
                 || name.starts_with("x-amz-meta-")
         });
+        let tags = elements(entry, "UserTags").concat().replace("&amp;", "&");
+        let mut tags = Vec::from_iter(tags.split_terminator('&'));
+        tags.sort_unstable();
+        headers.extend((!tags.is_empty()).then(|| ("x-amz-tagging".to_owned(), tags.join("&"))));
+        headers.sort();
         let raw = serde_json::json!([headers, STANDARD.encode(&body)]).to_string();
-        Ok(Row { raw, ..files::row(key, &body) })
+        let mut row = Row { raw, ..files::row(key, &body) };
+        row.fields.extend(headers.into_iter().map(|(name, value)| (name, Some(value))));
+        Ok(row)
     }
 
     async fn snapshot(&mut self) -> Result<Snapshot, String> {
@@ -132,11 +144,11 @@ impl S3 {
                 has_key: true,
                 ..Table::default()
             };
-            for (key, tag) in self.objects(bucket).await? {
-                let id = (path(bucket, &key), tag);
+            for (key, entry) in self.objects(bucket).await? {
+                let id = (path(bucket, &key), entry);
                 let row = match self.known.remove(&id) {
                     Some(row) => row,
-                    None => self.object(&id.0, &key).await?,
+                    None => self.object(&id, &key).await?,
                 };
                 known.insert(id, row.clone());
                 table.add(key, row);

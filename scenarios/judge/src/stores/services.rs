@@ -45,6 +45,18 @@ impl Product {
             }
         }
     }
+
+    /// Whether the write `request` changes what no row has, such as permissions or the ranking of an index.
+    pub(crate) fn changes_settings(self, request: &HttpRequest) -> bool {
+        /// The subresources with which S3 writes objects and their tags.
+        const OF_OBJECTS: [&str; 3] = ["delete", "tagging", "uploads"];
+        let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
+        match self {
+            Self::S3 => form_urlencoded::parse(query.as_bytes())
+                .any(|(name, value)| value.is_empty() && !OF_OBJECTS.contains(&&*name)),
+            Self::Meilisearch => path.split('/').nth(3) == Some("settings"),
+        }
+    }
 }
 
 impl Server {
@@ -149,10 +161,17 @@ pub(crate) fn products(deployment: &Deployment) -> BTreeMap<String, Product> {
 
 /// The scheme, role and port of each URL of a store that hogwash's clients can use.
 pub(crate) fn beside(deployment: &Deployment) -> impl Iterator<Item = (&str, &str, Option<u16>)> {
-    let urls = ["workload.beside", "workload.cache-urls"]
-        .into_iter()
-        .flat_map(|key| deployment.setting(key).split_whitespace());
-    urls.filter_map(|url| {
+    servers(deployment.setting("workload.beside")).chain(servers(deployment.setting("workload.cache-urls")))
+}
+
+/// The roles whose data may be lost.
+pub(crate) fn caches(deployment: &Deployment) -> BTreeSet<&str> {
+    let memcached = beside(deployment).filter(|(scheme, ..)| *scheme == "memcached");
+    memcached.chain(servers(deployment.setting("workload.cache-urls"))).map(|(_, role, _)| role).collect()
+}
+
+fn servers(urls: &str) -> impl Iterator<Item = (&str, &str, Option<u16>)> {
+    urls.split_whitespace().filter_map(|url| {
         let (scheme, rest) = url.split_once("://")?;
         let mut parts = rest.rsplit('@').next()?.split([':', '/', '?']);
         Some((scheme, parts.next()?, parts.next().and_then(|port| port.parse().ok())))

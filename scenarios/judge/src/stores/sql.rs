@@ -13,7 +13,7 @@ pub(super) const ROWS_MAX: usize = 50_000;
 pub(super) const TOO_LARGE: &str = "it has over 50 000 rows";
 const NO_KEY: &str = "it has over 50 000 rows, and no primary key";
 const NO_TRIGGER: &str = "it has over 50 000 rows, and the login may not add a trigger to it";
-const TOO_BUSY: &str = "over 50 000 of its rows change";
+pub(super) const TOO_BUSY: &str = "over 50 000 of its rows change";
 /// A table up to this size is written anew, so that queries without an order find its rows as before.
 const REWRITTEN_MAX: usize = 200;
 

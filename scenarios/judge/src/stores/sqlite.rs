@@ -1,11 +1,11 @@
 //! SQLite. It has no server to ask, so its files are read, and written back under the running programs.
 
-use super::sql::{ROWS_MAX, TOO_LARGE, keyed};
+use super::sql::{ROWS_MAX, TOO_BUSY, TOO_LARGE, keyed};
 use super::{NewIds, Saved, Snapshot, Table};
-use decode::sqlite::{Image, Schema, log_of_first_page};
+use decode::sqlite::{Image, Schema, Values, log_of_first_page};
 use linux::files;
 use sim::control;
-use sim::history::NodeIndex;
+use sim::history::{Digest, NodeIndex};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -15,7 +15,7 @@ const HEADERS: [usize; 2] = [100, 96];
 const COUNTERS: [usize; 2] = [24, 92];
 /// Where it says whether the database has a log.
 const MODE: std::ops::Range<usize> = 18..20;
-const SHADOW: &str = "it is part of a full-text index";
+pub(super) const SHADOW: &str = "it is part of a virtual table, such as a full-text index";
 
 pub(crate) struct Database {
     /// What the names of its tables begin with.
@@ -27,6 +27,8 @@ pub(crate) struct Database {
     image: Option<Rc<Image>>,
     /// By name, each with the pages that it was read from.
     tables: BTreeMap<String, (Schema, Vec<usize>, Rc<Table>)>,
+    /// Each large table when it was first seen. `None` until they are watched, since a start may still fill them.
+    originals: Option<Vec<(Schema, Rc<Image>)>>,
     restores: u32,
     /// How often it has been read anew.
     reads: u64,
@@ -35,11 +37,35 @@ pub(crate) struct Database {
 }
 
 impl Database {
-    pub(crate) fn new(name: String, node: NodeIndex, path: String) -> Self {
+    pub(crate) fn new(name: String, node: NodeIndex, path: String, watches_large_tables: bool) -> Self {
+        let originals = watches_large_tables.then(Vec::new);
         let (version, image, tables, restores, reads, first) = Default::default();
-        let mut database = Self { name, node, path, version, image, tables, restores, reads, first };
-        database.first = database.read().unwrap_or_default();
+        let mut database =
+            Self { name, node, path, version, image, tables, originals, restores, reads, first };
+        database.first = database.read().unwrap_or_else(|why| database.unread(why));
         database
+    }
+
+    pub(super) fn watch_large_tables(&mut self) {
+        self.originals.get_or_insert_default();
+        self.version = None;
+        self.tables.retain(|_, (.., table)| table.caveat != Some(TOO_LARGE));
+    }
+
+    /// Stands for its tables if they can't be read, and changes with each write.
+    pub(super) fn unread(&self, why: &'static str) -> Snapshot {
+        let stamp =
+            |suffix| files::stamp(&format!("{}{suffix}", self.path)).filter(|(_, length, _)| *length > 0);
+        let digest =
+            Some(Digest::of(format!("{:?}", control::on(self.node, || ["", "-wal"].map(stamp))).as_bytes()));
+        let table = Table {
+            role: self.name.clone(),
+            object: "a table".to_owned(),
+            caveat: Some(why),
+            digest,
+            ..Table::default()
+        };
+        [(self.name.clone(), Rc::new(table))].into()
     }
 
     /// From now on, it is read at `path` of `node`.
@@ -95,7 +121,7 @@ impl Database {
         Ok(())
     }
 
-    fn table(&self, image: &Image, schema: Schema) -> Option<(Schema, Vec<usize>, Rc<Table>)> {
+    fn table(&mut self, image: &Rc<Image>, schema: Schema) -> Option<(Schema, Vec<usize>, Rc<Table>)> {
         let is_same = |(known, pages, _): &&(Schema, Vec<usize>, _)| {
             *known == schema
                 && self
@@ -106,11 +132,18 @@ impl Database {
         if let Some(known) = self.tables.get(&schema.name).filter(is_same) {
             return Some(known.clone());
         }
-        let rows = image.rows(&schema, if schema.is_shadow { 0 } else { ROWS_MAX })?;
-        let caveat = schema.is_shadow.then_some(SHADOW).or((rows.all.len() > ROWS_MAX).then_some(TOO_LARGE));
-        let columns = Vec::from_iter(schema.columns.iter().map(|column| (&*column.name, column.is_key)));
-        let all =
-            rows.all.into_iter().filter(|_| caveat.is_none()).map(|(_, values)| (String::new(), values));
+        let layout = image.layout(&schema)?;
+        let pages = Vec::from_iter(layout.pages());
+        let mut table = match () {
+            () if schema.is_shadow => self.left_out(&schema, SHADOW),
+            () if layout.rows > ROWS_MAX => self.large(image, &schema)?,
+            () => self.with_rows(&schema, image.rows(&schema, ROWS_MAX)?.all),
+        };
+        if table.caveat.is_some() {
+            let digests =
+                pages.iter().filter_map(|page| image.page(*page)).flat_map(|page| Digest::of(page).0);
+            table.digest = Some(Digest::of(&Vec::from_iter(digests)));
+        }
         let sources = schema.columns.iter().filter_map(|column| {
             let own = column.is_row_id().then_some(&schema.name).or(column.references.as_ref());
             let source = own.map(|table| format!("{}.{table}", self.name));
@@ -119,14 +152,50 @@ impl Database {
                 .then(|| (column.name.clone(), source))
         });
         let own = schema.columns.iter().find(|column| column.is_row_id()).map(|column| column.name.clone());
-        let new_ids = NewIds { own, sources: sources.collect() };
-        let mut table = Table { caveat, new_ids, ..keyed(&self.name, &schema.name, &columns, all) };
+        table.new_ids = NewIds { own, sources: sources.collect() };
         // Once the last row is deleted, the next one gets its ID.
-        for (key, row) in table.rows.iter_mut().filter(|_| table.new_ids.own.is_some()) {
+        for (key, row) in
+            table.rows.iter_mut().filter(|_| table.new_ids.own.is_some() && table.replaced.is_none())
+        {
             let known = self.tables.get(&schema.name).and_then(|(.., old)| old.rows.get(key));
             row.raw = known.map_or_else(|| self.reads.to_string(), |old| old.raw.clone());
         }
-        Some((schema, rows.pages, Rc::new(table)))
+        Some((schema, pages, Rc::new(table)))
+    }
+
+    fn with_rows(&self, schema: &Schema, rows: Vec<(Option<i64>, Values)>) -> Table {
+        let columns = Vec::from_iter(schema.columns.iter().map(|column| (&*column.name, column.is_key)));
+        keyed(&self.name, &schema.name, &columns, rows.into_iter().map(|(_, values)| (String::new(), values)))
+    }
+
+    fn left_out(&self, schema: &Schema, why: &'static str) -> Table {
+        Table { caveat: Some(why), ..self.with_rows(schema, Vec::new()) }
+    }
+
+    /// The rows of a large table that differ from what they were when it was first seen.
+    fn large(&mut self, image: &Rc<Image>, schema: &Schema) -> Option<Table> {
+        let Some(originals) = &mut self.originals else { return Some(self.left_out(schema, TOO_LARGE)) };
+        let is_own =
+            |(old, _): &(Schema, Rc<Image>)| old.name == schema.name && old.columns == schema.columns;
+        if !originals.iter().any(is_own) {
+            originals.push((schema.clone(), image.clone()));
+        }
+        let (old, original) = originals.iter().find(|one| is_own(one))?;
+        let sides = decode::sqlite::differing_rows([(original, old), (image, schema)])?;
+        if sides.iter().any(|rows| rows.len() > ROWS_MAX) {
+            return Some(self.left_out(schema, TOO_BUSY));
+        }
+        let [replaced, table] = sides.map(|rows| {
+            let mut table = self.with_rows(schema, Vec::new());
+            for (id, values) in rows {
+                for (key, row) in self.with_rows(schema, vec![(id, values)]).rows {
+                    // Equal rows may be among those that aren't read.
+                    table.add(id.filter(|_| !table.has_key).map_or(key, |id| id.to_string()), row);
+                }
+            }
+            table
+        });
+        Some(Table { replaced: Some(replaced.rows), ..table })
     }
 
     /// Writes `wanted` back so that each connection drops its cache. No transaction may be open.

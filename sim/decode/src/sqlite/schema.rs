@@ -12,7 +12,7 @@ pub struct Schema {
     pub name: String,
     /// Those that are stored.
     pub columns: Vec<Column>,
-    /// Whether a virtual table, such as a full-text index, keeps its data there.
+    /// Whether a virtual table, such as a full-text index, keeps its own structures there. The table with an index's texts doesn't count.
     pub is_shadow: bool,
     pub(super) root: usize,
 }
@@ -151,6 +151,16 @@ fn columns(sql: &str) -> Option<Vec<Column>> {
     Some(own.iter().map(column).collect())
 }
 
+/// How the names end of the tables in which a virtual table has its index. `None` for an extension, which may use any.
+fn shadows(sql: &str) -> Option<&'static [&'static str]> {
+    match &*after(&tokens(sql), "using")?.first()?.name().to_ascii_lowercase() {
+        "fts5" => Some(&["config", "data", "docsize", "idx"]),
+        "fts3" | "fts4" => Some(&["docsize", "segdir", "segments", "stat"]),
+        "rtree" | "rtree_i32" | "geopoly" => Some(&["node", "parent", "rowid"]),
+        _ => None,
+    }
+}
+
 /// The tables in the rows of `sqlite_schema`.
 pub(super) fn all(rows: impl Iterator<Item = Values>) -> Vec<Schema> {
     let (mut tables, mut prefixes) = (Vec::new(), Vec::new());
@@ -158,7 +168,7 @@ pub(super) fn all(rows: impl Iterator<Item = Values>) -> Vec<Schema> {
         let [Some(kind), Some(name), _, root, Some(sql)] = &row[..] else { continue };
         match root.as_ref().and_then(|root| root.parse().ok()).unwrap_or(0) {
             _ if kind != "table" || name.starts_with("sqlite_") => {}
-            0 => prefixes.push(format!("{name}_")),
+            0 => prefixes.push((format!("{name}_"), shadows(sql))),
             root => tables.extend(columns(sql).map(|columns| Schema {
                 name: name.clone(),
                 columns,
@@ -168,7 +178,9 @@ pub(super) fn all(rows: impl Iterator<Item = Values>) -> Vec<Schema> {
         }
     }
     for table in &mut tables {
-        table.is_shadow = prefixes.iter().any(|prefix| table.name.starts_with(prefix));
+        table.is_shadow = prefixes.iter().any(|(prefix, ends)| {
+            table.name.strip_prefix(prefix).is_some_and(|end| ends.is_none_or(|ends| ends.contains(&end)))
+        });
     }
     tables.sort_by(|one, other| one.name.cmp(&other.name));
     tables
