@@ -11,6 +11,7 @@
 //! For faults that come by the clock, some of the requests are repeated as a steady load.
 #![cfg(not(live))]
 
+pub mod change;
 mod explore;
 mod fields;
 mod ids;

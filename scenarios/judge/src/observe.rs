@@ -18,6 +18,7 @@ pub(crate) mod step;
 mod timers;
 mod twins;
 pub(crate) mod unseen;
+mod versions;
 mod walk;
 pub(crate) mod wire;
 
@@ -110,6 +111,10 @@ pub(crate) struct Application {
     pub(crate) ahead: Cell<Duration>,
     /// Whether the history tells each operation when it is first recorded.
     pub(crate) is_learning: bool,
+    /// Whether the team's `prepare` has run before.
+    is_seeded: bool,
+    /// By service, the node that runs its commands, if that is fixed.
+    pub(crate) serving: RefCell<std::collections::BTreeMap<String, NodeIndex>>,
 }
 
 impl Application {
@@ -134,6 +139,8 @@ impl Application {
             runs: Cell::new(0),
             ahead: Cell::default(),
             is_learning: false,
+            is_seeded: false,
+            serving: RefCell::default(),
         }
     }
 

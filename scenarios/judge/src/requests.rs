@@ -1,7 +1,7 @@
 //! Recorded requests: their words, their secrets, and the few ways in which experiments change them.
 
 mod graphql;
-mod html;
+pub(crate) mod html;
 pub(crate) mod hurl;
 pub(crate) mod mail;
 mod multipart;

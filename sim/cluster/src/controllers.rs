@@ -38,6 +38,13 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
+    pub(crate) fn scale(&mut self, replicas: u32, is_job: bool, now: Duration) {
+        self.replicas = if is_job { 1 } else { replicas };
+        let numbers = (1..=replicas).filter(|_| is_job).map(|run| self.last_revision + run);
+        self.jobs = numbers.map(|number| job::Run::new(number, now)).collect();
+        self.last_revision += replicas;
+    }
+
     pub(crate) fn new(workload: &Workload) -> Self {
         let jobs = Vec::from_iter((workload.kind == Kind::Job).then(job::Run::default));
         Self { replicas: workload.replicas, sets: vec![(0, workload.replicas)], jobs, ..Self::default() }

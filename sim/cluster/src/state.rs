@@ -215,6 +215,12 @@ impl Cluster {
         progress.revision
     }
 
+    /// Lets a workload have so many pods. A Job is made anew, that often.
+    pub fn scale(&mut self, workload: usize, replicas: u32) {
+        let is_job = self.workload(workload).kind == Kind::Job;
+        self.progress[workload].scale(replicas, is_job, self.now);
+    }
+
     /// Gives it the version that it had before.
     pub fn roll_back(&mut self, workload: usize) {
         let progress = &mut self.progress[workload];

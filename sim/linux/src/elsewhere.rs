@@ -99,6 +99,22 @@ pub mod inside {
     /// Does nothing.
     pub fn replace_disk() {}
 
+    /// Refuses, as programs can't run here.
+    ///
+    /// # Errors
+    /// Always.
+    pub async fn add_files(_: crate::Program, _: Vec<(String, crate::files::Entry)>) -> Result<(), Refusal> {
+        Err(super::refusal())
+    }
+
+    /// There are none here.
+    pub fn save_volumes() -> crate::files::Volumes {
+        BTreeMap::new()
+    }
+
+    /// Does nothing.
+    pub fn restore_volumes(_: &crate::files::Volumes) {}
+
     /// There are no volumes here.
     ///
     /// # Errors

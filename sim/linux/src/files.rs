@@ -30,6 +30,9 @@ impl Entry {
     }
 }
 
+/// What shared volumes hold, by volume and path within it.
+pub type Volumes = std::collections::BTreeMap<(String, String), Entry>;
+
 /// A call of a program on the current node.
 #[derive(Clone, Copy, Debug)]
 pub struct Touch<'a> {

@@ -83,6 +83,20 @@ pub const SETTINGS: &[Setting] = &[
         "workload.prepare",
         "for `app`: a line for a shell that seeds accounts or data through `localhost`, before the clients of each run",
     ),
+    Setting::choice(
+        "workload.rollout",
+        "for `survive --from`: `rolling` if old replicas serve until new ones are ready, `downtime` if all stop first; `derived`: as the files say",
+        &["derived", "rolling", "downtime"],
+    ),
+    text(
+        "workload.order",
+        "for `survive --from`: the order in which the team deploys its services, such as `migrate, worker, api`",
+    ),
+    text(
+        "workload.require",
+        "for `survive --from`: the warnings that fail, of `rollback`, `resume`, `no-waits`, `links` and `known-values`",
+    ),
+    text(judge::change::SETTING, "the versions that a run rehearses, as `survive --from` stores them"),
     text(FOLDER, "for `app`: the folder in which `traffic` and `prepare` run, relative to the scenario"),
     text(
         "workload.published",

@@ -88,6 +88,16 @@ pub(crate) fn pass() {
     PASSED.with_borrow_mut(|passed| passed.insert(sim::node::name()));
 }
 
+/// Whether `node` is healthy, or has no check.
+pub(crate) fn has_passed(deployment: &Deployment, role: &str, node: &str) -> bool {
+    check(deployment, role, node).is_none()
+}
+
+/// The next start of `node` is checked again.
+pub(crate) fn forget(node: &str) {
+    PASSED.with_borrow_mut(|passed| passed.remove(node));
+}
+
 /// Takes note of a line that the current node's program printed.
 pub(crate) fn hear(line: &str) {
     if line.ends_with(HEALTHY) {

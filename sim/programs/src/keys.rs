@@ -220,6 +220,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
         outside::ANSWERS,
         "with `outside`: an OpenAPI description or a HAR file, relative to the scenario's file",
     ),
+    text(
+        "reload",
+        "a line for a shell that lets it read its files again, after `survive --from` has pushed new ones",
+    ),
     text("next", "the command of its next version, which `survive` upgrades to and rolls back"),
     text("next-during", "when a process that starts runs `next`, such as `20s..50s`"),
     text("bad-env", "a bad configuration: variables that replace those of `env`"),

@@ -254,6 +254,11 @@ impl Product {
         PRODUCTS.iter().find(|product| product.servers.contains(&file_name(program)))
     }
 
+    /// Where it keeps its data, in its images and on the host's package.
+    pub fn all_data_folders(&self) -> impl Iterator<Item = &'static str> {
+        self.data_folders.iter().copied().chain(self.own_data_folder)
+    }
+
     /// Its usual name.
     pub fn name(&self) -> &'static str {
         self.names[0]

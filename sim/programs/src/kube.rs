@@ -11,11 +11,12 @@ mod proxy;
 mod stand_in;
 mod state;
 
+pub(crate) use proxy::Proxy;
 pub(crate) use stand_in::is_stand_in;
 
 use crate::Program;
 use cluster::{CONTROL_PLANE, HOST, OBJECTS, Setup};
-use sim::history::WORLD;
+use sim::history::{NodeIndex, WORLD};
 use sim::stack::{CannotRun, Deployment, Process, Task};
 use sim::{control, time};
 use state::State;
@@ -69,6 +70,40 @@ pub(crate) fn boot(program: Program, process: &Process) -> Result<Task, Box<Prog
         Some(node) => Ok(Box::pin(container::run(program, process.clone(), node))),
         None => Err(program.into()),
     }
+}
+
+/// Lets the workload `role` have so many pods. A Job runs that often at once.
+pub(crate) fn scale(role: &str, replicas: u32) {
+    state::with(|state| {
+        state.cluster.objects.index_of(role).inspect(|workload| state.cluster.scale(*workload, replicas))
+    });
+}
+
+/// The main node of each of its pods, and whether that is ready for all to know.
+pub(crate) fn pods(role: &str) -> Vec<(NodeIndex, bool)> {
+    state::with(|state| {
+        let own =
+            state.sandboxes.iter().filter(|one| state.cluster.objects.workloads[one.workload].role == role);
+        let is_ready = |id| {
+            state.cluster.pod(id).is_some_and(cluster::Pod::is_ready) && state.endpoints.are_known(state.now)
+        };
+        own.map(|sandbox| (sandbox.main, is_ready(sandbox.id))).collect()
+    })
+}
+
+pub(crate) fn has_pod(node: NodeIndex) -> bool {
+    state::with(|state| state.sandboxes.iter().any(|sandbox| sandbox.nodes.contains(&node)))
+}
+
+/// Whether its containers get a second try.
+pub(crate) fn is_retried(role: &str) -> bool {
+    state::with(|state| {
+        state
+            .cluster
+            .objects
+            .workload_of(role)
+            .is_some_and(|one| !one.kind.ends() || one.job.backoff_limit > 0)
+    })
 }
 
 /// Waits until all workloads are ready, and users can reach them.

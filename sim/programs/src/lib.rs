@@ -11,6 +11,8 @@ pub mod effects;
 #[cfg(not(live))]
 mod facts;
 #[cfg(not(live))]
+mod fleet;
+#[cfg(not(live))]
 mod health;
 #[cfg(not(live))]
 pub mod images;

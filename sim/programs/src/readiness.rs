@@ -27,7 +27,9 @@ pub(crate) fn watch(deployment: &Arc<Deployment>, role: &str) -> Option<JoinHand
     let probe = Probe::of(deployment, role, READINESS).ok()??;
     let (node, role) = (control::current()?, role.to_owned());
     let (process, deployment) = (control::process(node)?, deployment.clone());
-    overlay::install(Rc::new(Balancer { deployment: deployment.clone(), turn: Cell::new(0) }));
+    if !crate::fleet::is_rehearsed(&deployment) {
+        overlay::install(Rc::new(Balancer { deployment: deployment.clone(), turn: Cell::new(0) }));
+    }
     Some(sim::task::spawn(probe.watch_readiness(sim::time::Instant::now(), move |is_ready| {
         READY.with_borrow_mut(
             |ready| if is_ready { ready.insert(node, process) } else { ready.remove(&node) },
@@ -39,7 +41,7 @@ pub(crate) fn watch(deployment: &Arc<Deployment>, role: &str) -> Option<JoinHand
 }
 
 /// The ready nodes of `role`; `None` if it has no probe.
-fn ready_nodes(deployment: &Deployment, role: &str) -> Option<Vec<NodeIndex>> {
+pub(crate) fn ready_nodes(deployment: &Deployment, role: &str) -> Option<Vec<NodeIndex>> {
     deployment.program(role, READINESS).filter(|text| !matches!(*text, "" | "none"))?;
     let ready = READY.with_borrow(Clone::clone).into_iter();
     let own = ready.filter(|(node, _)| deployment.nodes[node.0 as usize].role == role);

@@ -11,7 +11,7 @@ use crate::effects::{self, Judge};
 use crate::facts;
 use crate::keys::PROGRAM;
 use crate::starts::{Extent, Preparation, StartCache, Starts};
-use crate::{kube, lessons};
+use crate::{fleet, kube, lessons};
 use program::Keys;
 use sim::fs::FileSystem;
 use sim::node;
@@ -93,6 +93,27 @@ impl<S: Stack> Hosting<S> {
         Self { starts: cache, ..self }
     }
 
+    /// The client that rehearses `change`.
+    fn rehearse(&self, change: judge::change::Change, deployment: Arc<Deployment>) -> Task {
+        let mut settings = change.new_users.clone();
+        settings.values_mut().for_each(|value| *value = node::with_mask(|mask| mask.reveal(value)));
+        let next =
+            Deployment::clone(&deployment).changed(self, &settings).map_or(deployment.clone(), Arc::new);
+        let users = |deployment: Arc<Deployment>| judge::change::Users {
+            shell: lessons::shell(deployment.clone()),
+            deployment,
+        };
+        Box::pin(async move {
+            let Some(node) = sim::control::current() else { return };
+            // Its state belongs to this thread.
+            let rehearsing = sim::control::spawn(node, async move {
+                let fleet = std::rc::Rc::new(fleet::Fleet::new(deployment.clone(), change.clone()));
+                judge::change::rehearse(change, fleet, [deployment, next].map(users)).await;
+            });
+            let _ = rehearsing.await;
+        })
+    }
+
     fn keys<'a>(&'a self, deployment: &'a Deployment, node: &'a NodePlan) -> Keys<'a> {
         Keys { deployment, target: Target { node: &node.name, role: &node.role }, folders: &self.folders }
     }
@@ -143,6 +164,11 @@ impl<S: Stack> Stack for Hosting<S> {
     fn check(&self, deployment: &Deployment) -> Result<(), CannotRun> {
         self.own.check(deployment)?;
         kube::setup(deployment)?;
+        let damaged = |error: serde_json::Error| CannotRun {
+            program: judge::change::SETTING.to_owned(),
+            reason: error.to_string(),
+        };
+        fleet::change(deployment).transpose().map_err(damaged)?;
         if lessons::has_users(deployment) {
             let cannot = |reason| CannotRun { program: "the users".to_owned(), reason };
             (self.judge.check)(deployment).map_err(cannot)?;
@@ -163,8 +189,9 @@ impl<S: Stack> Stack for Hosting<S> {
         // A stack's own preparation comes first: programs can start without theirs.
         self.own.prepare(plan, deployment, stop).or_else(|| {
             sim::stack::program_roles(&plan.settings).next()?;
-            let learning =
-                Some(plan).filter(|_| lessons::has_users(deployment)).and_then(self.judge.learning);
+            let learning = Some(plan)
+                .filter(|_| lessons::has_users(deployment) && !fleet::is_rehearsed(deployment))
+                .and_then(self.judge.learning);
             let lesson = learning.map(|plan| lessons::learned(plan, self.judge, &self.folders, stop));
             Some(Arc::new(Preparation {
                 starts: Starts::of(plan, deployment, program, self.starts.as_ref(), stop),
@@ -224,7 +251,9 @@ impl<S: Stack> Stack for Hosting<S> {
         if !brings_clients(&client.deployment) {
             return self.own.client(client);
         }
-        if lessons::has_users(&client.deployment) {
+        if let Some(Ok(change)) = fleet::change(&client.deployment) {
+            return self.rehearse(change, client.deployment);
+        } else if lessons::has_users(&client.deployment) {
             let deployment = client.deployment.clone();
             let lesson = deployment.prepared::<Preparation>().and_then(|prepared| prepared.lesson.clone());
             let shell = lessons::shell(deployment.clone());

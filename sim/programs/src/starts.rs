@@ -21,7 +21,7 @@ use rehearsal::{Job, Rehearsal};
 use sim::plan::{NodePlan, Plan};
 use sim::stack::{Deployment, Process};
 use sim::{node, time};
-use snapshot::Snapshot;
+pub(crate) use snapshot::Snapshot;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -95,8 +95,12 @@ impl Starts {
 impl Start {
     /// The rehearsed start of `process`, if it is the first on its node.
     pub(crate) fn of(process: &Process) -> Option<Arc<Self>> {
-        let prepared = process.deployment.prepared::<Preparation>().filter(|_| process.incarnation == 1)?;
-        prepared.starts.0.get(&process.node.name).cloned()
+        Self::of_node(process).filter(|_| process.incarnation == 1)
+    }
+
+    /// That of its node.
+    pub(crate) fn of_node(process: &Process) -> Option<Arc<Self>> {
+        process.deployment.prepared::<Preparation>()?.starts.0.get(&process.node.name).cloned()
     }
 
     /// Repeats it on the current node, whose disk must be empty.

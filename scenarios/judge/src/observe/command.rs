@@ -21,7 +21,10 @@ pub(super) struct Asked {
 }
 
 /// The ports of `localhost`.
-pub(super) struct Localhost(mpsc::UnboundedReceiver<Asked>);
+pub(super) struct Localhost {
+    requests: mpsc::UnboundedReceiver<Asked>,
+    _listening: sim::task::JoinSet<()>,
+}
 
 /// A command that runs.
 pub(super) struct Running {
@@ -38,25 +41,26 @@ impl Running {
 impl Localhost {
     pub(super) async fn listen(ports: &BTreeSet<u16>) -> Result<Self, String> {
         let (sender, receiver) = mpsc::unbounded_channel();
+        let mut listening = sim::task::JoinSet::new();
         for port in ports {
             let listener = TcpListener::bind(*port)
                 .await
                 .map_err(|error| format!("port {port} of localhost: {error}"))?;
             let sender = sender.clone();
-            sim::task::spawn(async move {
+            listening.spawn(async move {
                 while let Ok((stream, _)) = listener.accept().await {
                     sim::task::spawn(serve(stream, sender.clone()));
                 }
             });
         }
-        Ok(Self(receiver))
+        Ok(Self { requests: receiver, _listening: listening })
     }
 
     /// The next request of `command`; `None` once it has ended well.
     pub(super) async fn next(&mut self, command: &mut Running) -> Result<Option<Asked>, String> {
         let begun = super::now();
         let next = timeout(command.left, async {
-            match select(pin!(self.0.recv()), &mut command.task).await {
+            match select(pin!(self.requests.recv()), &mut command.task).await {
                 Either::Left((asked, _)) => Ok(asked),
                 Either::Right((ended, _)) => ended.map(|()| None),
             }

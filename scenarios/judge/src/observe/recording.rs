@@ -181,7 +181,8 @@ impl Application {
         let mut localhost = Localhost::listen(&(&self.service_ports() | &[mail::PORT].into()))
             .await
             .map_err(Failure::Unusable)?;
-        if let Some(line) = settings::command(&self.deployment, settings::PREPARE) {
+        if let Some(line) = settings::command(&self.deployment, settings::PREPARE).filter(|_| !self.is_seeded)
+        {
             let mut command = Running::new(shell(line.to_owned()));
             let fails = |why| Failure::Unusable(format!("`{line}` fails: {why}"));
             while let Some(Asked { request, answer }) = localhost.next(&mut command).await.map_err(fails)? {

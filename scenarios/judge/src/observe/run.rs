@@ -21,7 +21,11 @@ impl Application {
             [named.ok_or_else(|| format!("there is no service `{service}`"))?]
         .role
         .clone();
-        let (nodes, turn) = (self.nodes(&role), self.runs.replace(self.runs.get() + 1));
+        let (mut nodes, turn) = (self.nodes(&role), self.runs.replace(self.runs.get() + 1));
+        // In a rehearsal, most nodes are down.
+        if let Some(node) = self.serving.borrow().get(service) {
+            nodes = vec![*node];
+        }
         let (node, output) = (nodes[turn % nodes.len()], format!("/dev/shm/hogwash-output-{turn}"));
         let line = String::from_utf8_lossy(&request.body);
         let folder =

@@ -10,13 +10,13 @@ use serde_json::Value;
 /// From this length on, a value means the same wherever it stands. A shorter one may be a quantity as well as an ID.
 pub(super) const DISTINCT: usize = 8;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Trace {
     /// The latest last.
     pairs: Vec<Pair>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Pair {
     recorded: String,
     live: String,
@@ -42,6 +42,22 @@ impl Trace {
                 });
             }
         }
+    }
+
+    /// The same if `live` may have another layout. What a read still shows has only moved.
+    pub(crate) fn learn_from_other_version(
+        &mut self,
+        request: &HttpRequest,
+        recorded: &HttpResponse,
+        live: &HttpResponse,
+    ) {
+        let known = self.pairs.len();
+        self.learn(request, recorded, live);
+        let shown = if super::is_read(request) { values(live) } else { Vec::new() };
+        let has_moved = |pair: &mut Pair| {
+            pair.recorded != pair.live && shown.iter().any(|(_, value)| *value == pair.recorded)
+        };
+        self.pairs.extract_if(known.., has_moved).for_each(drop);
     }
 
     /// If `request` follows a link of the kind that one of this run's `mails` has, its tokens are those of the latest.

@@ -4,6 +4,7 @@ use super::disk::Disk;
 use super::here::Here;
 use super::inspect;
 use super::process::{Process, elf, launch};
+use crate::files::{Entry, Volumes};
 use crate::{End, Program, Refusal};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -84,6 +85,34 @@ pub fn replace_texts(texts: &BTreeMap<String, String>) {
 pub fn replace_disk() {
     Disk::forget();
     sim::control::current().into_iter().for_each(sim::control::replace_disk);
+}
+
+/// Fills the node's new disk for `program`, and adds `files`. They, and all that it writes, are younger than the rest.
+///
+/// # Errors
+/// If they can't be written.
+pub fn add_files(
+    program: Program,
+    files: Vec<(String, Entry)>,
+) -> impl Future<Output = Result<(), Refusal>> + Send {
+    Here::new(async move {
+        let disk = Disk::of_this_node(&program).await?;
+        sim::time::sleep(std::time::Duration::from_millis(1)).await;
+        files.iter().try_for_each(|(path, entry)| {
+            disk.put(path, Some(entry))
+                .map_err(|error| Refusal::new(format!("`{path}` can't be kept: {error}")))
+        })
+    })
+}
+
+/// Brings all simulated disks up to date, and returns what the shared volumes hold. No program may run.
+pub fn save_volumes() -> Volumes {
+    Disk::save_volumes()
+}
+
+/// Lets the shared volumes hold that. All disks must have been [replaced](replace_disk).
+pub fn restore_volumes(volumes: &Volumes) {
+    Disk::restore_volumes(volumes);
 }
 
 /// Shows other nodes what a rehearsal of `program` has left in its shared volumes.

@@ -134,7 +134,7 @@ impl Config {
     }
 
     /// The text of the container's file `path`.
-    pub(super) fn read(&self, path: &str) -> Option<String> {
+    pub(crate) fn read(&self, path: &str) -> Option<String> {
         let whole = Path::new("/").join(&self.folder).join(path);
         let of_volume = |(source, target): &(PathBuf, String)| {
             let below = whole.strip_prefix(target).ok()?;

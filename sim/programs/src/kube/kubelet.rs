@@ -26,7 +26,7 @@ pub(super) struct Sandbox {
     pub(super) slot: usize,
     /// The nodes of its containers, and that of the first main one, whose address is the pod's.
     pub(super) nodes: Vec<NodeIndex>,
-    main: NodeIndex,
+    pub(super) main: NodeIndex,
     starts: Duration,
     /// The number of its containers that have been told to run.
     launched: usize,

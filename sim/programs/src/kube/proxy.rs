@@ -129,6 +129,7 @@ impl State {
         let workloads = service
             .roles
             .iter()
+            .filter(|role| !crate::fleet::is_shunned(role))
             .filter_map(|role| Some((role.as_str(), self.cluster.objects.index_of(role)?)));
         let all = workloads.flat_map(move |(role, workload)| {
             self.endpoints.at(workload, time).iter().map(move |one| (role, one))
@@ -253,7 +254,7 @@ impl State {
 }
 
 /// The overlay of a cluster.
-pub(super) struct Proxy;
+pub(crate) struct Proxy;
 
 impl Overlay for Proxy {
     fn route(&self, from: NodeIndex, to: SocketAddr) -> Route {

@@ -8,7 +8,7 @@ use std::io;
 /// Maximum length of all files of a copy.
 const BYTES_MAX: u64 = 1 << 30;
 
-pub(super) struct Snapshot {
+pub(crate) struct Snapshot {
     pub(super) root: Attributes,
     /// Directories before what is in them.
     pub(super) entries: Vec<(String, Status, Option<Bytes>)>,
@@ -16,7 +16,7 @@ pub(super) struct Snapshot {
 
 impl Snapshot {
     /// The current node's disk, unless it is too large.
-    pub(super) fn take() -> Option<Self> {
+    pub(crate) fn take() -> Option<Self> {
         let root = volume::status("/").ok()?.attributes;
         (bytes_below("/") <= BYTES_MAX).then(|| Self { root, entries: volume::all() })
     }
@@ -26,7 +26,7 @@ impl Snapshot {
     }
 
     /// Fills the current node's empty disk. All of it is durable.
-    pub(super) fn install(&self) -> io::Result<()> {
+    pub(crate) fn install(&self) -> io::Result<()> {
         volume::change(0, |root| root.clone_from(&self.root));
         let mut first_names = BTreeMap::new();
         for (path, status, content) in &self.entries {

@@ -55,6 +55,11 @@ pub(crate) struct Disks {
 }
 
 impl Disks {
+    /// The processes that had them are gone.
+    pub(crate) fn forget_transactions(&mut self) {
+        *self = Self { idle: std::mem::take(&mut self.idle), ..Self::default() };
+    }
+
     pub(crate) fn begin_request(&mut self, kind: String) {
         self.request = (kind, 0);
         self.waiting.retain(|_, writing| writing.gate.and_then(tap::state) == Some(tap::Gate::Closed));

@@ -114,7 +114,7 @@ impl Disk {
     }
 
     /// Makes `path` what `entry` says. A file keeps its inode, so those who have it open see the change.
-    pub(super) fn put(&self, path: &str, entry: Option<&Entry>) -> io::Result<()> {
+    pub(in crate::machine) fn put(&self, path: &str, entry: Option<&Entry>) -> io::Result<()> {
         let kind = entry.map(|entry| entry.mode & libc::S_IFMT);
         let is_other = |mode: u32| Some(mode & libc::S_IFMT) != kind || kind == Some(libc::S_IFLNK);
         if volume::status(path).is_ok_and(|status| is_other(status.attributes.mode)) {

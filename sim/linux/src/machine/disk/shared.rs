@@ -7,7 +7,7 @@ use super::access::Rights;
 use super::inodes::Inode;
 use super::paths::{join, parent, text_of};
 use super::{DISKS, Disk, WHITEOUT};
-use crate::files::Entry;
+use crate::files::{Entry, Volumes};
 use sim::control;
 use sim::fs::volume::{self, Attributes};
 use sim::history::NodeIndex;
@@ -206,6 +206,35 @@ impl Disk {
                 NAMES.with_borrow_mut(|names| names.insert((name.to_owned(), rest.to_owned()), versions));
             }
         }
+    }
+
+    pub(in crate::machine) fn save_volumes() -> Volumes {
+        let mut volumes = Volumes::new();
+        for disk in DISKS.with_borrow(|disks| Vec::from_iter(disks.values().cloned())) {
+            control::on(disk.node, || {
+                disk.reopen_maps();
+                let mut open =
+                    Vec::from_iter(disk.shared.get().into_iter().flatten().map(|(_, top)| top.clone()));
+                open.iter().for_each(|top| disk.refresh_tree(top));
+                while let Some(path) = open.pop() {
+                    open.extend(
+                        volume::list(&path).into_iter().flatten().map(|(name, _)| join(&path, &name)),
+                    );
+                    let key = disk.volume_at(&path).map(|(name, rest)| (name.to_owned(), rest.to_owned()));
+                    volumes.extend(key.zip(disk.described(&path, true)));
+                }
+            });
+        }
+        volumes
+    }
+
+    pub(in crate::machine) fn restore_volumes(volumes: &Volumes) {
+        let versions = |entry: &Entry| Versions {
+            latest: Some(Version { entry: entry.clone(), inode: None }),
+            writer: Some(sim::history::WORLD),
+            seen: BTreeMap::new(),
+        };
+        drop(NAMES.replace(volumes.iter().map(|(key, entry)| (key.clone(), versions(entry))).collect()));
     }
 
     /// That of the file `path`, if it is in a shared volume.

@@ -1,0 +1,137 @@
+//! `hogwash survive --from`: rehearses the change from an old version of the system.
+
+use super::described::{Described, described_as};
+use super::{SurviveArgs, again, call, despite, files, judge, open, say, show};
+use crate::exit::Exit;
+use crate::program::Program;
+use crate::survive::{Rollout, Survey, UNMATCHED};
+use anyhow::{Context, Result, anyhow, ensure};
+use import::change::{Checkout, Comparison, Description, compare};
+use judge::change::Unit;
+use sim::text::harmless;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+use survive::answer::Answer;
+use survive::change::Sources;
+use survive::shards::About;
+use survive::start::Start;
+
+/// Both versions, compared.
+struct Versions {
+    new: Described,
+    comparison: Comparison,
+    checkout: Option<Checkout>,
+}
+
+/// The arguments that name the old version. A file that it lacks, such as a new override, serves both.
+fn old_arguments(arguments: &SurviveArgs, from: &str, checkout: Option<&Checkout>) -> Result<SurviveArgs> {
+    let (system, from_path) = (Path::new(&arguments.system), Path::new(from));
+    let find = |path: &Path| match checkout {
+        Some(checkout) => checkout.find(path),
+        None => {
+            let within = path.strip_prefix(if system.is_dir() { system } else { system.parent()? }).ok();
+            let all = [Some(path).filter(|path| path.is_relative()), within].into_iter().flatten();
+            all.map(|below| from_path.join(below)).find(|own| own.exists() && own.canonicalize().ok() != path.canonicalize().ok())
+        }
+    };
+    let own = find(system).or_else(|| checkout.is_none().then(|| from_path.to_owned()));
+    let own = own.with_context(|| format!("`{from}` has no `{}`: name the old file or folder in `--from`", system.display()))?;
+    let mut old = SurviveArgs { system: own.display().to_string(), ..arguments.clone() };
+    old.compose.files.iter_mut().for_each(|file| *file = find(file).unwrap_or(file.clone()));
+    // A role that only the new version has can't be set in the old one, and a setting for it would be no change in both.
+    old.set.retain(|(key, _)| key.starts_with("workload."));
+    Ok(old)
+}
+
+fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versions> {
+    let system = Path::new(&arguments.system);
+    let skipped = Vec::from_iter(files::written(arguments).map(PathBuf::from).chain([program.common.store.clone()]).chain(arguments.rules.clone()));
+    let checkout = (!Path::new(from).exists()).then(|| Checkout::new(system, from, &skipped)).transpose()?;
+    let earlier = old_arguments(arguments, from, checkout.as_ref())?;
+    let mut new = described_as(program, arguments, None)?;
+    let old = described_as(program, &earlier, Some(system)).context("the old version can't be read")?;
+    for (word, version) in [("old", &old), ("new", &new)] {
+        let stand_ins = survive::cluster::stand_ins::all(&version.plan);
+        let replaced = survive::stores::entrances(&version.plan).into_iter().find(|role| stand_ins.contains(role));
+        let why = version.missing_application.clone().or(replaced.map(|role| format!("the image of {role} isn't on this host")));
+        ensure!(why.is_none() || arguments.list, "the {word} version can't run: {}\n`--pull` fetches images, and `--build` builds them", why.unwrap_or_default());
+    }
+    let description = |version: &Described| {
+        let description = Description::new(version.plan.clone(), version.declared.clone());
+        if let Some(dump) = &arguments.dump { description.with_dump(dump) } else { Ok(description) }
+    };
+    let is_same = Path::new(&earlier.system).canonicalize().ok() == system.canonicalize().ok();
+    let next = if is_same { description(&new)?.next() } else { description(&new)? };
+    let mut comparison = compare(description(&old)?, &next, &skipped)?;
+    let change = &mut comparison.change;
+    (change.has_dump, change.is_thorough) = (arguments.dump.is_some(), arguments.all);
+    // A fix may change which commits and stages there are, so its check asks all.
+    change.only = if arguments.check.is_empty() { arguments.only.clone() } else { Vec::new() };
+    if let Some(Checkout { untracked, .. }) = checkout.as_ref().filter(|checkout| !checkout.untracked.is_empty()) {
+        let names = Vec::from_iter(untracked.iter().take(8).map(String::as_str)).join(", ");
+        new.notes.push(harmless(&format!("both versions have the working tree's untracked files, such as {names}")));
+    }
+    Ok(Versions { new, comparison, checkout })
+}
+
+/// What differs, and the steps of the rollout.
+fn outline(Comparison { differences, unapplied, steps, .. }: &Comparison) -> Vec<String> {
+    let changed = differences.iter().map(|line| format!("changed: {line}"));
+    let unapplied = unapplied.iter().map(|line| format!("not applied: {line}"));
+    let steps = (1..).zip(steps).map(|(number, step): (usize, _)| format!("step {number}: {step}"));
+    changed.chain(unapplied).chain(steps).map(|line| harmless(&line)).collect()
+}
+
+pub(super) fn rehearse(program: &Program, arguments: &SurviveArgs, from: &str, before: Option<Vec<Answer>>) -> Result<Exit> {
+    let begun = Instant::now();
+    let Versions { new, comparison, checkout } = read(program, arguments, from)?;
+    let (outline, change) = (outline(&comparison), &comparison.change);
+    if arguments.list {
+        println!("{}", if outline.is_empty() { format!("nothing differs from {from}") } else { outline.join("\n") });
+        return Ok(Exit::Success);
+    }
+    outline.iter().for_each(|line| say(program, line));
+    files::make_folders(&files::files_of(arguments))?;
+    let Some(mut opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
+    let (mut notes, is_changed) = (opened.notes(), change.units.iter().any(Unit::is_changed));
+    opened.system.plan = comparison.plan.clone();
+    let tell = |what: &str| say(program, &format!("{} …", harmless(what)));
+    let mut rehearsal = if is_changed { opened.system.rehearse(change, &tell)? } else { Default::default() };
+    notes.extend(rehearsal.run.iter().map(|run| format!("all that the programs say: {} events {run} --kind note", call(program))));
+    if let Some(why) = &rehearsal.unusable {
+        super::say_notes(program, &notes);
+        eprintln!("error: the old version doesn't work, even without the change\n  {}", harmless(why));
+        let next = if opened.described.unbuilt.is_empty() { "get `record` to work with it, or name another in `--from`" } else { "add `--build`" };
+        eprintln!("next: {next}");
+        return Ok(Exit::NothingRan);
+    }
+    rehearsal.add_gaps(&comparison.unapplied);
+    let sources = Sources { plan: &comparison.plan, added: &comparison.lines, checkout: checkout.as_ref().map(|own| &*own.folder) };
+    let answers = rehearsal.answers(change, &sources);
+    let rollout = Rollout {
+        summary: if answers.is_empty() { vec![("Nothing differs", format!("from {from}"))] } else { rehearsal.summary(change) },
+        outline,
+        differences: rehearsal.differences.iter().map(|line| harmless(line)).collect(),
+    };
+    let mut start = Start::default();
+    start.warnings.clone_from(&rehearsal.warnings);
+    let about = About {
+        before: before.or(arguments.adopt.as_ref().map(|_| answers.clone())),
+        fail_on: arguments.fail_on,
+        notes,
+        rare: 0,
+        seconds: begun.elapsed().as_secs(),
+        again: again(program, "survive", arguments),
+        file: opened.described.file.clone(),
+    };
+    let survey = Survey::of(&opened.described.plan, &start, &answers, answers.len(), &about, call(program)).with(&rollout);
+    let unwritten = show(program, &files::files_of(arguments), &survey);
+    let unmatched = change.only.iter().filter(|words| !rehearsal.has_asked(words) && rehearsal.unfinished.is_none());
+    let is_cut_short = rehearsal.unfinished.is_some() && (arguments.time_limit.is_none() || answers.len() == 1);
+    let exit = match judge(&survey, false, arguments.strict) {
+        _ if opened.is_stopped() => Exit::Interrupted,
+        Exit::Success if is_cut_short || !is_changed && !answers.is_empty() => Exit::NothingRan,
+        exit => exit,
+    };
+    Ok(despite(exit, unmatched.map(|words| anyhow!("`--only {words}` {UNMATCHED}")).chain(unwritten)))
+}

@@ -1,0 +1,187 @@
+//! Compares two descriptions of a system, and derives the rollout from one to the other.
+
+mod contents;
+mod declared;
+mod differences;
+mod merge;
+mod revision;
+mod rollout;
+
+pub(crate) use contents::digest;
+pub use contents::{Line, sources};
+pub use declared::Declared;
+pub(crate) use declared::Document;
+pub use revision::Checkout;
+
+use anyhow::{Context, Result, ensure};
+use differences::Differences;
+use judge::change::{Change, Kind, Unit, Version};
+use programs::cluster::{self, Objects, Setup, Workload};
+use programs::known_products::Instance;
+use sim::plan::Plan;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+/// Where the images of databases look for the scripts of their first start.
+const SCRIPTS: &str = "/docker-entrypoint-initdb.d";
+
+/// One version of a system.
+pub struct Description {
+    plan: Plan,
+    /// Its settings with the values of secrets, which must reach no plan.
+    revealed: BTreeMap<String, String>,
+    objects: Option<Objects>,
+    declared: Declared,
+}
+
+/// All that differs between two versions.
+pub struct Comparison {
+    /// The plan with the nodes of both.
+    pub plan: Plan,
+    /// How one replaces the other.
+    pub change: Change,
+    /// A sentence for each service that differs.
+    pub differences: Vec<String>,
+    /// The differences that no run has.
+    pub unapplied: Vec<String>,
+    /// The steps of the rollout, as sentences.
+    pub steps: Vec<String>,
+    /// The lines that the new version adds to the team's files.
+    pub lines: Vec<Line>,
+}
+
+impl Description {
+    /// The system of `plan`, whose files have `declared` more than that.
+    pub fn new(plan: Plan, declared: Declared) -> Self {
+        let objects = Setup::of(&plan).map(|setup| setup.objects);
+        Self { revealed: plan.revealed_settings().into_owned(), objects, plan, declared }
+    }
+
+    /// The same system, whose SQL database starts from `dump` in place of its own scripts.
+    pub fn with_dump(mut self, dump: &Path) -> Result<Self> {
+        let name = dump.file_name().unwrap_or_default().to_string_lossy();
+        ensure!(dump.is_file(), "the dump `{}` isn't a file", dump.display());
+        let suffix = [".sql", ".sql.gz"].into_iter().find(|suffix| name.ends_with(suffix));
+        let suffix = suffix.context("a dump must be SQL, in a file `.sql` or `.sql.gz`: `pg_restore --no-owner -f dump.sql FILE` makes one")?;
+        let is_sql = |unit: &&str| self.instance(unit).is_some_and(|one| one.product.protocol.is_sql()) && self.kind(unit) == Kind::Store;
+        let databases = Vec::from_iter(self.units().into_iter().filter(is_sql));
+        ensure!(databases.len() == 1, "`--dump` needs one PostgreSQL or MySQL; with {}, mount each dump below `{SCRIPTS}`", databases.len());
+        let role = databases[0].to_owned();
+        for key in ["volumes", "texts"] {
+            let mut words = self.words(&role, key);
+            words.retain(|word| !word.starts_with(SCRIPTS) && !word.contains(&format!(":{SCRIPTS}")));
+            words.extend((key == "volumes").then(|| format!("{}:{SCRIPTS}/dump{suffix}", dump.display())));
+            self.plan.settings.insert(format!("{role}.{key}"), joined(&words));
+        }
+        Ok(Self::new(self.plan, self.declared))
+    }
+
+    /// The version that the keys `next` and `bad-env` of its roles describe.
+    #[must_use]
+    pub fn next(mut self) -> Self {
+        for role in BTreeSet::from_iter(self.plan.nodes.iter().map(|node| node.role.clone())) {
+            let [next, bad] = ["next", "bad-env"].map(|key| Some(self.key(&role, key).to_owned()).filter(|value| !value.is_empty()));
+            let env = bad.map(|bad| (format!("{role}.env"), format!("{} {bad}", self.key(&role, "env"))));
+            self.plan.settings.extend(next.map(|run| (format!("{role}.run"), run)).into_iter().chain(env));
+        }
+        Self::new(self.plan, self.declared)
+    }
+
+    fn key(&self, role: &str, key: &str) -> &str {
+        self.plan.settings.get(&format!("{role}.{key}")).map_or("", String::as_str)
+    }
+
+    fn clear(&self, role: &str, key: &str) -> &str {
+        self.revealed.get(&format!("{role}.{key}")).map_or("", String::as_str)
+    }
+
+    fn keys(&self, role: &str) -> impl Iterator<Item = &str> {
+        self.plan.settings.keys().filter_map(move |name| name.strip_prefix(role)?.strip_prefix('.'))
+    }
+
+    fn words(&self, role: &str, key: &str) -> Vec<String> {
+        programs::words(self.key(role, key)).unwrap_or_default()
+    }
+
+    /// The host's files and folders that `role` has, each with its path there.
+    fn mounts(&self, role: &str) -> Vec<(PathBuf, String)> {
+        let volumes = self.words(role, "volumes");
+        let volumes = volumes.iter().filter_map(|volume| volume.rsplit_once(':'));
+        let files = Some((self.key(role, "files"), "/")).filter(|(files, _)| !files.is_empty());
+        files.into_iter().chain(volumes).map(|(source, target)| (source.into(), target.to_owned())).collect()
+    }
+
+    fn instance(&self, role: &str) -> Option<Instance> {
+        Instance::of_role(&self.revealed, role)
+    }
+
+    fn workload(&self, unit: &str) -> Option<&Workload> {
+        self.objects.as_ref()?.workloads.iter().find(|workload| workload.role == unit)
+    }
+
+    /// The names of its services or workloads.
+    fn units(&self) -> Vec<&str> {
+        if let Some(objects) = &self.objects {
+            let own = objects.workloads.iter().filter(|workload| workload.kind != cluster::Kind::CronJob);
+            return own.map(|workload| workload.role.as_str()).collect();
+        }
+        let mut roles = Vec::from_iter(self.plan.nodes.iter().filter(|node| !node.is_client()).map(|node| node.role.as_str()));
+        roles.dedup();
+        roles.retain(|role| self.key(role, crate::outside::KEY) != "true");
+        roles
+    }
+
+    /// The roles of the containers of `unit`; none if it has no such unit.
+    fn roles<'a>(&'a self, unit: &str) -> Vec<&'a str> {
+        match self.workload(unit) {
+            Some(workload) => workload.containers.iter().map(|container| container.role.as_str()).collect(),
+            None => self.units().into_iter().filter(|own| *own == unit).collect(),
+        }
+    }
+
+    fn replicas(&self, unit: &str) -> u32 {
+        let nodes = || self.plan.nodes.iter().map(|node| u32::from(node.role == unit)).sum();
+        self.workload(unit).map_or_else(nodes, |workload| workload.replicas)
+    }
+
+    fn kind(&self, unit: &str) -> Kind {
+        let is_server = |one: &Instance| one.login().is_some() || one.product.runs_server(&one.config.command);
+        match self.instance(unit).filter(is_server) {
+            _ if self.key(unit, "once") == "true" || self.workload(unit).is_some_and(|one| one.kind.ends()) => Kind::Job,
+            Some(instance) if instance.product.kind.holds_data() => Kind::Store,
+            Some(_) => Kind::Proxy,
+            None => Kind::Server,
+        }
+    }
+}
+
+/// `words` as the value of a key.
+fn joined(words: &[String]) -> String {
+    Vec::from_iter(words.iter().map(|word| sim::text::quoted(word))).join(" ")
+}
+
+/// Compares two versions. The files and folders in `skipped` belong to neither.
+pub fn compare(old: Description, new: &Description, skipped: &[PathBuf]) -> Result<Comparison> {
+    ensure!(old.objects.is_some() == new.objects.is_some(), "only one version is a cluster: compare two of a kind");
+    let old = &merge::with_own_secrets(old, new);
+    let (mut names, skipped) = (new.units(), Vec::from_iter(skipped.iter().filter_map(|path| path.canonicalize().ok())));
+    names.extend(old.units().into_iter().filter(|name| new.roles(name).is_empty()));
+    let all = Vec::from_iter(names.iter().map(|name| Differences::of([old, new], name, &skipped)));
+    let mut change = rollout::derive([old, new], &names, &all)?;
+    let plan = merge::plan([old, new], &mut change, &all, &skipped)?;
+    let sentence = |(name, own): (&&str, &Differences)| (!own.words.is_empty()).then(|| format!("{name}: {}", own.words.join("; ")));
+    let is_dormant = |(unit, own): &(&Unit, &Differences)| !unit.is_changed() && !own.words.is_empty() && unit.is_in(Version::New);
+    let dormant = change.units.iter().zip(&all).filter(is_dormant);
+    let mut steps = rollout::sentences(&change);
+    steps.extend(dormant.map(|(unit, _)| format!("{} runs only in a new installation", unit.name)));
+    let mut pairs = Vec::from_iter(all.iter().flat_map(|own| own.sources.clone()));
+    pairs.extend(old.declared.pairs(&new.declared));
+    Ok(Comparison {
+        differences: names.iter().zip(&all).filter_map(sentence).collect(),
+        unapplied: declared::unapplied([old, new], &skipped),
+        lines: contents::added_lines(&pairs, &skipped),
+        plan,
+        change,
+        steps,
+    })
+}

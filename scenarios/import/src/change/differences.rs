@@ -1,0 +1,149 @@
+//! How one service differs between two versions.
+
+use super::{Description, contents};
+use crate::notes::some_of;
+use programs::cluster::{Container, Service};
+use sim::stack::is_image_path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+/// Keys that are compared in other ways, or that say how hogwash runs a service and not what it is.
+const OTHER_KEYS: &str = "env texts volumes files image digest aliases shared after ready once health health-timeout health-within \
+    answers reload next bad-env remember";
+
+#[derive(Default)]
+pub(super) struct Differences {
+    /// A few words for each. They have no values, which may be secrets.
+    pub(super) words: Vec<String>,
+    /// By role, the files that differ.
+    pub(super) files: BTreeMap<String, Vec<String>>,
+    /// The host's files and folders that have them.
+    pub(super) sources: Vec<[PathBuf; 2]>,
+    /// Whether anything differs but files.
+    pub(super) has_settings: bool,
+    /// Whether one of the files is in a folder, or is named by the command, as code is.
+    pub(super) has_code: bool,
+}
+
+fn assignments(text: &str) -> BTreeMap<String, String> {
+    let words = programs::words(text).unwrap_or_default();
+    words.iter().filter_map(|word| word.split_once('=')).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+fn unequal<T: PartialEq>([old, new]: &[BTreeMap<String, T>; 2]) -> Vec<String> {
+    let names = BTreeSet::from_iter(old.keys().chain(new.keys()));
+    names.into_iter().filter(|name| old.get(*name) != new.get(*name)).cloned().collect()
+}
+
+impl Differences {
+    pub(super) fn of(versions: [&Description; 2], unit: &str, skipped: &[PathBuf]) -> Self {
+        let (mut all, [old, new]) = (Self::default(), versions.map(|version| version.roles(unit)));
+        if old.is_empty() || new.is_empty() {
+            all.setting(if old.is_empty() { "is added" } else { "is removed" });
+            return all;
+        }
+        for role in new.iter().filter(|role| old.contains(role)) {
+            let known = all.words.len();
+            all.compare_files(versions, role, skipped);
+            all.compare_keys(versions, role, skipped);
+            all.words[known..].iter_mut().filter(|_| *role != unit).for_each(|words| *words += &format!(" of {role}"));
+        }
+        let [before, after] = versions.map(|version| version.replicas(unit));
+        if before != after {
+            all.setting(&format!("{after} replicas in place of {before}"));
+        }
+        all.compare_objects(versions, unit);
+        all
+    }
+
+    fn setting(&mut self, words: &str) {
+        self.words.push(words.to_owned());
+        self.has_settings = true;
+    }
+
+    fn compare_files(&mut self, versions: [&Description; 2], role: &str, skipped: &[PathBuf]) {
+        let mut files = unequal(&versions.map(|version| assignments(version.clear(role, "texts"))));
+        let [mut old, new] = versions.map(|version| version.mounts(role));
+        for (source, target) in new {
+            let earlier = old.iter().position(|(_, other)| *other == target).map(|at| old.remove(at).0);
+            self.has_settings |= earlier.is_none();
+            let earlier = earlier.unwrap_or_else(|| "/dev/null/none".into());
+            let paths = contents::differing([&earlier, &source], skipped);
+            files.extend(paths.iter().map(|path| contents::below(Path::new(&target), path).display().to_string()));
+            if !paths.is_empty() {
+                let is_built = versions[1].declared.service(role).is_some_and(|one| one.files.iter().any(|(_, own)| *own == target));
+                self.has_settings |= is_built;
+                self.has_code |= source.is_dir() || versions[1].words(role, "run").iter().take(3).any(|word| target.ends_with(word));
+                self.sources.push([earlier, source]);
+            }
+        }
+        self.has_settings |= !old.is_empty();
+        files.extend(old.into_iter().map(|(_, target)| target));
+        self.words.extend((!files.is_empty()).then(|| some_of(&files)));
+        self.files.insert(role.to_owned(), files);
+    }
+
+    fn compare_keys(&mut self, versions @ [old, new]: [&Description; 2], role: &str, skipped: &[PathBuf]) {
+        let images = versions.map(|version| version.key(role, "image"));
+        let is_other_image = match images.map(is_image_path) {
+            [true, true] => !contents::differing(images.map(Path::new), skipped).is_empty(),
+            [one, other] => one != other || old.key(role, "digest") != new.key(role, "digest"),
+        };
+        if is_other_image {
+            self.setting("the image");
+        }
+        let mut variables = unequal(&versions.map(|version| assignments(version.clear(role, "env"))));
+        if versions.iter().any(|version| version.declared.service(role).is_some_and(|one| one.installed.is_some())) {
+            // These lead into the build's folder.
+            let is_built = variables.extract_if(.., |name| ["PATH", "GEM_HOME"].contains(&name.as_str())).count() > 0;
+            is_built.then(|| self.setting("the build"));
+        }
+        if !variables.is_empty() {
+            self.setting(&format!("the variable{} {}", if variables.len() > 1 { "s" } else { "" }, some_of(&variables)));
+        }
+        let keys = BTreeSet::from_iter(old.keys(role).chain(new.keys(role)));
+        for key in keys.into_iter().filter(|key| OTHER_KEYS.split_whitespace().all(|other| other != *key)) {
+            if old.clear(role, key) != new.clear(role, key) {
+                self.setting(&if key == "run" { "the command".to_owned() } else { format!("`{key}`") });
+            }
+        }
+        let [before, after] = versions.map(|version| {
+            let node = version.plan.nodes.iter().find(|node| node.role == role);
+            let service = version.declared.service(role);
+            [
+                ("the limits", format!("{:?}", node.map(|node| (node.cores, node.memory_bytes)))),
+                ("the volumes", format!("{:?}", super::merge::volumes(version, role))),
+                ("the host names", format!("{:?}", service.map(|service| &service.aliases))),
+                ("the ports", format!("{:?}", service.map(|service| &service.ports))),
+                ("the health check", format!("{:?}", service.map(|service| &service.health))),
+            ]
+        });
+        before.iter().zip(&after).filter(|(one, other)| one != other).for_each(|((words, _), _)| self.setting(words));
+    }
+
+    fn compare_objects(&mut self, versions: [&Description; 2], unit: &str) {
+        let [before, after] = versions.map(|version| {
+            let containers = version.workload(unit).into_iter().flat_map(|workload| &workload.containers);
+            let services = version.objects.iter().flat_map(|objects| &objects.services);
+            let ports = |service: &Service| {
+                let ports = service.ports.iter().map(|port| (port.port, port.targets.get(unit).copied()));
+                (service.name.clone(), Vec::from_iter(ports))
+            };
+            (
+                Vec::from_iter(containers.map(|container| Container { uses: Vec::new(), ..container.clone() })),
+                Vec::from_iter(services.filter(|service| service.roles.iter().any(|role| role == unit)).map(ports)),
+                &version.declared.value(unit)["spec"]["template"],
+            )
+        });
+        if before.0 != after.0 {
+            self.setting("the containers, probes or hooks");
+        }
+        if before.1 != after.1 {
+            self.setting("its Services");
+            self.has_code = true;
+        }
+        if before.2 != after.2 && self.words.is_empty() {
+            self.setting("the pod's template");
+        }
+    }
+}

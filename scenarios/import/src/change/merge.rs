@@ -1,0 +1,213 @@
+//! Makes one plan of two versions. A service that differs gets a role for each, and one more for the control.
+
+use super::differences::Differences;
+use super::{Description, contents, joined};
+use crate::files;
+use anyhow::{Context, Result, ensure};
+use judge::change::{Change, Container, Group, Kind, Unit, Update, Version};
+use programs::cluster::{self, Form, OBJECTS, Objects, Setup, Strategy, Workload};
+use sim::plan::{NodePlan, Plan};
+use std::path::{Path, PathBuf};
+
+/// The keys that say which requests users send.
+const REQUESTS: [&str; 2] = ["traffic", "description"];
+/// Those, and all others in which the users of two versions may differ.
+const USERS: [&str; 8] = ["traffic", "description", "prepare", "folder", "published", "user", "password", "http-headers"];
+/// The keys of a role that the rehearsal replaces.
+const REPLACED: [&str; 5] = ["after", "next", "next-during", "bad-env", "bad-during"];
+
+/// `old`, with other names for the secrets that have another value in `new`.
+pub(super) fn with_own_secrets(mut old: Description, new: &Description) -> Description {
+    for (name, mut secret) in old.plan.secrets.clone() {
+        if new.plan.secrets.get(&name).is_some_and(|other| other.value != secret.value) {
+            secret.variable = secret.variable.or(Some(name.clone())).filter(|_| secret.file.is_none());
+            old.plan.secrets.remove(&name);
+            old.plan.secrets.insert(format!("{name}~old"), secret);
+            let within = old.plan.secrets.values_mut().flat_map(|secret| secret.with.values_mut());
+            for text in old.plan.settings.values_mut().chain(within) {
+                for end in ['}', '|', '#'] {
+                    *text = text.replace(&format!("{{secret:{name}{end}"), &format!("{{secret:{name}~old{end}"));
+                }
+            }
+        }
+    }
+    old
+}
+
+/// The volumes of `role` that outlive its containers, as the key `shared` has them.
+pub(super) fn volumes(version: &Description, role: &str) -> Vec<String> {
+    let named = version.declared.service(role).into_iter().flat_map(|service| &service.named_volumes);
+    let named = named.map(|(name, target)| format!("{}:{target}", files::relative(Path::new(name), &version.declared.folder())));
+    std::collections::BTreeSet::from_iter(named.chain(version.words(role, "shared"))).into_iter().collect()
+}
+
+/// The plan of all versions. It gives the units of `change` their groups.
+pub(super) fn plan([old, new]: [&Description; 2], change: &mut Change, all: &[Differences], skipped: &[PathBuf]) -> Result<Plan> {
+    let mut merged = Merged { plan: new.plan.clone(), objects: Objects::default(), versions: [old, new] };
+    let is_of_unit = |role: &str| new.units().contains(&role) || new.objects.as_ref().is_some_and(|all| all.workload_of(role).is_some());
+    merged.plan.nodes.retain(|node| !is_of_unit(&node.role));
+    merged.plan.settings.retain(|name, _| name.rsplit_once('.').is_none_or(|(role, _)| !is_of_unit(role)));
+    merged.plan.secrets = old.plan.secrets.clone().into_iter().chain(new.plan.secrets.clone()).collect();
+    let is_outside = |version: &Description, role: &str| version.key(role, crate::outside::KEY) == "true";
+    if let Some(node) = old.plan.nodes.iter().find(|node| is_outside(old, &node.role) && !is_outside(new, &node.role)) {
+        merged.add_role(old, &node.role, &node.role, 1);
+    }
+    for (unit, own) in change.units.iter_mut().zip(all) {
+        let [is_old, is_new] = [old, new].map(|version| !version.roles(&unit.name).is_empty());
+        let versions = [(Version::Old, is_old), (Version::New, is_new), (Version::Control, is_old && is_new)];
+        for (version, _) in versions.into_iter().filter(|(_, exists)| *exists) {
+            let same = unit.groups.get(&Version::Old).filter(|_| own.words.is_empty()).cloned();
+            let group = same.map_or_else(|| merged.add_group(unit, version, own), Ok)?;
+            unit.groups.insert(version, group);
+        }
+    }
+    let has_entrance = |version| change.units.iter().any(|unit| unit.groups.get(&version).is_some_and(|one| one.is_entrance));
+    ensure!(has_entrance(Version::Old) && has_entrance(Version::New), "no service gets HTTP requests from clients: name one in `target`, and its `port`");
+    merged.add_users(change, skipped);
+    if new.objects.is_some() {
+        merged.plan.settings.insert(Setup::setting(OBJECTS), merged.objects.json());
+        merged.plan.settings.retain(|name, _| ![cluster::ACTIONS, cluster::PACKED].map(Setup::setting).contains(name));
+    }
+    merged.plan.nodes.sort_by_key(NodePlan::is_client);
+    Ok(merged.plan)
+}
+
+struct Merged<'a> {
+    plan: Plan,
+    objects: Objects,
+    versions: [&'a Description; 2],
+}
+
+/// Whether a version names its requests. The old one doesn't in the pull request that adopts hogwash.
+fn has_requests(version: &Description) -> bool {
+    REQUESTS.iter().any(|key| !version.key("workload", key).is_empty())
+}
+
+impl Merged<'_> {
+    fn add_role(&mut self, from: &Description, name: &str, role: &str, count: u32) {
+        let nodes = from.plan.nodes.iter().filter(|node| node.role == name).cycle();
+        let node = |(number, node): (u32, &NodePlan)| NodePlan { name: format!("{role}-{number}"), role: role.to_owned(), ..node.clone() };
+        self.plan.nodes.extend((1..=count).zip(nodes).map(node));
+        for key in from.keys(name).filter(|key| !REPLACED.contains(key)) {
+            self.set(role, key, from.key(name, key).replace("{node}", &format!("{name}-{{number}}")));
+        }
+    }
+
+    fn set(&mut self, role: &str, key: &str, value: String) {
+        self.plan.settings.insert(format!("{role}.{key}"), value);
+    }
+
+    fn add_group(&mut self, unit: &Unit, version: Version, own: &Differences) -> Result<Group> {
+        let ([old, new], name) = (self.versions, unit.name.as_str());
+        let from = if version == Version::New { new } else { old };
+        let suffix = match version {
+            Version::New if unit.is_in(Version::Old) => "_new",
+            Version::Control => "_copy",
+            Version::Old | Version::New => "",
+        };
+        let (replicas, mut containers) = (from.replicas(name).max(1), Vec::new());
+        for name in from.roles(name) {
+            let role = format!("{name}{suffix}");
+            ensure!(self.plan.nodes.iter().all(|node| node.role != role), "a service is called `{role}`, which a rehearsal needs: rename it");
+            // Two replicas of a new version may migrate at once.
+            self.add_role(from, name, &role, replicas.max(if version == Version::New && !unit.is_stateful { 2 } else { 1 }));
+            if unit.kind != Kind::Store || version != Version::Old {
+                self.set(&role, "remember", false.to_string());
+            }
+            if unit.kind != Kind::Store {
+                self.set(&role, "shared", joined(&volumes(from, name)));
+            }
+            if let Some(check) = from.declared.service(name).and_then(|one| one.health.as_ref()).filter(|_| unit.is_rolling()) {
+                self.set(&role, "health", sim::secrets::Mask::of(&from.plan.secrets).conceal(check).into_owned());
+            }
+            let pushed = own.files.get(name).filter(|_| unit.update == Update::Push).into_iter().flatten();
+            let pushed = pushed.filter(|path| is_updated_in_place(new, name, path)).cloned().collect();
+            containers.push(Container { role, name: name.to_owned(), kept: self.kept(from, unit, name), pushed });
+        }
+        from.workload(name).into_iter().for_each(|workload| self.add_workload(from, workload, suffix));
+        let users = if has_requests(from) || new.key("workload", "target") == from.key("workload", "target") { from } else { new };
+        let target = users.key("workload", "target").split([',', ' ']).next().unwrap_or_default();
+        let (target, port) = target.split_once(':').unwrap_or((target, users.key("workload", "port")));
+        let is_entrance = target == name || target.is_empty() && users.units().first() == Some(&name);
+        let of_service = || from.objects.as_ref()?.port_of(name).filter(|_| unit.kind != Kind::Job);
+        let known = || from.key(name, "ready").parse().ok().filter(|port| *port != 0).or_else(of_service);
+        let port = if is_entrance { Some(port.parse().ok().or_else(known).context("the `target` needs a `port`")?) } else { known() };
+        let unready_seconds = from.workload(name).map_or(0, Workload::unready_seconds);
+        Ok(Group { role: format!("{name}{suffix}"), containers, replicas, port, is_entrance, unready_seconds })
+    }
+
+    /// The folders in which the container `role` finds what its predecessor has written, beside shared volumes.
+    fn kept(&self, from: &Description, unit: &Unit, role: &str) -> Vec<String> {
+        let Some(service) = from.declared.service(role) else { return vec!["/".to_owned()] };
+        let mut kept = Vec::from_iter(service.mounts.iter().filter(|(source, _)| source.is_dir()).map(|(_, target)| target.clone()));
+        if from.workload(&unit.name).is_some_and(|workload| workload.has_claim) {
+            kept.extend(from.words(role, "folders"));
+        }
+        // A volume with another name is empty.
+        let [before, after] = self.versions.map(|version| volumes(version, role));
+        let name = |volume: &String| volume.rsplit_once(':').map(|(name, _)| name.to_owned());
+        let is_same = before.iter().all(|one| after.iter().any(|other| name(one) == name(other)));
+        if unit.kind == Kind::Store && (is_same || std::ptr::eq(from, self.versions[0])) {
+            kept.extend(from.instance(role).iter().flat_map(|one| one.product.all_data_folders()).map(str::to_owned));
+        }
+        kept
+    }
+
+    /// The rehearsal itself scales it, and places its pods anywhere.
+    fn add_workload(&mut self, from: &Description, workload: &Workload, suffix: &str) {
+        let (name, mut own) = (&workload.role, workload.clone());
+        own.containers.iter_mut().for_each(|container| container.role += suffix);
+        own.role += suffix;
+        own.kind = if own.kind == cluster::Kind::DaemonSet { cluster::Kind::Deployment } else { own.kind };
+        (own.form, own.strategy, own.job.completions) = (Form::Usual, Strategy::Recreate, 1);
+        (own.replicas, own.autoscaler, own.steps, own.affinities, own.spreads, own.cpu_millis, own.memory_bytes, own.checks_data) = Default::default();
+        for service in from.objects.iter().flat_map(|objects| &objects.services) {
+            let all = &mut self.objects.services;
+            let at = all.iter().position(|one| (&one.name, &one.namespace) == (&service.name, &service.namespace)).unwrap_or_else(|| {
+                all.push(cluster::Service { roles: Vec::new(), ports: Vec::new(), ..service.clone() });
+                all.len() - 1
+            });
+            let merged = &mut all[at];
+            merged.roles.extend(service.roles.contains(name).then(|| own.role.clone()));
+            for port in &service.ports {
+                if merged.ports.iter().all(|known| known.port != port.port) {
+                    merged.ports.push(cluster::ServicePort { port: port.port, ..Default::default() });
+                }
+                for known in merged.ports.iter_mut().filter(|known| known.port == port.port) {
+                    known.targets.extend(port.targets.get(name).map(|target| (own.role.clone(), *target)));
+                }
+            }
+        }
+        self.objects.workloads.push(own);
+    }
+
+    /// Clients don't upgrade with the servers, so the plan's are the old ones.
+    fn add_users(&mut self, change: &mut Change, skipped: &[PathBuf]) {
+        let versions @ [old, new] = self.versions;
+        for key in ["beside", "cache-urls"] {
+            self.set("workload", key, old.key("workload", key).to_owned());
+        }
+        if !has_requests(old) {
+            return;
+        }
+        for key in USERS.into_iter().filter(|key| old.key("workload", key) != new.key("workload", key)) {
+            self.set("workload", key, old.key("workload", key).to_owned());
+            change.new_users.insert(format!("workload.{key}"), new.key("workload", key).to_owned());
+        }
+        let [before, after] = versions.map(|version| {
+            let folder = Path::new(version.key("workload", "folder"));
+            let named = version.words("workload", "traffic").into_iter().map(|word| folder.join(word));
+            let described = version.key("workload", "description").lines().map(PathBuf::from);
+            Vec::from_iter(named.chain(described).chain(judge::recording_files(&version.plan)).filter(|path| path.exists()))
+        });
+        let differ = |(one, other): (&PathBuf, &PathBuf)| !contents::differing([one, other], skipped).is_empty();
+        let has_other_files = before.len() != after.len() || before.iter().zip(&after).any(differ);
+        change.has_new_requests = has_requests(new) && (has_other_files || old.clear("workload", "traffic") != new.clear("workload", "traffic"));
+    }
+}
+
+/// Whether a running container sees a change of its file `path`. Kubernetes doesn't update one that is mounted by `subPath`.
+fn is_updated_in_place(version: &Description, role: &str, path: &String) -> bool {
+    let containers = version.objects.iter().flat_map(|objects| &objects.workloads).flat_map(|workload| &workload.containers);
+    containers.filter(|container| container.role == role).flat_map(|container| &container.uses).all(|used| !used.fixed_files.contains(path))
+}

@@ -1,0 +1,234 @@
+//! What a rehearsal records in its history, and which of its findings fail.
+
+use super::{Change, Requirement, Unit};
+use serde::{Deserialize, Serialize};
+
+/// What goes wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Harm {
+    /// A server doesn't start, or a job doesn't end well.
+    NoStart,
+    /// A request that worked fails.
+    Fails,
+    /// Its job ends in an error, or isn't done.
+    JobFails,
+    /// A value that both versions have is missing.
+    Lost,
+    /// Both versions agree on a value, and the stage has another.
+    Differs,
+    /// A migration that is killed and run again leaves other data.
+    Repeated,
+    /// So does one that two replicas start at once, or one of them fails.
+    AtOnce,
+    /// Requests wait while a migration scans or rewrites a table.
+    Blocks,
+    /// The old version doesn't start after the new one.
+    NoRollback,
+    /// A migration that was killed doesn't run again.
+    NoResume,
+    /// Requests wait behind a migration that waits for a transaction.
+    Waits,
+    /// A link or form of one version doesn't work with the other.
+    Link,
+    /// The versions differ in a value, and the stage has that of neither.
+    ThirdValue,
+}
+
+impl Harm {
+    /// Its word in IDs and `accept` lines.
+    pub fn word(self) -> String {
+        serde_json::json!(self).as_str().unwrap_or_default().to_owned()
+    }
+
+    /// What makes it fail, if it only warns by default.
+    fn requirement(self) -> Option<Requirement> {
+        match self {
+            Self::NoRollback => Some(Requirement::Rollback),
+            Self::NoResume => Some(Requirement::Resume),
+            Self::Waits => Some(Requirement::NoWaits),
+            Self::Link => Some(Requirement::Links),
+            Self::ThirdValue => Some(Requirement::KnownValues),
+            _ => None,
+        }
+    }
+}
+
+/// The kind of a [`Stage`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StageKind {
+    /// A migration is under way.
+    Migrating,
+    /// Some services are new, and others old.
+    Partial,
+    /// Both versions of one service serve.
+    Both,
+    /// The old processes have the new configuration.
+    Pushed,
+    /// All services are new.
+    Finished,
+    /// All are old again.
+    RolledBack,
+}
+
+/// A state that a rollout may pass through.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Stage {
+    /// Its kind.
+    pub kind: StageKind,
+    /// Such as `after the rollback`.
+    pub when: String,
+    /// Whether this team's rollout can get there.
+    pub is_reached: bool,
+}
+
+/// What programs say about a failure.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Clues {
+    /// The error of a database, or else of the log.
+    pub error: Option<String>,
+    /// The statement that fails or waits.
+    pub statement: Option<String>,
+    /// The role that fails.
+    pub role: Option<String>,
+    /// Its last lines.
+    pub log: Vec<String>,
+}
+
+/// What goes wrong in one stage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Finding {
+    /// Its kind.
+    pub harm: Harm,
+    /// The operation, service or table.
+    pub subject: String,
+    /// Where the rollout is.
+    pub stage: Stage,
+    /// What is wrong, in sentences.
+    pub wrong: Vec<String>,
+    /// What programs say.
+    pub clues: Clues,
+}
+
+impl Finding {
+    /// Equal for findings with one cause.
+    pub fn cause(&self) -> String {
+        let general = |error: &String| {
+            let words =
+                error.split_whitespace().filter(|word| !word.contains(|sign: char| sign.is_ascii_digit()));
+            Vec::from_iter(words).join(" ")
+        };
+        format!("{}:{}", self.harm.word(), self.clues.error.as_ref().map_or(self.subject.clone(), general))
+    }
+
+    /// Whether it fails, or only warns.
+    pub fn fails(&self, change: &Change) -> bool {
+        let is_required = |requirement| change.required.contains(&requirement);
+        match (self.harm.requirement(), self.stage.kind) {
+            (Some(requirement), _) => is_required(requirement),
+            (None, StageKind::RolledBack) if matches!(self.harm, Harm::Fails | Harm::JobFails) => {
+                is_required(Requirement::Rollback) || change.units.iter().any(Unit::is_rolling)
+            }
+            (None, _) => {
+                self.stage.is_reached || self.harm == Harm::Blocks && is_required(Requirement::NoWaits)
+            }
+        }
+    }
+
+    /// The line of the rules file that accepts it.
+    pub fn accepting(&self) -> String {
+        invariants::outcomes::accepting(&self.harm.word(), "the change", &self.subject)
+    }
+}
+
+/// One thing that is tried.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Question {
+    /// Such as `change:both:api`.
+    pub id: String,
+    /// As a sentence.
+    pub text: String,
+    /// Whether it ends with a rollback.
+    pub rolls_back: bool,
+}
+
+impl Question {
+    pub(super) fn new(id: &str, text: impl Into<String>) -> Self {
+        Self { id: format!("change:{id}"), text: text.into(), rolls_back: false }
+    }
+
+    /// Whether `--only` with these `words` selects it.
+    pub fn has(&self, words: &str) -> bool {
+        self.id.contains(words) || self.text.to_lowercase().contains(&words.to_lowercase())
+    }
+}
+
+/// What comes of a question.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Answer {
+    /// The question.
+    pub question: Question,
+    /// The first of each stage, unless the team has accepted it.
+    pub findings: Vec<Finding>,
+    /// Why it isn't wholly judged.
+    pub unjudged: Option<String>,
+}
+
+/// What a rehearsal records, as the JSON of [`Fact::Lesson`](sim::history::Fact::Lesson).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum News {
+    /// It begins with this.
+    Begins(String),
+    /// The old version, or the team's requests, don't work.
+    Unusable(String),
+    /// Something isn't judged.
+    Warning(String),
+    /// What the versions do differently, each alone.
+    Differences(Vec<String>),
+    /// The statements with which the new version changes the databases at its start.
+    Migration(Vec<String>),
+    /// An order of the changed services in which no partial rollout fails.
+    SafeOrder(Vec<String>),
+    /// A question has its answer.
+    Answer(Box<Answer>),
+    /// No question is left.
+    End {},
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Update;
+    use super::*;
+
+    #[test]
+    fn what_fails_depends_on_the_stages_that_the_rollout_reaches() {
+        let rolling = Unit { update: Update::Rolling { first: 1, unavailable: 0 }, ..Unit::default() };
+        let teams = [
+            Change::default(),
+            Change { units: vec![rolling], ..Change::default() },
+            Change { required: [Requirement::Rollback].into(), ..Change::default() },
+        ];
+        for (harm, kind, is_reached, expected) in [
+            (Harm::NoStart, StageKind::Finished, true, [true; 3]),
+            (Harm::Fails, StageKind::Both, true, [true; 3]),
+            (Harm::Lost, StageKind::Both, false, [false; 3]),
+            (Harm::Lost, StageKind::RolledBack, true, [true; 3]),
+            (Harm::Fails, StageKind::RolledBack, true, [false, true, true]),
+            (Harm::NoRollback, StageKind::RolledBack, true, [false, false, true]),
+            (Harm::Repeated, StageKind::Migrating, true, [true; 3]),
+            (Harm::NoResume, StageKind::Migrating, true, [false; 3]),
+        ] {
+            let stage = Stage { kind, when: String::new(), is_reached };
+            let finding =
+                Finding { harm, subject: String::new(), stage, wrong: vec![], clues: Clues::default() };
+            assert_eq!(teams.each_ref().map(|team| finding.fails(team)), expected, "{harm:?} {kind:?}");
+        }
+    }
+}

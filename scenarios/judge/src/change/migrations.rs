@@ -1,0 +1,240 @@
+//! The faults of migrations: a kill after each commit, and two replicas that start at once.
+//!
+//! A migration is whatever a new version writes to a database before it gets a request.
+
+use super::examiner::{Examiner, Origin};
+use super::oracle::Places;
+use super::rig::Down;
+use super::statements::Statement;
+use super::trials::{Act, Trials};
+use super::{Answer, Clues, Finding, Harm, Kind, Question, Stage, StageKind, Unit, Version, tables};
+use crate::observe::step::{self, Step};
+use crate::observe::wire::Moment;
+use sim::net::tap;
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+/// The most kills of one migration without `--all`.
+const KILLS_MAX: usize = 8;
+
+/// The start of one unit's new version.
+pub(super) struct Migration<'a> {
+    pub(super) examiner: &'a mut Examiner,
+    pub(super) origin: Origin<'a>,
+    pub(super) unit: usize,
+    /// What leads to the state before it.
+    prelude: Vec<Act>,
+    /// Whether old code serves meanwhile in the team's rollout.
+    pub(super) is_beside_old_code: bool,
+    /// What the stores hold after it without faults.
+    usual: Places,
+    /// The places that differ when that is repeated.
+    volatile: Option<BTreeSet<String>>,
+}
+
+pub(super) async fn examine(examiner: &mut Examiner, trials: &Trials<'_>, origin: Origin<'_>) {
+    let (change, mut done) = (trials.change, Vec::new());
+    for unit in trials.steps().concat() {
+        let own = &change.units[unit];
+        let serves = |other: &Unit| {
+            let is_stopped = change.stops_first || other.step == own.step && !other.is_rolling();
+            other.kind == Kind::Server && (!other.is_changed() || other.step < own.step || !is_stopped)
+        };
+        let is_beside_old_code = change.units.iter().any(serves);
+        // Nothing runs beside it that it doesn't need, so all commits are its own.
+        let others = change.steps(|other| other.kind >= Kind::Server).concat().into_iter();
+        let mut prelude =
+            Vec::from_iter(others.map(|other| Act::Stop(other, Version::Old)).chain(trials.replace(&done)));
+        prelude.extend(
+            done.iter()
+                .filter(|one| change.units[**one].kind != Kind::Store)
+                .map(|one| Act::Stop(*one, Version::New)),
+        );
+        let migrates = examiner.rig.migrating.contains(&unit);
+        if migrates {
+            Migration {
+                examiner,
+                origin,
+                unit,
+                prelude,
+                is_beside_old_code,
+                usual: Places::default(),
+                volatile: None,
+            }
+            .ask_all()
+            .await;
+        }
+        done.extend((migrates || own.kind <= Kind::Job).then_some(unit));
+    }
+}
+
+/// Whether a commit is complete when `step` is held at this `moment`. SQLite shows only that the next write begins.
+fn follows_commit(step: &Step, moment: Moment) -> bool {
+    match step.kind {
+        step::Kind::Disk => step.is_sql && step.is_write && moment == Moment::Call,
+        _ => step.is_sql && step.is_lasting && moment == Moment::Answer,
+    }
+}
+
+impl Migration<'_> {
+    pub(super) fn name(&self) -> String {
+        self.examiner.rig.change.units[self.unit].name.clone()
+    }
+
+    pub(super) fn finding(&self, harm: Harm, when: String, is_reached: bool, wrong: Vec<String>) -> Finding {
+        let stage = Stage { kind: StageKind::Migrating, when, is_reached };
+        Finding { harm, subject: self.name(), stage, wrong, clues: Clues::default() }
+    }
+
+    pub(super) fn answer(&self, question: Question, result: Result<Option<Finding>, String>) {
+        let (findings, unjudged) = (Vec::from_iter(result.clone().ok().flatten()), result.err());
+        self.examiner.answer(Answer { question, findings, unjudged });
+    }
+
+    /// Brings the stores into the state before it.
+    pub(super) async fn prepare(&mut self) -> Result<(), String> {
+        let origin = Origin { clients: None, ..self.origin };
+        let pass = self.examiner.perform(origin, &self.prelude, Version::New).await;
+        self.examiner.rig.forget();
+        if pass.seen.is_empty() {
+            Ok(())
+        } else {
+            Err("the steps before it fail without the old servers".to_owned())
+        }
+    }
+
+    /// Runs it until it has started or ended, or is killed after the commit with this index. Returns its commits.
+    async fn run(&mut self, replicas: u32, last: Option<usize>) -> Result<Vec<Step>, Down> {
+        let (rig, commits) = (&mut self.examiner.rig, Rc::<RefCell<Vec<Step>>>::default());
+        let noted = commits.clone();
+        rig.application.wire.borrow_mut().trap = Some(Box::new(move |step, moment| {
+            follows_commit(step, moment) && {
+                noted.borrow_mut().push(step.clone());
+                last.is_some_and(|last| noted.borrow().len() > last)
+            }
+        }));
+        rig.launch(self.unit, Version::New, Some(replicas));
+        let started = rig.await_start(self.unit, |rig| !rig.application.wire.borrow().held.is_empty()).await;
+        if last.is_some() {
+            rig.kill(self.unit).await;
+        }
+        rig.application.open_trap().into_iter().for_each(|held| tap::reset(held.stream));
+        started.map(|_| commits.take())
+    }
+
+    async fn undisturbed(&mut self) -> Result<(Vec<Step>, Vec<Statement>, Places), String> {
+        self.prepare().await?;
+        let commits =
+            self.run(1, None).await.map_err(|down| format!("without the other servers, {}", down.how))?;
+        let statements = self.examiner.rig.statements.borrow().answered.clone();
+        Ok((commits, statements, tables::all(&self.examiner.rig.application).await?))
+    }
+
+    async fn ask_all(&mut self) {
+        let name = self.name();
+        let killed = |words: &str| {
+            Question::new(
+                &format!("killed:{name}:{words}"),
+                format!("{name} is killed after {words}, and runs again"),
+            )
+        };
+        let (commits, statements);
+        (commits, statements, self.usual) = match self.undisturbed().await {
+            Ok(all) => all,
+            Err(why) => return self.answer(killed("each commit"), Err(why)),
+        };
+        let mut keys = BTreeSet::new();
+        let is_first_of_sqlite = |(at, step): &(usize, &Step)| *at == 0 && step.kind == step::Kind::Disk;
+        let distinct =
+            commits.iter().enumerate().filter(|one| !is_first_of_sqlite(one) && keys.insert(&one.1.key));
+        let mut distinct = Vec::from_iter(distinct);
+        if distinct.len() > KILLS_MAX && !self.examiner.rig.change.is_thorough {
+            let left = sim::text::counted(distinct.drain(KILLS_MAX..).count(), "later commit");
+            self.answer(killed("its later commits"), Err(format!("`--all` kills it after {left} too")));
+        }
+        for (at, step) in distinct {
+            let words = match step.kind {
+                step::Kind::Disk => format!("commit {at}"),
+                _ => format!("commit {} ({})", at + 1, step.writes().take(3).collect::<Vec<_>>().join(", ")),
+            };
+            if self.examiner.begins(&killed(&words)) {
+                let result = self.killed(at, format!("if it is killed after {words}")).await;
+                self.answer(killed(&words), result);
+            }
+        }
+        let question =
+            Question::new(&format!("at-once:{name}"), format!("two replicas of {name} migrate at once"));
+        if !commits.is_empty()
+            && !self.examiner.rig.change.units[self.unit].is_stateful
+            && self.examiner.begins(&question)
+        {
+            let result = self.at_once().await;
+            self.answer(question, result);
+        }
+        self.ask_about_locks(&statements).await;
+    }
+
+    async fn killed(&mut self, commit: usize, when: String) -> Result<Option<Finding>, String> {
+        self.prepare().await?;
+        if self.run(1, Some(commit)).await.map_err(|down| down.how)?.len() <= commit {
+            return Err("it makes fewer commits this time".to_owned());
+        }
+        let statements = self.examiner.rig.statements.borrow().answered.clone();
+        let statement =
+            statements.iter().rfind(|one| one.call.verb == decode::Verb::Write).map(Statement::text);
+        self.examiner.rig.forget();
+        Ok(match self.run(1, None).await {
+            Err(down) => Some(Finding {
+                clues: *down.clues,
+                ..self.finding(Harm::NoResume, when, true, vec![down.how])
+            }),
+            Ok(_) => self.damage().await?.map(|wrong| Finding {
+                clues: Clues { statement, ..Clues::default() },
+                ..self.finding(Harm::Repeated, when, true, wrong)
+            }),
+        })
+    }
+
+    async fn at_once(&mut self) -> Result<Option<Finding>, String> {
+        self.prepare().await?;
+        let unit = &self.examiner.rig.change.units[self.unit];
+        let is_reached = match unit.update {
+            super::Update::Rolling { first, .. } => first.min(unit.groups[&Version::New].replicas) > 1,
+            _ => unit.groups[&Version::New].replicas > 1,
+        };
+        let when = "if two replicas start at once".to_owned();
+        if let Err(down) = self.run(2, None).await {
+            if is_reached {
+                return Ok(Some(Finding {
+                    clues: *down.clues,
+                    ..self.finding(Harm::AtOnce, when, true, vec![down.how])
+                }));
+            }
+            // The loser may give up. The winner gets time to finish, and the next attempt counts.
+            sim::time::sleep(40 * super::rig::POLL).await;
+        }
+        Ok(self.damage().await?.map(|wrong| self.finding(Harm::AtOnce, when, is_reached, wrong)))
+    }
+
+    /// How the stores differ now from what it leaves without faults.
+    async fn damage(&mut self) -> Result<Option<Vec<String>>, String> {
+        let got = tables::all(&self.examiner.rig.application).await?;
+        if got != self.usual && self.volatile.is_none() {
+            let (.., mut again) = self.undisturbed().await?;
+            // A server may note each of its starts.
+            if self.examiner.rig.change.units[self.unit].kind != Kind::Job {
+                self.examiner.rig.kill(self.unit).await;
+                self.run(1, None).await.map_err(|down| down.how)?;
+                again = tables::all(&self.examiner.rig.application).await?;
+            }
+            self.volatile = Some(self.usual.differing(&again));
+        }
+        let words = |place: &String| {
+            let [usual, got] = [&self.usual, &got].map(|places| places.at(place));
+            format!("{place} has {} in place of {}", got.without(usual).words(), usual.without(got).words())
+        };
+        let places = &self.usual.differing(&got) - &self.volatile.clone().unwrap_or_default();
+        Ok(Some(Vec::from_iter(places.iter().take(3).map(words))).filter(|wrong| !wrong.is_empty()))
+    }
+}

@@ -1,0 +1,187 @@
+//! A change as a plan has it: the services of both versions, and how each is replaced.
+
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The setting with the [`Change`].
+pub const SETTING: &str = "workload.change";
+
+/// A version of the system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Version {
+    /// The one that runs.
+    Old,
+    /// The one that is rolled out.
+    New,
+    /// A copy of the old one. What fails when this is rolled out isn't due to the change.
+    Control,
+}
+
+/// What a service is. Where nothing else orders them, they start in this order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// A known product that keeps data.
+    Store,
+    /// It runs to its end, as a migration does.
+    Job,
+    /// A server or worker of the application.
+    #[default]
+    Server,
+    /// A known product that passes requests on.
+    Proxy,
+}
+
+/// How a service gets its new version.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Update {
+    /// The rollout leaves it alone.
+    #[default]
+    Never,
+    /// Nothing restarts it. It gets its files at once, and the rest at its next start.
+    Push,
+    /// All old replicas stop before the new ones start.
+    Recreate,
+    /// Old replicas serve until new ones are ready.
+    Rolling {
+        /// The number of new replicas that start before any is ready.
+        first: u32,
+        /// The number of old ones that stop meanwhile.
+        unavailable: u32,
+    },
+}
+
+/// A kind of warning that the team wants to fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Requirement {
+    /// The old version works again after the new one.
+    Rollback,
+    /// An interrupted migration can run again.
+    Resume,
+    /// No request waits for a migration.
+    NoWaits,
+    /// Links and forms of either version's pages keep working.
+    Links,
+    /// Each value is one that the old or the new version gives.
+    KnownValues,
+}
+
+/// One program of a replica.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Container {
+    /// The role whose nodes run it.
+    pub role: String,
+    /// What the team calls it, in all versions.
+    pub name: String,
+    /// The folders in which it finds what its predecessor has written.
+    pub kept: Vec<String>,
+    /// The files that a push replaces while it runs.
+    pub pushed: Vec<String>,
+}
+
+/// The replicas of one version of a service.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Group {
+    /// That of its main container.
+    pub role: String,
+    /// All its containers.
+    pub containers: Vec<Container>,
+    /// As many as the team runs.
+    pub replicas: u32,
+    /// The port on which it listens once it has started, if that is known.
+    pub port: Option<u16>,
+    /// Whether users send their requests to that port.
+    pub is_entrance: bool,
+    /// How long its probes keep it from being ready.
+    pub unready_seconds: u64,
+}
+
+/// A service, or a workload of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Unit {
+    /// What the team calls it.
+    pub name: String,
+    /// What it is.
+    pub kind: Kind,
+    /// Those of the versions that have it. They are equal if it hasn't changed.
+    pub groups: BTreeMap<Version, Group>,
+    /// How it gets its new version.
+    pub update: Update,
+    /// Whether each replica has data of its own. Then all of them run in every trial, and never beside their successors.
+    pub is_stateful: bool,
+    /// Units start by rising step. Nothing orders those of one step.
+    pub step: usize,
+}
+
+/// All that a rehearsal needs beside the roles.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Change {
+    /// All services, changed or not.
+    pub units: Vec<Unit>,
+    /// Whether all changed services stop before any starts, as with Compose.
+    pub stops_first: bool,
+    /// Whether the team says that old code never runs during a rollout.
+    pub has_downtime: bool,
+    /// The kinds of warning that fail.
+    pub required: BTreeSet<Requirement>,
+    /// The settings in which the new version's users differ.
+    pub new_users: BTreeMap<String, String>,
+    /// Whether they send other requests.
+    pub has_new_requests: bool,
+    /// Whether the stores start from the team's dump.
+    pub has_dump: bool,
+    /// Whether a long migration is killed after all its commits.
+    pub is_thorough: bool,
+    /// If there are any, only questions with one of these words are asked.
+    pub only: Vec<String>,
+}
+
+impl Change {
+    /// The value of [`SETTING`]. References to secrets are escaped, since their values could break the JSON.
+    pub fn to_setting(&self) -> String {
+        serde_json::to_string(self).expect("its keys are texts").replace("{secret:", "\\u007bsecret:")
+    }
+
+    /// The indices of the units that are `such`, by step.
+    pub fn steps(&self, such: impl Fn(&Unit) -> bool) -> Vec<Vec<usize>> {
+        let mut all = Vec::from_iter((0..self.units.len()).filter(|unit| such(&self.units[*unit])));
+        all.sort_by_key(|unit| (self.units[*unit].step, self.units[*unit].kind));
+        all.chunk_by(|one, other| self.units[*one].step == self.units[*other].step)
+            .map(<[_]>::to_vec)
+            .collect()
+    }
+
+    /// The containers of all versions.
+    pub fn containers(&self) -> impl Iterator<Item = &Container> {
+        self.units.iter().flat_map(|unit| unit.groups.values()).flat_map(|group| &group.containers)
+    }
+
+    /// The team's name for `role`.
+    pub fn name_of<'a>(&'a self, role: &'a str) -> &'a str {
+        self.containers().find(|container| container.role == role).map_or(role, |container| &container.name)
+    }
+}
+
+impl Unit {
+    /// Whether the rollout replaces, adds or removes it.
+    pub fn is_changed(&self) -> bool {
+        self.update != Update::Never
+    }
+
+    /// Whether `version` has it.
+    pub fn is_in(&self, version: Version) -> bool {
+        self.groups.contains_key(&version)
+    }
+
+    /// Whether its old and new replicas serve together.
+    pub fn is_rolling(&self) -> bool {
+        matches!(self.update, Update::Rolling { .. })
+    }
+}

@@ -1,0 +1,333 @@
+//! The course of a rehearsal: the references, the finished rollout, the stages on the way there, and the migrations.
+
+use super::examiner::{Examiner, Origin};
+use super::pass::{Event, Pass};
+use super::references::{Book, Mismatch};
+use super::rig::{self, Checkpoint, Down, Rig};
+use super::script::Script;
+use super::trials::{Trial, Trials};
+use super::{
+    Answer, Change, Finding, Harm, Kind, News, Platform, Question, StageKind, Unit, Update, Users, Version,
+};
+use super::{migrations, tables, tell};
+use crate::{Shell, settings};
+use Version::{New, Old};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+/// The most partial rollouts that are tried.
+const PARTIAL_MAX: usize = 16;
+
+impl From<Down> for String {
+    fn from(Down { how, clues, .. }: Down) -> Self {
+        [how].into_iter().chain(clues.error).collect::<Vec<_>>().join(": ")
+    }
+}
+
+/// The error says why the old version can't be used.
+pub(super) async fn run(
+    change: Change,
+    platform: Rc<dyn Platform>,
+    [old, new]: [Users; 2],
+) -> Result<(), String> {
+    let accepted = settings::accepted(&old.deployment)?;
+    let mut examiner = Examiner::new(Rig::new(change, platform, old.deployment), accepted);
+    tell(&News::Begins("the old version is installed, and its requests are recorded".to_owned()));
+    examiner.rig.install(Old).await?;
+    examiner.rig.application.seed(&old.shell).await?;
+    let start = examiner.rig.save(Old).await?;
+    let mut book = record(&mut examiner, &start, &old.shell).await?;
+    let (is_broken, new_book) = references(&mut examiner, &mut book, &start, new).await;
+    let (change, origin) =
+        (examiner.rig.change.clone(), Origin { book: &book, disks: &start, clients: None });
+    let mut course = Course { examiner, origin, trials: Trials { change: &change, cuts: book.script.cuts } };
+    course.pushes().await;
+    if is_broken || course.finished().await {
+        let question = Question::new("rest", "the remaining stages, and the faults of migrations");
+        let unjudged = Some("the finished rollout fails: fix or accept that first".to_owned());
+        course.examiner.answer(Answer { question, unjudged, ..Answer::default() });
+    } else {
+        course.stages(new_book).await;
+        course.migrations().await?;
+    }
+    tell(&News::End {});
+    Ok(())
+}
+
+/// Records the team's requests, and sends them once more.
+async fn record(examiner: &mut Examiner, start: &Checkpoint, shell: &Shell) -> Result<Book, String> {
+    let rig = &mut examiner.rig;
+    rig.resume(start, &[]).await?;
+    let mut recording = rig.application.record(shell, None).await.map_err(|failure| failure.to_string())?;
+    let unanswered = Vec::from_iter(recording.unanswered());
+    recording.notes.drain(..).for_each(|note| tell(&News::Warning(note)));
+    let (script, mut pass) = (Rc::new(Script::new(recording.exchanges)), Pass::default());
+    let acts = Trials { change: &rig.change, cuts: script.cuts }.rest(0);
+    pass.resume(rig, start, &script, &acts, New).await;
+    let book = Book::new(script, pass.clone());
+    let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered));
+    if let Some(Event::Down(down)) = pass.seen.pop().map(|seen| seen.event) {
+        return Err(down.into());
+    } else if book.script.exchanges.iter().all(|exchange| exchange.response.status >= 400) {
+        return Err(format!("no request works. {}", gaps.join("; ")));
+    } else if !gaps.is_empty() {
+        examiner.answer(unrecorded(start.version, gaps.join("; ")));
+    }
+    Ok(book)
+}
+
+fn unrecorded(version: Version, why: String) -> Answer {
+    let word = if version == Old { "old" } else { "new" };
+    let question = Question::new(
+        &format!("recording:{word}"),
+        format!("all requests of the {word} version's recording"),
+    );
+    Answer { question, unjudged: Some(why), ..Answer::default() }
+}
+
+/// Gives `book` the new version's references. Returns whether that version fails, and its own recording if it has one.
+async fn references(
+    examiner: &mut Examiner,
+    book: &mut Book,
+    start: &Checkpoint,
+    users: Users,
+) -> (bool, Option<Book>) {
+    let change = examiner.rig.change.clone();
+    let trials = Trials { change: &change, cuts: book.script.cuts };
+    let (first, fresh) = (trials.first(), trials.fresh());
+    tell(&News::Begins(first.question.text.clone()));
+    let (mut answer, migrated) =
+        examiner.ask(Origin { book, disks: start, clients: None }, &first, |_| true).await;
+    tell(&News::Migration(examiner.rig.migration.clone()));
+    if !answer.findings.is_empty() || migrated.has_no_request() {
+        answer.findings.iter_mut().for_each(|finding| finding.wrong.extend(spread(&change, finding)));
+        examiner.answer(answer);
+        return (true, None);
+    }
+    tell(&News::Begins(fresh.question.text.clone()));
+    let (mut pass, rig) = (Pass::default(), &mut examiner.rig);
+    let old_users =
+        std::mem::replace(&mut rig.application.deployment, rig::by_name(&users.deployment, &change));
+    let installed = async {
+        rig.install(New).await.inspect_err(|down| pass.fail(&fresh.acts, down.clone()))?;
+        rig.application.seed(&users.shell).await?;
+        rig.save(New).await
+    };
+    let installed = installed.await;
+    if let Ok(disks) = &installed {
+        pass.resume(rig, disks, &book.script, &fresh.acts, New).await;
+    }
+    let mut alone =
+        examiner.judge(Origin { book, disks: start, clients: None }, &fresh, &pass, |_| true).await;
+    let mut new_book = None;
+    match &installed {
+        Ok(disks) if change.has_new_requests => match record(examiner, disks, &users.shell).await {
+            Ok(book) => new_book = Some(book),
+            Err(why) => _ = examiner.answer(unrecorded(New, why)),
+        },
+        Err(why) if alone.findings.is_empty() => alone.unjudged = Some(why.clone()),
+        _ => {}
+    }
+    examiner.rig.application.deployment = old_users;
+    // If it can't be installed, the migrated system is the only reference.
+    let is_usable = installed.is_ok() && alone.findings.is_empty();
+    book.new = Some([if is_usable { pass } else { migrated.clone() }, migrated.clone()]);
+    tell(&News::Differences(book.intended()));
+    book.vanished().into_iter().filter(|_| change.has_dump).for_each(|words| tell(&News::Warning(words)));
+    let answer =
+        examiner.judge(Origin { book, disks: start, clients: None }, &first, &migrated, |_| true).await;
+    let is_broken = examiner.answer(answer);
+    examiner.answer(alone);
+    (is_broken, new_book)
+}
+
+/// How far the rollout gets, and how many replicas fail together.
+fn spread(change: &Change, finding: &Finding) -> Option<String> {
+    let has =
+        |unit: &&Unit| finding.clues.role.as_ref().is_some_and(|role| change.name_of(role) == unit.name);
+    let changed = || change.units.iter().filter(|unit| unit.is_changed() && unit.is_in(New));
+    let named = changed().find(|unit| unit.name == finding.subject);
+    let unit = named
+        .or_else(|| changed().find(has))
+        .or_else(|| changed().rfind(|unit| unit.kind >= Kind::Server))?;
+    let (name, all) = (&unit.name, unit.groups[&New].replicas);
+    Some(match unit.update {
+        _ if unit.kind == Kind::Job && change.stops_first => {
+            "the changed services have stopped by then".to_owned()
+        }
+        _ if unit.kind == Kind::Job => "the rollout stops before its next step".to_owned(),
+        Update::Rolling { first, unavailable }
+            if named.is_some() && finding.stage.when == super::trials::FINISHED =>
+        {
+            let left = unit.groups.get(&Old).map_or(0, |old| old.replicas.saturating_sub(unavailable));
+            format!(
+                "the rollout stops at {} of {all} replicas of {name}, and leaves {left} of the old ones",
+                first.min(all)
+            )
+        }
+        Update::Push => format!(
+            "nothing restarts {name} for the change, so no health check sees it: later, {all} of {all} replicas fail together"
+        ),
+        _ => format!("no health check stops the rollout: {all} of {all} replicas of {name} fail together"),
+    })
+}
+
+struct Course<'a> {
+    examiner: Examiner,
+    origin: Origin<'a>,
+    trials: Trials<'a>,
+}
+
+impl Course<'_> {
+    /// Returns whether the finished rollout fails in it.
+    async fn ask(&mut self, trial: &Trial) -> bool {
+        self.examiner.begins(&trial.question) && {
+            let (answer, _) = self.examiner.ask(self.origin, trial, |_| true).await;
+            self.examiner.answer(answer)
+        }
+    }
+
+    /// The servers and workers that both versions have, that change, and are `such`.
+    fn servers(&self, such: impl Fn(&Unit) -> bool) -> Vec<usize> {
+        let is_replaced = |unit: &Unit| {
+            unit.kind == Kind::Server && unit.is_changed() && unit.is_in(Old) && unit.is_in(New)
+        };
+        self.trials.change.steps(|unit| is_replaced(unit) && such(unit)).concat()
+    }
+
+    fn is_called(&self, unit: &Unit) -> bool {
+        let rig = &self.examiner.rig;
+        unit.groups[&Old].is_entrance
+            || rig.nodes(&unit.groups[&Old]).iter().any(|node| rig.statements.borrow().callees.contains(node))
+    }
+
+    async fn pushes(&mut self) {
+        let has_files = |unit: &Unit| unit.groups[&New].containers.iter().any(|one| !one.pushed.is_empty());
+        let units = self.trials.change.steps(|unit| unit.update == Update::Push && has_files(unit)).concat();
+        if !units.is_empty() {
+            self.ask(&self.trials.pushed(&units)).await;
+        }
+    }
+
+    async fn finished(&mut self) -> bool {
+        for trial in self.trials.finished() {
+            if self.ask(&trial).await {
+                return true;
+            }
+        }
+        let workers = self.servers(|unit| !self.is_called(unit));
+        if !workers.is_empty() && self.origin.book.script.exchanges.iter().any(|exchange| exchange.has_job())
+        {
+            self.ask(&self.trials.queued(&workers)).await;
+        }
+        false
+    }
+
+    async fn stages(&mut self, new_book: Option<Book>) {
+        let mut tried = Vec::new();
+        let order = self.orders(&mut tried).await;
+        let called = self
+            .servers(|unit| self.is_called(unit) && !unit.is_stateful && !self.trials.change.has_downtime);
+        for (at, unit) in order.iter().enumerate().filter(|(_, unit)| called.contains(unit)) {
+            for turns in [[Old, New], [New, Old]] {
+                self.ask(&self.trials.both(&order[..at], *unit, turns)).await;
+            }
+        }
+        if let Some(trial) = self.trials.warm(&order, &called) {
+            self.ask(&trial).await;
+        }
+        if let Some(book) = new_book {
+            let safe =
+                Vec::from_iter(tried.into_iter().filter(|(_, is_safe)| *is_safe).map(|(done, _)| done));
+            self.new_requests(&book, &safe, &called).await;
+        }
+    }
+
+    /// Tries the partial rollouts, and returns a safe order if there is one, or else the usual one.
+    async fn orders(&mut self, tried: &mut Vec<(Vec<usize>, bool)>) -> Vec<usize> {
+        let (mut order, mut is_safe) = (Vec::new(), self.trials.change.only.is_empty());
+        for mut left in self.trials.steps() {
+            // A new kind of job needs its worker first.
+            left.sort_by_key(|unit| self.servers(|unit| self.is_called(unit)).contains(unit));
+            while !left.is_empty() {
+                let mut safe = None;
+                for (at, unit) in left.iter().enumerate() {
+                    let done = [&order[..], &[*unit]].concat();
+                    let holds = self.partial(&done, tried.len() < PARTIAL_MAX).await;
+                    safe = safe.or(holds.then_some(at));
+                    tried.push((done, holds));
+                }
+                is_safe &= safe.is_some();
+                order.push(left.remove(safe.unwrap_or(0)));
+            }
+        }
+        if is_safe {
+            tell(&News::SafeOrder(
+                order.iter().map(|unit| self.trials.change.units[*unit].name.clone()).collect(),
+            ));
+        }
+        order
+    }
+
+    /// Whether the system works while only `done` are new, as far as the team's rollout gets there.
+    async fn partial(&mut self, done: &[usize], has_room: bool) -> bool {
+        let Some(trial) = self.trials.partial(done).filter(|trial| self.examiner.begins(&trial.question))
+        else {
+            return true;
+        };
+        if !has_room && !self.trials.change.is_thorough {
+            let unjudged =
+                Some(format!("only {PARTIAL_MAX} partial rollouts are tried: set `order`, or add `--all`"));
+            self.examiner.answer(Answer { question: trial.question, unjudged, ..Answer::default() });
+            return false;
+        }
+        let (answer, pass) = self.examiner.ask(self.origin, &trial, |_| true).await;
+        let holds = !answer.findings.iter().any(|finding| finding.fails(self.trials.change));
+        self.examiner.answer(answer);
+        holds && !(trial.may_wait && pass.has_no_request())
+    }
+
+    /// The old version needn't know these requests, but it must not break on what they write.
+    async fn new_requests(&mut self, book: &Book, safe: &[Vec<usize>], called: &[usize]) {
+        let old = &self.origin.book.script;
+        let known = BTreeSet::from_iter((0..old.cuts.end).map(|request| old.name(request)));
+        let sift = |one: &mut Mismatch| {
+            let is_of_old = matches!(one.finding.stage.kind, StageKind::Both | StageKind::RolledBack);
+            let Some(slot) = one.slot.filter(|_| is_of_old) else { return true };
+            if one.status.is_none_or(|status| status >= 500) && known.contains(&one.finding.subject) {
+                return true;
+            }
+            one.finding.harm = Harm::Link;
+            book.script.is_linked(slot.request)
+        };
+        for trial in (Trials { cuts: book.script.cuts, ..self.trials }).new_requests(safe, called) {
+            if self.examiner.begins(&trial.question) {
+                let trial = Trial { has_control: false, ..trial };
+                let (answer, _) = self.examiner.ask(Origin { book, ..self.origin }, &trial, sift).await;
+                self.examiner.answer(answer);
+            }
+        }
+    }
+
+    async fn migrations(&mut self) -> Result<(), String> {
+        let (examiner, book, trial) = (&mut self.examiner, self.origin.book, self.trials.worn());
+        tell(&News::Begins(trial.question.text.clone()));
+        let clients = examiner.perform(self.origin, &self.trials.wear(), New).await;
+        let before = tables::all(&examiner.rig.application).await;
+        let disks = examiner.rig.save(Old).await?;
+        let origin = Origin {
+            book: &Book::new(book.script.clone(), clients.clone()),
+            disks: &disks,
+            clients: Some(&clients),
+        };
+        let pass = examiner.perform(origin, &trial.acts, New).await;
+        let has_migrated = before.is_err() || tables::all(&examiner.rig.application).await != before;
+        let answer = examiner
+            .judge(origin, &trial, &pass, |one| one.slot.is_none_or(|slot| !book.is_moved(slot.request)))
+            .await;
+        if !examiner.answer(answer) && has_migrated {
+            migrations::examine(examiner, &self.trials, origin).await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,480 @@
+//! The running system: starts and stops the versions of its services, and says why one doesn't start.
+
+use super::statements::{Statement, Statements};
+use super::{Change, Clues, Disk, Group, Kind, Platform, Unit, Version};
+use crate::observe::{Application, now};
+use clients::query::{Language, Store};
+use sim::history::NodeIndex;
+use sim::net::{TcpStream, tap};
+use sim::stack::Deployment;
+use sim::time::{sleep, timeout};
+use std::any::Any;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(super) const POLL: Duration = Duration::from_millis(250);
+/// How long a server must stay up to count as started.
+const STEADY: Duration = Duration::from_secs(2);
+/// How long one without a known port may be silent before it counts as started, and how long the next of its step waits for it.
+const HEAD_START: Duration = Duration::from_secs(10);
+/// How long a server may take to start. A job, or a server that is migrating, has Kubernetes' progress deadline.
+const START_MAX: Duration = Duration::from_secs(120);
+const JOB_MAX: Duration = Duration::from_secs(600);
+/// The restarts that a new version gets. At a start of the whole system, services may also fail for lack of each other.
+const RESTARTS: u32 = 1;
+const FIRST_RESTARTS: u32 = 8;
+/// The number of a failing program's last lines that are kept.
+const LINES_MAX: usize = 150;
+
+/// The disks of a stopped system.
+pub(super) struct Checkpoint {
+    pub(super) version: Version,
+    disks: Box<dyn Any>,
+}
+
+/// A service that doesn't start or stay up, or a job that doesn't end well.
+#[derive(Clone, Debug)]
+pub(super) struct Down {
+    pub(super) unit: usize,
+    pub(super) how: String,
+    pub(super) clues: Box<Clues>,
+}
+
+/// A group that has been launched.
+#[derive(Clone)]
+struct Launch {
+    unit: usize,
+    group: Group,
+    replicas: u32,
+    at: Duration,
+    /// Since when it has been ready.
+    ready: Option<Duration>,
+    /// Its failures until then.
+    failures: u32,
+}
+
+pub(super) struct Rig {
+    pub(super) application: Application,
+    pub(super) platform: Rc<dyn Platform>,
+    pub(super) change: Change,
+    /// With a role for each version. The application's has one for all of them.
+    deployment: Arc<Deployment>,
+    pub(super) statements: Rc<RefCell<Statements>>,
+    /// The preferred version of a unit comes last.
+    launches: Vec<Launch>,
+    /// By unit, the group that has its latest data.
+    latest: BTreeMap<usize, Group>,
+    /// The units that have been seen to keep running.
+    servers: BTreeSet<usize>,
+    /// Those whose new version has started before.
+    known: BTreeSet<usize>,
+    /// Those whose new version writes to a database at its start, and their first statements that do.
+    pub(super) migrating: BTreeSet<usize>,
+    pub(super) migration: Vec<String>,
+}
+
+/// `deployment` as the team knows it: all versions of a service have its role.
+pub(super) fn by_name(deployment: &Deployment, change: &Change) -> Arc<Deployment> {
+    let mut deployment = deployment.clone();
+    deployment.nodes.iter_mut().for_each(|node| node.role = change.name_of(&node.role).to_owned());
+    Arc::new(deployment)
+}
+
+impl Rig {
+    pub(super) fn new(change: Change, platform: Rc<dyn Platform>, deployment: Arc<Deployment>) -> Self {
+        let application = Application::new(by_name(&deployment, &change));
+        let databases =
+            Store::all(&application.deployment).into_iter().filter(|one| one.language() != Language::Lua);
+        let mut statements = Statements::default();
+        statements.clients.extend(application.nodes(sim::plan::CLIENT_ROLE));
+        statements.databases.extend(databases.flat_map(|store| application.nodes(store.role())));
+        let statements = Rc::new(RefCell::new(statements));
+        let (heard, wire) = (statements.clone(), application.wire.clone());
+        tap::listen(move |written| {
+            heard.borrow_mut().hear(written);
+            wire.borrow_mut().hear(written)
+        });
+        let (launches, latest, servers, known, migrating, migration) = Default::default();
+        Self {
+            application,
+            platform,
+            change,
+            deployment,
+            statements,
+            launches,
+            latest,
+            servers,
+            known,
+            migrating,
+            migration,
+        }
+    }
+
+    pub(super) fn group(&self, unit: usize, version: Version) -> Option<&Group> {
+        self.change.units[unit].groups.get(&version)
+    }
+
+    pub(super) fn role(&self, node: NodeIndex) -> &str {
+        &self.deployment.nodes[node.0 as usize].role
+    }
+
+    /// The nodes of all containers of `group`.
+    pub(super) fn nodes(&self, group: &Group) -> Vec<NodeIndex> {
+        let all = (0..).zip(&self.deployment.nodes);
+        let own = all.filter(|(_, node)| group.containers.iter().any(|one| one.role == node.role));
+        own.map(|(index, _)| NodeIndex(index)).collect()
+    }
+
+    fn position(&self, unit: usize, version: Version) -> Option<usize> {
+        self.launches.iter().position(|launch| Some(&launch.group) == self.group(unit, version))
+    }
+
+    /// Lets so many replicas of `unit` run; by default as few as can stand for all.
+    pub(super) fn launch(&mut self, unit: usize, version: Version, replicas: Option<u32>) {
+        let Some(group) = self.group(unit, version).cloned() else { return };
+        let replicas =
+            replicas.unwrap_or(if self.change.units[unit].is_stateful { group.replicas } else { 1 });
+        self.launch_group(unit, group, replicas);
+    }
+
+    fn launch_group(&mut self, unit: usize, group: Group, replicas: u32) {
+        let before = self.latest.insert(unit, group.clone());
+        let disk = if before.as_ref() == Some(&group) { Disk::Own } else { Disk::New(before.as_ref()) };
+        self.platform.launch(&group, replicas, disk);
+        self.launches.retain(|launch| launch.group != group);
+        self.launches.push(Launch { unit, group, replicas, at: now(), ready: None, failures: 0 });
+        self.prefer_last();
+    }
+
+    /// Leads requests for `unit` to `version`.
+    pub(super) fn prefer(&mut self, unit: usize, version: Version) {
+        if let Some(at) = self.position(unit, version) {
+            self.launches[at..].rotate_left(1);
+            self.prefer_last();
+        }
+    }
+
+    fn prefer_last(&self) {
+        let Some((last, others)) = self.launches.split_last() else { return };
+        self.platform.prefer(&last.group);
+        // A proxy would keep using its open connections.
+        let others = others.iter().filter(|other| other.unit == last.unit);
+        let nodes = Vec::from_iter(others.flat_map(|other| self.nodes(&other.group)));
+        self.cut(|[caller, callee]| nodes.contains(&callee) && !nodes.contains(&caller));
+    }
+
+    /// Resets the connections whose caller and callee are `such`.
+    pub(super) fn cut(&self, such: impl Fn([NodeIndex; 2]) -> bool) {
+        let streams = self.statements.borrow_mut().streams(such);
+        streams.into_iter().for_each(tap::reset);
+    }
+
+    /// Leads the next requests and commands to the preferred versions.
+    pub(super) fn aim(&self) {
+        for Launch { unit, group, .. } in &self.launches {
+            let Some(node) = self.platform.status(group).nodes.first().copied() else { continue };
+            self.application.serving.borrow_mut().insert(self.change.units[*unit].name.clone(), node);
+            if let Some(port) = group.port.filter(|_| group.is_entrance) {
+                self.application
+                    .front
+                    .pinned
+                    .replace(Some((self.deployment.nodes[node.0 as usize].name.clone(), port)));
+            }
+        }
+    }
+
+    /// Whether the launch with this index has started, or ended well.
+    async fn is_up(&mut self, at: usize, restarts: u32) -> Result<bool, Down> {
+        let launch @ Launch { unit, group, replicas, .. } = &self.launches[at].clone();
+        let (status, nodes) = (self.platform.status(group), self.nodes(group));
+        let (is_job, passed) = (self.change.units[*unit].kind == Kind::Job, now() - launch.at);
+        let is_busy = self.statements.borrow().waiting(&nodes).is_some();
+        let may_end = is_job || group.port.is_none() && !self.servers.contains(unit);
+        let failures = status.failures + if may_end { 0 } else { status.successes };
+        if may_end && status.successes >= *replicas {
+            self.change.units[*unit].kind = Kind::Job;
+            return Ok(true);
+        } else if failures > if status.is_restarted { restarts * replicas } else { 0 } {
+            return Err(self.down(launch, if is_job { "ends with an error" } else { "ends at its start" }));
+        }
+        let mut is_ready = !is_job && status.ready >= *replicas && failures == launch.failures;
+        for node in &status.nodes {
+            is_ready = is_ready
+                && match group.port {
+                    Some(port) => {
+                        let name = &self.deployment.nodes[node.0 as usize].name;
+                        timeout(STEADY, TcpStream::connect(name, port))
+                            .await
+                            .is_ok_and(|stream| stream.is_ok())
+                    }
+                    None if is_busy && launch.ready.is_none_or(|since| since + STEADY > now()) => false,
+                    None => passed > HEAD_START || self.statements.borrow().callers.contains(node),
+                };
+        }
+        let ready = is_ready.then(|| launch.ready.unwrap_or(now()));
+        self.launches[at] = Launch { ready, failures, ..launch.clone() };
+        let limit =
+            if is_job || is_busy { JOB_MAX } else { START_MAX + Duration::from_secs(group.unready_seconds) };
+        if ready.is_none() && passed > limit {
+            let how = if is_job { "hasn't ended" } else { "isn't ready" };
+            return Err(self.down(launch, &format!("{how} after {} s", passed.as_secs())));
+        }
+        Ok(ready.is_some_and(|since| since + STEADY <= now()))
+    }
+
+    /// Waits for the start of `unit`. Returns false if `is_enough` says so earlier.
+    pub(super) async fn await_start(
+        &mut self,
+        unit: usize,
+        is_enough: impl Fn(&Self) -> bool,
+    ) -> Result<bool, Down> {
+        self.await_with(unit, RESTARTS, is_enough).await
+    }
+
+    async fn await_with(
+        &mut self,
+        unit: usize,
+        restarts: u32,
+        is_enough: impl Fn(&Self) -> bool,
+    ) -> Result<bool, Down> {
+        let Some(at) = self.launches.iter().rposition(|launch| launch.unit == unit) else { return Ok(true) };
+        while !self.is_up(at, restarts).await? {
+            if is_enough(self) {
+                return Ok(false);
+            }
+            sleep(POLL).await;
+        }
+        Ok(true)
+    }
+
+    /// Starts the units of one step, each with its number of replicas. They may wait for each other.
+    pub(super) async fn start(
+        &mut self,
+        units: &[(usize, Option<u32>)],
+        version: Version,
+    ) -> Result<(), Down> {
+        let earlier = (self.statements.borrow().answered.len(), self.application.logged());
+        self.start_with(units, version, RESTARTS).await?;
+        self.await_proxy().await;
+        let mut has_new_server = false;
+        for (unit, _) in units.iter().filter(|_| version == Version::New) {
+            self.note_migration(*unit, earlier);
+            has_new_server |= self.known.insert(*unit) && self.change.units[*unit].kind == Kind::Server;
+        }
+        if has_new_server {
+            self.application.learn_habits().await;
+        }
+        Ok(())
+    }
+
+    /// Takes note of what `unit` has written after so many statements and steps.
+    fn note_migration(&mut self, unit: usize, (statements, steps): (usize, usize)) {
+        let group = &self.change.units[unit].groups[&Version::New];
+        let (nodes, all, wire) =
+            (self.nodes(group), self.statements.borrow(), self.application.wire.borrow());
+        let own = all.answered.iter().skip(statements).filter(|one| nodes.contains(&one.caller));
+        let writes =
+            Vec::from_iter(own.filter(|one| one.call.verb == decode::Verb::Write).map(Statement::text));
+        let mut steps = wire.steps.iter().skip(steps).filter(|step| step.is_sql && step.is_write);
+        let has_written =
+            !writes.is_empty() || steps.any(|step| group.containers.iter().any(|one| one.name == step.from));
+        if has_written && !self.known.contains(&unit) {
+            self.migrating.insert(unit);
+            self.migration.extend(writes.into_iter().take(LINES_MAX));
+        }
+    }
+
+    async fn start_with(
+        &mut self,
+        units: &[(usize, Option<u32>)],
+        version: Version,
+        restarts: u32,
+    ) -> Result<(), Down> {
+        for (unit, replicas) in units {
+            self.launch(*unit, version, *replicas);
+            let end = now() + HEAD_START;
+            self.await_with(*unit, restarts, |_| now() > end).await?;
+        }
+        for (unit, _) in units {
+            self.await_with(*unit, restarts, |_| false).await?;
+        }
+        Ok(())
+    }
+
+    /// Only a proxy's answers tell when the servers behind it listen. If they never do, the requests will show it.
+    async fn await_proxy(&self) {
+        let kind = |launch: &Launch| self.change.units[launch.unit].kind;
+        let has_proxy =
+            self.launches.iter().any(|launch| launch.group.is_entrance && kind(launch) == Kind::Proxy);
+        if has_proxy && self.launches.last().is_some_and(|last| kind(last) >= Kind::Server) {
+            self.aim();
+            drop(self.application.until_up(START_MAX / 2).await);
+        }
+    }
+
+    /// Stops the launches that are `such`, the stores last, and returns them.
+    async fn end(&mut self, is_killed: bool, such: impl Fn(&Launch, &Unit) -> bool) -> Vec<Launch> {
+        let units = &self.change.units;
+        let ended = Vec::from_iter(self.launches.extract_if(.., |launch| such(launch, &units[launch.unit])));
+        for are_stores in [false, true] {
+            let groups = ended.iter().filter(|launch| (units[launch.unit].kind == Kind::Store) == are_stores);
+            for Launch { group, .. } in groups.clone() {
+                if is_killed { self.platform.kill(group) } else { self.platform.stop(group) }
+            }
+            for Launch { group, .. } in groups {
+                while !self.platform.status(group).nodes.is_empty() {
+                    sleep(POLL).await;
+                }
+                let nodes = self.nodes(group);
+                self.statements.borrow_mut().forget(&nodes);
+                let wire = self.application.wire.borrow();
+                wire.local.borrow_mut().databases.retain(|_, database| !nodes.contains(&database.node));
+            }
+        }
+        self.launches.iter().for_each(|launch| self.platform.prefer(&launch.group));
+        ended
+    }
+
+    pub(super) async fn stop(&mut self, unit: usize, version: Version) {
+        let group = self.group(unit, version).cloned();
+        self.end(false, |launch, _| Some(&launch.group) == group.as_ref()).await;
+    }
+
+    pub(super) async fn kill(&mut self, unit: usize) {
+        self.end(true, |launch, _| launch.unit == unit).await;
+    }
+
+    /// Restarts all servers, workers and proxies together.
+    pub(super) async fn restart(&mut self) -> Result<(), Down> {
+        let ended = self.end(false, |_, unit| unit.kind >= Kind::Server).await;
+        for Launch { unit, group, replicas, .. } in ended.clone() {
+            self.launch_group(unit, group, replicas);
+        }
+        for Launch { unit, .. } in ended {
+            self.await_with(unit, FIRST_RESTARTS, |_| false).await?;
+        }
+        self.await_proxy().await;
+        Ok(())
+    }
+
+    /// Stops everything, and keeps the disks of `version`.
+    pub(super) async fn save(&mut self, version: Version) -> Result<Checkpoint, String> {
+        self.end(false, |_, _| true).await;
+        Ok(Checkpoint { version, disks: self.platform.save()? })
+    }
+
+    async fn reset(&mut self, checkpoint: Option<&Checkpoint>) {
+        self.end(true, |_, _| true).await;
+        self.application.open_trap().into_iter().for_each(|held| tap::reset(held.stream));
+        sleep(POLL).await;
+        self.platform.restore(checkpoint.map(|checkpoint| &*checkpoint.disks));
+        let group = |unit| Some((unit, self.group(unit, checkpoint?.version)?.clone()));
+        self.latest = (0..self.change.units.len()).filter_map(group).collect();
+        self.application.set_ahead(Duration::ZERO);
+        self.application.forget_disks();
+        self.forget();
+    }
+
+    async fn start_all(&mut self, version: Version, such: impl Fn(usize, &Unit) -> bool) -> Result<(), Down> {
+        for step in self.change.steps(|unit| unit.is_in(version)) {
+            let wanted = step.into_iter().filter(|unit| such(*unit, &self.change.units[*unit]));
+            self.start_with(&Vec::from_iter(wanted.map(|unit| (unit, None))), version, FIRST_RESTARTS)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Starts `version` with its jobs, on empty disks.
+    pub(super) async fn install(&mut self, version: Version) -> Result<(), Down> {
+        self.reset(None).await;
+        self.start_all(version, |_, _| true).await?;
+        self.await_proxy().await;
+        sleep(HEAD_START).await;
+        for Launch { unit, .. } in self.launches.clone() {
+            self.await_with(unit, FIRST_RESTARTS, |_| false).await?;
+            self.servers.extend((self.change.units[unit].kind != Kind::Job).then_some(unit));
+        }
+        self.aim();
+        Ok(())
+    }
+
+    /// Starts the system of `checkpoint`, without its jobs and the units that are `spared`.
+    pub(super) async fn resume(&mut self, checkpoint: &Checkpoint, spared: &[usize]) -> Result<(), Down> {
+        self.reset(Some(checkpoint)).await;
+        self.start_all(checkpoint.version, |index, unit| unit.kind != Kind::Job && !spared.contains(&index))
+            .await?;
+        if spared.is_empty() {
+            self.await_proxy().await;
+        }
+        self.aim();
+        Ok(())
+    }
+
+    /// A server that has failed since it started.
+    pub(super) fn crashed(&self) -> Option<Down> {
+        let has_failed = |launch: &&Launch| {
+            launch.ready.is_some() && self.platform.status(&launch.group).failures > launch.failures
+        };
+        self.launches.iter().find(has_failed).map(|launch| self.down(launch, "ends after its start"))
+    }
+
+    fn down(&self, Launch { unit, group, .. }: &Launch, how: &str) -> Down {
+        let nodes = self.nodes(group);
+        let mut clues = self.clues(|node| nodes.contains(&node));
+        clues.statement =
+            clues.statement.or_else(|| self.statements.borrow().waiting(&nodes).map(Statement::text));
+        let last = clues.log.iter().rfind(|line| !line.trim().is_empty());
+        clues.error = clues.error.clone().or_else(|| last.cloned());
+        Down { unit: *unit, how: format!("{} {how}", self.change.units[*unit].name), clues: clues.into() }
+    }
+
+    /// Forgets the logs, statements and steps so far.
+    pub(super) fn forget(&self) {
+        self.platform.take_log();
+        self.statements.borrow_mut().answered.clear();
+        self.application.wire.borrow_mut().clear();
+    }
+
+    /// What the nodes that are `such` have said since then.
+    pub(super) fn clues(&self, such: impl Fn(NodeIndex) -> bool) -> Clues {
+        let mut logs = BTreeMap::<NodeIndex, Vec<String>>::new();
+        for (node, line) in self.platform.take_log().into_iter().filter(|(node, _)| such(*node)) {
+            logs.entry(node).or_default().push(line);
+        }
+        logs.values_mut().for_each(|lines| drop(lines.drain(..lines.len().saturating_sub(LINES_MAX))));
+        let statements = self.statements.borrow();
+        let own = Vec::from_iter(statements.answered.iter().filter(|statement| such(statement.caller)));
+        // After an error, the rest of its transaction fails too.
+        let failed =
+            own.iter().rev().skip_while(|one| one.error().is_none()).take_while(|one| one.error().is_some());
+        let failed = failed.last();
+        let reason = |lines: &Vec<String>| {
+            invariants::reason_in_log(&Vec::from_iter(lines.iter().map(String::as_str)))
+        };
+        let loudest = logs.iter().max_by_key(|(_, lines)| (reason(lines).is_some(), lines.len()));
+        let node = failed.map(|statement| statement.caller).or(loudest.map(|(node, _)| *node));
+        let log = node.and_then(|node| logs.remove(&node)).unwrap_or_default();
+        // A program may expect an error of its database, and fail for another reason.
+        let is_logged = |error: &str| {
+            let (_code, message) = error.split_once(' ').unwrap_or_default();
+            log.iter().any(|line| line.replace('\\', "").contains(message))
+        };
+        let failed = failed
+            .filter(|one| log.len() < 5 || reason(&log).is_none() || one.error().is_some_and(is_logged));
+        Clues {
+            error: failed.and_then(|one| one.error()).map(str::to_owned).or_else(|| reason(&log)),
+            statement: failed.map(|statement| statement.text()),
+            role: node.map(|node| self.role(node).to_owned()),
+            log,
+        }
+    }
+
+    /// Whether `node` runs the team's own code, or a proxy.
+    pub(super) fn is_application(&self, node: NodeIndex) -> bool {
+        let name = self.change.name_of(self.role(node));
+        self.change.units.iter().all(|unit| unit.name != name || unit.kind != Kind::Store)
+    }
+}

@@ -1,0 +1,119 @@
+//! Watches the connections between services, with the full text of what they send to SQL databases. Steps have no values.
+
+use decode::{Call, Decoder, Message, Reply, Side};
+use sim::history::NodeIndex;
+use sim::net::tap::{self, Stream, Written};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most statements that are kept, and the most that a migration may have for its locks to be judged.
+pub(super) const STATEMENTS_MAX: usize = 20_000;
+
+#[derive(Clone)]
+pub(super) struct Statement {
+    pub(super) stream: Stream,
+    pub(super) caller: NodeIndex,
+    pub(super) callee: NodeIndex,
+    /// That of a login to PostgreSQL.
+    pub(super) database: Option<String>,
+    pub(super) call: Call,
+    pub(super) at_ns: u64,
+    /// Whether the next one was sent with it, so that both share an implicit transaction.
+    pub(super) is_joined: bool,
+    pub(super) reply: Option<Reply>,
+}
+
+struct Link {
+    ends: [NodeIndex; 2],
+    decoder: Decoder,
+    database: Option<String>,
+    open: BTreeMap<u64, Statement>,
+}
+
+#[derive(Default)]
+pub(super) struct Statements {
+    pub(super) clients: BTreeSet<NodeIndex>,
+    pub(super) databases: BTreeSet<NodeIndex>,
+    links: BTreeMap<Stream, Link>,
+    /// The nodes that have called another, and those that have been called.
+    pub(super) callers: BTreeSet<NodeIndex>,
+    pub(super) callees: BTreeSet<NodeIndex>,
+    pub(super) answered: Vec<Statement>,
+    /// Whether a connection to a database couldn't be decoded.
+    pub(super) is_incomplete: bool,
+}
+
+impl Statements {
+    pub(super) fn hear(&mut self, written: Written<'_>) {
+        let Written { stream, caller, callee, bytes, at_ns, .. } = written;
+        if self.clients.contains(&caller) || caller == callee || bytes.is_empty() {
+            return;
+        }
+        let link = self.links.entry(stream).or_insert_with(|| {
+            self.callers.insert(caller);
+            self.callees.insert(callee);
+            Link {
+                ends: [caller, callee],
+                decoder: Decoder::default(),
+                database: None,
+                open: BTreeMap::new(),
+            }
+        });
+        if !self.databases.contains(&callee) {
+            return;
+        }
+        if link.database.is_none() && written.is_callers && bytes.get(4..7) == Some(&[0, 3, 0]) {
+            let name = bytes.split(|byte| *byte == 0).skip_while(|word| *word != b"database").nth(1);
+            link.database = name.map(|name| String::from_utf8_lossy(name).into_owned());
+        }
+        let messages = link.decoder.feed(if written.is_callers { Side::Client } else { Side::Server }, bytes);
+        let count = messages.len();
+        for (number, message) in (1..).zip(messages) {
+            match message {
+                Message::Call(call) => {
+                    let (database, is_joined) = (link.database.clone(), number < count);
+                    let statement =
+                        Statement { stream, caller, callee, database, call, at_ns, is_joined, reply: None };
+                    link.open.insert(statement.call.number, statement);
+                }
+                Message::Reply(reply) => {
+                    let statement =
+                        link.open.remove(&reply.call).filter(|_| self.answered.len() < STATEMENTS_MAX);
+                    self.answered.extend(statement.map(|one| Statement { reply: Some(reply), ..one }));
+                }
+                Message::Undecodable(_) => self.is_incomplete = true,
+            }
+        }
+    }
+
+    /// The connections whose caller and callee are `such`.
+    pub(super) fn streams(&mut self, such: impl Fn([NodeIndex; 2]) -> bool) -> Vec<Stream> {
+        self.links.retain(|stream, _| tap::is_open(*stream));
+        self.links.iter().filter(|(_, link)| such(link.ends)).map(|(stream, _)| *stream).collect()
+    }
+
+    /// Forgets the connections of `nodes`, whose processes are gone.
+    pub(super) fn forget(&mut self, nodes: &[NodeIndex]) {
+        self.links.retain(|_, link| !nodes.contains(&link.ends[0]));
+        self.callers.retain(|caller| !nodes.contains(caller));
+    }
+
+    /// The oldest statement of `nodes` that has no answer yet.
+    pub(super) fn waiting(&self, nodes: &[NodeIndex]) -> Option<&Statement> {
+        let own = self
+            .links
+            .iter()
+            .filter(|(stream, link)| nodes.contains(&link.ends[0]) && tap::is_open(**stream));
+        own.flat_map(|(_, link)| link.open.values()).min_by_key(|statement| statement.at_ns)
+    }
+}
+
+impl Statement {
+    pub(super) fn error(&self) -> Option<&str> {
+        self.reply.as_ref().filter(|reply| !reply.is_ok).map(|reply| reply.text.as_str())
+    }
+
+    /// Its text on one line.
+    pub(super) fn text(&self) -> String {
+        crate::requests::cut(&Vec::from_iter(self.call.text.split_whitespace()).join(" "), 300)
+    }
+}

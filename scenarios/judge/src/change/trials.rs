@@ -1,0 +1,411 @@
+//! The trials of a change, as values: which replicas start and stop between which requests.
+
+use super::script::Cuts;
+use super::{Change, Kind, Question, Stage, StageKind, Unit, Update, Version};
+use Version::{New, Old};
+
+pub(super) const FINISHED: &str = "after the rollout";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Act {
+    /// What follows is judged as this stage; without one, it only prepares the next.
+    Hold(Option<Stage>),
+    /// Starts units, each with its number of replicas, and waits for them.
+    Start(Vec<(usize, Option<u32>)>, Version),
+    Stop(usize, Version),
+    /// This version of the unit gets the next requests.
+    Serve(usize, Version),
+    Push(usize),
+    /// Sends the recorded requests, until so many are sent.
+    Send(usize),
+    /// Repeats the reads among those.
+    Read,
+    /// Repeats the writes among them, also with fields left out.
+    Wear,
+    /// Waits for the jobs that are queued.
+    Drain,
+    /// Resets all connections between services.
+    Cut,
+    Restart,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Trial {
+    pub(super) question: Question,
+    pub(super) acts: Vec<Act>,
+    /// Whether a new replica may wait for a step that the trial leaves out. It gets no requests then.
+    pub(super) may_wait: bool,
+    /// Whether it can be repeated from old to old.
+    pub(super) has_control: bool,
+}
+
+pub(super) struct Trials<'a> {
+    pub(super) change: &'a Change,
+    pub(super) cuts: Cuts,
+}
+
+fn hold(kind: StageKind, when: &str, is_reached: bool) -> Act {
+    Act::Hold(Some(Stage { kind, when: when.to_owned(), is_reached }))
+}
+
+fn trial<const N: usize>(id: &str, text: impl Into<String>, acts: [Vec<Act>; N]) -> Trial {
+    let acts = acts.concat();
+    let rolls_back =
+        acts.iter().any(|act| matches!(act, Act::Hold(Some(one)) if one.kind == StageKind::RolledBack));
+    Trial {
+        question: Question { rolls_back, ..Question::new(id, text) },
+        acts,
+        may_wait: false,
+        has_control: true,
+    }
+}
+
+impl Trials<'_> {
+    fn unit(&self, index: usize) -> &Unit {
+        &self.change.units[index]
+    }
+
+    fn names(&self, units: &[usize]) -> Vec<&str> {
+        units.iter().map(|unit| self.unit(*unit).name.as_str()).collect()
+    }
+
+    /// The units that the rollout starts, by step.
+    pub(super) fn steps(&self) -> Vec<Vec<usize>> {
+        self.change.steps(|unit| unit.is_changed() && unit.is_in(New))
+    }
+
+    /// The team's own way from one version to the other. If it `is_whole`, all replicas start.
+    fn rollout(&self, [from, to]: [Version; 2], is_whole: bool) -> Vec<Act> {
+        let stop = |units: &[usize], such: &dyn Fn(&Unit) -> bool| {
+            Vec::from_iter(
+                units.iter().rev().filter(|unit| such(self.unit(**unit))).map(|unit| Act::Stop(*unit, from)),
+            )
+        };
+        let all = self.change.steps(Unit::is_changed).concat();
+        let mut acts = stop(&all, &|_| self.change.stops_first);
+        for step in self.change.steps(|unit| unit.is_changed() && unit.is_in(to)) {
+            acts.extend(stop(&step, &|unit| !unit.is_rolling() || unit.is_stateful));
+            let replicas = |index: &usize, is_first: bool| {
+                let (unit, all) = (self.unit(*index), self.unit(*index).groups[&to].replicas);
+                let count = match unit.update {
+                    Update::Rolling { first, .. } if is_first && !unit.is_stateful => first.min(all),
+                    _ => all,
+                };
+                (*index, is_whole.then_some(count))
+            };
+            let [first, mut rest] =
+                [true, false].map(|is| Vec::from_iter(step.iter().map(|unit| replicas(unit, is))));
+            rest.retain(|more| !first.contains(more));
+            acts.extend(
+                [first, rest]
+                    .into_iter()
+                    .filter(|units| !units.is_empty())
+                    .map(|units| Act::Start(units, to)),
+            );
+            acts.extend(stop(&step, &Unit::is_rolling));
+            acts.extend(self.reconnect(&step));
+        }
+        acts.extend(stop(&all, &|unit| !unit.is_in(to)));
+        acts
+    }
+
+    /// Whether programs get over the restart of a store is a question of the survey, and would hide what the change does.
+    fn reconnect(&self, units: &[usize]) -> Option<Act> {
+        let is_replaced_store = |unit: &Unit| unit.kind == Kind::Store && unit.is_in(Old) && unit.is_in(New);
+        units.iter().any(|unit| is_replaced_store(self.unit(*unit))).then_some(Act::Restart)
+    }
+
+    /// Replaces `units` one after the other, while all others serve.
+    pub(super) fn replace(&self, units: &[usize]) -> Vec<Act> {
+        let one = |unit: &usize| {
+            let mut acts = vec![Act::Start(vec![(*unit, None)], New), Act::Stop(*unit, Old)];
+            if self.unit(*unit).is_stateful || !self.unit(*unit).is_rolling() {
+                acts.reverse();
+            }
+            acts.into_iter().chain(self.reconnect(&[*unit]))
+        };
+        units.iter().flat_map(one).collect()
+    }
+
+    /// Sends what is left of the recording after `sent` requests, and repeats its reads at the cuts.
+    pub(super) fn rest(&self, sent: usize) -> Vec<Act> {
+        let mut cuts = vec![self.cuts.full, self.cuts.end];
+        cuts.dedup();
+        cuts.into_iter().filter(|cut| *cut >= sent).flat_map(|cut| [Act::Send(cut), Act::Read]).collect()
+    }
+
+    fn finish(&self, is_whole: bool) -> Vec<Act> {
+        let mut changed = self.change.units.iter().filter(|unit| unit.is_changed());
+        let is_push = changed.all(|unit| unit.update == Update::Push);
+        let when = if is_push { "at the next restart" } else { FINISHED };
+        [vec![hold(StageKind::Finished, when, true)], self.rollout([Old, New], is_whole)].concat()
+    }
+
+    fn roll_back(&self) -> Vec<Act> {
+        [vec![hold(StageKind::RolledBack, "after the rollback", true)], self.rollout([New, Old], false)]
+            .concat()
+    }
+
+    /// The new version on the migrated starting state, and its aftermath.
+    pub(super) fn first(&self) -> Trial {
+        let restart = hold(StageKind::Finished, "once the new version has restarted", true);
+        let mut acts = self.rest(0);
+        acts.splice(2..2, [restart, Act::Restart, Act::Read]);
+        trial(
+            "rollout",
+            "the new version is rolled out, serves all requests, and restarts",
+            [self.finish(true), acts],
+        )
+    }
+
+    pub(super) fn fresh(&self) -> Trial {
+        let stage = hold(StageKind::Finished, "in a new installation", true);
+        let text = "the new version is installed on empty stores";
+        Trial { has_control: false, ..trial("install", text, [vec![stage], self.rest(0)]) }
+    }
+
+    /// The finished rollout on old data, and the rollback after new writes.
+    pub(super) fn finished(&self) -> Vec<Trial> {
+        let Cuts { middle, full, .. } = self.cuts;
+        let send = |count| vec![Act::Send(count), Act::Read];
+        let mut all = vec![
+            trial(
+                "old-data",
+                "the new version takes over the old one's data",
+                [send(full), self.finish(false), self.rest(full)],
+            ),
+            trial(
+                "rollback",
+                "the old version is deployed again after the new one's writes",
+                [self.finish(false), send(full), self.roll_back(), self.rest(full)],
+            ),
+        ];
+        all.extend((middle < full).then(|| {
+            trial(
+                "midway",
+                "the rollout comes in the middle of the requests, and is rolled back",
+                [vec![Act::Send(middle)], self.finish(false), send(full), self.roll_back(), self.rest(full)],
+            )
+        }));
+        all
+    }
+
+    /// Real tables have several rows, equal values and empty ones.
+    pub(super) fn wear(&self) -> Vec<Act> {
+        vec![Act::Send(self.cuts.full), Act::Wear, Act::Read]
+    }
+
+    pub(super) fn worn(&self) -> Trial {
+        let stage = hold(StageKind::Finished, "on rows that are repeated or incomplete", true);
+        trial(
+            "varied-data",
+            "the new version takes over rows that are repeated or incomplete",
+            [vec![stage], self.rollout([Old, New], false), vec![Act::Read]],
+        )
+    }
+
+    pub(super) fn queued(&self, workers: &[usize]) -> Trial {
+        trial(
+            "queued-jobs",
+            "the new version takes over the jobs that the old one has queued",
+            [
+                workers.iter().map(|worker| Act::Stop(*worker, Old)).collect(),
+                vec![
+                    Act::Send(self.cuts.full),
+                    hold(StageKind::Finished, "if the old version has queued it", true),
+                ],
+                self.rollout([Old, New], false),
+                vec![
+                    Act::Drain,
+                    hold(StageKind::Finished, "after a rollout with queued jobs", true),
+                    Act::Read,
+                ],
+            ],
+        )
+    }
+
+    pub(super) fn pushed(&self, units: &[usize]) -> Trial {
+        let reconnected = hold(StageKind::Pushed, "at the next connection after the push", true);
+        trial(
+            "push",
+            "the running programs get the new files, and then connect anew",
+            [
+                vec![hold(StageKind::Pushed, "after the push", true)],
+                units.iter().map(|unit| Act::Push(*unit)).collect(),
+                // The first use of a connection that was cut may fail.
+                vec![Act::Send(self.cuts.full), Act::Read, Act::Hold(None), Act::Cut, Act::Read, reconnected],
+                self.rest(self.cuts.full),
+            ],
+        )
+    }
+
+    /// The stage in which only the units `done` are new. `None` if old code meets nothing new there, or the team rules it out.
+    fn partial_stage(&self, done: &[usize]) -> Option<Stage> {
+        let left = Vec::from_iter(self.steps().concat().into_iter().filter(|unit| !done.contains(unit)));
+        let step = self.unit(*done.last()?).step;
+        let is_felt = done.iter().any(|unit| self.unit(*unit).kind != Kind::Store);
+        let serves = |unit: &Unit| {
+            let stops = self.change.stops_first || unit.step == step && !unit.is_rolling();
+            unit.kind == Kind::Job || unit.update == Update::Push || unit.is_in(Old) && !stops
+        };
+        let is_reached = left.iter().all(|unit| serves(self.unit(*unit)));
+        let when = format!("after {}, and before {}", self.words(done), self.words(&left));
+        (is_felt && !left.is_empty() && !self.change.has_downtime).then_some(Stage {
+            kind: StageKind::Partial,
+            when,
+            is_reached,
+        })
+    }
+
+    fn words(&self, units: &[usize]) -> String {
+        let word = |unit: &Unit| {
+            if unit.kind == Kind::Job { unit.name.clone() } else { format!("the new {}", unit.name) }
+        };
+        Vec::from_iter(units.iter().map(|unit| word(self.unit(*unit)))).join(" and ")
+    }
+
+    /// All requests come while only `done` are new. Then the rollout ends, and must find what they have written.
+    pub(super) fn partial(&self, done: &[usize]) -> Option<Trial> {
+        let (stage, all) = (self.partial_stage(done)?, self.steps().concat());
+        let left = Vec::from_iter(all.iter().copied().filter(|unit| !done.contains(unit)));
+        let finished = Stage { when: format!("if it was written {}", stage.when), ..stage.clone() };
+        let trial = trial(
+            &format!("after:{}", self.names(done).join("+")),
+            format!("requests come {}", stage.when),
+            [
+                vec![Act::Hold(Some(stage))],
+                self.replace(done),
+                self.rest(0),
+                vec![Act::Hold(Some(finished))],
+                self.replace(&left),
+                vec![Act::Read],
+            ],
+        );
+        let step = self.unit(*done.last()?).step;
+        Some(Trial { may_wait: left.iter().any(|unit| self.unit(*unit).step == step), ..trial })
+    }
+
+    fn both_stage(&self, unit: usize) -> Act {
+        let unit = self.unit(unit);
+        hold(StageKind::Both, &format!("while both versions of {} serve", unit.name), unit.is_rolling())
+    }
+
+    fn read_both(unit: usize) -> [Act; 4] {
+        [Act::Serve(unit, New), Act::Read, Act::Serve(unit, Old), Act::Read]
+    }
+
+    /// After `done`, the versions of `unit` serve by `turns`.
+    pub(super) fn both(&self, done: &[usize], unit: usize, turns: [Version; 2]) -> Trial {
+        let mut acts = vec![Act::Start(vec![(unit, None)], New)];
+        for sent in 1..=self.cuts.end {
+            acts.extend([Act::Serve(unit, turns[(sent + 1) % 2]), Act::Send(sent)]);
+            acts.extend((sent == self.cuts.full).then(|| Self::read_both(unit)).into_iter().flatten());
+        }
+        let (name, first) = (&self.unit(unit).name, if turns[0] == Old { "old" } else { "new" });
+        let text = format!("both versions of {name} serve by turns, the {first} one first");
+        trial(&format!("both:{name}:{first}"), text, [vec![self.both_stage(unit)], self.replace(done), acts])
+    }
+
+    /// Old processes with their connections, prepared statements and caches read the old data at each stage.
+    pub(super) fn warm(&self, order: &[usize], called: &[usize]) -> Option<Trial> {
+        let (mut acts, mut length) = (Vec::new(), 0);
+        for (at, unit) in order.iter().enumerate() {
+            let stage = self.partial_stage(&order[..=at]);
+            if called.contains(unit) {
+                acts.extend([self.both_stage(*unit), Act::Start(vec![(*unit, None)], New)]);
+                acts.extend(Self::read_both(*unit));
+                length = acts.len();
+                acts.extend([Act::Hold(stage.clone()), Act::Stop(*unit, Old)]);
+            } else {
+                acts.extend([Act::Hold(stage.clone())].into_iter().chain(self.replace(&[*unit])));
+            }
+            if stage.is_some() {
+                acts.push(Act::Read);
+                length = acts.len();
+            }
+        }
+        acts.truncate(length);
+        let text = "old processes keep their connections, and read the old data at each stage";
+        (length > 0).then(|| trial("warm", text, [vec![Act::Send(self.cuts.full), Act::Read], acts]))
+    }
+
+    /// With the cuts of the new version's own recording. It is sent wherever the `called` units are new.
+    pub(super) fn new_requests(&self, orders: &[Vec<usize>], called: &[usize]) -> Vec<Trial> {
+        let send = vec![Act::Send(self.cuts.full), Act::Read];
+        let text = "the new version serves its own requests, and is rolled back";
+        let mut all = vec![trial(
+            "new-requests",
+            text,
+            [self.finish(false), send.clone(), self.roll_back(), vec![Act::Read]],
+        )];
+        for done in orders.iter().filter(|done| called.iter().all(|unit| done.contains(unit))) {
+            let id = format!("new-requests:{}", self.names(done).join("+"));
+            if let Some(stage) = self.partial_stage(done) {
+                let text = format!("the new version's requests come {}", stage.when);
+                let trial =
+                    trial(&id, text, [vec![Act::Hold(Some(stage))], self.replace(done), self.rest(0)]);
+                all.push(Trial { may_wait: true, ..trial });
+            }
+        }
+        for unit in called {
+            let order = self.steps().concat();
+            let start = |one: &usize| {
+                if one == unit { vec![Act::Start(vec![(*one, None)], New)] } else { self.replace(&[*one]) }
+            };
+            let before = order
+                .iter()
+                .filter(|one| self.unit(**one).step <= self.unit(*unit).step || called.contains(one));
+            let name = &self.unit(*unit).name;
+            let text = format!("the old {name} reads what the new version's requests have written");
+            all.push(trial(
+                &format!("new-requests:both:{name}"),
+                text,
+                [
+                    before.flat_map(start).collect(),
+                    send.clone(),
+                    vec![self.both_stage(*unit), Act::Serve(*unit, Old), Act::Read],
+                ],
+            ));
+        }
+        all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Group;
+    use super::*;
+
+    const ROLLING: Update = Update::Rolling { first: 1, unavailable: 0 };
+
+    /// A migration in step 1, and `api`.
+    fn change(update: Update, step: usize, stops_first: bool) -> Change {
+        let groups = [Old, New].map(|version| (version, Group { replicas: 1, ..Group::default() }));
+        let unit = Unit { groups: groups.into(), update: Update::Recreate, step: 1, ..Unit::default() };
+        let units = vec![Unit { kind: Kind::Job, ..unit.clone() }, Unit { update, step, ..unit }];
+        Change { units, stops_first, ..Change::default() }
+    }
+
+    #[test]
+    fn old_code_meets_the_new_schema_unless_it_has_stopped_before() {
+        for (change, expected) in [
+            (change(Update::Recreate, 2, true), Some(false)),
+            (change(Update::Recreate, 2, false), Some(true)),
+            (change(Update::Recreate, 1, false), Some(false)),
+            (change(ROLLING, 1, false), Some(true)),
+            (Change { has_downtime: true, ..change(Update::Recreate, 2, true) }, None),
+        ] {
+            let stage = Trials { change: &change, cuts: Cuts::default() }.partial_stage(&[0]);
+            assert_eq!(stage.map(|stage| stage.is_reached), expected, "{change:?}");
+        }
+    }
+
+    #[test]
+    fn compose_stops_servers_before_the_migration_and_a_rolling_update_after_their_successors() {
+        for (change, expected) in [(change(Update::Recreate, 2, true), 0), (change(ROLLING, 2, false), 2)] {
+            let acts = Trials { change: &change, cuts: Cuts::default() }.rollout([Old, New], false);
+            let before = acts.iter().take_while(|act| **act != Act::Stop(1, Old));
+            assert_eq!(before.filter(|act| matches!(act, Act::Start(..))).count(), expected);
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! What an application needs when its programs and disks are replaced within a run.
+
+use super::Application;
+use super::recording::{Exchange, Recording};
+use crate::Shell;
+use crate::requests::{self, Trace};
+use decode::HttpRequest;
+use std::time::Duration;
+
+/// Long enough to see the polls of a new version, and for the jobs of `prepare` to end.
+const WATCH: Duration = Duration::from_secs(11);
+
+impl Application {
+    /// Runs the team's `prepare` now, and not before the next recording.
+    pub(crate) async fn seed(&mut self, shell: &Shell) -> Result<(), String> {
+        self.is_seeded = false;
+        self.prepare(shell).await.map_err(|failure| failure.to_string())?;
+        sim::time::sleep(WATCH).await;
+        self.is_seeded = true;
+        Ok(())
+    }
+
+    /// Takes what happens now for polls and heartbeats.
+    pub(crate) async fn learn_habits(&self) {
+        self.wire.borrow_mut().is_learning_idle = true;
+        sim::time::sleep(WATCH).await;
+        self.wire.borrow_mut().end_idle();
+    }
+
+    /// The disks have been replaced.
+    pub(crate) fn forget_disks(&self) {
+        let mut wire = self.wire.borrow_mut();
+        wire.disks.forget_transactions();
+        wire.mails.clear();
+        let mut local = wire.local.borrow_mut();
+        local.databases.clear();
+        local.locked.clear();
+    }
+
+    /// If `request` follows a link in a mail, `trace` learns the one that was mailed this time.
+    pub(crate) fn trace_links(&self, request: &HttpRequest, trace: &mut Trace) {
+        trace.learn_link(request, &self.wire.borrow().mails);
+    }
+}
+
+impl Exchange {
+    /// Why it doesn't work.
+    pub(crate) fn problem(&self) -> Option<String> {
+        let is_error = self.response.status >= 500 && self.label.expected.is_none();
+        self.label
+            .problem
+            .clone()
+            .or_else(|| is_error.then(|| format!("it gets {}", requests::brief(&self.response))))
+    }
+}
+
+impl Recording {
+    /// A sentence for each request that has no exchange.
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = String> {
+        self.unanswered.iter().map(|one| format!("{} fails in the recording: {}", one.name, one.why))
+    }
+}

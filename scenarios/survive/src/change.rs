@@ -1,0 +1,156 @@
+//! Makes the run that rehearses a change, and turns what it records into answers.
+
+mod places;
+mod summary;
+mod words;
+
+pub use places::Sources;
+
+use crate::answer::{Answer, Broken, Outcome};
+use crate::seen::Watching;
+use crate::story::{Story, Weight};
+use crate::system::System;
+use anyhow::Result;
+use invariants::outcomes::Severity;
+use judge::change::{self, Change, Finding, Harm, News, Question};
+use sim::history::Fact;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+/// The name of the law that all findings of a rehearsal have.
+pub const LAW: &str = "change";
+
+/// What a rehearsal shows.
+#[derive(Default)]
+pub struct Rehearsal {
+    /// Why the old version can't be used. Nothing is asked then.
+    pub unusable: Option<String>,
+    /// What isn't judged.
+    pub warnings: Vec<String>,
+    /// What the versions do differently, each alone.
+    pub differences: Vec<String>,
+    /// Why it has ended before its last question.
+    pub unfinished: Option<String>,
+    /// The stored run.
+    pub run: Option<String>,
+    answers: Vec<change::Answer>,
+    migration: Vec<String>,
+    safe_order: Option<Vec<String>>,
+}
+
+impl System<'_> {
+    /// Rehearses `change`, whose versions the plan has. `on` hears what is being done.
+    pub fn rehearse(&self, change: &Change, on: &(dyn Fn(&str) + Sync)) -> Result<Rehearsal> {
+        let plan = change::rehearsing(&crate::costs::without(&self.plan), change);
+        let ((results, arriving), stop) = (mpsc::channel(), &Arc::new(AtomicBool::new(false)));
+        let mut watching = Watching::for_script(&plan, &self.idle);
+        watching.results = Some(results);
+        std::thread::scope(|scope| {
+            let listening = scope.spawn(move || {
+                let mut rehearsal = Rehearsal { unfinished: Some(String::new()), ..Rehearsal::default() };
+                loop {
+                    match arriving.recv_timeout(Duration::from_secs(1)) {
+                        Ok(Fact::Lesson { json }) => serde_json::from_str(&json).into_iter().for_each(|news| rehearsal.hear(news, on)),
+                        Err(RecvTimeoutError::Disconnected) => {
+                            // After an error of the run, nothing counts.
+                            stop.store(true, Ordering::Relaxed);
+                            return rehearsal;
+                        }
+                        _ => {}
+                    }
+                    stop.fetch_or(self.is_late(), Ordering::Relaxed);
+                }
+            });
+            let (mut watching, report, cut) = self.run_so_far(&plan, watching, stop, true)?;
+            watching.results = None;
+            let mut rehearsal = listening.join().unwrap_or_default();
+            let why = cut.map(|cut| cut.to_string()).or(watching.all().error.filter(|_| !self.is_late()));
+            rehearsal.unfinished = rehearsal.unfinished.map(|_| why.unwrap_or_else(|| "the rehearsal has ended early".to_owned()));
+            rehearsal.run = report.stored.map(|stored| stored.name());
+            Ok(rehearsal)
+        })
+    }
+}
+
+impl Rehearsal {
+    fn hear(&mut self, news: News, on: &dyn Fn(&str)) {
+        match news {
+            News::Begins(what) => on(&what),
+            News::Unusable(why) => self.unusable = Some(why),
+            News::Warning(text) => self.warnings.push(text),
+            News::Differences(all) => self.differences = all,
+            News::Migration(statements) => self.migration = statements,
+            News::SafeOrder(order) => self.safe_order = Some(order),
+            News::Answer(answer) => self.answers.push(*answer),
+            News::End {} => self.unfinished = None,
+        }
+    }
+
+    /// Adds an answer for each part of the change that is `unapplied`, and for what wasn't asked.
+    pub fn add_gaps(&mut self, unapplied: &[String]) {
+        let unapplied = (!unapplied.is_empty()).then(|| ("unapplied", "the parts of the change that aren't applied", unapplied.join("; ")));
+        let unfinished = self.unfinished.clone().map(|why| ("unfinished", "the remaining questions", why));
+        for (id, text, why) in unapplied.into_iter().chain(unfinished) {
+            let question = Question::new(id, text);
+            self.answers.push(change::Answer { question, findings: Vec::new(), unjudged: Some(why) });
+        }
+    }
+
+    /// Whether `--only` with these `words` has selected a question.
+    pub fn has_asked(&self, words: &str) -> bool {
+        self.answers.iter().any(|answer| answer.question.has(words))
+    }
+
+    /// Its answers, as a survey has them.
+    pub fn answers(&self, change: &Change, sources: &Sources<'_>) -> Vec<Answer> {
+        let answer = |change::Answer { question, findings, unjudged }: &change::Answer| {
+            let broken = Vec::from_iter(findings.iter().map(|finding| self.broken(finding, question, change, sources)));
+            let answer = Answer {
+                id: question.id.clone(),
+                question: question.text.clone(),
+                outcome: if broken.is_empty() { Outcome::Survived } else { Outcome::Failed },
+                causes: broken.iter().map(|broken| broken.headline.clone()).collect(),
+                broken,
+                is_aimed: true,
+                back_ns: Some(0),
+                is_back_in_time: true,
+                ..Answer::default()
+            };
+            answer.with_unseen(Vec::from_iter(unjudged.clone()))
+        };
+        self.answers.iter().map(answer).collect()
+    }
+
+    fn broken(&self, finding: &Finding, question: &Question, change: &Change, sources: &Sources<'_>) -> Broken {
+        let severity = match finding.harm {
+            _ if !finding.fails(change) => Severity::Low,
+            Harm::NoStart | Harm::Fails | Harm::JobFails | Harm::Lost | Harm::Repeated => Severity::High,
+            _ => Severity::Medium,
+        };
+        let (headline, mut steps) = (words::headline(finding), sources.steps(finding, change, &self.migration));
+        steps.iter_mut().take(1).for_each(|step| step.weight = Weight::Cause);
+        let mut evidence = finding.wrong.clone();
+        evidence.extend((!finding.stage.is_reached).then(|| words::unreached(finding).to_owned()));
+        evidence.extend(finding.fails(change).then(|| format!("if that is intended, add to the rules file: {}", finding.accepting())));
+        let story = Story {
+            headline: headline.clone(),
+            question: question.text.clone(),
+            steps,
+            wrong: finding.wrong.clone(),
+            fix: words::safe_way(finding).to_owned(),
+            told: finding.wrong.len(),
+            ..Story::default()
+        };
+        Broken {
+            law: LAW.to_owned(),
+            cause: format!("{LAW}:{}", finding.cause()),
+            headline,
+            evidence,
+            story: Some(story.into()),
+            is_outage: !matches!(finding.harm, Harm::Lost | Harm::Differs | Harm::Repeated | Harm::JobFails),
+            ..Broken::graded(severity)
+        }
+    }
+}

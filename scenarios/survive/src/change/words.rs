@@ -1,0 +1,49 @@
+//! What a rehearsal says about a finding.
+
+use judge::change::{Finding, Harm, StageKind};
+
+pub(super) fn headline(Finding { harm, subject, stage, .. }: &Finding) -> String {
+    let when = &stage.when;
+    match harm {
+        Harm::NoStart if stage.kind == StageKind::Pushed => format!("{subject} fails {when}"),
+        Harm::NoStart => format!("The new {subject} fails {}", when.replace("after the rollout", "in the rollout")),
+        Harm::Fails => format!("{subject} fails {when}"),
+        Harm::JobFails => format!("The job of {subject} fails {when}"),
+        Harm::Lost => format!("{subject} loses data {when}"),
+        Harm::Differs => format!("{subject} gives wrong data {when}"),
+        Harm::Repeated => format!("{subject} leaves other data {when}"),
+        Harm::AtOnce => format!("The migration of {subject} goes wrong {when}"),
+        Harm::Blocks | Harm::Waits => format!("{subject} blocks requests {when}"),
+        Harm::NoRollback => format!("The old {subject} doesn't run after the new version"),
+        Harm::NoResume => format!("{subject} can't run again {when}"),
+        Harm::Link => format!("A page's link or form, {subject}, breaks {when}"),
+        Harm::ThirdValue => format!("{subject} gives a value of neither version {when}"),
+    }
+}
+
+/// Why it only warns.
+pub(super) fn unreached(finding: &Finding) -> &'static str {
+    match finding.harm {
+        Harm::AtOnce => "this rollout starts one replica at a time",
+        _ => "this rollout stops the old version first; if yours doesn't, say `rollout: rolling`",
+    }
+}
+
+pub(super) fn safe_way(finding: &Finding) -> &'static str {
+    match (finding.harm, finding.stage.kind) {
+        (Harm::Blocks, _) => "build indexes concurrently, validate constraints later, and fill a new column in transactions of its own",
+        (Harm::Waits, _) => "give the migration a lock timeout of a few seconds, and retry it",
+        (Harm::Repeated | Harm::NoResume, _) => "commit each step together with the note that it is done, or make it safe to repeat",
+        (Harm::AtOnce, _) => "migrate in one job, or take a lock first",
+        (Harm::NoRollback, _) => "let the old version accept a newer schema, or plan to roll forward",
+        (Harm::Link, _) => "serve the addresses and forms of both versions for one release",
+        (Harm::ThirdValue, _) => "fill in the value for old rows, or give readers a default",
+        (Harm::JobFails, _) => "let workers accept old and new jobs, and deploy them before whatever queues the new ones",
+        (_, StageKind::Pushed) => "check the configuration before it is used, and roll it out like code",
+        (Harm::NoStart, _) if finding.clues.statement.is_some() => "repair the existing rows before the statement that needs that, and run long migrations as a job",
+        (Harm::NoStart, _) => "correct what it complains about; give a new or renamed setting a default, or keep its old name",
+        (Harm::Fails, StageKind::Finished) => "migrate what the old version has stored, or read both forms; let the health check use a setting that can be wrong",
+        (_, StageKind::Finished) => "copy all data before anything is dropped, and read the old form until none is left",
+        _ => "split the release: first only add, and let the code handle both forms; remove or tighten in a later one",
+    }
+}

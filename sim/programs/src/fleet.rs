@@ -1,0 +1,244 @@
+//! Runs the versions of a [change](judge::change): nodes stay down until the rehearsal launches them.
+
+mod disks;
+mod routes;
+
+use crate::known_products::Config;
+use crate::{End, Program, health, kube};
+use judge::change::{Change, Container, Disk, Group, Platform, SETTING, Status};
+use sim::control;
+use sim::history::{Down, NodeIndex};
+use sim::stack::{Deployment, Process, RESTART, Task};
+use std::any::Any;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The most lines of logs that are kept.
+const LINES_MAX: usize = 5000;
+/// How long a program may take to stop unless its role says, and to reload.
+const GRACE: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+struct State {
+    /// The number of replicas by role.
+    wanted: BTreeMap<String, u32>,
+    /// The roles that get no new connections, since another version does.
+    shunned: BTreeSet<String>,
+    /// By role, how often its program has failed, and ended well.
+    ends: BTreeMap<String, [u32; 2]>,
+    log: VecDeque<(NodeIndex, String)>,
+}
+
+thread_local! {
+    /// `None` without a rehearsal. Each world has its own thread.
+    static STATE: RefCell<Option<State>> = const { RefCell::new(None) };
+}
+
+fn with<T: Default>(use_it: impl FnOnce(&mut State) -> T) -> T {
+    STATE.with_borrow_mut(|state| state.as_mut().map(use_it).unwrap_or_default())
+}
+
+/// The change that `deployment` rehearses.
+pub(crate) fn change(deployment: &Deployment) -> Option<serde_json::Result<Change>> {
+    is_rehearsed(deployment).then(|| serde_json::from_str(deployment.setting(SETTING)))
+}
+
+pub(crate) fn is_rehearsed(deployment: &Deployment) -> bool {
+    !deployment.setting(SETTING).is_empty()
+}
+
+pub(crate) fn is_shunned(role: &str) -> bool {
+    with(|state| state.shunned.contains(role))
+}
+
+/// Takes note of a line that the current node's program has printed.
+pub(crate) fn hear(line: &str) {
+    with(|state| {
+        state.log.extend(control::current().map(|node| (node, line.to_owned())));
+        state.log.drain(..state.log.len().saturating_sub(LINES_MAX));
+    });
+}
+
+pub(crate) fn count_end(role: &str, is_success: bool) {
+    with(|state| state.ends.entry(role.to_owned()).or_default()[usize::from(is_success)] += 1);
+}
+
+/// Prepares the disk of a `process` that has been launched. One that the world has started waits for good.
+pub(crate) async fn admit(program: &Program, process: &Process) {
+    if !with(|state| state.wanted.contains_key(&process.node.role)) {
+        std::future::pending::<()>().await;
+    }
+    disks::prepare(program, process).await;
+}
+
+#[derive(Clone)]
+pub(crate) struct Fleet {
+    deployment: Arc<Deployment>,
+    change: Rc<Change>,
+}
+
+impl Fleet {
+    /// Takes over the nodes of this world.
+    pub(crate) fn new(deployment: Arc<Deployment>, change: Change) -> Self {
+        kube::begin(&deployment);
+        STATE.set(Some(State::default()));
+        let fleet = Self { deployment, change: change.into() };
+        fleet.change.units.iter().flat_map(|unit| unit.groups.values()).for_each(|group| fleet.kill(group));
+        sim::net::overlay::install(Rc::new(fleet.clone()));
+        fleet
+    }
+
+    fn is_cluster(&self) -> bool {
+        kube::is_cluster(&self.deployment)
+    }
+
+    fn nodes(&self, role: &str) -> Vec<NodeIndex> {
+        let own = (0..).zip(&self.deployment.nodes).filter(|(_, node)| node.role == role);
+        own.map(|(index, _)| NodeIndex(index)).collect()
+    }
+
+    fn all_nodes(&self) -> BTreeSet<NodeIndex> {
+        self.change.containers().flat_map(|container| self.nodes(&container.role)).collect()
+    }
+
+    /// The nodes of `role` that have been launched. One may be waiting for its restart.
+    fn launched(&self, role: &str) -> Vec<NodeIndex> {
+        let count = with(|state| state.wanted.get(role).copied()).unwrap_or(0);
+        self.nodes(role).into_iter().take(count as usize).collect()
+    }
+
+    fn withdraw(&self, group: &Group, end: impl Fn(NodeIndex)) {
+        if self.is_cluster() {
+            kube::scale(&group.role, 0);
+        }
+        for Container { role, .. } in &group.containers {
+            self.nodes(role).into_iter().for_each(&end);
+            with(|state| (state.wanted.remove(role), state.shunned.insert(role.clone())));
+        }
+    }
+}
+
+impl Platform for Fleet {
+    fn launch(&self, group: &Group, replicas: u32, disk: Disk<'_>) {
+        for container @ Container { role, .. } in &group.containers {
+            let before = with(|state| state.wanted.insert(role.clone(), replicas)).unwrap_or(0);
+            if before == 0 {
+                with(|state| state.ends.remove(role));
+            }
+            for (number, node) in self.nodes(role).into_iter().enumerate().skip(before as usize) {
+                if let Disk::New(before) = disk {
+                    let earlier = before
+                        .iter()
+                        .flat_map(|group| &group.containers)
+                        .find(|one| one.name == container.name);
+                    let earlier = earlier.and_then(|earlier| self.nodes(&earlier.role).get(number).copied());
+                    disks::replace(node, earlier, &container.kept);
+                }
+                if !self.is_cluster() && number < replicas as usize {
+                    health::forget(&self.deployment.nodes[node.0 as usize].name);
+                    control::forgive(node);
+                    control::bring_up(node);
+                }
+            }
+        }
+        if self.is_cluster() {
+            kube::scale(&group.role, replicas);
+        }
+    }
+
+    fn stop(&self, group: &Group) {
+        self.withdraw(group, |node| {
+            if !self.is_cluster() {
+                control::ask_to_stop(node, GRACE);
+            }
+        });
+    }
+
+    fn kill(&self, group: &Group) {
+        self.withdraw(group, |node| match self.is_cluster() {
+            // Its kubelet starts the node again when it frees the slot.
+            true if kube::has_pod(node) => control::stop(node, Down::Crash),
+            true => {}
+            false => control::crash(node),
+        });
+    }
+
+    fn status(&self, group @ Group { role, .. }: &Group) -> Status {
+        let ends = |role: &str| with(|state| state.ends.get(role).copied()).unwrap_or_default();
+        let is_healthy = |node: NodeIndex| {
+            health::has_passed(&self.deployment, role, &self.deployment.nodes[node.0 as usize].name)
+                && crate::readiness::ready_nodes(&self.deployment, role)
+                    .is_none_or(|ready| ready.contains(&node))
+        };
+        let running = self.nodes(role).into_iter().filter(|node| control::process(*node).is_some());
+        let all = if self.is_cluster() {
+            kube::pods(role)
+        } else {
+            running.map(|node| (node, is_healthy(node))).collect()
+        };
+        Status {
+            nodes: all.iter().map(|(node, _)| *node).collect(),
+            ready: all.iter().map(|(_, is_ready)| u32::from(*is_ready)).sum(),
+            successes: ends(role)[1],
+            failures: group.containers.iter().map(|container| ends(&container.role)[0]).sum(),
+            is_restarted: match self.is_cluster() {
+                true => kube::is_retried(role),
+                false => self.deployment.program(role, RESTART) != Some("never"),
+            },
+        }
+    }
+
+    fn prefer(&self, group: &Group) {
+        for own in &group.containers {
+            let versions = self.change.containers().filter(|other| other.name == own.name);
+            with(|state| {
+                state.shunned.extend(versions.map(|other| other.role.clone()));
+                state.shunned.remove(&own.role);
+            });
+        }
+    }
+
+    fn push(&self, running: &Group, next: &Group) -> Task<bool> {
+        let mut reloads = Vec::new();
+        for (own, next) in running.containers.iter().zip(&next.containers) {
+            let key = |key: &str| self.deployment.program(&next.role, key).unwrap_or_default();
+            let config = Config::of_role(key);
+            let texts =
+                next.pushed.iter().filter_map(|path| Some((path.clone(), config.read(path)?))).collect();
+            for node in self.launched(&own.role) {
+                control::on(node, || linux::inside::replace_texts(&texts));
+                let command = ["sh", "-c", key("reload")].map(str::to_owned).into();
+                reloads.extend(
+                    (!key("reload").is_empty())
+                        .then(|| control::spawn(node, linux::inside::execute_aloud(command))),
+                );
+            }
+        }
+        Box::pin(async move {
+            for reload in reloads {
+                if !matches!(sim::time::timeout(GRACE, reload).await, Ok(Ok(Ok(End::Exited(0))))) {
+                    return false;
+                }
+            }
+            true
+        })
+    }
+
+    fn save(&self) -> Result<Box<dyn Any>, String> {
+        Ok(Box::new(disks::Saved::of(&self.all_nodes()).ok_or("a disk has more than 1 GiB: use less data")?))
+    }
+
+    fn restore(&self, saved: Option<&dyn Any>) {
+        saved
+            .and_then(<dyn Any>::downcast_ref)
+            .unwrap_or(&disks::Saved::default())
+            .restore(&self.all_nodes());
+    }
+
+    fn take_log(&self) -> Vec<(NodeIndex, String)> {
+        with(|state| std::mem::take(&mut state.log).into())
+    }
+}
