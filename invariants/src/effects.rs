@@ -2,7 +2,7 @@
 //!
 //! An experiment records its outcome and references, for the [oracle](crate::outcomes). A steady load has no reference, so its users
 //! record [rules](sim::history::Fact::Rule), and then rounds: requests, and what has changed once the system is quiet. A [`Judge`]
-//! compares the two, as it does for a team's own rules and for all histories of 0.6.
+//! compares the two, as it does for a team's own rules and for all histories of 0.6. The amounts in a round's calls go to the oracle.
 
 mod breach;
 mod judge;
@@ -12,7 +12,7 @@ pub use crate::damage::Damage;
 pub use breach::{Breach, signed};
 pub use judge::Judge;
 
-use crate::outcomes::{Class, Comparison};
+use crate::outcomes::Comparison;
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use sim::history::{Event, Fact};
@@ -53,7 +53,11 @@ impl Effects {
             return;
         };
         self.judged += 1;
-        if let Some(verdict) = comparison.verdict().filter(|verdict| verdict.class < Class::Decision) {
+        let Some(verdict) = comparison.verdict() else { return };
+        if let Some(unseen) = verdict.unseen().next() {
+            self.obstacle = Some(format!("not judged: {unseen}"));
+        }
+        if verdict.severity.fails() {
             let (damage, operation) = (verdict.damage, comparison.operation);
             let breach = Breach { damage, operation, id: None, strike: None, evidence: verdict.evidence };
             let (shape, message) = (breach.shape(), breach.message());

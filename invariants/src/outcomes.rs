@@ -1,20 +1,23 @@
 //! The oracle for applications: an outcome is right if the same requests have it without faults, in some serial order.
 //!
 //! [`Comparison::verdict`] is a pure function of what was observed. It reads no name of a table, column, state or route.
+//! One table gives each [`Difference`] a [`Reason`], and so a [`Severity`]. A verdict has the severity of its worst difference.
 
-mod callbacks;
+mod answers;
 mod difference;
-mod expiring;
-mod grade;
+mod evidence;
 mod mask;
 mod oracle;
-mod refusals;
-mod service;
-mod start;
+mod setup;
+mod severity;
+mod table;
 #[cfg(test)]
 mod tests;
 
+pub use difference::{Difference, Mismatch, Value};
 pub use mask::VOLATILE;
+pub use setup::{Breakpoint, Release, Request, Schedule, Setup, State};
+pub use severity::{Reason, Severity};
 
 use crate::damage::Damage;
 use serde::{Deserialize, Serialize};
@@ -59,6 +62,20 @@ impl Part {
     /// Whether it has the entries of a stream.
     pub fn is_stream(&self) -> bool {
         matches!(self, Self::Table(name) if name.ends_with(STREAM))
+    }
+
+    /// Whether it is a table that keeps its rows: no stream, and no keys that expire.
+    pub fn is_lasting(&self) -> bool {
+        matches!(self, Self::Table(_)) && !self.expires() && !self.is_stream()
+    }
+
+    fn has_files(&self) -> bool {
+        matches!(self, Self::Table(name) if name.starts_with(FILES))
+    }
+
+    /// The host that gets the calls.
+    fn receiver(&self) -> Option<&str> {
+        if let Self::Call(name) = self { name.rsplit(' ').next() } else { None }
     }
 
     /// Its name in findings and rules.
@@ -107,6 +124,9 @@ pub struct Answer {
     /// For status 200, short digests of its fields' names, and of its texts without a digit.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub wording: BTreeSet<u16>,
+    /// The code or message of a top-level error of GraphQL, which is how such a server reports an exception.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
 }
 
 /// All that some requests led to.
@@ -166,7 +186,7 @@ pub enum Disturbance {
     Repeat {
         /// Whether it has an idempotency key, which makes that a promise.
         has_key: bool,
-        /// Whether its body has an ID that its sender has made, which may be meant as such a key.
+        /// Whether it is a DELETE, or has an ID that its sender has made. Either suggests that promise.
         #[serde(default)]
         has_id: bool,
     },
@@ -252,9 +272,48 @@ pub struct Comparison {
     /// What the restarted programs change without any request too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub of_start: Vec<Entry>,
+    /// Further evidence for grading.
+    #[serde(default)]
+    pub context: Context,
+    /// How to repeat the experiment. The oracle doesn't read it.
+    #[serde(default)]
+    pub setup: Setup,
 }
 
-/// How much a difference weighs, the worst first.
+/// What the steps of an experiment show, beyond its outcomes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Context {
+    /// A sentence for each call or write of the requests that couldn't be seen.
+    pub unseen: BTreeSet<String>,
+    /// A sentence for each job that ended in an error, although it doesn't in the references.
+    pub failed_jobs: BTreeSet<String>,
+    /// The tables whose read stops the second request in serial order.
+    pub guards: BTreeSet<String>,
+    /// The tables that both requests write.
+    pub shared: BTreeSet<String>,
+    /// The tables to which several operations only append, and on which no write depends.
+    pub logs: BTreeSet<String>,
+    /// By later read, the tables that it queries.
+    pub sources: BTreeMap<String, BTreeSet<String>>,
+    /// What later requests make of the outcome, if that was tried.
+    pub sequel: Option<Sequel>,
+}
+
+/// The same ordinary requests, sent after the outcome, after its nearest reference, and in the starting state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sequel {
+    /// The tables that they may repair.
+    pub tables: BTreeSet<String>,
+    /// All changes since the starting state, after the outcome.
+    pub observed: Outcome,
+    /// The same after the reference.
+    pub reference: Reference,
+    /// The same without the experiment's requests. This tells a value that is recomputed from one that is overwritten.
+    pub alone: Outcome,
+}
+
+/// The coarse grade that JSON has beside the [`Severity`], the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
     /// State that later work builds on is as no order of the requests leaves it.
@@ -264,7 +323,7 @@ pub enum Class {
     Call,
     /// Only the team can say whether it matters.
     Decision,
-    /// Nothing reads it.
+    /// It is no finding.
     Note,
 }
 
@@ -281,6 +340,25 @@ pub struct Verdict {
     pub evidence: Vec<String>,
     /// The lines of the rules file that accept it.
     pub accepting: Vec<String>,
+    /// That of its worst difference.
+    pub severity: Severity,
+    /// Never empty. Those that make a finding come first, the worst of them first.
+    pub differences: Vec<Difference>,
+    /// The index of the nearest reference.
+    pub reference: Option<usize>,
+}
+
+impl Verdict {
+    /// Whether a person should look at it. Traces of a retry are no finding, and neither is what wasn't seen.
+    pub fn is_finding(&self) -> bool {
+        self.class < Class::Note
+    }
+
+    /// A sentence for each thing that wasn't judged.
+    pub fn unseen(&self) -> impl Iterator<Item = String> {
+        let unseen = self.differences.iter().filter(|one| one.severity == Severity::NotJudged);
+        unseen.map(|one| one.sentence.clone())
+    }
 }
 
 /// The line of the rules file that accepts `damage` in `part` for `operation`. The word `any` may stand for the first and the last.

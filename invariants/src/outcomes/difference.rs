@@ -1,7 +1,9 @@
 //! How the entries of one part differ from those of a reference, and the words for that.
 
 use super::mask::VOLATILE;
-use super::{Change, Entry, Fields, Part};
+use super::{Change, Class, Entry, Fields, Part, Reason, Severity};
+use crate::damage::Damage;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// The most values that a sentence shows, and the most letters of each.
@@ -9,27 +11,107 @@ const SHOWN_VALUES: usize = 4;
 const SHOWN_LETTERS: usize = 48;
 
 /// A column or path whose values differ.
-#[derive(Clone, Debug)]
-pub(super) struct Value {
-    pub(super) path: String,
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Value {
+    /// The column or JSON path.
+    pub path: String,
     /// `None` for null, and for what isn't there.
-    pub(super) found: Option<String>,
-    pub(super) expected: Option<String>,
+    pub found: Option<String>,
+    /// What the reference has.
+    pub expected: Option<String>,
     /// Its value before the requests, if its row is an old one.
-    pub(super) before: Option<String>,
+    pub before: Option<String>,
 }
 
+/// How a change of a row, a call or a read differs from the reference.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Mismatch {
+    /// Only the reference has it.
+    Missing,
+    /// Only the outcome has it.
+    Extra,
+    /// The outcome has it once more.
+    Doubled,
+    /// It has other values.
+    Changed,
+    /// It is about no single row or call.
+    Other,
+}
+
+/// One difference from the nearest reference, with its grade.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Difference {
+    /// `None` for answers, and for what wasn't seen.
+    pub part: Option<Part>,
+    /// The key of its row, if that is an old one.
+    pub row: Option<String>,
+    /// How it differs.
+    pub kind: Mismatch,
+    /// The columns that differ, or all of a missing or extra entry.
+    pub values: Vec<Value>,
+    /// Its word in the rules file.
+    pub damage: Damage,
+    /// Why it has its severity.
+    pub reason: Reason,
+    /// How bad it is.
+    pub severity: Severity,
+    /// It in words.
+    pub sentence: String,
+    /// The line of the rules file that accepts it; empty for what wasn't seen.
+    pub accept: String,
+}
+
+impl Difference {
+    /// Whether a person should look at it.
+    pub fn is_finding(&self) -> bool {
+        !matches!(self.reason, Reason::Trace | Reason::Unseen)
+    }
+
+    pub(super) fn class(&self) -> Class {
+        match (self.severity, self.reason, &self.part) {
+            _ if !self.is_finding() => Class::Note,
+            (Severity::Low, ..) => Class::Decision,
+            (_, _, Some(Part::Call(_))) => Class::Call,
+            (Severity::High, ..) | (_, Reason::NoBackoff, _) => Class::WrongResult,
+            (_, Reason::Unexplained, Some(part)) if part.is_lasting() => Class::WrongResult,
+            _ => Class::Call,
+        }
+    }
+
+    /// The worst has the lowest.
+    pub(super) fn rank(&self) -> (bool, Severity, Class) {
+        (!self.is_finding(), self.severity, self.class())
+    }
+
+    /// Its sentence with one value at most; empty if it has no part.
+    pub(super) fn gist(&self) -> String {
+        let Some(part) = self.part.clone() else { return String::new() };
+        if self.kind == Mismatch::Changed {
+            let first = self.values.iter().min_by_key(|value| {
+                (value.found == value.expected, value.is_volatile(), !value.is_number())
+            });
+            return format!("{} in {}", listed(first.map_or(&[], std::slice::from_ref)), part.name());
+        } else if self.row.is_some() || self.kind == Mismatch::Other {
+            return self.sentence.clone();
+        }
+        let bare = Entry { part, change: Change::Added, fields: Vec::new(), before: Vec::new() };
+        Delta::whole(self.kind, bare).sentence()
+    }
+}
+
+/// A difference that has no grade yet.
 #[derive(Clone, Debug)]
-pub(super) enum Difference {
-    Missing(Entry),
-    Extra(Entry),
-    /// An entry of the reference is there once more.
-    Doubled(Entry),
-    Changed(Entry, Vec<Value>),
+pub(super) struct Delta {
+    pub(super) kind: Mismatch,
+    /// The outcome's, unless it is missing.
+    pub(super) entry: Entry,
+    /// Empty unless it is changed.
+    pub(super) values: Vec<Value>,
 }
 
 /// The differences between the masked entries of one part.
-pub(super) fn between(found: &[Entry], expected: &[Entry]) -> Vec<Difference> {
+pub(super) fn between(found: &[Entry], expected: &[Entry]) -> Vec<Delta> {
     let (mut extra, mut missing) = (found.to_vec(), expected.to_vec());
     extra.retain(|entry| {
         missing.iter().position(|other| other == entry).map(|at| missing.remove(at)).is_none()
@@ -45,13 +127,14 @@ pub(super) fn between(found: &[Entry], expected: &[Entry]) -> Vec<Difference> {
         });
         differences.push(match found {
             Some(found) => changed(found, &wanted),
-            None => Difference::Missing(wanted),
+            None => Delta::whole(Mismatch::Missing, wanted),
         });
     }
-    differences.extend(extra.into_iter().map(|entry| match untouched(&entry) {
+    let count = |all: &[Entry], entry: &Entry| all.iter().filter(|other| *other == entry).count();
+    differences.extend(extra.iter().cloned().map(|entry| match untouched(&entry) {
         Some(wanted) => changed(entry, &wanted),
-        None if expected.contains(&entry) => Difference::Doubled(entry),
-        None => Difference::Extra(entry),
+        None if count(found, &entry) > count(&extra, &entry) => Delta::whole(Mismatch::Doubled, entry),
+        None => Delta::whole(Mismatch::Extra, entry),
     }));
     differences
 }
@@ -69,9 +152,9 @@ fn untouched(entry: &Entry) -> Option<Entry> {
     })
 }
 
-fn changed(found: Entry, expected: &Entry) -> Difference {
+fn changed(found: Entry, expected: &Entry) -> Delta {
     let values = values(&found, expected);
-    Difference::Changed(found, values)
+    Delta { kind: Mismatch::Changed, entry: found, values }
 }
 
 fn values(found: &Entry, expected: &Entry) -> Vec<Value> {
@@ -104,7 +187,7 @@ fn values(found: &Entry, expected: &Entry) -> Vec<Value> {
     paths.into_iter().filter_map(value).collect()
 }
 
-fn number(value: Option<&str>) -> Option<f64> {
+pub(super) fn number(value: Option<&str>) -> Option<f64> {
     value?.parse().ok().filter(|number: &f64| number.is_finite())
 }
 
@@ -118,70 +201,62 @@ impl Value {
         number(self.found.as_deref()).and(number(self.expected.as_deref())).is_some()
     }
 
-    /// Whether it is 1 instead of 0, or 2 instead of 1.
-    pub(super) fn is_one_more(&self) -> bool {
-        matches!(
-            (self.found.as_deref(), self.expected.as_deref()),
-            (Some("1"), Some("0")) | (Some("2"), Some("1"))
-        )
+    /// By how much a number is too large.
+    pub(super) fn excess(&self) -> Option<f64> {
+        Some(number(self.found.as_deref())? - number(self.expected.as_deref())?)
     }
 
-    /// Whether a number has moved twice as far as it should.
+    /// Whether a number has moved twice as far as it should, or a text was appended twice. A new row starts from nothing.
     pub(super) fn is_doubled(&self) -> bool {
-        let [found, expected, before] =
-            [&self.found, &self.expected, &self.before].map(|value| number(value.as_deref()));
-        found.zip(expected).zip(before).is_some_and(|((found, expected), before)| {
-            (found - before - 2.0 * (expected - before)).abs() < 1e-9
-        })
+        let (Some(found), Some(expected)) = (&self.found, &self.expected) else { return false };
+        let before = self.before.as_deref();
+        match self.excess().zip(number(Some(expected))) {
+            Some((excess, expected)) => (excess - expected + number(before).unwrap_or(0.0)).abs() < 1e-9,
+            None => expected
+                .strip_prefix(before.unwrap_or_default())
+                .is_some_and(|added| !added.is_empty() && found.strip_prefix(expected) == Some(added)),
+        }
     }
 }
 
-impl Difference {
-    pub(super) fn entry(&self) -> &Entry {
-        let (Self::Missing(entry) | Self::Extra(entry) | Self::Doubled(entry) | Self::Changed(entry, _)) =
-            self;
-        entry
+impl Delta {
+    pub(super) fn whole(kind: Mismatch, entry: Entry) -> Self {
+        Self { kind, entry, values: Vec::new() }
     }
 
-    pub(super) fn values(&self) -> &[Value] {
-        if let Self::Changed(_, values) = self { values } else { &[] }
+    pub(super) fn is_doubled(&self) -> bool {
+        self.kind == Mismatch::Doubled || self.values.iter().any(Value::is_doubled)
     }
 
-    /// Its sentence with one value at most.
-    pub(super) fn gist(&self) -> String {
-        let bare = Entry { fields: Vec::new(), ..self.entry().clone() };
-        match self {
-            Self::Changed(_, values) => {
-                let first = values.iter().min_by_key(|value| {
-                    (value.found == value.expected, value.is_volatile(), !value.is_number())
-                });
-                format!("{} in {}", listed(first.map_or(&[], std::slice::from_ref)), bare.part.name())
-            }
-            Self::Missing(_) => Self::Missing(bare).sentence(),
-            Self::Extra(_) => Self::Extra(bare).sentence(),
-            Self::Doubled(_) => Self::Doubled(bare).sentence(),
-        }
+    pub(super) fn graded(self, reason: Reason, damage: Damage, accept: String) -> Difference {
+        let (sentence, row) = (self.sentence(), row(&self.entry).map(str::to_owned));
+        let Self { kind, entry: Entry { part, fields, .. }, mut values } = self;
+        values.extend(fields.into_iter().filter(|_| kind != Mismatch::Changed).map(|(path, value)| {
+            let (found, expected) = if kind == Mismatch::Missing { (None, value) } else { (value, None) };
+            Value { path, found, expected, before: None }
+        }));
+        let severity = reason.severity();
+        Difference { part: Some(part), row, kind, values, damage, reason, severity, sentence, accept }
     }
 
-    pub(super) fn sentence(&self) -> String {
-        let Entry { part, change, fields, .. } = self.entry();
-        let name = part.name();
-        let is_row = matches!(part, Part::Table(_));
-        match (self, change) {
-            (Self::Changed(_, values), Change::Updated(key)) => {
-                format!("{name}, row {}: {}", cut(key), listed(values))
-            }
-            (Self::Changed(_, values), _) if is_row => format!("{name}, new row: {}", listed(values)),
-            (Self::Changed(_, values), _) => format!("{name}: {}", listed(values)),
-            (Self::Missing(_), Change::Removed(key)) => format!("{name} still has row {}", cut(key)),
-            (Self::Missing(_), Change::Updated(key)) => format!("{name} lacks row {}", cut(key)),
+    fn sentence(&self) -> String {
+        use Mismatch::{Changed, Doubled, Extra, Missing, Other};
+        let Self { kind, entry: Entry { part, change, fields, .. }, values } = self;
+        let (name, is_row) = (part.name(), matches!(part, Part::Table(_)));
+        match (kind, change) {
+            (Other, _) => format!("the request is stored as failed, but {name} isn't undone{}", shown(fields)),
+            (Changed, Change::Updated(key)) => format!("{name}, row {}: {}", cut(key), listed(values)),
+            (Changed, _) if is_row => format!("{name}, new row: {}", listed(values)),
+            (Changed, _) => format!("{name}: {}", listed(values)),
+            (Missing, Change::Removed(key)) => format!("{name} still has row {}", cut(key)),
+            (Missing, Change::Updated(key)) => format!("{name} lacks row {}", cut(key)),
             (_, Change::Removed(key) | Change::Updated(key)) => format!("{name} has lost row {}", cut(key)),
-            (Self::Missing(_), _) if is_row => format!("{name} lacks a new row{}", shown(fields)),
-            (Self::Missing(_), _) => format!("{name} is missing{}", shown(fields)),
-            (Self::Doubled(_), _) if is_row => format!("{name} has a new row twice{}", shown(fields)),
-            (Self::Doubled(_), _) => format!("{name} happens twice{}", shown(fields)),
-            (Self::Extra(_), _) if is_row => format!("{name} has a row too many{}", shown(fields)),
-            (Self::Extra(_), _) => format!("{name} happens, and shouldn't{}", shown(fields)),
+            (Missing, _) if is_row => format!("{name} lacks a new row{}", shown(fields)),
+            (Missing, _) => format!("{name} is missing{}", shown(fields)),
+            (Doubled, _) if is_row => format!("{name} has a new row twice{}", shown(fields)),
+            (Doubled, _) => format!("{name} happens twice{}", shown(fields)),
+            (Extra, _) if is_row => format!("{name} has a row too many{}", shown(fields)),
+            (Extra, _) => format!("{name} happens, and shouldn't{}", shown(fields)),
         }
     }
 }

@@ -17,6 +17,15 @@ type Place<'a> = (&'a Part, &'a str);
 /// Masked entries, sorted, by their part.
 pub(super) type Parts = BTreeMap<Part, Vec<Entry>>;
 
+pub(super) fn entries<'a>(parts: &'a Parts, part: &Part) -> &'a [Entry] {
+    parts.get(part).map_or(&[], Vec::as_slice)
+}
+
+pub(super) fn values_at<'a>(parts: &'a Parts, part: &Part, path: &str) -> Vec<&'a str> {
+    let fields = entries(parts, part).iter().flat_map(|entry| &entry.fields);
+    fields.filter(|(other, _)| other == path).filter_map(|(_, value)| value.as_deref()).collect()
+}
+
 pub(super) struct Mask<'a> {
     /// For each volatile place, the values on which all repeats of some reference agree. One column may hold both kinds.
     stable: BTreeMap<Place<'a>, BTreeSet<&'a str>>,
@@ -62,16 +71,7 @@ impl<'a> Mask<'a> {
         Self { stable }
     }
 
-    /// Leaves out the keys that expire.
     pub(super) fn apply(&self, entries: &[Entry]) -> Parts {
-        self.parts(entries.iter().filter(|entry| !entry.part.expires()))
-    }
-
-    pub(super) fn apply_to_expiring(&self, entries: &[Entry]) -> Parts {
-        self.parts(entries.iter().filter(|entry| entry.part.expires()))
-    }
-
-    fn parts<'e>(&self, entries: impl Iterator<Item = &'e Entry>) -> Parts {
         let mut parts = Parts::new();
         for entry in entries {
             let mut masked = entry.clone();

@@ -1,359 +1,273 @@
-//! Finds the reference that an outcome is nearest to, and says what is left.
+//! Finds the reference that an outcome is nearest to, and grades what is left.
 
-use super::HIDDEN_ERROR;
-use super::difference::{Difference, Value};
-use super::grade::Masked;
-use super::mask::{Mask, VOLATILE};
+use super::answers::Symptom;
+use super::difference::{self, Delta, Value};
+use super::evidence::Evidence;
+use super::mask::{Mask, Parts, VOLATILE, entries};
+use super::table::Case;
 use super::{
-    Answer, Change, Circumstance, Class, Comparison, Delivery, Disturbance, Entry, Outcome, Part, Reference,
-    Trial, Verdict, accepting,
+    Answer, Change, Circumstance, Comparison, Delivery, Difference, Disturbance, Entry, HIDDEN_ERROR, Mismatch,
+    Part, Reason, Reference, Severity, Trial, Verdict, accepting,
 };
 use crate::damage::Damage;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The part that stands for the answers in a line of the rules file.
 const ANSWERS: &str = "answers";
-/// The most differences that a verdict shows.
+/// The most differences that the evidence of a verdict tells.
 const SHOWN: usize = 4;
-/// Statuses below 500 that leave open whether a request was done: a timeout, a conflict with an earlier attempt, a failed
-/// dependency, a limit, and a connection that a proxy closed.
-const OPEN_STATUSES: [u16; 6] = [408, 409, 424, 429, HIDDEN_ERROR, 499];
 
-impl Answer {
-    /// Whether it leaves open if the request was done.
-    pub fn is_open(&self) -> bool {
-        self.status.is_none_or(|status| status >= 500 || OPEN_STATUSES.contains(&status))
-    }
-
-    /// Such as `status 200`.
-    pub fn words(&self) -> String {
-        match self.status {
-            None => "no answer".to_owned(),
-            Some(HIDDEN_ERROR) => "an error inside a status of success".to_owned(),
-            Some(status) => format!("status {status}"),
-        }
-    }
+/// The differences from one reference, and what else a reader should know about them.
+#[derive(Default)]
+struct Graded {
+    reference: Option<usize>,
+    differences: Vec<Difference>,
+    remarks: Vec<String>,
 }
 
-impl Trial {
-    pub(super) fn usual_answers(&self, request: usize) -> impl Iterator<Item = &Answer> {
-        let repeats = self.references.iter().flat_map(|reference| &reference.repeats);
-        repeats.filter_map(move |repeat| repeat.answers.get(request)?.as_ref())
+impl Graded {
+    fn findings(&self) -> impl Iterator<Item = &Difference> {
+        self.differences.iter().filter(|one| one.is_finding())
     }
 
-    /// Whether the request with this index was acknowledged: by an answer below 400 that it also gets without faults.
-    pub fn is_success(&self, request: usize) -> bool {
-        let Some(Some(answer)) = self.observed.answers.get(request) else { return false };
-        let is_usual = |field| self.usual_answers(request).any(|usual| usual.shape.contains(field));
-        answer.status.is_some_and(|status| status < 400)
-            && self.usual_answers(request).any(|usual| usual.status == answer.status)
-            && answer.shape.iter().all(is_usual)
+    fn is_right(&self) -> bool {
+        self.findings().next().is_none()
     }
 
-    /// Whether the outcome has the effects of a reference, whatever its answers.
-    pub fn has_effects_of_a_reference(&self) -> bool {
-        let mask = Mask::of(self.references.iter());
-        let (observed, mut repeats) =
-            (mask.apply(&self.observed.entries), self.references.iter().flat_map(|one| &one.repeats));
-        repeats.any(|repeat| mask.apply(&repeat.entries) == observed)
+    fn fails(&self) -> bool {
+        self.findings().any(|one| one.severity.fails())
     }
 
-    /// Whether the observed answers allow that the requests were done as in `reference`.
-    pub(super) fn fits(&self, reference: &Outcome) -> bool {
-        self.observed.answers.iter().zip(&reference.answers).enumerate().all(|(request, answers)| {
-            match answers {
-                (Some(found), Some(usual)) if self.is_success(request) => found.status == usual.status,
-                (Some(found), Some(usual)) => {
-                    found.is_open() || found.status < Some(400) || usual.status >= Some(400)
-                }
-                _ => !self.is_success(request),
-            }
-        })
-    }
-
-    /// Whether all acknowledged requests were sent in `reference`.
-    fn has_successes(&self, reference: &Reference) -> bool {
-        let mut answers = reference.repeats[0].answers.iter().enumerate();
-        answers.all(|(request, answer)| answer.is_some() || !self.is_success(request))
-    }
-
-    /// The observed answers that say that the server has failed, though it doesn't without faults.
-    pub(super) fn errors(&self) -> impl Iterator<Item = &Answer> {
-        let answers = self
-            .observed
-            .answers
-            .iter()
-            .enumerate()
-            .filter_map(|(index, answer)| Some((index, answer.as_ref()?)));
-        let is_error = |(request, answer): &(usize, &Answer)| {
-            answer.status.is_none_or(|status| status >= 500)
-                && self.usual_answers(*request).all(|usual| usual.status != answer.status)
-        };
-        answers.filter(is_error).map(|(_, answer)| answer)
+    fn regrade(&mut self, reason: Reason, applies: impl Fn(&Difference) -> bool) {
+        for one in self.differences.iter_mut().filter(|one| applies(one)) {
+            (one.reason, one.severity) = (reason, reason.severity());
+        }
     }
 }
 
 impl Comparison {
-    /// How the outcome differs from all references; `None` if it equals one.
+    /// A comparison with no further evidence.
+    pub fn new(operation: String, disturbance: Disturbance, trial: Trial) -> Self {
+        let (step, story, inputs, queues, accepted, of_start, context, setup) = Default::default();
+        Self { operation, step, story, disturbance, trial, inputs, queues, accepted, of_start, context, setup }
+    }
+
+    /// How the outcome differs from all references; `None` if it equals one, and all was seen.
     pub fn verdict(&self) -> Option<Verdict> {
-        [
-            self.of_effects().map(|verdict| self.unless_refused(verdict)),
-            self.of_numbers(),
-            self.of_recovery(),
-            self.of_failures(),
-            self.of_retries(),
-        ]
-        .into_iter()
-        .chain([self.of_expiring(), self.of_refused_callback()])
-        .flatten()
-        .min_by_key(|verdict| verdict.class)
-        .map(|whole| self.apart_from_start(whole))
-    }
-
-    /// Whether both requests of a race get the same number, which they never do one after the other.
-    fn of_numbers(&self) -> Option<Verdict> {
-        let of = |outcome: &Outcome, path: &String| match &outcome.answers[..] {
-            [Some(one), Some(other)] => {
-                Some([one.numbers.get(path)?.clone(), other.numbers.get(path)?.clone()])
-            }
-            _ => None,
-        };
-        let Trial { observed, references } = &self.trial;
-        let first = observed.answers.first()?.as_ref().filter(|_| self.disturbance == Disturbance::Race)?;
-        let (path, value) = first.numbers.iter().find(|(path, _)| {
-            let told = references.iter().map(|reference| {
-                Vec::from_iter(reference.repeats.iter().filter_map(|repeat| of(repeat, path)))
-            });
-            let told = Vec::from_iter(told);
-            // A time differs between repeats, and may well be equal in a race.
-            of(observed, path).is_some_and(|[one, other]| one == other)
-                && told.iter().any(|repeats| repeats.len() > 1)
-                && told
-                    .iter()
-                    .all(|repeats| repeats.iter().all(|pair| pair[0] != pair[1] && *pair == repeats[0]))
-        })?;
-        let evidence = format!("both answers have {path} = {value}; one after the other, each gets its own");
-        self.of_answers(Class::Decision, Damage::Race, evidence)
-    }
-
-    pub(super) fn of_effects(&self) -> Option<Verdict> {
-        let earlier = self.disturbance.earlier().unwrap_or_default();
-        let retry =
-            if let Disturbance::Fault { retry, .. } = &self.disturbance { retry.as_ref() } else { None };
-        let mask =
-            Mask::of(self.trial.references.iter().chain(retry.iter().flat_map(|retry| &retry.references)));
-        let masked = self.masked(&self.trial, &mask, earlier);
-        let first = self.nearest(&self.trial, &masked, true);
-        let Some(retry) = retry.filter(|_| !masked.has_given_up()) else { return first };
-        let later = self.nearest(retry, &self.masked(retry, &mask, earlier), false);
-        let answer = retry.observed.answers.first().cloned().flatten().unwrap_or_default();
-        let Some(mut verdict) = first.filter(|verdict| verdict.class < Class::Note) else {
-            let fails = answer.is_open() && retry.usual_answers(0).all(|usual| usual.status != answer.status);
-            let evidence = format!("long after the fault, a retry still gets {}", answer.words());
-            return fails
-                .then(|| self.of_answers(Class::WrongResult, Damage::Fails, evidence))
-                .flatten()
-                .or(later);
-        };
-        match later.filter(|later| later.class < Class::Note) {
-            Some(later) => {
-                verdict.class = verdict.class.max(later.class);
-                verdict.evidence.push(format!(
-                    "after a retry, which gets {}: {}",
-                    answer.words(),
-                    later.evidence[0]
-                ));
-            }
-            None => {
-                let class = if masked.observed.values().flatten().any(alters_old_row) {
-                    Class::Decision
-                } else {
-                    Class::Note
-                };
-                verdict.class = verdict.class.max(class);
-                verdict.evidence.push("that lasts until the user sends the request again".to_owned());
-            }
+        let mut graded = self.effects();
+        if graded.fails() && self.is_right_if_refused() {
+            graded.regrade(Reason::MayBeRefused, |one| one.severity.fails());
         }
-        Some(verdict)
-    }
-
-    fn masked<'a>(&'a self, trial: &Trial, mask: &Mask<'_>, earlier: &[Entry]) -> Masked<'a> {
-        let references = trial.references.iter().map(|reference| {
-            let repeats = reference.repeats.iter();
-            (
-                repeats.clone().map(|repeat| mask.apply(&repeat.entries)).collect(),
-                repeats.into_iter().any(|repeat| trial.fits(repeat)),
-            )
+        let Graded { reference, mut differences, remarks } = graded;
+        differences.extend(self.symptoms().filter_map(|symptom| self.unless_accepted(symptom)));
+        let unseen = |sentence: &String| apart((Reason::Unseen, Damage::Fails, sentence.clone()), String::new());
+        differences.extend(self.context.unseen.iter().map(unseen));
+        differences.sort_by_key(|one| {
+            let is_guard = one.part.as_ref().is_some_and(|part| self.context.guards.contains(part.name()));
+            let is_time = one.kind == Mismatch::Changed && one.values.iter().all(Value::is_volatile);
+            (one.rank(), one.part.is_none(), is_time, one.reason, !is_guard, one.damage != Damage::DoneTwice)
         });
-        Masked {
-            comparison: self,
-            observed: mask.apply(&trial.observed.entries),
-            references: references.collect(),
-            earlier: mask.apply(earlier),
-            has_failure: (0..trial.observed.answers.len()).any(|request| !trial.is_success(request)),
-        }
+        let worst = differences.first()?;
+        let told = || differences.iter().filter(|one| one.is_finding() == worst.is_finding());
+        let accepting = BTreeSet::from_iter(told().map(|one| &one.accept).filter(|line| !line.is_empty()));
+        Some(Verdict {
+            class: worst.class(),
+            damage: worst.damage,
+            gist: worst.gist(),
+            evidence: [sentences(told()), remarks].concat(),
+            accepting: accepting.into_iter().cloned().collect(),
+            severity: differences.iter().map(|one| one.severity).min()?,
+            reference,
+            differences,
+        })
     }
 
-    /// The mildest of the verdicts by each reference. If it `heeds_answers`, those that fit them come first.
-    fn nearest(&self, trial: &Trial, masked: &Masked<'_>, heeds_answers: bool) -> Option<Verdict> {
-        let heeds_answers = heeds_answers && !matches!(self.disturbance, Disturbance::Repeat { .. });
-        let by = |counts: &dyn Fn(&Reference, bool) -> bool| {
-            let all = trial
-                .references
-                .iter()
-                .zip(&masked.references)
-                .filter(|(reference, (_, fits))| counts(reference, *fits));
-            let verdicts = all.map(|(reference, (repeats, _))| {
-                self.by_reference(trial, masked, masked.graded(repeats), &reference.order)
-            });
-            verdicts.min_by_key(|found| {
-                found.as_ref().map(|(verdict, count)| (std::cmp::Reverse(verdict.class), *count))
-            })
-        };
-        let fitting = by(&|_, fits| fits || !heeds_answers).map(|found| found.map(|(verdict, _)| verdict));
-        let is_minor =
-            |verdict: &Option<Verdict>| verdict.as_ref().is_none_or(|verdict| verdict.class == Class::Note);
+    /// Whether all is right if an answer with a status of success and unusual words is a refusal.
+    fn is_right_if_refused(&self) -> bool {
+        (0..self.trial.observed.answers.len()).filter(|request| self.trial.may_be_refused(*request)).any(|request| {
+            let mut refused = self.clone();
+            refused.trial.observed.answers[request] = Some(Answer { status: Some(HIDDEN_ERROR), ..Answer::default() });
+            refused.effects().is_right()
+        })
+    }
+
+    /// The differences in stores, calls and reads, before and after the user's retry.
+    fn effects(&self) -> Graded {
+        let retry = if let Disturbance::Fault { retry, .. } = &self.disturbance { retry.as_ref() } else { None };
+        let mask = Mask::of(self.trial.references.iter().chain(retry.iter().flat_map(|retry| &retry.references)));
+        let evidence = Evidence::new(self, &self.trial, &mask);
+        let mut first = self.by_answers(&evidence);
+        let Some(retry) = retry.filter(|_| !evidence.has_given_up()) else { return first };
+        let mut later = self.nearest(&Evidence::new(self, retry, &mask), |_| true).unwrap_or_default();
+        let answer = retry.observed.answers.first().cloned().flatten().unwrap_or_default();
+        if first.fails() && later.fails() {
+            let worst = later.findings().min_by_key(|one| one.rank());
+            let told = |one: &Difference| format!("after a retry, which gets {}: {}", answer.words(), one.sentence);
+            first.remarks.extend(worst.map(told));
+            later.differences.retain(|one| one.severity == Severity::High);
+        } else if !first.is_right() && !later.fails() {
+            // Other users may meet an old row that is half changed.
+            let is_visible = evidence.observed.values().flatten().any(alters_old_row);
+            first.regrade(if is_visible { Reason::Repaired } else { Reason::Trace }, Difference::is_finding);
+            first.remarks.extend(is_visible.then(|| "that lasts until the user sends the request again".to_owned()));
+        }
+        first.differences.append(&mut later.differences);
+        if answer.is_open() && retry.usual_answers(0).all(|usual| usual.status != answer.status) {
+            let sentence = format!("long after the fault, a retry still gets {}", answer.words());
+            // What the first attempt has left is then the cause, and names the finding.
+            first.regrade(Reason::Stuck, |one| one.reason == Reason::Unexplained);
+            first.differences.extend(self.unless_accepted((Reason::Stuck, Damage::Fails, sentence)));
+        }
+        first
+    }
+
+    /// The differences from the nearest reference that fits the answers.
+    fn by_answers(&self, evidence: &Evidence<'_>) -> Graded {
+        let (trial, is_repeat) = (&self.trial, matches!(self.disturbance, Disturbance::Repeat { .. }));
         // An order without an acknowledged request explains nothing.
-        let any = || {
-            let found = by(&|reference, _| trial.has_successes(reference)).or_else(|| by(&|_, _| true));
-            found.flatten().map(|(verdict, _)| verdict)
+        let any = || self.nearest(evidence, |one| trial.has_successes(one)).or_else(|| self.nearest(evidence, |_| true));
+        let may_be_done =
+            !evidence.is_confirmed && matches!(self.disturbance, Disturbance::Fault { .. } | Disturbance::Race);
+        let (mut graded, damage, sentence) = match self.nearest(evidence, |one| is_repeat || trial.fits(one)) {
+            Some(fitting) if fitting.is_right() || !may_be_done => return fitting,
+            Some(fitting) => match any().filter(Graded::is_right) {
+                Some(done) => (
+                    done,
+                    Damage::RefusedButDone,
+                    "that answer says that nothing was done, but the request has all its effects",
+                ),
+                None => return fitting,
+            },
+            None => (any().unwrap_or_default(), Damage::Race, "no order of the requests gives these answers"),
         };
-        match (fitting, &self.disturbance) {
-            (Some(verdict), Disturbance::Race) if is_minor(&verdict) && trial.errors().next().is_some() => {
-                let evidence =
-                    "the stores are right, but one after the other, neither request fails".to_owned();
-                self.of_answers(Class::Decision, Damage::Fails, evidence).or(verdict)
+        if graded.is_right() {
+            graded.differences.extend(self.unless_accepted((Reason::AnswerOnly, damage, sentence.to_owned())));
+        } else {
+            graded.remarks.push(sentence.to_owned());
+        }
+        graded
+    }
+
+    /// The mildest differences from a reference that `counts`.
+    fn nearest(&self, evidence: &Evidence<'_>, counts: impl Fn(&Reference) -> bool) -> Option<Graded> {
+        let references = evidence.trial.references.iter().enumerate().filter(|(_, one)| counts(one));
+        references.map(|(index, _)| self.against(evidence, index)).min_by_key(|graded| {
+            let worst = graded.findings().map(Difference::rank).min();
+            let is_unseen = graded.differences.iter().any(|one| one.reason == Reason::Unseen);
+            (worst.map(Reverse), is_unseen, graded.findings().count(), graded.differences.len())
+        })
+    }
+
+    /// The differences from the reference with this index, but those that the team accepts.
+    fn against(&self, evidence: &Evidence<'_>, index: usize) -> Graded {
+        let mut all = self.reasons(evidence, &evidence.references[index]);
+        let kept = evidence.not_undone().map(|entry| Delta::whole(Mismatch::Other, entry.clone()));
+        all.extend(kept.map(|delta| (Reason::NotUndone, delta)));
+        all.sort_by_key(|(reason, _)| *reason);
+        let (usual, mut graded) = (self.damage(evidence, &all), Graded { reference: Some(index), ..Graded::default() });
+        for (reason, delta) in &all {
+            let is_absent = usual == Damage::DoneTwice && delta.kind == Mismatch::Missing;
+            let (damage, part) = (if is_absent { Damage::HalfDone } else { usual }, delta.entry.part.name());
+            let is_open = |value: &Value| self.is_accepted(damage, &format!("{part}.{}", value.path));
+            // The times and IDs of a row follow its accepted columns.
+            let has_open = all.iter().any(|(_, other)| other.entry == delta.entry && other.values.iter().any(is_open));
+            let mut rest = delta.clone();
+            rest.values.retain(|value| !(is_open(value) || has_open && value.is_volatile()));
+            if self.is_accepted(damage, part) || has_open && rest.values.is_empty() {
+                continue;
             }
-            (Some(verdict), Disturbance::Fault { .. } | Disturbance::Race)
-                if !is_minor(&verdict) && masked.has_failure && is_minor(&any()) =>
-            {
-                let evidence =
-                    "that answer says that nothing was done, but the request has all its effects".to_owned();
-                self.of_answers(Class::Decision, Damage::RefusedButDone, evidence)
+            if self.is_work_of_start(delta, delta.values.first()) {
+                graded.remarks = vec!["a restart does that without any request too".to_owned()];
             }
-            (Some(verdict), _) => verdict,
-            (None, _) => {
-                let evidence =
-                    "no order of the requests gives these answers, though the stores are as after one"
-                        .to_owned();
-                match any() {
-                    Some(mut verdict) if verdict.class < Class::Note => {
-                        verdict.evidence.insert(1, "no order of the requests gives these answers".to_owned());
-                        Some(verdict)
+            let mut difference = rest.graded(*reason, damage, accepting(damage.word(), part, &self.operation));
+            if *reason == Reason::Unseen {
+                difference.sentence = format!("{part} differs even between runs without faults");
+            }
+            graded.differences.push(difference);
+        }
+        graded
+    }
+
+    /// Asks the table about each column, row and call that differs. The columns of a row with one reason stay together.
+    fn reasons(&self, evidence: &Evidence<'_>, expected: &[Parts]) -> Vec<(Reason, Delta)> {
+        let mut all = Vec::new();
+        // Reads sort last.
+        for part in BTreeSet::from_iter(evidence.observed.keys().chain(expected[0].keys())) {
+            let (found, is_read) = (entries(&evidence.observed, part), matches!(part, Part::Read(_)));
+            if is_read && found.is_empty() || expected.iter().any(|repeat| entries(repeat, part) == found) {
+                continue;
+            }
+            for delta in difference::between(found, entries(&expected[0], part)) {
+                let case = Case { evidence, expected, delta: &delta, value: None };
+                let mut columns = BTreeMap::<Reason, Vec<Value>>::new();
+                if is_read && all.iter().any(|(_, stored)| self.shows(&delta, stored)) {
+                    columns.insert(Reason::Trace, delta.values.clone());
+                } else if delta.kind != Mismatch::Changed {
+                    columns.insert(case.reason(), Vec::new());
+                } else {
+                    for value in &delta.values {
+                        columns.entry(Case { value: Some(value), ..case }.reason()).or_default().push(value.clone());
                     }
-                    minor => self.of_answers(Class::Decision, Damage::Race, evidence).or(minor),
                 }
+                all.extend(columns.into_iter().map(|(reason, values)| (reason, Delta { values, ..delta.clone() })));
             }
         }
+        all
     }
 
-    /// The verdict by one reference, and the number of differences that count.
-    fn by_reference(
-        &self,
-        trial: &Trial,
-        masked: &Masked<'_>,
-        mut graded: Vec<(Class, Difference)>,
-        order: &str,
-    ) -> Option<(Verdict, usize)> {
-        graded.sort_by_key(|(class, _)| *class);
-        let has_given_up = matches!(
-            self.disturbance,
-            Disturbance::Fault { .. } | Disturbance::Circumstance { what: Circumstance::Text, .. }
-        ) && masked.has_given_up()
-            && !graded
-                .iter()
-                .any(|(class, one)| *class < Class::Note && matches!(one, Difference::Doubled(_)));
-        let damage = if has_given_up { Damage::GivenUp } else { self.damage(trial, masked, &graded) };
-        if has_given_up {
-            let class =
-                if masked.keeps_call() || masked.keeps_amount() { Class::Call } else { Class::Decision };
-            graded.iter_mut().for_each(|(own, _)| *own = class);
-        }
-        graded.retain(|(_, difference)| !self.accepts(damage, difference));
-        let class = graded.first()?.0;
-        graded.retain(|(own, _)| *own < Class::Note || class == Class::Note);
-        let is_read = |(_, one): &&(Class, Difference)| matches!(one.entry().part, Part::Read(_));
-        let (reads, others): (Vec<_>, Vec<_>) = graded.iter().partition(is_read);
-        let mut evidence = Vec::from_iter(
-            if others.is_empty() { &reads } else { &others }.iter().map(|(_, one)| one.sentence()),
-        );
-        evidence.dedup();
-        evidence.truncate(SHOWN);
-        let shown = reads
-            .first()
-            .filter(|_| !others.is_empty())
-            .map(|(_, read)| format!("; {} shows it", read.entry().part.name()));
-        evidence.push(format!("that is compared with {order}{}", shown.unwrap_or_default()));
-        let line = |(_, one): &(Class, Difference)| {
-            accepting(damage.word(), one.entry().part.name(), &self.operation)
+    /// Whether a `read` shows a `stored` difference, which has its own grade.
+    fn shows(&self, read: &Delta, stored: &Delta) -> bool {
+        let Part::Table(table) = &stored.entry.part else { return false };
+        let is_stored = |value: &Value| {
+            stored.values.iter().any(|own| (&own.found, &own.expected) == (&value.found, &value.expected))
         };
-        let mut accepting = Vec::from_iter(graded.iter().map(line));
-        accepting.sort();
-        accepting.dedup();
-        let gist = others.first().or(reads.first()).map(|(_, one)| one.gist()).unwrap_or_default();
-        Some((Verdict { class, damage, gist, evidence, accepting }, graded.len()))
+        self.context.sources.get(read.entry.part.name()).is_some_and(|tables| tables.contains(table))
+            || read.values.iter().any(is_stored)
     }
 
-    /// `graded` begins with the worst.
-    fn damage(&self, trial: &Trial, masked: &Masked<'_>, graded: &[(Class, Difference)]) -> Damage {
-        let weighty =
-            || graded.iter().filter(|(class, _)| *class < Class::Note).map(|(_, difference)| difference);
+    /// Whether restarted programs make such a change without any request too.
+    pub(super) fn is_work_of_start(&self, Delta { kind, entry, .. }: &Delta, value: Option<&Value>) -> bool {
+        let has_column = |own: &Entry| value.is_none_or(|value| own.fields.iter().any(|(path, _)| *path == value.path));
+        *kind != Mismatch::Missing
+            && self.of_start.iter().any(|own| (&own.part, &own.change) == (&entry.part, &entry.change) && has_column(own))
+    }
+
+    /// The word for `all` differences, which begin with the worst. It names a finding, and decides no severity.
+    fn damage(&self, evidence: &Evidence<'_>, all: &[(Reason, Delta)]) -> Damage {
+        let shown = || all.iter().filter(|(reason, _)| !matches!(reason, Reason::Trace | Reason::Unseen));
         let is_read = |part: &Part| matches!(part, Part::Read(_));
+        let is_doubled = |(reason, delta): &(Reason, Delta)| {
+            *reason == Reason::DoneTwice || delta.kind == Mismatch::Doubled || reason.severity().fails() && delta.is_doubled()
+        };
         // A restart may write to a table that the request never does.
-        let is_aside = |part: &Part| {
-            !masked.is_known(part)
-                && weighty().all(|one| one.entry().part != *part)
-                && weighty().next().is_some()
-        };
-        let is_doubled = |one: &Difference| {
-            matches!(one, Difference::Doubled(_)) || one.values().iter().any(Value::is_doubled)
-        };
-        let is_changed_call =
-            |one: &Difference| matches!(one, Difference::Changed(Entry { part: Part::Call(_), .. }, _));
-        match self.disturbance {
-            Disturbance::Repeat { .. }
-            | Disturbance::Circumstance { what: Circumstance::Callback(Delivery::Again { .. }), .. } => {
-                Damage::DoneTwice
-            }
-            Disturbance::Circumstance { what: Circumstance::Callback(_), .. } => Damage::Race,
-            Disturbance::Circumstance { what: Circumstance::Start, .. } => Damage::StartedTwice,
-            Disturbance::Circumstance { what: Circumstance::Replica, .. } => Damage::ReplicasDisagree,
-            Disturbance::Circumstance { what: Circumstance::Reads, .. } => Damage::Stale,
-            Disturbance::Circumstance { what: Circumstance::Midway, .. } => Damage::TornRead,
-            _ if weighty().all(|one| is_read(&one.entry().part)) && weighty().next().is_some() => {
-                Damage::Stale
-            }
-            Disturbance::Race | Disturbance::Circumstance { what: Circumstance::Burst, .. } => Damage::Race,
-            _ if trial.is_success(0)
-                && masked.observed.keys().all(|part| is_read(part) || is_aside(part)) =>
-            {
-                Damage::Lost
-            }
-            _ if weighty().any(is_doubled) => Damage::DoneTwice,
-            _ if weighty().next().is_some_and(is_changed_call) => Damage::OtherValues,
+        let has_no_effect =
+            evidence.observed.keys().all(|part| is_read(part) || part.expires() || !evidence.is_usual(part));
+        let worst = shown().next().map(|(_, delta)| (delta.kind, &delta.entry.part));
+        match (&self.disturbance, self.disturbance.circumstance()) {
+            (Disturbance::Repeat { .. }, _) | (_, Some(Circumstance::Callback(Delivery::Again { .. }))) => Damage::DoneTwice,
+            (_, Some(Circumstance::Callback(_))) => Damage::Race,
+            (_, Some(Circumstance::Start)) => Damage::StartedTwice,
+            (_, Some(Circumstance::Replica)) => Damage::ReplicasDisagree,
+            (_, Some(Circumstance::Reads)) => Damage::Stale,
+            (_, Some(Circumstance::Midway)) => Damage::TornRead,
+            _ if worst.is_some_and(|(_, part)| is_read(part)) => Damage::Stale,
+            (Disturbance::Race, _) | (_, Some(Circumstance::Burst)) => Damage::Race,
+            _ if worst.is_some_and(|(_, part)| part.expires()) => Damage::HalfDone,
+            _ if evidence.trial.is_success(0) && has_no_effect => Damage::Lost,
+            _ if shown().any(is_doubled) => Damage::DoneTwice,
+            _ if evidence.has_given_up() => Damage::GivenUp,
+            _ if matches!(worst, Some((Mismatch::Changed, Part::Call(_)))) => Damage::OtherValues,
             _ => Damage::HalfDone,
         }
     }
 
-    pub(super) fn of_answers(&self, class: Class, damage: Damage, evidence: String) -> Option<Verdict> {
-        let accepting = vec![accepting(damage.word(), ANSWERS, &self.operation)];
-        (!self.is_accepted(damage, ANSWERS)).then_some(Verdict {
-            class,
-            damage,
-            gist: String::new(),
-            evidence: vec![evidence],
-            accepting,
-        })
+    fn unless_accepted(&self, symptom: Symptom) -> Option<Difference> {
+        let accept = accepting(symptom.1.word(), ANSWERS, &self.operation);
+        (!self.is_accepted(symptom.1, ANSWERS)).then(|| apart(symptom, accept))
     }
 
-    /// Whether the team accepts `damage` in the part of `difference`, or in each column that differs. Times and IDs follow those.
-    fn accepts(&self, damage: Damage, difference: &Difference) -> bool {
-        let (part, values) = (difference.entry().part.name(), difference.values());
-        let is_open = |value: &Value| self.is_accepted(damage, &format!("{part}.{}", value.path));
-        self.is_accepted(damage, part)
-            || values.iter().any(is_open) && values.iter().all(|value| value.is_volatile() || is_open(value))
-    }
-
-    pub(super) fn is_accepted(&self, damage: Damage, part: &str) -> bool {
+    fn is_accepted(&self, damage: Damage, part: &str) -> bool {
         [damage.word(), "any"].iter().any(|damage| {
             [&self.operation, "any"]
                 .iter()
@@ -362,9 +276,24 @@ impl Comparison {
     }
 }
 
+fn apart((reason, damage, sentence): Symptom, accept: String) -> Difference {
+    let (kind, severity) = (Mismatch::Other, reason.severity());
+    Difference { part: None, row: None, kind, values: Vec::new(), damage, reason, severity, sentence, accept }
+}
+
+/// The first few of `differences` in words. Each part has its turn before any has a second.
+fn sentences<'a>(differences: impl Iterator<Item = &'a Difference>) -> Vec<String> {
+    let (mut known, mut parts) = (BTreeSet::new(), BTreeSet::new());
+    let mut all = Vec::from_iter(differences.filter(|one| known.insert(&one.sentence)));
+    all.sort_by_cached_key(|one| (!one.severity.fails(), !parts.insert(one.part.clone())));
+    let more = (all.len() > SHOWN).then(|| format!("and {} more; `--json` has all", all.len() - SHOWN));
+    all.iter().take(SHOWN).map(|one| one.sentence.clone()).chain(more).collect()
+}
+
 /// Whether a masked entry removes a row, or changes more in it than its times.
 fn alters_old_row(entry: &Entry) -> bool {
     match entry.change {
+        _ if entry.part.expires() => false,
         Change::Added => false,
         Change::Updated(_) => entry.fields.iter().any(|(_, value)| value.as_deref() != Some(VOLATILE)),
         Change::Removed(_) => true,

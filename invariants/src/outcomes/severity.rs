@@ -1,0 +1,111 @@
+//! How bad a difference is, and why.
+
+use serde::{Deserialize, Serialize};
+
+/// How bad a difference or a finding is, the worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Severity {
+    /// It breaks the application's own intent.
+    High,
+    /// Nothing shows that it is mild.
+    Medium,
+    /// It couldn't be seen or decoded.
+    NotJudged,
+    /// It is shown to be mild.
+    Low,
+}
+
+impl Severity {
+    /// Its name for people.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::High => "high",
+            Self::Medium => "medium",
+            Self::NotJudged => "not judged",
+            Self::Low => "low",
+        }
+    }
+
+    /// Whether it fails by default.
+    pub fn fails(self) -> bool {
+        self <= Self::Medium
+    }
+}
+
+/// Why a difference has its severity, the most harmful first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reason {
+    /// A check that stops the second request in serial order was bypassed.
+    CheckBypassed,
+    /// A confirmed write is done twice.
+    DoneTwice,
+    /// A row lacks its file.
+    MissingFile,
+    /// A confirmed write is lost.
+    LostWrite,
+    /// Accepted work stays as it was at the fault.
+    Stuck,
+    /// Requests that no fault has hit fail.
+    OthersFail,
+    /// No rule explains it.
+    Unexplained,
+    /// A failed call is repeated without backoff.
+    NoBackoff,
+    /// A request is stored as failed, but keeps a call or an amount.
+    NotUndone,
+    /// A write is lost, unless the unusual words of its answer are a refusal.
+    MayBeRefused,
+    /// It couldn't be seen or decoded, or the references disagree about it.
+    Unseen,
+    /// An answer or a log differs. The stores are graded apart.
+    AnswerOnly,
+    /// The application has stored that the request failed.
+    RecordedFailure,
+    /// The application does that without the disturbance too, or nothing promises otherwise.
+    NotPromised,
+    /// It is in a log, a counter of attempts, or a file without a row.
+    Bookkeeping,
+    /// A retry, a later request or an expiry repairs it.
+    Repaired,
+    /// A correct application leaves it too, as the record of a failed attempt. It is no finding.
+    Trace,
+}
+
+impl Reason {
+    fn row(self) -> (Severity, &'static str) {
+        use Severity::{High, Low, Medium, NotJudged};
+        match self {
+            Self::CheckBypassed => (High, "a check that stops the second request was bypassed"),
+            Self::DoneTwice => (High, "a confirmed write is doubled"),
+            Self::MissingFile => (High, "a file is gone, and its row isn't"),
+            Self::LostWrite => (High, "a confirmed write is lost"),
+            Self::Stuck => (High, "accepted work stays stuck"),
+            Self::OthersFail => (High, "requests fail although nothing is down"),
+            Self::Unexplained => (Medium, "nothing shows that it is harmless"),
+            Self::NoBackoff => (Medium, "such retries keep a failing service down"),
+            Self::NotUndone => (Medium, "a request that has failed keeps an effect"),
+            Self::MayBeRefused => {
+                (Medium, "the answer has unusual words; if they are a refusal, only its status is wrong")
+            }
+            Self::Unseen => (NotJudged, "hogwash couldn't see it"),
+            Self::AnswerOnly => (Low, "only an answer or a log differs"),
+            Self::RecordedFailure => (Low, "the application has recorded the failure"),
+            Self::NotPromised => (Low, "the application doesn't promise otherwise"),
+            Self::Bookkeeping => (Low, "only a log, a job's own row or a spare file differs"),
+            Self::Repaired => (Low, "a retry, a later request or an expiry repairs it"),
+            Self::Trace => (Low, "a correct application leaves such traces too"),
+        }
+    }
+
+    /// The severity that it gives.
+    pub fn severity(self) -> Severity {
+        self.row().0
+    }
+
+    /// It as a sentence.
+    pub fn words(self) -> &'static str {
+        self.row().1
+    }
+}
