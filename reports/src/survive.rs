@@ -14,6 +14,7 @@ mod story;
 pub(crate) mod text;
 mod words;
 
+use invariants::outcomes::Severity;
 use sim::plan::Plan;
 use sim::text::{counted, quoted};
 use survive::answer::{Answer, Outcome};
@@ -25,6 +26,9 @@ use survive::{baseline, released, roles};
 
 /// The end of the warning about an `--only` that selects nothing.
 pub(crate) const UNMATCHED: &str = "matches no question";
+
+/// The most findings that a terminal and a pull request tell in full.
+const STORIES_MOST: usize = 5;
 
 /// A survey to show.
 pub(crate) struct Survey<'a> {
@@ -45,6 +49,8 @@ pub(crate) struct Survey<'a> {
     pub(crate) again: String,
     /// The file that describes the system.
     file: Option<&'a std::path::Path>,
+    /// The mildest severity that fails.
+    fail_on: Severity,
 }
 
 /// Answers with one outcome.
@@ -57,7 +63,8 @@ struct Group<'a> {
 impl Group<'_> {
     /// Whether its answers have only reasons, and no figures.
     fn is_without_figures(&self) -> bool {
-        self.outcome.is_untested() && !self.answers.iter().any(|answer| answer.has_stand_ins)
+        self.outcome == Outcome::NotJudged
+            || self.outcome.is_untested() && !self.answers.iter().any(|answer| answer.has_stand_ins)
     }
 }
 
@@ -70,7 +77,7 @@ impl<'a> Survey<'a> {
         about: &'a About,
         call: String,
     ) -> Self {
-        let About { before, notes, rare, seconds, again, file } = about;
+        let About { before, notes, rare, seconds, again, file, fail_on } = about;
         let (before, notes, again) = (before.as_deref(), notes.clone(), again.clone());
         Self {
             plan,
@@ -84,6 +91,7 @@ impl<'a> Survey<'a> {
             call,
             again,
             file: file.as_deref(),
+            fail_on: fail_on.unwrap_or(Severity::Medium),
         }
     }
 
@@ -106,6 +114,7 @@ impl<'a> Survey<'a> {
             ("survived alone, not together", Outcome::Failed, true),
             ("not survived", Outcome::Failed, false),
             ("undecided", Outcome::Undecided, false),
+            ("not judged", Outcome::NotJudged, false),
             ("survived", Outcome::Survived, false),
             ("passed with stand-ins", Outcome::NotTested, true),
             ("not tested", Outcome::NotTested, false),
@@ -127,10 +136,47 @@ impl<'a> Survey<'a> {
         stand_ins::replace_application(self.plan, &self.start.usage)
     }
 
-    /// Whether `answer` fails the survey: it isn't survived, and worse than in the baseline if there is one.
+    /// Whether `answer` would fail the survey without a baseline.
+    fn is_severe(&self, answer: &Answer) -> bool {
+        answer.has_failed() && answer.severity() <= Some(self.fail_on)
+    }
+
+    fn is_failed_by(&self, finding: &Finding<'_>) -> bool {
+        finding.severity <= self.fail_on && finding.answers.iter().any(|answer| self.fails(answer))
+    }
+
+    /// The severity of `finding`, and whether it fails the survey.
+    fn label(&self, finding: &Finding<'_>) -> String {
+        let is_new = |answer: &&Answer| self.before.is_some_and(|before| baseline::is_worse(before, answer));
+        let effect = match () {
+            () if self.is_failed_by(finding) => "fails",
+            () if finding.severity > self.fail_on => "doesn't fail",
+            () if finding.answers.iter().any(is_new) => "new in this release, doesn't fail",
+            () => "known, doesn't fail",
+        };
+        let doubt =
+            if finding.answers.iter().all(|answer| answer.is_unconfirmed) { "not confirmed, " } else { "" };
+        format!("{}, {doubt}{effect}", finding.severity.word())
+    }
+
+    /// The findings, each with whether it is told in full. Those that fail the survey are preferred.
+    fn told(&self) -> Vec<(Finding<'a>, bool)> {
+        let findings = self.findings();
+        let mut order = Vec::from_iter(0..findings.len());
+        order.sort_by_cached_key(|at| !self.is_failed_by(&findings[*at]));
+        order.truncate(STORIES_MOST);
+        findings.into_iter().enumerate().map(|(at, finding)| (finding, order.contains(&at))).collect()
+    }
+
+    /// The number of answers of which a part couldn't be seen.
+    fn not_judged(&self) -> usize {
+        self.answers.iter().filter(|answer| !answer.unseen.is_empty()).count()
+    }
+
+    /// Whether `answer` fails the survey: it is severe enough, and worse than in the baseline if there is one.
     pub(crate) fn fails(&self, answer: &Answer) -> bool {
-        !answer.is_tolerated()
-            && self.before.map_or(answer.has_failed(), |before| {
+        self.is_severe(answer)
+            && self.before.is_none_or(|before| {
                 baseline::is_worse(before, answer) && !released::is_due_to_upgrade(before, answer)
             })
     }
@@ -147,7 +193,7 @@ impl<'a> Survey<'a> {
             lines.push(format!("nothing is worse than the baseline{so_far}"));
         }
         let is_excused = |answer: &&Answer| {
-            !answer.is_tolerated() && baseline::is_worse(before, answer) && !self.fails(answer)
+            self.is_severe(answer) && baseline::is_worse(before, answer) && !self.fails(answer)
         };
         let excused = Vec::from_iter(self.answers.iter().filter(is_excused));
         lines.extend(excused.iter().map(|answer| {
@@ -159,7 +205,7 @@ impl<'a> Survey<'a> {
         }));
         lines.extend(
             (!excused.is_empty())
-                .then(|| format!("to adopt that, write the baseline again: {} --json FILE", self.again)),
+                .then(|| format!("to adopt that, write the baseline again: {} --adopt FILE", self.again)),
         );
         let was_real = |answer: &&Answer| {
             answer.has_stand_ins
@@ -212,20 +258,24 @@ impl<'a> Survey<'a> {
             true => format!(" in {answered} of {}", counted(self.questions, "question")),
             false => String::new(),
         };
-        match (self.findings().len(), untested.count()) {
+        let unseen = (self.not_judged() > 0)
+            .then(|| format!("; {} not judged", counted(self.not_judged(), "question")));
+        let found = match (self.findings().len(), untested.count()) {
             (0, _) if self.lacks_application() => {
                 format!("no finding{so_far}, but the application wasn't tested")
             }
             (0, 0) => format!("no finding{so_far}"),
             (0, untested) => format!("no finding{so_far}, but {} not tested", counted(untested, "question")),
             (findings, _) => format!("{}{so_far}", counted(findings, "finding")),
-        }
+        };
+        found + &unseen.unwrap_or_default()
     }
 
-    /// Whether a question has no answer or is undecided, which `--strict` doesn't allow.
+    /// Whether a question has no answer, is undecided or isn't judged, which `--strict` doesn't allow.
     pub(crate) fn is_weak(&self) -> bool {
         self.answers.len() < self.questions
-            || self.answers.iter().any(|answer| answer.outcome == Outcome::Undecided)
+            || self.not_judged() > 0
+            || self.answers.iter().any(|answer| answer.outcome == Outcome::Undecided || answer.is_unconfirmed)
     }
 
     /// The command that shows an answer's run, or asks the question again.

@@ -2,7 +2,8 @@
 
 use super::mask::Mask;
 use super::{
-    Answer, Circumstance, Comparison, Delivery, Disturbance, HIDDEN_ERROR, Outcome, Part, Reason, Reference, Trial,
+    Answer, Circumstance, Comparison, Delivery, Disturbance, HIDDEN_ERROR, Outcome, Part, Reason, Reference,
+    Trial,
 };
 use crate::damage::Damage;
 use crate::storm;
@@ -54,7 +55,8 @@ impl Trial {
     /// Whether the outcome has the effects of a reference, whatever its answers.
     pub fn has_effects_of_a_reference(&self) -> bool {
         let mask = Mask::of(self.references.iter());
-        let effects = |outcome: &Outcome| mask.apply(&outcome.entries).into_iter().filter(|(part, _)| !part.expires());
+        let effects =
+            |outcome: &Outcome| mask.apply(&outcome.entries).into_iter().filter(|(part, _)| !part.expires());
         let mut repeats = self.references.iter().flat_map(|one| &one.repeats);
         repeats.any(|repeat| effects(repeat).eq(effects(&self.observed)))
     }
@@ -64,7 +66,8 @@ impl Trial {
         let Some(Some(answer)) = self.observed.answers.get(request) else { return false };
         let alike = self.usual_answers(request).filter(|usual| usual.status == answer.status);
         let usual = Vec::from_iter(alike.map(|usual| &usual.wording));
-        let is_dropped = |text: &u16| usual.iter().all(|all| all.contains(text)) && !answer.wording.contains(text);
+        let is_dropped =
+            |text: &u16| usual.iter().all(|all| all.contains(text)) && !answer.wording.contains(text);
         self.is_success(request)
             && answer.wording.iter().any(|text| usual.iter().all(|all| !all.contains(text)))
             && usual.iter().copied().flatten().any(is_dropped)
@@ -103,7 +106,9 @@ impl Trial {
             .filter_map(|(index, answer)| Some((index, answer.as_ref()?)));
         let is_error = |(request, answer): &(usize, &Answer)| {
             answer.is_server_error()
-                && self.usual_answers(*request).all(|usual| (usual.status, &usual.error) != (answer.status, &answer.error))
+                && self
+                    .usual_answers(*request)
+                    .all(|usual| (usual.status, &usual.error) != (answer.status, &answer.error))
         };
         answers.filter(is_error).map(|(_, answer)| answer)
     }
@@ -111,11 +116,18 @@ impl Trial {
 
 impl Comparison {
     pub(super) fn symptoms(&self) -> impl Iterator<Item = Symptom> {
-        let jobs = self.context.failed_jobs.iter().map(|job| (Reason::AnswerOnly, Damage::Fails, job.clone()));
-        [self.failures(), self.equal_numbers(), self.lasting_harm(), self.retry_storm(), self.refused_callback()]
-            .into_iter()
-            .flatten()
-            .chain(jobs)
+        let jobs =
+            self.context.failed_jobs.iter().map(|job| (Reason::AnswerOnly, Damage::Fails, job.clone()));
+        [
+            self.failures(),
+            self.equal_numbers(),
+            self.lasting_harm(),
+            self.retry_storm(),
+            self.refused_callback(),
+        ]
+        .into_iter()
+        .flatten()
+        .chain(jobs)
     }
 
     /// Requests that fail although no fault has hit them.
@@ -177,7 +189,8 @@ impl Comparison {
     fn retry_storm(&self) -> Option<Symptom> {
         let Disturbance::Fault { tries_ns, .. } = &self.disturbance else { return None };
         let mut entries = self.trial.references.iter().flat_map(|reference| &reference.repeats[0].entries);
-        let took = length(storm::length_ns(tries_ns, entries.all(|entry| matches!(entry.part, Part::Read(_))))?);
+        let took =
+            length(storm::length_ns(tries_ns, entries.all(|entry| matches!(entry.part, Part::Read(_))))?);
         let sentence = format!("one request causes {} tries of that call within {took}", tries_ns.len());
         Some((Reason::NoBackoff, Damage::RetryStorm, sentence))
     }
@@ -187,7 +200,8 @@ impl Comparison {
         let is_early = self.disturbance.circumstance() == Some(&Circumstance::Callback(Delivery::Early));
         let answer = self.trial.observed.answers.get(1)?.as_ref()?;
         (is_early && self.trial.is_success(0) && answer.status >= Some(400)).then(|| {
-            let sentence = format!("long after its cause is over, the callback still gets {}", answer.words());
+            let sentence =
+                format!("long after its cause is over, the callback still gets {}", answer.words());
             (Reason::Unexplained, Damage::Fails, sentence)
         })
     }

@@ -88,9 +88,10 @@ impl Difference {
     pub(super) fn gist(&self) -> String {
         let Some(part) = self.part.clone() else { return String::new() };
         if self.kind == Mismatch::Changed {
-            let first = self.values.iter().min_by_key(|value| {
-                (value.found == value.expected, value.is_volatile(), !value.is_number())
-            });
+            let first = self
+                .values
+                .iter()
+                .min_by_key(|value| (value.found == value.expected, value.is_volatile(), !value.is_number()));
             return format!("{} in {}", listed(first.map_or(&[], std::slice::from_ref)), part.name());
         } else if self.row.is_some() || self.kind == Mismatch::Other {
             return self.sentence.clone();
@@ -244,7 +245,9 @@ impl Delta {
         let Self { kind, entry: Entry { part, change, fields, .. }, values } = self;
         let (name, is_row) = (part.name(), matches!(part, Part::Table(_)));
         match (kind, change) {
-            (Other, _) => format!("the request is stored as failed, but {name} isn't undone{}", shown(fields)),
+            (Other, _) => {
+                format!("the request is stored as failed, but {name} isn't undone{}", shown(fields))
+            }
             (Changed, Change::Updated(key)) => format!("{name}, row {}: {}", cut(key), listed(values)),
             (Changed, _) if is_row => format!("{name}, new row: {}", listed(values)),
             (Changed, _) => format!("{name}: {}", listed(values)),

@@ -39,9 +39,12 @@ impl<'a> Evidence<'a> {
             comparison,
             trial,
             observed: mask.apply(&trial.observed.entries),
-            references: references.map(|all| all.iter().map(|one| mask.apply(&one.entries)).collect()).collect(),
+            references: references
+                .map(|all| all.iter().map(|one| mask.apply(&one.entries)).collect())
+                .collect(),
             earlier: mask.apply(comparison.disturbance.earlier().unwrap_or_default()),
-            is_confirmed: (0..trial.observed.answers.len()).all(|request| comparison.trial.is_success(request)),
+            is_confirmed: (0..trial.observed.answers.len())
+                .all(|request| comparison.trial.is_success(request)),
             failures: Vec::new(),
             sequel,
         };
@@ -92,10 +95,15 @@ impl<'a> Evidence<'a> {
     /// The values that a column of `row` may have had at the fault. An earlier row without fields may have had any.
     fn at_fault<'b>(&'b self, row: &'b Entry, path: &str) -> Vec<&'b str> {
         let mut values = values_at(&self.earlier, &row.part, path);
-        if entries(&self.earlier, &row.part).iter().any(|one| one.change == row.change && one.fields.is_empty()) {
+        if entries(&self.earlier, &row.part)
+            .iter()
+            .any(|one| one.change == row.change && one.fields.is_empty())
+        {
             values.push("");
         } else if values.is_empty() {
-            values.extend(row.before.iter().filter(|(own, _)| own == path).filter_map(|(_, old)| old.as_deref()));
+            values.extend(
+                row.before.iter().filter(|(own, _)| own == path).filter_map(|(_, old)| old.as_deref()),
+            );
         }
         values
     }
@@ -138,7 +146,9 @@ impl<'a> Evidence<'a> {
                 (_, Change::Updated(_)) => {
                     has_failed_itself
                         && part.is_lasting()
-                        && !(self.is_queue(part) || self.is_changed_by_refusals(part) || self.failures.contains(entry))
+                        && !(self.is_queue(part)
+                            || self.is_changed_by_refusals(part)
+                            || self.failures.contains(entry))
                         && fields.iter().any(is_amount)
                 }
                 _ => false,

@@ -6,8 +6,8 @@ use super::evidence::Evidence;
 use super::mask::{Mask, Parts, VOLATILE, entries};
 use super::table::Case;
 use super::{
-    Answer, Change, Circumstance, Comparison, Delivery, Difference, Disturbance, Entry, HIDDEN_ERROR, Mismatch,
-    Part, Reason, Reference, Severity, Trial, Verdict, accepting,
+    Answer, Change, Circumstance, Comparison, Delivery, Difference, Disturbance, Entry, HIDDEN_ERROR,
+    Mismatch, Part, Reason, Reference, Severity, Trial, Verdict, accepting,
 };
 use crate::damage::Damage;
 use std::cmp::Reverse;
@@ -50,7 +50,19 @@ impl Comparison {
     /// A comparison with no further evidence.
     pub fn new(operation: String, disturbance: Disturbance, trial: Trial) -> Self {
         let (step, story, inputs, queues, accepted, of_start, context, setup) = Default::default();
-        Self { operation, step, story, disturbance, trial, inputs, queues, accepted, of_start, context, setup }
+        Self {
+            operation,
+            step,
+            story,
+            disturbance,
+            trial,
+            inputs,
+            queues,
+            accepted,
+            of_start,
+            context,
+            setup,
+        }
     }
 
     /// How the outcome differs from all references; `None` if it equals one, and all was seen.
@@ -61,7 +73,8 @@ impl Comparison {
         }
         let Graded { reference, mut differences, remarks } = graded;
         differences.extend(self.symptoms().filter_map(|symptom| self.unless_accepted(symptom)));
-        let unseen = |sentence: &String| apart((Reason::Unseen, Damage::Fails, sentence.clone()), String::new());
+        let unseen =
+            |sentence: &String| apart((Reason::Unseen, Damage::Fails, sentence.clone()), String::new());
         differences.extend(self.context.unseen.iter().map(unseen));
         differences.sort_by_key(|one| {
             let is_guard = one.part.as_ref().is_some_and(|part| self.context.guards.contains(part.name()));
@@ -85,17 +98,22 @@ impl Comparison {
 
     /// Whether all is right if an answer with a status of success and unusual words is a refusal.
     fn is_right_if_refused(&self) -> bool {
-        (0..self.trial.observed.answers.len()).filter(|request| self.trial.may_be_refused(*request)).any(|request| {
-            let mut refused = self.clone();
-            refused.trial.observed.answers[request] = Some(Answer { status: Some(HIDDEN_ERROR), ..Answer::default() });
-            refused.effects().is_right()
-        })
+        (0..self.trial.observed.answers.len()).filter(|request| self.trial.may_be_refused(*request)).any(
+            |request| {
+                let mut refused = self.clone();
+                refused.trial.observed.answers[request] =
+                    Some(Answer { status: Some(HIDDEN_ERROR), ..Answer::default() });
+                refused.effects().is_right()
+            },
+        )
     }
 
     /// The differences in stores, calls and reads, before and after the user's retry.
     fn effects(&self) -> Graded {
-        let retry = if let Disturbance::Fault { retry, .. } = &self.disturbance { retry.as_ref() } else { None };
-        let mask = Mask::of(self.trial.references.iter().chain(retry.iter().flat_map(|retry| &retry.references)));
+        let retry =
+            if let Disturbance::Fault { retry, .. } = &self.disturbance { retry.as_ref() } else { None };
+        let mask =
+            Mask::of(self.trial.references.iter().chain(retry.iter().flat_map(|retry| &retry.references)));
         let evidence = Evidence::new(self, &self.trial, &mask);
         let mut first = self.by_answers(&evidence);
         let Some(retry) = retry.filter(|_| !evidence.has_given_up()) else { return first };
@@ -103,14 +121,17 @@ impl Comparison {
         let answer = retry.observed.answers.first().cloned().flatten().unwrap_or_default();
         if first.fails() && later.fails() {
             let worst = later.findings().min_by_key(|one| one.rank());
-            let told = |one: &Difference| format!("after a retry, which gets {}: {}", answer.words(), one.sentence);
+            let told =
+                |one: &Difference| format!("after a retry, which gets {}: {}", answer.words(), one.sentence);
             first.remarks.extend(worst.map(told));
             later.differences.retain(|one| one.severity == Severity::High);
         } else if !first.is_right() && !later.fails() {
             // Other users may meet an old row that is half changed.
             let is_visible = evidence.observed.values().flatten().any(alters_old_row);
             first.regrade(if is_visible { Reason::Repaired } else { Reason::Trace }, Difference::is_finding);
-            first.remarks.extend(is_visible.then(|| "that lasts until the user sends the request again".to_owned()));
+            first
+                .remarks
+                .extend(is_visible.then(|| "that lasts until the user sends the request again".to_owned()));
         }
         first.differences.append(&mut later.differences);
         if answer.is_open() && retry.usual_answers(0).all(|usual| usual.status != answer.status) {
@@ -126,10 +147,14 @@ impl Comparison {
     fn by_answers(&self, evidence: &Evidence<'_>) -> Graded {
         let (trial, is_repeat) = (&self.trial, matches!(self.disturbance, Disturbance::Repeat { .. }));
         // An order without an acknowledged request explains nothing.
-        let any = || self.nearest(evidence, |one| trial.has_successes(one)).or_else(|| self.nearest(evidence, |_| true));
-        let may_be_done =
-            !evidence.is_confirmed && matches!(self.disturbance, Disturbance::Fault { .. } | Disturbance::Race);
-        let (mut graded, damage, sentence) = match self.nearest(evidence, |one| is_repeat || trial.fits(one)) {
+        let any = || {
+            self.nearest(evidence, |one| trial.has_successes(one))
+                .or_else(|| self.nearest(evidence, |_| true))
+        };
+        let may_be_done = !evidence.is_confirmed
+            && matches!(self.disturbance, Disturbance::Fault { .. } | Disturbance::Race);
+        let (mut graded, damage, sentence) = match self.nearest(evidence, |one| is_repeat || trial.fits(one))
+        {
             Some(fitting) if fitting.is_right() || !may_be_done => return fitting,
             Some(fitting) => match any().filter(Graded::is_right) {
                 Some(done) => (
@@ -142,7 +167,11 @@ impl Comparison {
             None => (any().unwrap_or_default(), Damage::Race, "no order of the requests gives these answers"),
         };
         if graded.is_right() {
-            graded.differences.extend(self.unless_accepted((Reason::AnswerOnly, damage, sentence.to_owned())));
+            graded.differences.extend(self.unless_accepted((
+                Reason::AnswerOnly,
+                damage,
+                sentence.to_owned(),
+            )));
         } else {
             graded.remarks.push(sentence.to_owned());
         }
@@ -165,13 +194,15 @@ impl Comparison {
         let kept = evidence.not_undone().map(|entry| Delta::whole(Mismatch::Other, entry.clone()));
         all.extend(kept.map(|delta| (Reason::NotUndone, delta)));
         all.sort_by_key(|(reason, _)| *reason);
-        let (usual, mut graded) = (self.damage(evidence, &all), Graded { reference: Some(index), ..Graded::default() });
+        let (usual, mut graded) =
+            (self.damage(evidence, &all), Graded { reference: Some(index), ..Graded::default() });
         for (reason, delta) in &all {
             let is_absent = usual == Damage::DoneTwice && delta.kind == Mismatch::Missing;
             let (damage, part) = (if is_absent { Damage::HalfDone } else { usual }, delta.entry.part.name());
             let is_open = |value: &Value| self.is_accepted(damage, &format!("{part}.{}", value.path));
             // The times and IDs of a row follow its accepted columns.
-            let has_open = all.iter().any(|(_, other)| other.entry == delta.entry && other.values.iter().any(is_open));
+            let has_open =
+                all.iter().any(|(_, other)| other.entry == delta.entry && other.values.iter().any(is_open));
             let mut rest = delta.clone();
             rest.values.retain(|value| !(is_open(value) || has_open && value.is_volatile()));
             if self.is_accepted(damage, part) || has_open && rest.values.is_empty() {
@@ -180,7 +211,8 @@ impl Comparison {
             if self.is_work_of_start(delta, delta.values.first()) {
                 graded.remarks = vec!["a restart does that without any request too".to_owned()];
             }
-            let mut difference = rest.graded(*reason, damage, accepting(damage.word(), part, &self.operation));
+            let mut difference =
+                rest.graded(*reason, damage, accepting(damage.word(), part, &self.operation));
             if *reason == Reason::Unseen {
                 difference.sentence = format!("{part} differs even between runs without faults");
             }
@@ -207,10 +239,15 @@ impl Comparison {
                     columns.insert(case.reason(), Vec::new());
                 } else {
                     for value in &delta.values {
-                        columns.entry(Case { value: Some(value), ..case }.reason()).or_default().push(value.clone());
+                        columns
+                            .entry(Case { value: Some(value), ..case }.reason())
+                            .or_default()
+                            .push(value.clone());
                     }
                 }
-                all.extend(columns.into_iter().map(|(reason, values)| (reason, Delta { values, ..delta.clone() })));
+                all.extend(
+                    columns.into_iter().map(|(reason, values)| (reason, Delta { values, ..delta.clone() })),
+                );
             }
         }
         all
@@ -228,9 +265,13 @@ impl Comparison {
 
     /// Whether restarted programs make such a change without any request too.
     pub(super) fn is_work_of_start(&self, Delta { kind, entry, .. }: &Delta, value: Option<&Value>) -> bool {
-        let has_column = |own: &Entry| value.is_none_or(|value| own.fields.iter().any(|(path, _)| *path == value.path));
+        let has_column =
+            |own: &Entry| value.is_none_or(|value| own.fields.iter().any(|(path, _)| *path == value.path));
         *kind != Mismatch::Missing
-            && self.of_start.iter().any(|own| (&own.part, &own.change) == (&entry.part, &entry.change) && has_column(own))
+            && self
+                .of_start
+                .iter()
+                .any(|own| (&own.part, &own.change) == (&entry.part, &entry.change) && has_column(own))
     }
 
     /// The word for `all` differences, which begin with the worst. It names a finding, and decides no severity.
@@ -238,14 +279,18 @@ impl Comparison {
         let shown = || all.iter().filter(|(reason, _)| !matches!(reason, Reason::Trace | Reason::Unseen));
         let is_read = |part: &Part| matches!(part, Part::Read(_));
         let is_doubled = |(reason, delta): &(Reason, Delta)| {
-            *reason == Reason::DoneTwice || delta.kind == Mismatch::Doubled || reason.severity().fails() && delta.is_doubled()
+            *reason == Reason::DoneTwice
+                || delta.kind == Mismatch::Doubled
+                || reason.severity().fails() && delta.is_doubled()
         };
         // A restart may write to a table that the request never does.
         let has_no_effect =
             evidence.observed.keys().all(|part| is_read(part) || part.expires() || !evidence.is_usual(part));
         let worst = shown().next().map(|(_, delta)| (delta.kind, &delta.entry.part));
         match (&self.disturbance, self.disturbance.circumstance()) {
-            (Disturbance::Repeat { .. }, _) | (_, Some(Circumstance::Callback(Delivery::Again { .. }))) => Damage::DoneTwice,
+            (Disturbance::Repeat { .. }, _) | (_, Some(Circumstance::Callback(Delivery::Again { .. }))) => {
+                Damage::DoneTwice
+            }
             (_, Some(Circumstance::Callback(_))) => Damage::Race,
             (_, Some(Circumstance::Start)) => Damage::StartedTwice,
             (_, Some(Circumstance::Replica)) => Damage::ReplicasDisagree,

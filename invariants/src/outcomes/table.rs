@@ -189,16 +189,21 @@ impl Case<'_> {
     fn follows_from_the_experiment(&self) -> bool {
         let is_stuck = |value: &Value| {
             let was_there = |text: &Option<String>| Some(self.was_at_fault(&value.path, text.as_deref()?));
-            !value.is_volatile() && (was_there(&value.found), was_there(&value.expected)) == (Some(true), Some(false))
+            !value.is_volatile()
+                && (was_there(&value.found), was_there(&value.expected)) == (Some(true), Some(false))
         };
         let is_known = |(path, value): &(String, Option<String>)| {
             let known = self.evidence.usual_values(self.part(), path);
             value.as_deref().is_none_or(|value| known.is_empty() || known.contains(&value))
         };
         match self.circumstance() {
-            Some(Circumstance::Text) => !(self.is_missing() || self.is_table() && self.value.is_some_and(is_stuck)),
+            Some(Circumstance::Text) => {
+                !(self.is_missing() || self.is_table() && self.value.is_some_and(is_stuck))
+            }
             Some(Circumstance::Start) => self.value.and_then(Value::excess).is_none_or(|excess| excess < 0.0),
-            Some(Circumstance::Midway) => self.delta.entry.fields.iter().all(is_known) || self.varies_without_faults(),
+            Some(Circumstance::Midway) => {
+                self.delta.entry.fields.iter().all(is_known) || self.varies_without_faults()
+            }
             Some(Circumstance::Burst) => self.varies_without_faults(),
             // Equal entries of a stream count once, and in a race their times may be equal too.
             _ => {
@@ -233,10 +238,13 @@ impl Case<'_> {
         let (evidence, part) = (self.evidence, self.part());
         let has_failed = !evidence.is_confirmed || evidence.has_given_up();
         if !self.is_fault() {
-            return self.is_race() && has_failed && (self.is_touch() || self.is_surplus() && !evidence.is_usual(part));
+            return self.is_race()
+                && has_failed
+                && (self.is_touch() || self.is_surplus() && !evidence.is_usual(part));
         }
         let is_extra = self.is_surplus() && self.delta.kind == Mismatch::Extra && !part.has_files();
-        let is_like_success = || evidence.repeats().any(|repeat| self.rows(repeat).contains(&self.delta.entry));
+        let is_like_success =
+            || evidence.repeats().any(|repeat| self.rows(repeat).contains(&self.delta.entry));
         match (part, self.value) {
             (Part::Read(_), _) => false,
             (Part::Call(_), _) => {
@@ -245,13 +253,19 @@ impl Case<'_> {
             }
             (_, Some(value)) => {
                 let is_job = self.is_new() && evidence.is_queue(part);
-                let has_row_for_each = self.rows(&evidence.observed).len() > self.rows(&self.expected[0]).len();
-                let is_error = value.expected.is_none() && (self.is_new() || has_failed || evidence.is_queue(part));
+                let has_row_for_each =
+                    self.rows(&evidence.observed).len() > self.rows(&self.expected[0]).len();
+                let is_error =
+                    value.expected.is_none() && (self.is_new() || has_failed || evidence.is_queue(part));
                 self.is_new() && has_row_for_each && value.is_number()
                     || !self.is_as_at_fault() && (is_error || is_job && value.is_number())
             }
-            _ if !is_extra || self.is_leftover() && evidence.is_input(part) && !evidence.has_given_up() => false,
-            _ if !evidence.is_usual(part) => has_failed || evidence.is_queue(part) || !evidence.is_input(part),
+            _ if !is_extra || self.is_leftover() && evidence.is_input(part) && !evidence.has_given_up() => {
+                false
+            }
+            _ if !evidence.is_usual(part) => {
+                has_failed || evidence.is_queue(part) || !evidence.is_input(part)
+            }
             _ if has_failed => evidence.has_given_up() || !is_like_success(),
             _ => !self.was_complete(),
         }
@@ -301,7 +315,9 @@ impl Case<'_> {
             None => *self.disturbance() == Disturbance::Repeat { has_key: false, has_id: false },
             Some(Delivery::Late) => true,
             // In the other order, there may be nothing to take back.
-            Some(Delivery::OutOfOrder) if self.rows(&self.evidence.observed).is_empty() => self.lacks_callback(),
+            Some(Delivery::OutOfOrder) if self.rows(&self.evidence.observed).is_empty() => {
+                self.lacks_callback()
+            }
             Some(_) => !self.evidence.is_confirmed,
         }
     }
@@ -335,7 +351,8 @@ impl Case<'_> {
     /// No transaction spans a file and its row, and a file too many is the lesser harm.
     fn is_spare_file(&self) -> bool {
         let has_rows = self.evidence.usual_parts().any(|part| part.is_lasting() && !part.has_files());
-        let is_draft = self.delta.kind == Mismatch::Extra && self.is_fault() && !self.evidence.is_input(self.part());
+        let is_draft =
+            self.delta.kind == Mismatch::Extra && self.is_fault() && !self.evidence.is_input(self.part());
         self.part().has_files() && self.is_surplus() && (has_rows || is_draft)
     }
 
@@ -349,12 +366,15 @@ impl Case<'_> {
         let keeps_work = match self.value {
             Some(Value { path, expected, .. }) => {
                 let [with, without] = [reference, alone].map(|parts| values_at(parts, self.part(), path));
-                with != without && (!without.is_empty() || expected.as_deref().is_some_and(|one| with.contains(&one)))
+                with != without
+                    && (!without.is_empty() || expected.as_deref().is_some_and(|one| with.contains(&one)))
             }
             None if self.is_missing() => self.is_new() && self.rows(observed).contains(&self.delta.entry),
             None => self.rows(reference) != self.rows(alone),
         };
-        sequel.tables.contains(self.part().name()) && self.rows(observed) == self.rows(reference) && keeps_work
+        sequel.tables.contains(self.part().name())
+            && self.rows(observed) == self.rows(reference)
+            && keeps_work
     }
 }
 
@@ -365,13 +385,19 @@ impl Case<'_> {
         let is_removal = |entry: &Entry| matches!(entry.change, Change::Removed(_));
         let mut folders = evidence.usual_parts().filter(|part| part.has_files());
         if self.part().has_files() {
-            let is_gone = self.value.is_none() && self.is_missing() != is_removal(&self.delta.entry) && !self.is_surplus();
+            let is_gone = self.value.is_none()
+                && self.is_missing() != is_removal(&self.delta.entry)
+                && !self.is_surplus();
             is_gone && evidence.usual_parts().any(|part| part.is_lasting() && !part.has_files())
         } else if self.is_missing() && is_removal(&self.delta.entry) {
             folders.any(|folder| entries(&evidence.observed, folder).iter().any(is_removal))
         } else {
-            let files = |parts: &Parts, folder| entries(parts, folder).iter().filter(|one| one.change == Change::Added).count();
-            let lacks = |folder| evidence.repeats().any(|usual| files(usual, folder) > files(&evidence.observed, folder));
+            let files = |parts: &Parts, folder| {
+                entries(parts, folder).iter().filter(|one| one.change == Change::Added).count()
+            };
+            let lacks = |folder| {
+                evidence.repeats().any(|usual| files(usual, folder) > files(&evidence.observed, folder))
+            };
             self.is_table() && self.is_leftover() && folders.any(lacks)
         }
     }
@@ -380,8 +406,11 @@ impl Case<'_> {
         let Evidence { comparison, trial, is_confirmed, .. } = self.evidence;
         let is_guard = comparison.context.guards.contains(self.part().name());
         let is_refused_in_order = !trial.references.iter().any(|reference| trial.fits(reference));
-        let matters = self.part().receiver().is_some() || self.is_table() && self.evidence.is_input(self.part());
-        self.is_race() && *is_confirmed && (is_guard && self.value.is_none() || is_refused_in_order && matters)
+        let matters =
+            self.part().receiver().is_some() || self.is_table() && self.evidence.is_input(self.part());
+        self.is_race()
+            && *is_confirmed
+            && (is_guard && self.value.is_none() || is_refused_in_order && matters)
     }
 
     fn is_done_twice(&self) -> bool {

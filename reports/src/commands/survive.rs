@@ -27,6 +27,7 @@ use choice::{check_words, chosen, named, unmatched};
 use clap::Args;
 use described::{Described, described};
 use files::{Files, files_of, make_folders, read_baseline, write_files};
+use invariants::outcomes::Severity;
 use render::terminal::Paint;
 use scenarios::fuzz::Shard;
 use scenarios::sandbox::Cut;
@@ -63,10 +64,16 @@ pub struct SurviveArgs {
     /// Also ask the questions that seldom show what others don't
     #[arg(long)]
     pub all: bool,
-    /// Begin no further question after this time; the likeliest come first, and the same command continues
+    /// End after this time; the likeliest questions come first, and the same command continues
     #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
     pub time_limit: Option<u64>,
-    /// Fail if a question has no answer, or is undecided
+    /// The mildest severity that fails the survey: high, medium or low [default: medium]
+    #[arg(long, value_name = "SEVERITY", value_parser = severity)]
+    pub fail_on: Option<Severity>,
+    /// Record today's findings as known: write this file for `--baseline`, and don't fail for them
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "check", "shard", "list"])]
+    pub adopt: Option<PathBuf>,
+    /// Fail if a question has no answer, is undecided or isn't judged
     #[arg(long)]
     pub strict: bool,
     /// List the questions, and ask none; with `-v`, also their IDs
@@ -81,7 +88,7 @@ pub struct SurviveArgs {
     /// How long any outage may last [default: an outage counts only if a cache or replica fails]
     #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
     pub errors_for: Option<u64>,
-    /// Fail only for what got worse since this file was written by `--json`
+    /// Fail only for what got worse since this file was written by `--adopt` or `--json`
     #[arg(long, value_name = "FILE")]
     pub baseline: Option<PathBuf>,
     /// Write the findings and answers as JSON lines
@@ -126,6 +133,11 @@ pub struct SurviveArgs {
     /// Flags for compose files.
     #[command(flatten)]
     pub compose: ComposeArgs,
+}
+
+fn severity(word: &str) -> Result<Severity, &'static str> {
+    let mut all = [Severity::High, Severity::Medium, Severity::Low].into_iter();
+    all.find(|severity| severity.word() == word).ok_or("write high, medium or low")
 }
 
 pub(super) fn say(program: &Program, text: &str) {
@@ -261,7 +273,7 @@ impl Opened<'_> {
     }
 
     fn is_stopped(&self) -> bool {
-        self.system.stop.load(Ordering::Relaxed)
+        self.system.is_stopped()
     }
 
     /// Says why it can't be asked.
@@ -321,8 +333,7 @@ fn ask_all(
     let study = study.map_err(of_start).inspect_err(|_| say_notes(program, &opened.notes()))?;
     let first =
         study.map(|study| experiments::ask(program, arguments, opened, &study, before)).transpose()?;
-    let is_over =
-        opened.is_stopped() || opened.system.deadline.is_some_and(|deadline| deadline <= Instant::now());
+    let is_over = opened.is_stopped() || opened.system.is_late();
     if let Some(mut first) = first.flatten() {
         let is_left = !first.is_all && (is_over || first.got.error.is_some());
         let started = (!first.is_all && !is_left).then(|| opened.start(program, &journal));
@@ -408,8 +419,10 @@ fn run(
     }
     fixes::locate(program, arguments, &system, file.as_deref(), &mut answers);
     let questions = usize::from(start.answer().is_some()) + asked.len();
+    let adopted = arguments.adopt.as_ref().map(|_| answers.clone());
     let about = About {
-        before: before.map(|before| survive::released::translated(before, &all)),
+        before: before.map(|before| survive::released::translated(before, &all)).or(adopted),
+        fail_on: arguments.fail_on,
         notes,
         rare: if arguments.only.is_empty() { rare } else { 0 },
         seconds: begun.elapsed().as_secs(),
@@ -419,6 +432,17 @@ fn run(
     let survey = Survey::of(&system.plan, &start, &answers, questions, &about, call(program));
     // A full disk takes nothing from what is printed.
     let mut unwritten = show(program, &files_of(arguments), &survey);
+    if let Some(path) = arguments.adopt.as_ref().filter(|_| unwritten.is_empty()) {
+        let path = path.display().to_string();
+        say(
+            program,
+            &format!(
+                "commit {path}; this fails only for new findings: {} --baseline {}",
+                about.again,
+                quoted(&path)
+            ),
+        );
+    }
     if let Some(shard) = arguments.shard {
         let part = Part::new(shard, &all, system.plan.clone(), start.clone(), answers.clone(), about.clone());
         unwritten.extend(part.keep(&system.store).err());
@@ -430,7 +454,7 @@ fn run(
         None => journals.iter().for_each(Journal::close),
         Some(left) => say(program, &left),
     }
-    if answers.len() < questions && system.stop.load(Ordering::Relaxed) {
+    if survey.is_weak() && system.stop.load(Ordering::Relaxed) {
         return Ok(Exit::Interrupted);
     }
     // Other shards may have tested something.
@@ -511,6 +535,7 @@ pub(super) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -
     flags.extend(arguments.back_after.map(|back_ns| ("--back-after", sim::duration_text::format(back_ns))));
     flags.extend(arguments.errors_for.map(|most_ns| ("--errors-for", sim::duration_text::format(most_ns))));
     flags.extend(arguments.rules.iter().map(|path| ("--rules", path.display().to_string())));
+    flags.extend(arguments.fail_on.map(|severity| ("--fail-on", severity.word().to_owned())));
     flags.extend(arguments.costs.iter().map(|path| ("--costs", path.clone())));
     let cpu_ns = program.common.cpu_limit.and_then(|limit| u64::try_from(limit.as_nanos()).ok());
     flags.extend(cpu_ns.map(|limit_ns| ("--cpu-limit", sim::duration_text::format(limit_ns))));

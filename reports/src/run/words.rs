@@ -191,6 +191,9 @@ fn of_effects(fact: &Fact) -> String {
         }
         Fact::Quiet { obstacle } if obstacle.is_empty() => "ends the round".to_owned(),
         Fact::Quiet { obstacle } => format!("can't judge the round: {obstacle}"),
+        Fact::Compare { experiment, .. } if experiment.is_empty() => {
+            "compares the calls of the round".to_owned()
+        }
         Fact::Compare { experiment, .. } => format!("has the outcome of the experiment {experiment}"),
         Fact::Untested { experiment, reason, .. } => {
             format!("can't make the experiment {experiment}: {reason}")

@@ -10,15 +10,18 @@ use survive::story::Story;
 /// The page of `run`, if it has the result of an experiment. `replay` is the command that repeats it.
 pub(crate) fn html(run: &PastRun, replay: &str) -> Option<String> {
     let compared = run.events().filter_map(|event| match event.fact {
-        Fact::Compare { experiment, json } => Some((experiment, json)),
+        Fact::Compare { experiment, json } if !experiment.is_empty() => Some((experiment, json)),
         _ => None,
     });
-    let (mut failed, mut held) = (Vec::new(), Vec::new());
+    let (mut failed, mut held, mut unseen) = (Vec::new(), Vec::new(), Vec::new());
     for (experiment, json) in compared {
-        serde_json::from_str::<Comparison>(&json).ok()?;
+        let verdict = serde_json::from_str::<Comparison>(&json).ok()?.verdict();
         match Story::of_json(&json, &experiment) {
             Some(story) => failed.push(story),
-            None => held.push(experiment),
+            None => match verdict.and_then(|verdict| verdict.unseen().next()) {
+                Some(why) => unseen.push(format!("{experiment}: {why}")),
+                None => held.push(experiment),
+            },
         }
     }
     if let [story] = &mut failed[..] {
@@ -30,6 +33,9 @@ pub(crate) fn html(run: &PastRun, replay: &str) -> Option<String> {
     let others = Vec::from_iter(others.map(|broken| format!("{}: {}", broken.invariant, broken.message)));
     let title = match (failed.first(), held.len()) {
         (Some(story), _) => story.headline.clone(),
+        (None, _) if others.is_empty() && !unseen.is_empty() => {
+            format!("{} not judged", sim::text::counted(unseen.len(), "experiment"))
+        }
         (None, 0) => return None,
         (None, count) if others.is_empty() => {
             format!("No finding in {}", sim::text::counted(count, "experiment"))
@@ -40,7 +46,9 @@ pub(crate) fn html(run: &PastRun, replay: &str) -> Option<String> {
         for (index, told) in failed.iter().enumerate() {
             diagram::section(body, told, index > 0);
         }
-        for (title, lines) in [("also violated", &others), ("experiments that held", &held)] {
+        for (title, lines) in
+            [("also violated", &others), ("not judged", &unseen), ("experiments that held", &held)]
+        {
             if !lines.is_empty() {
                 body.leaf("h2", &[], title);
                 body.element("ul", &[], |list| lines.iter().for_each(|line| list.leaf("li", &[], line)));

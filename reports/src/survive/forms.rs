@@ -12,6 +12,7 @@ pub(crate) fn line(answer: &Answer) -> Value {
     let mut line = json!(answer);
     line["v"] = json!(1);
     line["type"] = json!("answer");
+    line["severity"] = json!(answer.severity());
     line
 }
 
@@ -19,13 +20,17 @@ pub(crate) fn line(answer: &Answer) -> Value {
 pub(crate) fn findings(survey: &Survey<'_>) -> Vec<Value> {
     let lines = (1..).zip(survey.findings()).map(|(rank, finding): (usize, _)| {
         let questions: Vec<&str> = finding.answers.iter().map(|answer| answer.id.as_str()).collect();
+        let setup = finding.broken.and_then(|broken| broken.setup.as_deref());
         json!({"v": 1, "type": "finding", "rank": rank, "id": finding.cause.key(), "class": finding.class,
             "headline": finding.headline, "extent": finding.extent, "questions": questions, "evidence": finding.evidence,
             "safeguards": finding.safeguards, "command": survey.command(finding.answers[0]),
             "story": finding.story, "location": finding.story.as_ref().and_then(Story::location), "check": survey.check(&finding),
             "has-stand-ins": finding.answers.iter().all(|answer| answer.has_stand_ins),
-            "fails": finding.answers.iter().any(|answer| !answer.is_tolerated()),
-            "is-new": finding.answers.iter().any(|answer| survey.fails(answer))})
+            "severity": finding.severity, "reason": finding.reason(),
+            "differences": finding.broken.map_or(&[][..], |broken| &broken.differences),
+            "state": setup.map(|setup| &setup.state), "requests": setup.map(|setup| &setup.requests),
+            "schedule": setup.map(|setup| &setup.schedule),
+            "fails": finding.severity <= survey.fail_on, "is-new": survey.is_failed_by(&finding)})
     });
     lines.collect()
 }
@@ -43,7 +48,7 @@ pub(crate) fn end(survey: &Survey<'_>) -> Value {
         "answers": survey.answers.len(), "survived": count(|outcome| outcome == Outcome::Survived),
         "failed": count(|outcome| outcome == Outcome::Failed), "not-tested": count(Outcome::is_untested),
         "findings": survey.findings().len(), "warnings": warnings, "seconds": survey.seconds,
-        "stand-ins": stand_ins::all(survey.plan),
+        "not-judged": survey.not_judged(), "is-complete": !survey.is_weak(), "stand-ins": stand_ins::all(survey.plan),
         "costs": survey.start.costs.profile.as_ref().map(|(profile, _)| profile),
         "notes": ([survey.changes(), warnings.clone(), survey.traffic(), survey.caveats()].concat())})
 }
@@ -58,7 +63,16 @@ pub(crate) fn junit(survey: &Survey<'_>) -> String {
         outcome: outcome(survey, answer),
         output: if replaced.is_empty() { String::new() } else { format!("stand-ins replace {replaced}") },
     };
-    let cases: Vec<Case> = survey.answers.iter().map(case).collect();
+    let left = survey.questions.saturating_sub(survey.answers.len());
+    let unfinished = (left > 0).then(|| Case {
+        name: "the survey is finished".to_owned(),
+        outcome: junit::Outcome::Skipped(format!(
+            "not judged: {left} of {} questions have no answer",
+            survey.questions
+        )),
+        ..case(&Answer::default())
+    });
+    let cases: Vec<Case> = survey.answers.iter().map(case).chain(unfinished).collect();
     junit::document("hogwash survive", Suite::of(&survey.plan.scenario, &cases), &cases)
 }
 
@@ -68,11 +82,13 @@ fn outcome(survey: &Survey<'_>, answer: &Answer) -> junit::Outcome {
     }
     match answer.outcome {
         Outcome::Survived => junit::Outcome::Passed,
-        Outcome::NoEffect | Outcome::NotTested | Outcome::Undecided => {
+        Outcome::NoEffect | Outcome::NotTested | Outcome::Undecided | Outcome::NotJudged => {
             junit::Outcome::Skipped(format!("{}: {}", answer.brief(), survey.remarks(answer).join("; ")))
         }
-        Outcome::Failed if answer.is_tolerated() => {
-            junit::Outcome::Skipped(format!("for you to decide: {}", answer.causes.join("; ")))
+        Outcome::Failed if !survey.is_severe(answer) => {
+            let severity = answer.severity().map_or("", |severity| severity.word());
+            let unseen = String::from_iter(answer.unseen.iter().map(|why| format!("; not judged: {why}")));
+            junit::Outcome::Skipped(format!("{severity}, doesn't fail: {}{unseen}", answer.causes.join("; ")))
         }
         Outcome::Failed if !survey.fails(answer) => {
             junit::Outcome::Skipped(format!("as in the baseline: {}", answer.brief()))

@@ -31,10 +31,21 @@ pub(super) fn document(title: &str, inside: impl FnOnce(&mut Markup)) -> String 
 pub(crate) fn html(survey: &Survey<'_>) -> String {
     document(&format!("What {} survives", survey.plan.scenario), |body| {
         paragraph(body, "", &format!("{}. {}.", survey.title(), survey.effort()));
+        body.leaf("h2", &[], survey.verdict());
+        let findings = Vec::from_iter((1..).map(|rank| format!("finding-{rank}")).zip(survey.findings()));
+        body.element("ol", &[], |list| {
+            for (id, one) in &findings {
+                list.element("li", &[], |item| {
+                    item.element("a", &[("href", &format!("#{id}"))], |link| {
+                        link.prose(&words::headline(one))
+                    });
+                    item.text(format_args!(" [{}]", survey.label(one)));
+                });
+            }
+        });
         survey.start.warnings.iter().for_each(|line| paragraph(body, "warning", &format!("Warning: {line}")));
         list(body, "", &[survey.traffic(), survey.changes()].concat());
-        body.leaf("h2", &[], survey.verdict());
-        body.element("ol", &[], |list| survey.findings().iter().for_each(|one| finding(list, survey, one)));
+        body.element("ol", &[], |list| findings.iter().for_each(|(id, one)| finding(list, survey, id, one)));
         body.leaf("h2", &[], "roles and links");
         body.element("div", &[("class", &"scroll")], |frame| picture::draw(frame, survey));
         body.leaf("h2", &[], "all questions");
@@ -70,7 +81,7 @@ fn operations(body: &mut Markup, survey: &Survey<'_>) {
             let counts = [
                 (failed, "failed"),
                 (survived, "survived"),
-                (answers.len() - failed - survived, "not tested or undecided"),
+                (answers.len() - failed - survived, "not tested, not judged or undecided"),
             ];
             let counts =
                 counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}"));
@@ -104,11 +115,12 @@ fn list(markup: &mut Markup, class: &str, lines: &[String]) {
     });
 }
 
-fn finding(list: &mut Markup, survey: &Survey<'_>, finding: &Finding<'_>) {
-    list.element("li", &[("class", &"finding bad")], |item| {
+fn finding(list: &mut Markup, survey: &Survey<'_>, id: &str, finding: &Finding<'_>) {
+    let class = if survey.is_failed_by(finding) { "finding bad" } else { "finding open" };
+    list.element("li", &[("class", &class), ("id", &id)], |item| {
         item.element("h3", &[], |heading| {
             heading.prose(&words::headline(finding));
-            heading.leaf("small", &[], words::class(finding.class));
+            heading.leaf("small", &[], survey.label(finding));
         });
         if let Some(told) = &finding.story {
             diagram::draw(item, told, &story::all_conclusions(finding, told));
@@ -136,7 +148,7 @@ fn look(outcome: Outcome) -> (&'static str, &'static str) {
         Outcome::Survived => ("good", "✓"),
         Outcome::Failed => ("bad", "✗"),
         Outcome::NoEffect | Outcome::NotTested => ("open", "–"),
-        Outcome::Undecided => ("open", "?"),
+        Outcome::Undecided | Outcome::NotJudged => ("open", "?"),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The findings of a survey on the lines of a pull request: SARIF 2.1.0, and GitLab's Code Quality report.
 
 use super::{Survey, UNMATCHED, story, words};
+use invariants::outcomes::Severity;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 use sim::history::Digest;
@@ -9,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use survive::answer::Outcome;
 use survive::cause::Cause;
-use survive::finding::{Class, Finding};
+use survive::finding::Finding;
 use survive::start::Start;
 use survive::story::{Location, Step, Story};
 
@@ -94,6 +95,8 @@ fn incompleteness(survey: &Survey<'_>) -> Option<String> {
         "the system fails even without faults".to_owned()
     } else if let Some(warning) = survey.start.warnings.iter().find(|one| one.ends_with(UNMATCHED)) {
         warning.clone()
+    } else if let Some(why) = survey.answers.iter().find_map(|answer| answer.unseen.first()) {
+        format!("{} not judged ({why})", counted(survey.not_judged(), "question"))
     } else if survey.is_weak() || decided == 0 {
         format!("it decided {decided} of {}", counted(survey.questions, "question"))
     } else {
@@ -107,10 +110,6 @@ fn invocation(survey: &Survey<'_>) -> Value {
     let all = error.iter().map(|text| ("error", text)).chain(caveats.iter().map(|text| ("note", text)));
     let all = Vec::from_iter(all.map(|(level, text)| json!({"level": level, "message": message(text)})));
     json!({"executionSuccessful": error.is_none(), "toolExecutionNotifications": all})
-}
-
-fn fails(survey: &Survey<'_>, finding: &Finding<'_>) -> bool {
-    finding.answers.iter().any(|answer| survey.fails(answer))
 }
 
 /// All of `finding` below its headline.
@@ -176,9 +175,10 @@ pub(crate) fn sarif(survey: &Survey<'_>) -> String {
         let fingerprint = fingerprint(survey, finding);
         let mut result = json!({
             "ruleId": rule(finding),
-            "level": if fails(survey, finding) { "error" } else { "warning" },
+            "level": if survey.is_failed_by(finding) { "error" } else { "warning" },
             "message": message(&format!("{}.\n{}", words::headline(finding), details(survey, finding).join("\n"))),
             "locations": [location(&file, line)],
+            "properties": {"severity": finding.severity},
             // GitHub reads only the second. Its own hash of the line would join findings on the file of the system.
             "partialFingerprints": {"hogwashCause/v1": fingerprint, "primaryLocationLineHash": fingerprint},
         });
@@ -210,10 +210,10 @@ pub(crate) fn sarif(survey: &Survey<'_>) -> String {
 pub(crate) fn code_quality(survey: &Survey<'_>) -> String {
     let issue = |finding: &Finding<'_>| {
         let (path, line) = place(survey, finding);
-        let severity = match finding.class {
-            _ if !fails(survey, finding) => "minor",
-            Class::WrongResult | Class::NoRecovery => "critical",
-            Class::Outage | Class::Transient | Class::Configuration | Class::Decision => "major",
+        let severity = match finding.severity {
+            _ if !survey.is_failed_by(finding) => "minor",
+            Severity::High => "critical",
+            _ => "major",
         };
         let told = finding
             .story

@@ -1,6 +1,7 @@
 //! The story of a finding as plain text, and the sentences that its other forms share.
 
 use super::{Survey, words};
+use invariants::outcomes::Reason;
 use sim::text::{counted, harmless};
 use survive::answer::Answer;
 use survive::finding::Finding;
@@ -13,7 +14,10 @@ const TEXT_WIDTH: usize = 64;
 
 /// What follows the steps: each label with its sentences.
 pub(super) fn conclusions(story: &Story) -> Vec<(&'static str, Vec<String>)> {
+    let stale =
+        story.steps.iter().filter(|step| step.is_stale).map(|step| format!("{}'s {}", step.actor, step.text));
     let all = [
+        ("Stale", stale.collect()),
         ("Wrong now", story.wrong.clone()),
         ("Expected", story.expected.clone()),
         ("Usual fix", vec![story.fix.clone()]),
@@ -26,12 +30,13 @@ pub(super) fn conclusions(story: &Story) -> Vec<(&'static str, Vec<String>)> {
 pub(super) fn all_conclusions(finding: &Finding<'_>, story: &Story) -> Vec<(&'static str, Vec<String>)> {
     let others = &finding.answers[1..];
     let question = |answer: &&Answer| {
-        answer
-            .broken
-            .iter()
-            .find_map(|broken| broken.story.as_ref())
-            .map_or(&answer.question, |own| &own.question)
-            .clone()
+        match answer.broken.iter().find_map(|broken| broken.story.as_ref()) {
+            // It may be another bug.
+            Some(own) if own.is_race && own.wrong.first() != story.wrong.first() => {
+                format!("{} ({})", own.question, own.wrong.first().map_or("", String::as_str))
+            }
+            own => own.map_or(&answer.question, |own| &own.question).clone(),
+        }
     };
     let mut also = Vec::from_iter(others.iter().take(NAMED_MOST).map(question));
     also.extend(
@@ -39,9 +44,16 @@ pub(super) fn all_conclusions(finding: &Finding<'_>, story: &Story) -> Vec<(&'st
             .then(|| format!("and in {}", counted(others.len() - NAMED_MOST, "more question"))),
     );
     let notes = finding.evidence.iter().skip(story.told).cloned().collect();
+    let why = |reason: Reason| format!("{}, since {}", finding.severity.word(), reason.words());
     let mut all = conclusions(story);
     all.extend(
         [
+            (
+                "Severity",
+                Vec::from_iter(
+                    finding.reason().filter(|reason| reason.severity() == finding.severity).map(why),
+                ),
+            ),
             ("Tried", finding.safeguards.iter().map(words::tried).collect()),
             ("Also when", also),
             ("Note", notes),

@@ -11,21 +11,7 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
     let warnings = survey.start.warnings.iter().map(|line| paint.doubtful(&format!("warning: {line}")));
     lines(&mut text, "", warnings.chain(survey.traffic()).chain(survey.changes()));
     let _ = write!(text, "\n{}\n", paint.strong(&survey.verdict()));
-    for (rank, finding) in (1..).zip(survey.findings()) {
-        let headline = paint.bad(&words::headline(&finding));
-        let _ = writeln!(text, "{rank:2}. {headline}  [{}]", words::class(finding.class));
-        if let Some(told) = &finding.story {
-            lines(&mut text, "      ", story::lines(survey, &finding, told));
-            continue;
-        }
-        let tried = finding.safeguards.iter().map(words::tried);
-        let details = [words::when(&finding)].into_iter().chain(finding.evidence.clone()).chain(tried);
-        let patch = words::patch(&finding)
-            .into_iter()
-            .flat_map(str::lines)
-            .map(|line| format!("    {}", sim::text::harmless(line)));
-        lines(&mut text, "      ", details.chain(patch).chain([survey.command(finding.answers[0])]));
-    }
+    findings(&mut text, survey, paint, is_verbose);
     let is_counted = |answer: &Answer| {
         !is_verbose
             && answer.is_aimed
@@ -56,8 +42,39 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
     }
     text.push('\n');
     lines(&mut text, "", survey.caveats());
+    if survey.before.is_none() && survey.answers.iter().any(|answer| survey.fails(answer)) {
+        let _ = writeln!(text, "Record these findings as known: {} --adopt FILE", survey.again);
+    }
     let _ = writeln!(text, "Ask one again: {} --only QUESTION", survey.again);
     text
+}
+
+/// Tells the worst findings, and gives each other one line.
+fn findings(text: &mut String, survey: &Survey<'_>, paint: Paint, is_verbose: bool) {
+    let all = survey.told();
+    for (rank, (finding, is_told)) in (1..).zip(&all) {
+        let headline = words::headline(finding);
+        let headline =
+            if survey.is_failed_by(finding) { paint.bad(&headline) } else { paint.doubtful(&headline) };
+        let _ = writeln!(text, "{rank:2}. {headline}  [{}]", survey.label(finding));
+        if !(*is_told || is_verbose) {
+            continue;
+        }
+        if let Some(told) = &finding.story {
+            lines(text, "      ", story::lines(survey, finding, told));
+            continue;
+        }
+        let tried = finding.safeguards.iter().map(words::tried);
+        let details = [words::when(finding)].into_iter().chain(finding.evidence.clone()).chain(tried);
+        let patch = words::patch(finding)
+            .into_iter()
+            .flat_map(str::lines)
+            .map(|line| format!("    {}", sim::text::harmless(line)));
+        lines(text, "      ", details.chain(patch).chain([survey.command(finding.answers[0])]));
+    }
+    if !is_verbose && all.iter().any(|(_, is_told)| !is_told) {
+        text.push_str("`-v` and `--html FILE` tell all findings in full\n");
+    }
 }
 
 fn lines(text: &mut String, indent: &str, lines: impl IntoIterator<Item = String>) {

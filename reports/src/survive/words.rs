@@ -4,7 +4,7 @@ use sim::plan::Plan;
 use sim::text::counted;
 use survive::answer::{Answer, Outcome, Tried, seconds};
 use survive::cluster::stand_ins;
-use survive::finding::{Class, Finding};
+use survive::finding::Finding;
 use survive::roles::{self, Restart, Role};
 use survive::start::Start;
 use survive::stores;
@@ -25,17 +25,6 @@ fn setting<'a>(plan: &'a Plan, name: &str) -> &'a str {
 /// A role with its number of nodes.
 pub(super) fn role(role: &Role) -> String {
     if role.replicas > 1 { format!("{} ×{}", role.name, role.replicas) } else { role.name.clone() }
-}
-
-pub(super) fn class(class: Class) -> &'static str {
-    match class {
-        Class::WrongResult => "wrong result",
-        Class::NoRecovery => "no recovery",
-        Class::Outage => "outage",
-        Class::Transient => "transient",
-        Class::Configuration => "configuration",
-        Class::Decision => "for you to decide",
-    }
 }
 
 /// The headline of a finding, with its extent.

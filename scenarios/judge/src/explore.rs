@@ -3,6 +3,7 @@
 mod callbacks;
 mod circumstances;
 mod conflicts;
+mod context;
 mod faults;
 mod fresh;
 mod generators;
@@ -17,6 +18,7 @@ mod repeats;
 mod report;
 mod rivals;
 mod scene;
+mod schedule;
 mod screen;
 mod steady;
 mod strikes;
@@ -27,15 +29,17 @@ use crate::lesson::{Forgetting, Lesson};
 use crate::observe::Application;
 use crate::observe::operations::Operations;
 use crate::rules::{self, Rules};
+use crate::stores::Snapshot;
 use crate::{Failure, Shell, is_alias, settings};
 use invariants::effects::ALL_AIMS;
-use invariants::outcomes::{Comparison, Part};
+use invariants::outcomes::{Comparison, Part, State};
 use list::{Kind, Listed};
 use sim::history::Fact;
 use sim::net::tap::{self, Stream};
 use sim::stack::{Deployment, Task};
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Weak;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -88,6 +92,10 @@ pub(crate) struct Lab {
     checked: RefCell<BTreeMap<usize, Result<(), Obstacle>>>,
     /// By exchange, the parts that it no longer changes then.
     unrepeated: RefCell<BTreeMap<usize, BTreeSet<Part>>>,
+    /// The tables to which several operations only append.
+    logs: BTreeSet<String>,
+    /// How each state that isn't recorded was reached.
+    states: RefCell<Vec<(Weak<Snapshot>, State)>>,
     /// Whether its failures are confirmed by another run.
     is_screening: bool,
 }
@@ -141,10 +149,14 @@ impl Lab {
             read_tables,
             checked,
             unrepeated,
+            logs: BTreeSet::new(),
+            states: RefCell::default(),
             is_screening: false,
         };
         lab.rename_headings(&text)?;
+        lab.add_unseen_operations();
         lab.add_idle_operations();
+        lab.logs = lab.find_logs();
         Ok(lab)
     }
 
@@ -184,15 +196,7 @@ impl Lab {
                     };
                     Err(obstacle)
                 }
-                Some(listed) => match self.check_operations(listed).await {
-                    Ok(()) => match self.insist(async || self.make(listed).await).await {
-                        Err(Obstacle::Spent(_)) if position == 0 && self.regains(listed).await => {
-                            self.insist(async || self.make(listed).await).await
-                        }
-                        result => result,
-                    },
-                    Err(obstacle) => Err(obstacle),
-                },
+                Some(listed) => self.attempt(listed, position == 0).await,
                 None => Err(Obstacle::Void("this run's recording has no such step or operation".to_owned())),
             };
             let experiment = id.to_owned();
@@ -211,23 +215,33 @@ impl Lab {
         }
     }
 
+    /// Makes one experiment. If it `is_first` in its run, a fresh run wouldn't help it.
+    async fn attempt(&self, listed: &Listed, is_first: bool) -> Result<Comparison, Obstacle> {
+        let make = async || self.insist(async || self.make(listed).await).await;
+        let result = match self.check_operations(listed).await {
+            Ok(()) => match make().await {
+                Err(Obstacle::Spent(_)) if is_first && self.regains(listed).await => make().await,
+                result => result,
+            },
+            Err(obstacle) => Err(obstacle),
+        };
+        result.or_else(|obstacle| self.not_judged(&self.operations.all[listed.operation]).ok_or(obstacle))
+    }
+
     async fn make(&self, Listed { operation, kind, .. }: &Listed) -> Result<Comparison, Obstacle> {
         let (operation, mut worst) = (&self.operations.all[*operation], races::Worst::default());
         let first = operation.exchanges[0];
         self.application.front.pinned.take();
         self.application.wire.borrow_mut().recorder.begin_experiment();
         let ended = match kind {
-            Kind::AtOnce => self.at_once(&mut worst, operation).await,
-            Kind::OtherValues => self.with_other_values(&mut worst, operation).await,
-            Kind::AtOnceLater => self.at_once_later(&mut worst, operation).await,
-            Kind::Scarce => self.at_the_limit(&mut worst, operation).await,
-            Kind::With(other) => self.with(&mut worst, operation, &self.operations.all[*other]).await,
-            Kind::During(other) => self.during(&mut worst, operation, &self.operations.all[*other]).await,
+            Kind::Race(rivals) => self.race(&mut worst, operation, *rivals).await,
+            Kind::Early => self.early(&mut worst, operation).await,
+            Kind::Redelivered => self.redelivered(&mut worst, operation).await,
+            Kind::Overtaken(other) => {
+                self.overtaken(&mut worst, operation, &self.operations.all[*other]).await
+            }
             Kind::Midway(reads) => return self.read_midway(first, reads).await,
             Kind::Twice => return self.twice(first).await,
-            Kind::Early => return self.early(operation).await,
-            Kind::Redelivered => return self.redelivered(operation).await,
-            Kind::Overtaken(other) => return self.overtaken(operation, &self.operations.all[*other]).await,
             Kind::Again => return self.again(first).await,
             Kind::Fault(exchange, at, fault) => return self.with_fault(*exchange, Some(*at), *fault).await,
             Kind::Keyless(fault) => return self.with_fault(first, None, *fault).await,

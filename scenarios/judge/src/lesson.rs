@@ -2,6 +2,7 @@
 
 use crate::requests::vary::Place;
 use crate::rules::{Count, Rule};
+use invariants::outcomes::Entry;
 use serde::{Deserialize, Serialize};
 use sim::history::Limit;
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,6 +54,9 @@ pub(crate) struct Steady {
     pub(crate) reads: BTreeSet<String>,
     /// For each column in which jobs keep a state, all that it has without faults.
     pub(crate) states: Vec<(String, String, BTreeSet<String>)>,
+    /// The kinds of the requests in whose answers a false `ok` or `success` is data.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) data_flags: BTreeSet<String>,
 }
 
 /// A request of the recording, in any run: its kind, and how many of that kind have succeeded before.
@@ -73,6 +77,12 @@ pub(crate) struct Write {
     /// The [wording](crate::requests::wording) that all its answers have.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) wording: BTreeSet<u16>,
+    /// Its outgoing calls, each with the numbers that all repeats have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) amounts: Vec<Entry>,
+    /// What can't be seen of its effects.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) unseen: BTreeSet<String>,
 }
 
 impl Write {

@@ -80,6 +80,9 @@ pub struct Study {
     pub is_home_refused: bool,
     /// The queues whose workers stop to take jobs without faults, with the number of jobs that wait.
     pub piles: BTreeMap<String, usize>,
+    /// By operation, how its job ends in an error without faults.
+    #[serde(default)]
+    pub failed_jobs: BTreeMap<String, String>,
     lesson: Lesson,
 }
 

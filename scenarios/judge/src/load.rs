@@ -1,5 +1,6 @@
 //! A steady load of the recording's requests, for faults that come by the clock. A round ends in a pause of the load, or with it.
 
+mod amounts;
 mod poison;
 mod round;
 mod start_over;
@@ -13,12 +14,14 @@ use crate::{Failure, Shell};
 use clients::restraint::{Restraint, SHED};
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Judge;
+use invariants::outcomes::accepting;
 use round::{Round, Sent};
 use sim::history::{Digest, Fact, FailureKind, Id, Then};
 use sim::rng::Stream;
 use sim::stack::{Deployment, Operation, Task};
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -53,6 +56,10 @@ struct Load {
     trace: RefCell<Rc<Trace>>,
     turns: Cell<u32>,
     under_way: Cell<usize>,
+    /// The lines that accept differences.
+    accepted: BTreeSet<String>,
+    /// Whether any round has had requests without rules, which may have changed IDs and amounts.
+    has_others: Cell<bool>,
 }
 
 /// Takes note of the times at which a client would send requests.
@@ -67,6 +74,11 @@ pub(crate) async fn run(
     ready: Task,
     shell: &Shell,
 ) -> Result<(), Failure> {
+    let mut accepted = crate::settings::accepted(&deployment).map_err(Failure::Unusable)?;
+    for (name, open) in &lesson.unpromised {
+        accepted.extend(open.iter().map(|(damage, place)| accepting(damage, place, name)));
+    }
+    requests::DATA_FLAGS.set(lesson.steady.data_flags.clone());
     let application = Application::new(deployment);
     ready.await;
     let exchanges = match application.record_briskly(shell, &lesson).await {
@@ -76,7 +88,7 @@ pub(crate) async fn run(
         }
         exchanges => exchanges?,
     };
-    let load = Rc::new(Load::new(application, lesson.steady, exchanges).await);
+    let load = Rc::new(Load::new(application, lesson.steady, exchanges, accepted).await);
     let (node, mut operations) = (sim::control::current().expect("clients run on a node"), OPERATIONS.take());
     operations.sort_by_key(|operation| operation.at_ns);
     // The later the first look, the less of the system's own start falls into the first round.
@@ -112,7 +124,12 @@ pub(crate) async fn run(
 }
 
 impl Load {
-    async fn new(application: Application, steady: Steady, exchanges: Vec<Exchange>) -> Self {
+    async fn new(
+        application: Application,
+        steady: Steady,
+        exchanges: Vec<Exchange>,
+        accepted: BTreeSet<String>,
+    ) -> Self {
         let found = |write: &Write| Some((write.spot.find(&exchanges)?, write.clone()));
         let (writes, mut reads) = (Vec::from_iter(steady.writes.iter().filter_map(found)), Vec::new());
         let latest = steady.reads.iter().filter_map(|kind| successes(&exchanges, kind).next_back());
@@ -148,6 +165,8 @@ impl Load {
             trace,
             turns,
             under_way,
+            accepted,
+            has_others: Cell::new(false),
         }
     }
 

@@ -16,6 +16,7 @@ use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::{Answer, Fields, HIDDEN_ERROR};
 use sim::history::Digest;
 use sim::secrets::{is_harmless, password_fields};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 /// The most letters of an answer that a message quotes.
@@ -26,6 +27,11 @@ pub(crate) const RUN: &str = "RUN";
 const COMMAND_LETTERS: usize = 40;
 /// The header with the real status of an answer that [hides an error](unmasked).
 const STATUS: &str = ":status";
+
+thread_local! {
+    /// The [kinds](kind) of the requests in whose answers a false `ok` or `success` is data. Each world has its own thread.
+    pub(crate) static DATA_FLAGS: RefCell<BTreeSet<String>> = RefCell::default();
+}
 
 pub(crate) fn path(request: &HttpRequest) -> &str {
     request.target.split('?').next().unwrap_or_default()
@@ -78,7 +84,18 @@ pub(crate) fn is_read(request: &HttpRequest) -> bool {
 
 /// `response`, with a status of failure if it has an error inside.
 pub(crate) fn unmasked(request: &HttpRequest, response: HttpResponse) -> HttpResponse {
-    if rpc::hides_error(request, &response) { as_failure(response) } else { response }
+    let is_data =
+        || rpc::has_only_flag(&response) && DATA_FLAGS.with_borrow(|all| all.contains(&kind(request)));
+    if rpc::hides_error(request, &response) && !is_data() { as_failure(response) } else { response }
+}
+
+/// The `response` to a recorded request that has had its effects. A flag alone doesn't make that a failure, now or later.
+pub(crate) fn after_effects(request: &HttpRequest, response: HttpResponse) -> HttpResponse {
+    if response.status != HIDDEN_ERROR || !rpc::has_only_flag(&response) {
+        return response;
+    }
+    DATA_FLAGS.with_borrow_mut(|all| all.insert(kind(request)));
+    HttpResponse { status: status(&response), ..response }
 }
 
 /// The same if it has other words in place of half of the `usual` [`wording`].
@@ -161,7 +178,8 @@ pub(crate) fn answer(response: Option<&HttpResponse>) -> Answer {
         .map(|(name, _)| name);
     let location = location(response).filter(|_| response.status >= 300);
     let shape = fields.chain(location.map(crate::ids::pattern)).collect();
-    Answer { status: Some(response.status), shape, wording: wording(response), ..Answer::default() }
+    let error = (response.status == HIDDEN_ERROR).then(|| rpc::exception(response)).flatten();
+    Answer { status: Some(response.status), shape, wording: wording(response), error, ..Answer::default() }
 }
 
 /// See [`Answer::wording`].
@@ -195,7 +213,7 @@ pub(crate) fn key_header(request: &HttpRequest) -> Option<usize> {
 }
 
 /// Whether a header with this name says who sends a request.
-fn is_credential(name: &str) -> bool {
+pub(crate) fn is_credential(name: &str) -> bool {
     ["authorization", "cookie"].contains(&name)
         || !is_harmless(name, "0") && !decode::is_idempotency_key(name)
 }

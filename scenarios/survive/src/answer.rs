@@ -8,6 +8,7 @@ use super::rounds::Round;
 use super::seen::Seen;
 use super::targets::Targets;
 use invariants::effects::Damage;
+use invariants::outcomes::{Difference, Setup, Severity};
 use serde::{Deserialize, Serialize};
 use sim::text::{counted, length};
 use std::collections::BTreeMap;
@@ -24,6 +25,8 @@ pub enum Outcome {
     NoEffect,
     /// No request of users depended on what the fault hit.
     NotTested,
+    /// Nothing that was seen is wrong, but some calls or writes couldn't be seen.
+    NotJudged,
     /// The run had an error or took too long, or two runs disagree.
     #[default]
     Undecided,
@@ -71,6 +74,41 @@ pub struct Broken {
     pub count: usize,
     /// Number of requests that it could have happened to; 0 if that is unknown.
     pub of: usize,
+    /// `None` for laws that don't grade, and in older baselines. See [`Self::severity`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub severity: Option<Severity>,
+    /// All that differs from the nearest reference, the worst first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<Difference>,
+    /// How to repeat it, if an experiment shows it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub setup: Option<Box<Setup>>,
+    /// Whether releases up to 0.7.0 didn't look for it. It then only warns against their baselines.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_new_check: bool,
+}
+
+impl Broken {
+    /// One with this severity, and nothing else.
+    pub fn graded(severity: Severity) -> Self {
+        let is_tolerated = !severity.fails();
+        Self {
+            severity: Some(severity),
+            is_tolerated,
+            needs_decision: is_tolerated,
+            count: 1,
+            ..Self::default()
+        }
+    }
+
+    /// How bad it is.
+    pub fn severity(&self) -> Severity {
+        self.severity.unwrap_or(match () {
+            () if self.is_tolerated => Severity::Low,
+            () if self.needs_decision || self.is_transient => Severity::Medium,
+            () => Severity::High,
+        })
+    }
 }
 
 /// A time in which requests of users failed.
@@ -165,6 +203,15 @@ pub struct Answer {
     pub limit: Option<scenarios::sandbox::Cut>,
     /// The stored run that shows it, if it fails.
     pub run: Option<String>,
+    /// What couldn't be seen, and so isn't judged.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unseen: Vec<String>,
+    /// Whether it has failed in a screening, and no run of its own has confirmed that yet.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_unconfirmed: bool,
+    /// Whether it is from a baseline without severities, as 0.7.0 wrote them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_ungraded: bool,
 }
 
 /// A safeguard that was tried.
@@ -250,7 +297,28 @@ impl Answer {
             }
             () => Outcome::Survived,
         };
-        answer
+        answer.with_unseen(seen.round.iter().flat_map(|round| round.unseen.clone()))
+    }
+
+    /// Adds sentences on what couldn't be seen. With any, it isn't survived.
+    #[must_use]
+    pub fn with_unseen(mut self, unseen: impl IntoIterator<Item = String>) -> Self {
+        self.unseen.extend(unseen);
+        self.unseen.dedup();
+        if self.outcome == Outcome::Survived && !self.unseen.is_empty() {
+            (self.outcome, self.effects, self.is_all_checked) = (Outcome::NotJudged, None, false);
+            self.causes.clone_from(&self.unseen);
+        }
+        self
+    }
+
+    /// That of its worst failure; `None` unless it has failed, or isn't judged.
+    pub fn severity(&self) -> Option<Severity> {
+        match self.outcome {
+            Outcome::Failed => Some(crate::finding::severities(self).min().unwrap_or(Severity::High)),
+            Outcome::NotJudged => Some(Severity::NotJudged),
+            _ => None,
+        }
     }
 
     fn note_effects(&mut self, question: &Question, round: &Round) {
@@ -293,7 +361,7 @@ impl Answer {
         self.outcome == Outcome::Failed
     }
 
-    /// Whether all that it shows is for the team to decide, and fails no survey.
+    /// Whether all that it shows is of low severity.
     pub fn is_tolerated(&self) -> bool {
         !self.broken.is_empty() && self.broken.iter().all(|broken| broken.is_tolerated)
     }
@@ -367,6 +435,8 @@ impl Answer {
             (Outcome::NotTested, _) if self.has_stand_ins => "passed with stand-ins".to_owned(),
             (Outcome::NotTested, _) => "not tested".to_owned(),
             (Outcome::Undecided, _) => "undecided".to_owned(),
+            (Outcome::NotJudged, _) => "not judged".to_owned(),
+            (_, Some(broken)) if self.is_unconfirmed => format!("{} (not confirmed yet)", broken.headline),
             (_, Some(broken)) => broken.headline.clone(),
             (_, None) if self.is_aimed => self.data(),
             (_, None) if self.effects.is_some() => {

@@ -43,6 +43,8 @@ struct State {
     open: usize,
     /// The failures that are being confirmed.
     confirming: BTreeMap<usize, Answer>,
+    /// Each failure of a screening, with the questions of that run up to it.
+    screened: BTreeMap<usize, (Answer, Vec<usize>)>,
     answers: Vec<Answer>,
     error: Option<anyhow::Error>,
 }
@@ -62,7 +64,8 @@ struct Work<'a> {
 }
 
 impl System<'_> {
-    /// Asks all `questions` but those in `known`, and calls `on` with each answer. Returns all answers in the order of questions,
+    /// Asks all `questions` but those in `known`, and calls `on` with each answer, and before that with a failure that is unconfirmed.
+    /// Returns all answers in the order of questions,
     /// fewer if it was stopped or its time ran out, or with the error that ended it.
     pub fn ask(
         &self,
@@ -89,12 +92,16 @@ impl System<'_> {
                 jobs: order::jobs(questions, open),
                 open: 0,
                 confirming: BTreeMap::new(),
+                screened: BTreeMap::new(),
                 answers: known,
                 error: None,
             }),
             changed: Condvar::new(),
         };
         skipped.into_iter().for_each(|index| work.answered(Answer::untested(&questions[index])));
+        if !self.is_late() {
+            self.reserving(|| ());
+        }
         std::thread::scope(|scope| {
             for _ in 0..self.jobs.max(1) {
                 scope.spawn(|| work.take_jobs());
@@ -102,6 +109,11 @@ impl System<'_> {
         });
         let state = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
         let mut answers = state.answers;
+        for (failure, _) in state.screened.into_values() {
+            if answers.iter().all(|answer| answer.id != failure.id) {
+                answers.push(aimed::unconfirmed(failure));
+            }
+        }
         let index = |answer: &Answer| places.get(&answer.id).copied();
         answers.retain(|answer| index(answer).is_some());
         answers.sort_by_key(index);
@@ -151,7 +163,8 @@ impl Work<'_> {
             if let Job::Confirm(index, _) = job {
                 state.confirming.remove(&index);
             }
-            if let Err(error) = result {
+            // A run that was ended early may fail for that.
+            if let Some(error) = result.err().filter(|_| !self.system.is_stopped()) {
                 state.error.get_or_insert(error);
             }
             drop(state);
@@ -297,7 +310,7 @@ impl Work<'_> {
         }
         let (seen, answer) = self.examine(&self.questions[index], before)?;
         match answer.outcome {
-            Outcome::Failed | Outcome::Undecided => self.answered(answer),
+            Outcome::Failed | Outcome::Undecided | Outcome::NotJudged => self.answered(answer),
             Outcome::Survived | Outcome::NoEffect | Outcome::NotTested => self.passed(index, &seen, answer),
         }
         Ok(())

@@ -2,15 +2,24 @@
 
 use super::answer::{Answer, Broken, Outcome};
 use super::question::Question;
+use super::released;
 use anyhow::{Context, Result, ensure};
+use invariants::outcomes::{Difference, Mismatch};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// The answers in a file that `survive --json FILE` wrote.
 pub fn read(text: &str) -> Result<Vec<Answer>> {
-    let answers = values(text)?.into_iter().filter(|value| value["type"] == "answer");
-    let answers: Vec<Answer> =
-        answers.map(|value| serde_json::from_value(value).context("not an answer")).collect::<Result<_>>()?;
+    let (lines, others): (Vec<_>, Vec<_>) =
+        values(text)?.into_iter().partition(|value| value["type"] == "answer");
+    let answer = |line: Value| {
+        let is_ungraded = line.get("severity").is_none();
+        Ok(Answer { is_ungraded, ..serde_json::from_value(line).context("not an answer")? })
+    };
+    let mut answers: Vec<Answer> = lines.into_iter().map(answer).collect::<Result<_>>()?;
+    if let Some(first) = answers.first_mut().filter(|first| first.is_ungraded) {
+        first.unseen = released::blind_spots(&others);
+    }
     ensure!(!answers.is_empty(), "it has no answers");
     Ok(answers)
 }
@@ -48,26 +57,33 @@ fn is_renamed(before: &[Answer], answer: &Answer) -> bool {
         let changed = before.iter().filter(|earlier| earlier.is_aimed && earlier.steps != answer.steps);
         let mut known = changed.flat_map(|earlier| &earlier.broken);
         known.any(|known| {
-            (&known.cause, harm(known)) == (&broken.cause, harm(broken))
-                && known.is_tolerated <= broken.is_tolerated
+            known.cause == broken.cause && has_same_harm(known, broken) && !is_graver(known, broken)
         })
     };
     answer.is_aimed && !answer.broken.is_empty() && answer.broken.iter().all(is_known)
 }
 
-/// The words of its first difference without keys and values, such as `db.orders total` or `db.orders lacks a new`.
-fn harm(broken: &Broken) -> Option<Vec<&str>> {
-    let first = broken.story.as_ref()?.wrong.first()?;
-    let (place, values) = first.split_once(": ").unwrap_or((first, ""));
-    Some(match place.split_once(", ") {
-        Some((table, _)) => [table].into_iter().chain(values.split(' ').next()).collect(),
-        None => place.split(' ').take_while(|word| !["row", "key", "file"].contains(word)).collect(),
-    })
+/// Whether their worst differences are in the same column, or of the same kind in one part.
+fn has_same_harm(known: &Broken, broken: &Broken) -> bool {
+    let place = |one: &Difference| {
+        let column = one.values.first().filter(|_| one.kind == Mismatch::Changed);
+        (one.part.clone(), one.kind, column.map(|value| value.path.clone()))
+    };
+    match known.differences.first() {
+        Some(worst) => broken.differences.first().map(place) == Some(place(worst)),
+        None => released::has_same_harm(known, broken),
+    }
+}
+
+/// An older baseline says only whether a failure is tolerated.
+fn is_graver(known: &Broken, broken: &Broken) -> bool {
+    known.severity.map_or(known.is_tolerated && !broken.is_tolerated, |severity| broken.severity() < severity)
 }
 
 /// Baselines without IDs have a broken law only as a sentence among their causes.
 fn is_new(earlier: &Answer, broken: &Broken) -> bool {
-    !earlier.id.is_empty() && earlier.broken.iter().all(|known| known.cause != broken.cause)
+    !earlier.id.is_empty()
+        && earlier.broken.iter().all(|known| known.cause != broken.cause || is_graver(known, broken))
 }
 
 /// Puts the experiments first whose operations are new, or take other steps than they did `before`.

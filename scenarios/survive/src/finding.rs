@@ -5,13 +5,14 @@ use super::cause::{Cause, Symptom};
 use super::question::Spare;
 use super::story::{self, Story};
 use invariants::effects::Damage;
+use invariants::outcomes::{Difference, Part, Reason, Severity};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
 /// Number of evidence lines of a finding with several roles.
 const EVIDENCE_MOST: usize = 4;
 
-/// How bad a finding is, the worst first.
+/// The kind of a finding. Within one severity, the first ranks highest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Class {
@@ -34,8 +35,12 @@ pub enum Class {
 pub struct Finding<'a> {
     /// The cause; [`Cause::key`] is the finding's stable name.
     pub cause: Cause,
-    /// How bad it is.
+    /// Its kind.
     pub class: Class,
+    /// That of its worst answer.
+    pub severity: Severity,
+    /// The law that the first answer breaks.
+    pub broken: Option<&'a Broken>,
     /// What happens to users.
     pub headline: String,
     /// How much or for how long in the first answer, such as `63 of 104`.
@@ -50,6 +55,16 @@ pub struct Finding<'a> {
     pub safeguards: &'a [Tried],
 }
 
+impl Finding<'_> {
+    /// Why it has its severity, if the oracle has graded it.
+    pub fn reason(&self) -> Option<Reason> {
+        Some(self.broken?.differences.first()?.reason)
+    }
+}
+
+/// A damage, its fault or step, and for a race the part that it harms most.
+type Harm<'a> = (Damage, &'a str, Option<&'a Part>);
+
 /// A cause, as one answer shows it.
 struct Sign<'a> {
     answer: &'a Answer,
@@ -62,6 +77,17 @@ impl<'a> Sign<'a> {
         self.broken?.damage.as_ref()
     }
 
+    fn worst(&self) -> Option<&'a Difference> {
+        self.broken?.differences.first()
+    }
+
+    fn severity(&self) -> Severity {
+        self.broken.map_or_else(
+            || if describe(self, "").0 <= Class::Outage { Severity::High } else { Severity::Medium },
+            Broken::severity,
+        )
+    }
+
     fn story(&self) -> Option<&'a Story> {
         self.broken?.story.as_deref()
     }
@@ -71,20 +97,23 @@ impl<'a> Sign<'a> {
     }
 
     /// The damage, and the fault that did it. Operations that one fault harms alike share the code that is to blame.
-    fn harm(&self) -> Option<(Damage, &'a str)> {
+    fn harm(&self) -> Option<Harm<'a>> {
         let ((damage, operation), Answer { question, is_aimed, roles, .. }) = (self.damage()?, self.answer);
         let fault = question.strip_prefix(operation.as_str()).unwrap_or(question);
         let step = self.broken.map(|broken| broken.step.as_str()).filter(|step| !step.is_empty());
         // A write that is lost as a whole is the fault of its step, whatever hits that.
         let is_by_step = *damage == Damage::Lost && step.is_some();
-        (!is_aimed || !roles.is_empty() && !is_by_step)
-            .then_some(fault)
-            .or(step)
-            .map(|cause| (*damage, cause))
+        (!is_aimed || !roles.is_empty() && !is_by_step).then_some(fault).or(step).map(|cause| {
+            (
+                *damage,
+                cause,
+                self.worst().and_then(|one| one.part.as_ref()).filter(|_| *damage == Damage::Race),
+            )
+        })
     }
 }
 
-fn harms<'a>(signs: &[Sign<'a>]) -> BTreeSet<(Damage, &'a str)> {
+fn harms<'a>(signs: &[Sign<'a>]) -> BTreeSet<Harm<'a>> {
     signs.iter().filter_map(Sign::harm).collect()
 }
 
@@ -124,9 +153,14 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
     let mut findings = Vec::from_iter(places.into_iter().map(finding));
     findings.sort_by_key(|(finding, damage)| {
         let is_of_law = matches!(finding.cause, Cause::Law { .. });
-        (finding.class, finding.answers[0].is_tolerated(), !is_of_law, *damage)
+        (finding.severity, finding.class, !is_of_law, finding.reason().unwrap_or(Reason::LostWrite), *damage)
     });
     findings.into_iter().map(|(finding, _)| finding).collect()
+}
+
+/// That of each way in which `answer` fails.
+pub(crate) fn severities(answer: &Answer) -> impl Iterator<Item = Severity> {
+    signs(answer).map(|sign| sign.severity())
 }
 
 fn signs(answer: &Answer) -> impl Iterator<Item = Sign<'_>> {
@@ -144,12 +178,14 @@ fn signs(answer: &Answer) -> impl Iterator<Item = Sign<'_>> {
 
 /// The finding of one cause, and the damage that its best example has.
 fn finding(mut signs: Vec<Sign<'_>>) -> (Finding<'_>, Option<Damage>) {
-    // The best example has this cause alone, and a safeguard that helps.
-    signs.sort_by_key(|Sign { answer, broken, .. }| {
-        let is_mild = broken.map_or((false, false), |broken| (broken.needs_decision, broken.is_tolerated));
+    // The best example is the worst, and has this cause alone and a safeguard that helps.
+    signs.sort_by_key(|sign @ Sign { answer, broken, .. }| {
         (
-            is_mild,
-            broken.is_none_or(|broken| broken.story.is_none()),
+            sign.severity(),
+            broken.is_some_and(|broken| broken.needs_decision),
+            sign.story().is_none(),
+            answer.run.is_none(),
+            sign.worst().map(|worst| worst.reason),
             answer.broken.len() + answer.symptoms.len(),
             !answer.safeguards.iter().any(|tried| tried.survived),
         )
@@ -191,7 +227,11 @@ fn finding(mut signs: Vec<Sign<'_>>) -> (Finding<'_>, Option<Damage>) {
     };
     let (story, damage) =
         (first.story().cloned().or_else(under_load), first.damage().map(|(damage, _)| *damage));
-    (Finding { cause, class, headline, extent: extent(first), answers, evidence, story, safeguards }, damage)
+    let (severity, broken, extent) = (first.severity(), first.broken, extent(first));
+    (
+        Finding { cause, class, severity, broken, headline, extent, answers, evidence, story, safeguards },
+        damage,
+    )
 }
 
 /// The class and the headline. `roles` are those of all causes with this key.

@@ -1,10 +1,11 @@
 //! Translates the baselines and `accept` lines of earlier releases, so that an upgrade alone fails no survey.
 
-use crate::answer::{Answer, Broken};
+use crate::answer::{Answer, Broken, Outcome};
 use crate::baseline;
 use crate::question::{Kind, Question};
 use invariants::effects::Damage;
-use invariants::outcomes::{ACCEPT, Class, Comparison};
+use invariants::outcomes::{ACCEPT, Comparison, Difference, Mismatch, Reason};
+use serde_json::Value;
 
 /// The questions of 0.6.0 whose IDs look like the name of a fault's check.
 pub(crate) const NO_FAULTS: [&str; 5] = ["after", "apart", "late-read", "overtaken", "when-due"];
@@ -23,6 +24,54 @@ const PARTITIONS: [Kind; 8] = [
 ];
 /// What early builds of 0.7.0 called some commits that a power loss undoes. They are `lost` now.
 const UNDONE: [Damage; 2] = [Damage::HalfDone, Damage::Stale];
+
+/// The words by which 0.7.0 said that it saw nothing of a link, and of an operation.
+const UNDECODED: &str = "can't be decoded";
+const UNJUDGED: [&str; 2] = ["no effect in a store or call", "isn't judged, since it gets 20"];
+
+/// The notes among the `lines` of an ungraded baseline that tell what its release couldn't see.
+pub(crate) fn blind_spots(lines: &[Value]) -> Vec<String> {
+    let notes = lines.iter().filter_map(|line| line["notes"].as_array()).flatten().filter_map(Value::as_str);
+    notes
+        .filter(|note| UNJUDGED.iter().chain([&UNDECODED]).any(|words| note.contains(words)))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Whether `broken` has the first difference of the `known` failure, which has it only as a sentence.
+pub(crate) fn has_same_harm(known: &Broken, broken: &Broken) -> bool {
+    /// Its words without keys and values, such as `db.orders total` or `db.orders lacks a new`.
+    fn harm(sentence: &str) -> Vec<&str> {
+        let (place, values) = sentence.split_once(": ").unwrap_or((sentence, ""));
+        match place.split_once(", ") {
+            Some((table, _)) => [table].into_iter().chain(values.split(' ').next()).collect(),
+            None => place.split(' ').take_while(|word| !["row", "key", "file"].contains(word)).collect(),
+        }
+    }
+    let [mut known, mut now] = [known, broken].map(|one| one.story.iter().flat_map(|story| &story.wrong));
+    known.next().map_or(broken.story.is_none(), |first| now.any(|sentence| harm(sentence) == harm(first)))
+}
+
+/// Whether a release without severities wrote `before`, and saw the difference of `answer` too, or couldn't have seen it.
+fn is_regraded(before: &[Answer], answer: &Answer) -> bool {
+    let earlier = baseline::find(before, &answer.id, &answer.question);
+    let was_seen = earlier.is_some_and(|earlier| {
+        let has_remark = !earlier.causes.is_empty() && !earlier.outcome.is_untested();
+        answer.is_aimed && earlier.steps == answer.steps && (earlier.outcome == Outcome::Failed || has_remark)
+    });
+    let was_blind = |note: &String| {
+        let operation = Vec::from_iter(note.split(' ').take(2)).join(" ");
+        let is_about =
+            |broken: &Broken| broken.damage.as_ref().is_some_and(|(_, name)| name.contains(&operation));
+        answer.is_aimed && note.contains(UNDECODED) || answer.broken.iter().any(is_about)
+    };
+    let mut rest = answer.clone();
+    rest.broken.retain(|broken| !broken.is_new_check);
+    let has_only_new_checks = rest.broken.len() < answer.broken.len()
+        && (rest.broken.is_empty() && rest.symptoms.is_empty() || !baseline::is_worse(before, &rest));
+    before.iter().any(|one| one.is_ungraded)
+        && (was_seen || has_only_new_checks || before.iter().flat_map(|one| &one.unseen).any(was_blind))
+}
 
 /// Whether the judge of 0.6.0 gave `answer`.
 fn is_of_old_judge(answer: &Answer) -> bool {
@@ -52,6 +101,7 @@ pub fn is_due_to_upgrade(before: &[Answer], answer: &Answer) -> bool {
         answer.broken.iter().flat_map(|broken| &broken.damage).any(|(damage, _)| damages.contains(damage))
     };
     match earlier {
+        _ if is_regraded(before, answer) => true,
         Some(earlier) if is_of_old_judge(earlier) => earlier.has_failed(),
         Some(earlier) => {
             is_undone_commit(&answer.id) && has(earlier, &UNDONE) && has(answer, &[Damage::Lost])
@@ -91,21 +141,29 @@ fn is_undone_commit(id: &str) -> bool {
     id.contains(":power-loss:")
 }
 
-/// Whether the experiment `id` has lost a commit, and the rules file accepts that by a former word.
+/// Whether the rules file accepts what the experiment `id` shows by the word that 0.7.0 had for it.
 pub(crate) fn was_accepted(id: &str, comparison: &Comparison) -> bool {
-    let reworded = |line: &String| {
-        let rest = UNDONE.iter().find_map(|old| line.strip_prefix(&format!("{ACCEPT} {} ", old.word())))?;
-        Some(format!("{ACCEPT} {} {rest}", Damage::Lost.word()))
-    };
+    // That release took any unusual word for a stored failure.
+    let given_up = [Damage::HalfDone, Damage::OtherValues].map(|new| (Damage::GivenUp, new));
+    let has_other_word =
+        |one: &Difference| one.kind == Mismatch::Changed && one.reason == Reason::Unexplained;
+    let had_given_up =
+        comparison.verdict().is_some_and(|verdict| verdict.differences.iter().any(has_other_word));
+    let undone = UNDONE.map(|old| (old, Damage::Lost)).into_iter().filter(|_| is_undone_commit(id));
     let mut then = comparison.clone();
-    then.accepted.extend(comparison.accepted.iter().filter_map(reworded));
-    is_undone_commit(id) && then.verdict().is_none_or(|verdict| verdict.class >= Class::Decision)
+    for (old, new) in undone.chain(given_up.into_iter().filter(|_| had_given_up)) {
+        let rests = comparison
+            .accepted
+            .iter()
+            .filter_map(|line| line.strip_prefix(&format!("{ACCEPT} {} ", old.word())));
+        then.accepted.extend(rests.map(|rest| format!("{ACCEPT} {} {rest}", new.word())));
+    }
+    then.verdict().is_none_or(|verdict| !verdict.severity.fails())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::answer::Outcome;
     use crate::roles::Link;
 
     /// An answer of 0.6.0, which has failed if it has a `cause`.

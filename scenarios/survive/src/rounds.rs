@@ -3,6 +3,7 @@
 use crate::answer::Broken;
 use crate::logs::short;
 use invariants::effects::{Breach, Damage, Judge, LAW};
+use invariants::outcomes::{Class, Comparison, Severity, Verdict};
 use sim::history::{Event, Fact};
 
 /// Number of lines of evidence for one cause.
@@ -22,6 +23,8 @@ pub(crate) struct Round {
     /// Why it can't be judged.
     pub(crate) obstacle: Option<String>,
     pub(crate) broken: Vec<Broken>,
+    /// What can't be seen of its requests.
+    pub(crate) unseen: Vec<String>,
 }
 
 #[derive(Default)]
@@ -47,12 +50,19 @@ impl Rounds {
                 self.operations.push(operation.clone());
                 round.requests += 1;
             }
+            (Fact::Compare { experiment, json }, Some(round)) if experiment.is_empty() => {
+                let Ok(comparison) = serde_json::from_str::<Comparison>(json) else { return };
+                let Some(verdict) = comparison.verdict() else { return };
+                round.unseen.extend(verdict.unseen());
+                let broken = verdict.is_finding().then(|| graded(&comparison, verdict));
+                round.broken.extend(broken.map(|broken| Broken { setup: None, ..broken }));
+            }
             (Fact::Quiet { obstacle }, None) => self.obstacle = Some(obstacle.clone()),
             (Fact::Quiet { obstacle }, Some(round)) => {
                 round.to_ns = Some(event.at_ns);
                 if obstacle.is_empty() {
-                    (round.judged, round.broken) =
-                        (self.judge.judged(), broken(self.judge.breaches(), &self.operations));
+                    round.judged = self.judge.judged();
+                    round.broken.splice(..0, broken(self.judge.breaches(), &self.operations));
                 } else {
                     round.obstacle = Some(obstacle.clone());
                 }
@@ -70,6 +80,33 @@ impl Rounds {
 /// The key of a finding.
 pub(crate) fn cause(damage: Damage, subject: &str) -> String {
     format!("{}:{}:{subject}", LAW.name, damage.word())
+}
+
+/// What the oracle has found in `comparison`.
+pub(crate) fn graded(comparison: &Comparison, verdict: Verdict) -> Broken {
+    let (subject, headline) = crate::story::headline(comparison, &verdict);
+    let Comparison { operation, step, story, setup, trial, .. } = comparison;
+    let Verdict { class, damage, evidence, accepting, differences, .. } = verdict;
+    let (needs_decision, severity) = (class != Class::WrongResult, differences[0].severity);
+    let advice = accepting.iter().filter(|_| needs_decision || severity != Severity::High);
+    let advice = advice.map(|line| format!("if that is fine, add to the rules file: {line}"));
+    let has_exception = trial.observed.answers.iter().flatten().any(|answer| answer.error.is_some());
+    let is_in_expiring_key = differences[0].part.as_ref().is_some_and(|part| part.expires());
+    Broken {
+        law: LAW.name.to_owned(),
+        cause: cause(damage, subject),
+        headline,
+        damage: Some((damage, operation.clone())),
+        step: step.clone(),
+        is_outage: matches!(damage, Damage::Fails | Damage::RetryStorm) && !needs_decision,
+        is_transient: subject != operation,
+        needs_decision,
+        evidence: story.iter().cloned().chain(evidence).chain(advice).collect(),
+        is_new_check: setup.is_new_check || has_exception && damage == Damage::Fails || is_in_expiring_key,
+        differences,
+        setup: Some(setup.clone().into()),
+        ..Broken::graded(severity)
+    }
 }
 
 /// One entry for each kind of damage to an operation.
@@ -90,6 +127,12 @@ fn broken(mut breaches: Vec<Breach>, operations: &[String]) -> Vec<Broken> {
         let evidence = breach.evidence.iter().take(EVIDENCE_MOST).map(|line| short(line)).collect();
         let is_outage = matches!(breach.damage, Damage::Fails | Damage::RetryStorm);
         let law = LAW.name.to_owned();
+        // Counts don't say whether a row or only a notice is missing.
+        let severity = if matches!(breach.damage, Damage::Lost | Damage::Fails) {
+            Severity::High
+        } else {
+            Severity::Medium
+        };
         let damage = Some((breach.damage, breach.operation));
         all.push(Broken {
             law,
@@ -98,9 +141,8 @@ fn broken(mut breaches: Vec<Breach>, operations: &[String]) -> Vec<Broken> {
             damage,
             is_outage,
             evidence,
-            count: 1,
             of,
-            ..Broken::default()
+            ..Broken::graded(severity)
         });
     }
     all

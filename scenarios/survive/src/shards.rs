@@ -61,6 +61,8 @@ pub struct About {
     pub again: String,
     /// The file that describes the system, if it has one.
     pub file: Option<std::path::PathBuf>,
+    /// The mildest severity that fails, if it isn't medium.
+    pub fail_on: Option<invariants::outcomes::Severity>,
 }
 
 impl Part {

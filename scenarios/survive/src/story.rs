@@ -71,6 +71,8 @@ pub struct Step {
     pub text: String,
     /// How much it has to do with the bug.
     pub weight: Weight,
+    /// Whether it is a read whose value the other actor changes before this one writes.
+    pub is_stale: bool,
     /// The number of calls before it that are left out.
     pub skipped: usize,
     /// Where the application's own code makes the call.
@@ -164,28 +166,24 @@ fn plain(sentence: &str) -> String {
     sentence.replace("(status)", "the HTTP status")
 }
 
-/// `line` of the evidence, unless it names a reference that the story tells anyway.
-fn without_reference(line: String) -> Option<String> {
-    match line.strip_prefix("that is compared with ") {
-        Some(order) if order.starts_with("no request") => {
-            Some("that is compared with the state before the request".to_owned())
-        }
-        Some(_) => None,
-        None => Some(line),
-    }
+/// What is wrong now, in sentences.
+fn wrong(comparison: &Comparison, verdict: &Verdict) -> Vec<String> {
+    let answers = verdict.reference.map(|index| &comparison.trial.references[index].repeats[0].answers[..]);
+    let is_against_nothing = matches!(answers, Some([None])) && verdict.differences[0].part.is_some();
+    let remark = is_against_nothing.then(|| "that is compared with the state before the request".to_owned());
+    verdict.evidence.iter().cloned().chain(remark).collect()
 }
 
 impl Story {
     /// The story of a [comparison](sim::history::Fact::Compare) that answers `question`, if it fails.
     pub fn of_json(json: &str, question: &str) -> Option<Self> {
         let comparison: Comparison = serde_json::from_str(json).ok()?;
-        let verdict =
-            comparison.verdict().filter(|verdict| verdict.class < invariants::outcomes::Class::Note)?;
+        let verdict = comparison.verdict().filter(Verdict::is_finding)?;
         Some(Self::of(&comparison, &verdict, &serde_json::from_str(json).ok()?, question))
     }
 
     fn of(comparison: &Comparison, verdict: &Verdict, timelines: &Timelines, question: &str) -> Self {
-        let parts = expected::wrong_parts(comparison, verdict);
+        let parts = expected::wrong_parts(verdict);
         let teller = steps::Teller::new(comparison, &parts);
         let events = [&timelines.timeline[..], &timelines.serial_timeline].concat();
         let (named, worded) = (
@@ -208,8 +206,11 @@ impl Story {
             is_under_load: false,
             steps,
             reference,
-            wrong: verdict.evidence.iter().filter_map(|line| without_reference(worded(line))).collect(),
-            expected: expected::sentences(comparison, &parts, &verdict.evidence).iter().map(worded).collect(),
+            wrong: wrong(comparison, verdict).iter().map(worded).collect(),
+            expected: expected::sentences(comparison, &parts, &verdict.differences)
+                .iter()
+                .map(worded)
+                .collect(),
             fix: fixes::usual(comparison, verdict.damage, &parts, &timelines.timeline).to_owned(),
             no_lines: None,
             told: comparison.story.len() + verdict.evidence.len(),

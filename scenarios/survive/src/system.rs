@@ -20,8 +20,8 @@ use sim::world::{self, Limits, PowerLoss};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Instant;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
 
 /// The setting with the time for which users wait for an answer, and its value unless the scenario has one.
 pub(crate) const TIMEOUT: (&str, &str) = ("workload.timeout", "2s");
@@ -34,6 +34,8 @@ const CLIENTS: [(&str, &str); 5] = [
     ("workload.pool", "64"),
     TIMEOUT,
 ];
+/// How long after the time limit a run may still end by itself.
+const OVERTIME: Duration = Duration::from_secs(10);
 /// Number of a violation's events in the evidence.
 const EVIDENCE_MOST: usize = 3;
 /// Laws about what the table shows in other ways, or about promises that few systems make.
@@ -103,12 +105,27 @@ pub fn prepared(mut plan: Plan) -> Plan {
 }
 
 impl System<'_> {
-    pub(crate) fn is_stopped(&self) -> bool {
-        self.stop.load(Ordering::Relaxed)
+    /// Whether all runs must end now: the user has interrupted, or the time limit is overrun. The runs before the first question
+    /// may end in any case, since the next call builds on them.
+    pub fn is_stopped(&self) -> bool {
+        let is_overrun = self.deadline.is_some_and(|deadline| deadline.elapsed() >= OVERTIME);
+        self.stop.load(Ordering::Relaxed) || is_overrun && self.reserve().is_some()
     }
 
-    pub(crate) fn is_late(&self) -> bool {
-        self.deadline.is_some_and(|deadline| deadline <= Instant::now())
+    /// Whether no further question may begin.
+    pub fn is_late(&self) -> bool {
+        self.deadline.is_some_and(|deadline| deadline <= Instant::now() + self.reserve().unwrap_or_default())
+    }
+
+    fn reserve(&self) -> MutexGuard<'_, Option<Duration>> {
+        self.studied.reserve.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Calls `run`, and keeps as much of the time limit free as that takes. From now on, the limit ends runs.
+    pub(crate) fn reserving<T>(&self, run: impl FnOnce() -> T) -> T {
+        let (begun, result, mut reserve) = (Instant::now(), run(), self.reserve());
+        *reserve = reserve.max(Some(begun.elapsed()));
+        result
     }
 
     /// What is seen in each slot of a run, and the run's name if it `is_stored`.
@@ -224,9 +241,9 @@ impl System<'_> {
 
     fn watched<T>(&self, stop: &Arc<AtomicBool>, run: impl FnOnce(Limits) -> T) -> Result<(T, Option<Cut>)> {
         let limits = Limits { stop: Some(stop.clone()), polls: Some(self.budget.polls), ..Limits::default() };
-        let (budget, interrupt) = (Budget { memory_bytes: u64::MAX, ..self.budget }, &self.stop);
+        let budget = Budget { memory_bytes: u64::MAX, ..self.budget };
         let run = || catch_unwind(AssertUnwindSafe(|| run(limits)));
-        let (result, cut) = sandbox::within(budget, stop, &|| interrupt.load(Ordering::Relaxed), run);
+        let (result, cut) = sandbox::within(budget, stop, &|| self.is_stopped(), run);
         let result = result.map_err(|_| anyhow!("a bug in hogwash ended a run: see the message above"))?;
         Ok((result, cut.filter(|_| !self.is_stopped())))
     }

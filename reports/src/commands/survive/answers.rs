@@ -92,6 +92,10 @@ pub(super) fn ask(
     let unkept = OnceLock::new();
     let on = |answer: &Answer| {
         let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+        if answer.is_unconfirmed {
+            return progress
+                .remark(|| say(program, &format!("     {}: {}", answer.question, answer.brief())));
+        }
         // A call with a higher limit asks it again.
         if answer.limit.is_none()
             && let Err(error) = journal.add(answer)
@@ -110,6 +114,9 @@ pub(super) fn ask(
         });
     };
     let (answers, error) = system.ask(questions, known, start, &on);
+    for answer in answers.iter().filter(|answer| answer.is_unconfirmed && program.json()) {
+        println!("{}", forms::line(answer));
+    }
     Asked { answers, known: count, error, unkept: unkept.into_inner(), is_unserved: false }
 }
 
@@ -122,7 +129,7 @@ impl Asked {
         questions: &[Question],
     ) -> Option<String> {
         const HIGHER: (&str, &str) = ("a run reached its limit", " with a higher `--cpu-limit`");
-        let is_whole = self.answers.len() == questions.len();
+        let is_whole = self.answers.iter().filter(|answer| !answer.is_unconfirmed).count() == questions.len();
         if is_whole && self.answers.iter().all(|answer| answer.limit.is_none()) {
             return None;
         }

@@ -36,7 +36,8 @@ pub(super) fn files(paths: [&Option<PathBuf>; 6]) -> Files<'_> {
 
 pub(super) fn files_of(arguments: &SurviveArgs) -> Files<'_> {
     let SurviveArgs { json, markdown, junit, html, sarif, code_quality, .. } = arguments;
-    files([json, markdown, junit, html, sarif, code_quality])
+    let adopted = arguments.adopt.as_deref().map(|path| (path, forms::json_lines as Form));
+    files([json, markdown, junit, html, sarif, code_quality]).into_iter().chain(adopted).collect()
 }
 
 /// All that a survey may write beside its store. That is no input of the system, even in a folder that it mounts.

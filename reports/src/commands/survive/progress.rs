@@ -34,6 +34,14 @@ impl Progress {
         Self { bar, is_quiet, questions, done, timed: 0, begun: now, line_at: now }
     }
 
+    /// Lets `print` show a line that is no answer.
+    pub(super) fn remark(&self, print: impl FnOnce()) {
+        match &self.bar {
+            Some(bar) => bar.suspend(print),
+            None => print(),
+        }
+    }
+
     /// Counts an answer, and lets `print` show it with its number. One that `took_a_run` tells how long others take.
     pub(super) fn answered(&mut self, took_a_run: bool, print: impl FnOnce(usize)) {
         self.done += 1;

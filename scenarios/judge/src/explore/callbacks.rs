@@ -1,49 +1,24 @@
 //! A provider calls back early, twice, late and out of order. It sends a callback again until that is accepted.
 
-use super::races::{BLOCKED, aim};
+use super::races::Worst;
 use super::rivals::rows;
 use super::scene::{Actor, Order, Scene, is_right};
+use super::schedule::{Hold, SLACK};
 use super::{Lab, Obstacle};
 use crate::observe::operations::Operation;
-use crate::observe::step::{Address, Kind, Step, site};
+use crate::observe::step::{Kind, Step, site};
 use crate::observe::wire::Moment;
 use crate::observe::{now, persist};
 use decode::HttpResponse;
-use futures_util::future::{Either, join, select};
 use invariants::outcomes::{
-    Answer, Circumstance, Class, Comparison, Delivery, Disturbance, Outcome, Reference, Trial,
+    Answer, Circumstance, Comparison, Delivery, Disturbance, Outcome, Reference, Schedule, Trial,
 };
-use sim::net::tap;
-use sim::time::{sleep, timeout};
-use std::cell::Cell;
-use std::pin::pin;
+use sim::time::sleep;
 use std::time::Duration;
 
 /// The most callbacks of one operation that are tried, and the most steps at which a cause waits for one.
 const CALLBACKS_MAX: usize = 3;
 const HOLDS_MAX: usize = 4;
-
-/// The worst comparison so far, or else why there is none.
-struct Worst(Result<Comparison, Obstacle>);
-
-impl Worst {
-    fn new(why: &str) -> Self {
-        Self(Err(Obstacle::Void(why.to_owned())))
-    }
-
-    fn add(&mut self, result: Result<Comparison, Obstacle>) -> Result<(), Obstacle> {
-        let class =
-            |comparison: &Comparison| comparison.verdict().map_or(Class::Note, |verdict| verdict.class);
-        match (&self.0, &result) {
-            (Ok(known), Ok(new)) if class(known) <= class(new) => {}
-            (Ok(_), Err(Obstacle::Void(_))) => {}
-            (Ok(known), Err(_)) if !is_right(known) => {}
-            (_, Ok(_) | Err(Obstacle::Void(_))) => self.0 = result,
-            (_, Err(_)) => return result.map(drop),
-        }
-        Ok(())
-    }
-}
 
 fn is_accepted(response: Option<&HttpResponse>) -> bool {
     response.is_some_and(|response| response.status < 300)
@@ -98,8 +73,8 @@ impl Lab {
     }
 
     /// Sends each callback while its cause waits: for the answer to its call, and before each lasting step after that.
-    pub(super) async fn early(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
-        let (mut worst, mut causes) = (Worst::new("its cause doesn't wait for it"), Vec::new());
+    pub(super) async fn early(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
+        let mut causes = Vec::new();
         for [cause, callback] in self.first_callbacks(operation).take(CALLBACKS_MAX) {
             if causes.contains(&&self.operations.names[cause]) {
                 continue;
@@ -127,12 +102,11 @@ impl Lab {
                 worst.add(scene.with_early_callback(&path, at, moment).await)?;
             }
         }
-        worst.0
+        Ok(())
     }
 
     /// Delivers each callback again: at once, and once more after the time in which effects are due.
-    pub(super) async fn redelivered(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
-        let mut worst = Worst::new("it is no callback");
+    pub(super) async fn redelivered(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
         for [_, callback] in self.callbacks(operation).take(CALLBACKS_MAX) {
             let actors = vec![Actor::recorded(self, callback)];
             let mut scene = Scene::new(self, self.exchange(callback).before.clone(), actors).without_reads();
@@ -147,12 +121,16 @@ impl Lab {
             let story = "the callback is delivered again at once, and once more later".to_owned();
             worst.add(scene.judge(Delivery::Again { is_noticed }, vec![answer], story, begun).await)?;
         }
-        worst.0
+        Ok(())
     }
 
     /// Delivers each callback of `own` only after a later request of `other`, and both before and after it.
-    pub(super) async fn overtaken(&self, own: &Operation, other: &Operation) -> Result<Comparison, Obstacle> {
-        let mut worst = Worst::new("no later request is about the same thing");
+    pub(super) async fn overtaken(
+        &self,
+        worst: &mut Worst,
+        own: &Operation,
+        other: &Operation,
+    ) -> Result<(), Obstacle> {
         for pair in self.overtakers(own, other) {
             match self.in_order(pair, false).await {
                 Ok(mut scene) => {
@@ -162,7 +140,7 @@ impl Lab {
                 Err(obstacle) => worst.add(Err(obstacle))?,
             }
         }
-        worst.0
+        Ok(())
     }
 }
 
@@ -225,47 +203,15 @@ impl Scene<'_> {
         at: usize,
         moment: Moment,
     ) -> Result<Comparison, Obstacle> {
-        let (application, is_answered) = (&self.lab.application, Cell::new(false));
         self.begin().await?;
-        aim(self.lab, Address::of(path, at), moment, false);
-        self.park();
-        let begun = now();
-        let cause = async {
-            let response = self.send(0).await;
-            is_answered.set(true);
-            application.unpark();
-            response
+        let hold = Hold {
+            moment,
+            job_time: self.recorded(1).has_job().then_some(SLACK),
+            ..Hold::before(0, path, at)
         };
-        let callback = async {
-            let reach = Duration::from_nanos(path[at].at_ns - path[0].at_ns) + self.quiet() + BLOCKED[1];
-            let held = application.held(reach).await;
-            application.open_trap();
-            let (stream, has_waited) = (held?.stream, Cell::new(false));
-            let release = || {
-                has_waited.set(path[at].is_background || !is_answered.get());
-                tap::release(stream);
-            };
-            let blocked = || timeout(BLOCKED[1], application.until_quiet(BLOCKED[0]));
-            let response = match select(pin!(self.send(1)), pin!(blocked())).await {
-                Either::Left((response, _)) => {
-                    if self.recorded(1).has_job() {
-                        application.unpark();
-                        let _ =
-                            timeout(BLOCKED[1], application.until_quiet(application.poll + BLOCKED[0])).await;
-                    }
-                    release();
-                    response
-                }
-                Either::Right((_, sending)) => {
-                    release();
-                    sending.await
-                }
-            };
-            has_waited.get().then_some(response)
-        };
-        let (own, first) = join(cause, callback).await;
-        self.settle().await;
-        let first = first.ok_or_else(|| Obstacle::Void("its cause doesn't wait for it".to_owned()))?;
+        let (begun, held) = (now(), self.with_hold(&hold).await);
+        let ([own, first], until) =
+            held.ok_or_else(|| Obstacle::Void("its cause doesn't wait for it".to_owned()))?;
         let waits = if moment == Moment::Answer { "for the answer to" } else { "before" };
         let story = format!(
             "{} waits {waits} its {}, while the callback comes and gets {}",
@@ -274,7 +220,9 @@ impl Scene<'_> {
             self.answer(first.as_ref()).words()
         );
         let answers = vec![self.answer(own.as_ref()), self.until_accepted(1, first).await];
-        Ok(Comparison { step: site(path, at), ..self.judge(Delivery::Early, answers, story, begun).await? })
+        let mut comparison = self.judge(Delivery::Early, answers, story, begun).await?;
+        comparison.setup.schedule = Schedule::Hold { at: hold.breakpoint(), until };
+        Ok(Comparison { step: site(path, at), ..comparison })
     }
 
     /// The first actor, a callback, comes only after the second.

@@ -1,6 +1,5 @@
 //! What came before a request must not matter: restarts, broken connections, refusals, and the replica that has served it.
 
-use super::races::aim;
 use super::rivals::subjects;
 use super::scene::{Actor, Order, Scene, is_right};
 use super::strikes::{AWAY, GRACE, start_again};
@@ -161,7 +160,7 @@ impl Lab {
         let (application, path) = (&self.application, &scene.recorded(0).path);
         let (most, mut broken, mut missed) = (BREAKS * application.nodes(&path[at].from).len().min(3), 0, 0);
         while broken < most && missed < MISSES_MAX {
-            aim(self, Address::of(path, at), Moment::Call, false);
+            self.set_breakpoint(Address::of(path, at), Moment::Call, false);
             let reset = async { application.held(AWAY).await.map(|held| tap::reset(held.stream)) };
             let (response, was_reset) = join(scene.send(0), reset).await;
             application.open_trap();

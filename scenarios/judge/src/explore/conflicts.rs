@@ -36,6 +36,41 @@ impl Scene<'_> {
         self.lab.operations.access(path, &self.recorded(actor).entries)
     }
 
+    /// The affected reads of `actor` whose tables the other writes.
+    fn contested(&self, actor: usize) -> Vec<&Step> {
+        let (catalogue, rival) = (&self.lab.operations.catalogue, self.whole_access(1 - actor));
+        let mut reads = self.affected(actor);
+        reads.retain(|step| !step.is_write && !step.tables(catalogue).is_disjoint(&rival.writes));
+        reads
+    }
+
+    /// The keys of those that an actor takes in either order.
+    pub(super) fn contested_reads(&self) -> BTreeSet<String> {
+        let keys = |actor| {
+            let paths = self.both_paths(actor);
+            let keys = self.contested(actor).into_iter().map(|step| step.key.clone());
+            keys.filter(move |key| paths.iter().all(|path| path.iter().any(|step| step.key == *key)))
+        };
+        keys(0).chain(keys(1)).collect()
+    }
+
+    /// The tables of the last contested read before a write that an actor leaves out if it comes second.
+    pub(super) fn guards(&self) -> BTreeSet<String> {
+        let contested = self.contested_reads();
+        let check = |actor| {
+            let [first, second] = self.both_paths(actor);
+            let skipped = first
+                .iter()
+                .position(|step| step.is_write && second.iter().all(|own| own.key != step.key))?;
+            first[..skipped].iter().copied().rfind(|step| contested.contains(&step.key))
+        };
+        [0, 1]
+            .into_iter()
+            .filter_map(check)
+            .flat_map(|step| step.tables(&self.lab.operations.catalogue))
+            .collect()
+    }
+
     /// The tables in which the actors may meet at one row.
     fn contended(&self) -> BTreeSet<String> {
         let (catalogue, mut all) = (&self.lab.operations.catalogue, BTreeSet::new());

@@ -1,7 +1,7 @@
 //! One fault at one step of a request.
 
-use super::races::aim;
 use super::scene::{Actor, Order, Scene, is_right};
+use super::schedule::Hold;
 use super::strikes::{AWAY, Fault, LEASE, OUTAGE};
 use super::{Lab, Obstacle};
 use crate::observe::step::{Address, Step, site};
@@ -9,7 +9,7 @@ use crate::observe::{now, persist};
 use crate::requests;
 use futures_util::future::join;
 use invariants::effects::Damage;
-use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, Entry, Outcome};
+use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, Entry, Outcome, Schedule};
 use sim::control;
 use sim::history::Fact;
 use sim::net::tap;
@@ -53,15 +53,16 @@ impl Lab {
         let processes = Vec::from_iter(self.nodes().map(|node| (node, control::process(node))));
         let (answer, earlier) = self.hit(&scene, &path, at, fault).await?.ok_or_else(missed)?;
         let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
-        let step = site(&path, at);
+        let (step, hold) = (site(&path, at), Hold { moment: fault.moment(), ..Hold::before(0, &path, at) });
+        let told = |mut comparison: Comparison, step| {
+            comparison.setup.schedule =
+                Schedule::Fault { at: hold.breakpoint(), fault: fault.word().to_owned() };
+            Ok(Comparison { story: vec![story], step, ..comparison })
+        };
         if fault == Fault::Stop && !path[at].is_background {
             let what = Circumstance::Stop(path[at].from.clone());
             drop(self.application.until_up(self.within).await);
-            return Ok(Comparison {
-                story: vec![story],
-                step,
-                ..self.judge_under(scene, what, answer, earlier).await?
-            });
+            return told(self.judge_under(scene, what, answer, earlier).await?, step);
         }
         let tries_ns = self.tries(&path, at);
         let has_restarted = |role: &String| {
@@ -79,7 +80,7 @@ impl Lab {
         let is_forgotten =
             fault == Fault::PowerLoss && comparison.verdict().is_some_and(|one| one.damage == Damage::Lost);
         let step = if is_forgotten { format!("a commit to {}", path[at].to) } else { step };
-        Ok(Comparison { story: vec![story], step, ..comparison })
+        told(comparison, step)
     }
 
     /// Sends the request of `scene` with the fault. Returns its answer and what had changed at the fault, if it comes to that step.
@@ -99,7 +100,7 @@ impl Lab {
             _ => {}
         }
         let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
-        aim(self, Address::of(path, at), fault.moment(), false);
+        self.set_breakpoint(Address::of(path, at), fault.moment(), false);
         scene.park();
         let is_answered = Cell::new(false);
         let is_staged = fault == Fault::CrashBefore && self.can_stage_crash(&path[at]);
@@ -110,9 +111,7 @@ impl Lab {
             requests::answer(response.as_ref())
         };
         let striking = async {
-            let reach = Duration::from_nanos(path[at].at_ns - path[0].at_ns) + scene.quiet() + AWAY;
-            let held = application.held(reach).await;
-            application.open_trap();
+            let held = self.until_held(scene.due(path, at) + AWAY).await;
             let (held, earlier) = (held?, scene.changes().await);
             sim::node::record(Fact::Strike { what: fault.describe(&path[at]) });
             application.wire.borrow_mut().recorder.fault(fault.describe(&path[at]));
@@ -179,7 +178,7 @@ impl Lab {
         // What happens every few minutes happens in a reference too, if that takes as long.
         let took = if scene.changes().await? == at_first { Duration::ZERO } else { now() - begun };
         self.end_staged_crash().await;
-        let mut retried = None;
+        let (end, mut retried) = (scene.last_state(), None);
         if !is_success {
             retried = Some(
                 self.retry(&scene, &first, |retried| is_right(&compared(&scene, &first, Some(retried))))
@@ -217,6 +216,7 @@ impl Lab {
         if let Disturbance::Fault { lasting: own, .. } = &mut comparison.disturbance {
             *own = lasting;
         }
+        comparison.context.sequel = scene.sequel(&comparison, end).await;
         Ok(comparison)
     }
 

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use invariants::outcomes::{
     Answer, Change, Circumstance, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The number of requests in a burst: more than two usual pools have connections.
@@ -188,13 +188,7 @@ impl Lab {
         };
         let within = if is_served && scene.has_jobs() { self.within } else { Duration::ZERO };
         let observed = scene.outcome(answers, within, false, |outcome| is_right(&compared(outcome))).await?;
-        if !is_served
-            && observed
-                .answers
-                .iter()
-                .flatten()
-                .all(|answer| answer.status.is_some_and(|status| status < 500))
-        {
+        if !is_served && observed.answers.iter().flatten().all(|answer| !answer.is_server_error()) {
             return Err(Obstacle::Void("some are refused if they come at once".to_owned()));
         }
         // Requests that have timed out may still be at work.
@@ -219,16 +213,11 @@ impl Lab {
         };
         let order = "a start at which one replica comes first".to_owned();
         let references = vec![Reference { order, repeats: vec![outcome(&self.lesson.start)] }];
+        let disturbance = Disturbance::Circumstance { what: Circumstance::Start, earlier: Vec::new() };
+        let trial = Trial { observed: outcome(&self.start), references };
         Comparison {
-            operation: "the start".to_owned(),
-            step: String::new(),
-            story: Vec::new(),
-            disturbance: Disturbance::Circumstance { what: Circumstance::Start, earlier: Vec::new() },
-            trial: Trial { observed: outcome(&self.start), references },
-            inputs: BTreeSet::new(),
-            queues: BTreeSet::new(),
             accepted: self.accepted.clone(),
-            of_start: Vec::new(),
+            ..Comparison::new("the start".to_owned(), disturbance, trial)
         }
     }
 }

@@ -7,7 +7,7 @@ mod steps;
 use super::Lab;
 use super::circumstances::Prelude;
 use super::generators::{BURST, TEXTS, later_amounts};
-use super::rivals::texts;
+use super::rivals::{Rivals, texts};
 use super::strikes::Fault;
 use crate::Experiment;
 use crate::observe::operations::Operation;
@@ -34,14 +34,7 @@ const BURSTS_MAX: usize = 3;
 
 #[derive(Clone, Debug)]
 pub(super) enum Kind {
-    AtOnce,
-    OtherValues,
-    AtOnceLater,
-    Scarce,
-    /// With the operation of this index.
-    With(usize),
-    /// Its job, with the operation of this index.
-    During(usize),
+    Race(Rivals),
     Twice,
     /// It is a callback, and comes before its cause is over.
     Early,
@@ -71,7 +64,7 @@ pub(super) enum Kind {
 
 impl Kind {
     pub(super) fn other(&self) -> Option<usize> {
-        if let Self::With(other) | Self::During(other) | Self::Overtaken(other) = self {
+        if let Self::Race(Rivals::With(other) | Rivals::During(other)) | Self::Overtaken(other) = self {
             Some(*other)
         } else {
             None
@@ -102,6 +95,7 @@ impl Listed {
             }
             Kind::Text(kind) => kind.to_string(),
             Kind::After(prelude) => format!("prelude {:?}", discriminant(prelude)),
+            Kind::Race(rivals) => format!("race {:?}", discriminant(rivals)),
             kind => format!("{:?}", discriminant(kind)),
         }
     }
@@ -149,6 +143,7 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
     }
     all.sort_by_key(|listed| listed.rank);
     pairs::limit(&mut all);
+    pairs::put_write_skew_first(lab, &mut all);
     spread(lab, &mut all);
     all.sort_by_key(|listed| listed.rank);
     super::released::add_aliases(lab, &mut all);
@@ -202,23 +197,28 @@ impl Lister<'_> {
         }
         // A request that never reads what it writes can't tell whether another came first.
         let later = if access.reads.is_disjoint(&access.writes) { 6 } else { 0 };
-        self.add(Kind::AtOnce, later, "at-once", "equal requests come at once");
+        self.add(Kind::Race(Rivals::AtOnce), later, "at-once", "equal requests come at once");
         let has_values = vary::values(request).iter().any(|(place, _)| matches!(place, vary::Place::Body(_)));
         if has_values || self.operation.exchanges.len() > 1 {
             self.add(
-                Kind::OtherValues,
+                Kind::Race(Rivals::OtherValues),
                 later + 1 + usize::from(self.operation.exchanges.len() == 1),
                 "other-values",
                 "two come at once, with different values",
             );
         }
         self.add(
-            Kind::AtOnceLater,
+            Kind::Race(Rivals::AtOnceLater),
             later + 3,
             "at-once-later",
             "equal requests come at once, after an earlier one",
         );
-        self.add(Kind::Scarce, later + 4, "scarce", "equal requests come at once, with enough for one");
+        self.add(
+            Kind::Race(Rivals::Scarce),
+            later + 4,
+            "scarce",
+            "equal requests come at once, with enough for one",
+        );
         let must_act_once = requests::key_header(request).is_some()
             || ["DELETE", requests::RUN].contains(&&*request.method)
             || self.lab.has_own_id(self.operation.exchanges[0]);

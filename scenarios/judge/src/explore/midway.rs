@@ -1,25 +1,26 @@
 //! Reads that overlap a write. One may show the state before, after or between its steps, but no value that none of these has.
 
-use super::races::aim;
-use super::scene::{Actor, Scene, is_right, shown};
+use super::scene::{APART, Actor, Scene, is_right, shown};
+use super::schedule::Hold;
 use super::{Lab, Obstacle};
+use crate::observe::now;
 use crate::observe::step::{Address, Step, site};
 use crate::observe::wire::{Held, Moment};
 use crate::requests::Trace;
 use decode::HttpRequest;
 use futures_util::future::join;
-use invariants::outcomes::{Circumstance, Comparison, Disturbance, Outcome, Reference, Trial};
+use invariants::outcomes::{
+    Circumstance, Comparison, Disturbance, Outcome, Reference, Release, Schedule, Trial,
+};
 use sim::net::tap;
-use sim::time::{sleep, timeout};
+use sim::time::sleep;
+use std::cell::Cell;
+use std::pin::pin;
 use std::time::Duration;
 
 /// The most steps of the write, and of a read, at which they are held.
 const STAGES_MAX: usize = 4;
 const GAPS_MAX: usize = 3;
-/// A read without an answer after this time waits for a lock of the write.
-const BLOCKED: Duration = Duration::from_millis(400);
-/// The time between two repeats, so that times in whole seconds differ.
-const APART: Duration = Duration::from_millis(1100);
 
 /// How far a write has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,6 +60,8 @@ struct Overlap<'a> {
     scene: Scene<'a>,
     path: &'a [Step],
     read: usize,
+    /// How long the read takes alone.
+    duration: Cell<Duration>,
 }
 
 /// The steps of `path` before which the stores are as neither before nor after it.
@@ -96,7 +99,12 @@ impl Lab {
         let (recorded, mut last) = (self.exchange(write), None);
         for read in reads.iter().copied() {
             let scene = Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, write)]);
-            let overlap = Overlap { scene: scene.without_reads(), path: &recorded.path, read };
+            let overlap = Overlap {
+                scene: scene.without_reads(),
+                path: &recorded.path,
+                read,
+                duration: Cell::default(),
+            };
             last = overlap.try_all().await?.or(last);
             if last.as_ref().is_some_and(|comparison| !is_right(comparison)) {
                 break;
@@ -171,7 +179,15 @@ impl Overlap<'_> {
         let reference = |view: &View| Reference { order: order.clone(), repeats: view.repeats.clone() };
         let references = views.iter().map(reference).collect();
         let disturbance = Disturbance::Circumstance { what: Circumstance::Midway, earlier: Vec::new() };
-        Comparison { story, step, ..self.scene.comparison(disturbance, Trial { observed, references }) }
+        let mut comparison = self.scene.comparison(disturbance, Trial { observed, references });
+        comparison.setup.requests.push(Actor::recorded(self.scene.lab, self.read).described());
+        let hold = |hold: Hold, until| Schedule::Hold { at: hold.breakpoint(), until };
+        comparison.setup.schedule = match (gap, stage) {
+            (Some(gap), _) => hold(Hold::before(1, steps, gap), Release::JobDone),
+            (None, Stage::Before(at)) => hold(Hold::before(0, self.path, *at), Release::Answered),
+            (None, _) => Schedule::Free,
+        };
+        Comparison { story, step, ..comparison }
     }
 
     /// What the read shows if it begins at `stage`. Before its step `gap`, it waits for the end of the write.
@@ -195,26 +211,22 @@ impl Overlap<'_> {
                     write().await;
                     scene.settle().await;
                 };
-                self.read(recorded, gap, whole).await
+                self.read(stage, recorded, gap, whole).await
             }
             Stage::Over => {
                 let request = write().await;
                 scene.settle().await;
-                self.read(&request, None, async {}).await
+                self.read(stage, &request, None, async {}).await
             }
             Stage::Before(at) => {
-                aim(scene.lab, Address::of(self.path, at), Moment::Call, false);
-                let reach =
-                    Duration::from_nanos(self.path[at].at_ns - self.path[0].at_ns) + scene.quiet() + BLOCKED;
+                scene.lab.set_breakpoint(Address::of(self.path, at), Moment::Call, false);
                 let meanwhile = async |request: &HttpRequest| {
-                    let held = application.held(reach).await;
-                    application.open_trap();
-                    let Held { stream, .. } = held?;
+                    let Held { stream, .. } = scene.lab.until_held(scene.due(self.path, at)).await?;
                     let rest = async {
                         tap::release(stream);
                         scene.settle().await;
                     };
-                    let outcome = self.read(request, gap.clone(), rest).await;
+                    let outcome = self.read(stage, request, gap.clone(), rest).await;
                     tap::release(stream);
                     outcome
                 };
@@ -232,6 +244,7 @@ impl Overlap<'_> {
     /// `None` if it waits for a lock, or doesn't come to its step `gap`, at which `rest` happens.
     async fn read(
         &self,
+        stage: Stage,
         request: &HttpRequest,
         gap: Option<Address>,
         rest: impl Future<Output = ()>,
@@ -239,14 +252,19 @@ impl Overlap<'_> {
         let (lab, application) = (self.scene.lab, &self.scene.lab.application);
         let (sent, send) =
             (application.logged(), application.send_as(1, request, &lab.exchange(self.read).path));
-        let response = match gap {
-            None => timeout(BLOCKED, send).await.ok()?,
-            Some(gap) => {
-                aim(lab, gap, Moment::Call, false);
+        let response = match (gap, stage) {
+            (None, Stage::Before(at)) => {
+                lab.unless_blocked(&self.path[at], self.duration.get(), pin!(send)).await?
+            }
+            (None, _) => {
+                let (begun, response) = (now(), send.await);
+                self.duration.set(now() - begun);
+                response
+            }
+            (Some(gap), _) => {
+                lab.set_breakpoint(gap, Moment::Call, false);
                 let holding = async {
-                    let held = application.held(BLOCKED).await;
-                    application.open_trap();
-                    let Held { stream, .. } = held?;
+                    let Held { stream, .. } = lab.until_held(self.duration.get()).await?;
                     rest.await;
                     tap::release(stream);
                     Some(())

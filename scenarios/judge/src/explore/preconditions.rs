@@ -154,8 +154,10 @@ impl Lab {
     async fn prepared(&self, host: usize, actors: Vec<Actor>) -> Result<Option<Prepared>, Obstacle> {
         let (before, mut trace) = (&self.exchange(host).before, Trace::default());
         Scene::new(self, before.clone(), actors.clone()).without_reads().begin().await?;
+        let mut sent = Vec::new();
         for Actor { exchange, request } in actors {
             let actor = Actor { exchange, request: trace.apply(&request) };
+            sent.push(actor.clone());
             let (scene, recorded) = (Scene::new(self, before.clone(), vec![actor]), self.exchange(exchange));
             let Some(live) = scene.send(0).await.filter(|live| live.status == recorded.response.status)
             else {
@@ -164,6 +166,7 @@ impl Lab {
             trace.learn(&recorded.request, &recorded.response, &live);
             scene.settle().await;
         }
-        Ok(Some((self.application.snapshot(false).await.map_err(Obstacle::Spent)?.into(), trace)))
+        let reached = self.application.snapshot(false).await.map_err(Obstacle::Spent)?;
+        Ok(Some((self.derived(before, &sent, reached), trace)))
     }
 }

@@ -1,57 +1,36 @@
-//! The scheduler: holds one actor at a step that conflicts with another, runs that one until it ends or blocks, and releases the first.
+//! Tries the schedules of two actors in one state, and keeps the worst outcome.
 
-use super::scene::{Order, Scene, delayed, is_right, letter};
-use super::{Lab, Obstacle};
-use crate::observe::now;
+use super::scene::{Order, Scene, is_right, letter};
+use super::schedule::Hold;
+use super::{Lab, Obstacle, released};
 use crate::observe::operations::Access;
 use crate::observe::step::{Address, Kind, Step, site};
 use crate::observe::wire::Moment;
-use futures_util::future::{Either, join, select};
 use invariants::effects::Damage;
-use invariants::outcomes::{Answer, Class, Comparison, Disturbance};
+use invariants::outcomes::{Class, Comparison, Disturbance, Release, Schedule, Severity};
 use sim::history::Digest;
-use sim::net::tap;
-use sim::time::{sleep, timeout};
-use std::cell::Cell;
-use std::pin::pin;
 use std::time::Duration;
 
 /// The most steps at which one actor is held.
 const HOLDS_MAX: usize = 8;
 /// The most files at which it is held between `open` and `write`.
 const OPENS_MAX: usize = 2;
-/// The time in which the parallel calls of a held actor arrive, and that of one turn.
-const TURN: Duration = Duration::from_millis(10);
-/// An actor without a step for the first time, or without an answer for the second, waits for the held one.
-pub(super) const BLOCKED: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(900)];
 /// How long a sweeper or the retry of a job gets to repair what a race has left.
 const REPAIR: Duration = Duration::from_secs(30);
 
-#[derive(Clone)]
-enum Schedule {
-    /// This actor waits before the step with this index of its path.
-    Hold(usize, Vec<Step>, usize),
-    /// The same at its commit, while the job of the other runs too. A worker that remembers where it was then skips its row.
-    Overtaken(usize, Vec<Step>, usize),
-    /// It has opened the file of that step, and waits before it writes.
-    Opened(usize, Vec<Step>, usize),
-    /// The actors take their steps in turns. That also reaches those that share a connection, or that deadlock.
-    Turns,
-}
+/// The worst comparison has the lowest. Of two equally bad ones, that with a step says better which actor is to blame.
+type Rank = (bool, Severity, Class, bool);
 
-impl Schedule {
-    /// Whether it holds the same actor later in the same transaction. If the other had to wait before, it has to again.
-    fn keeps_locks_of(&self, earlier: &Self) -> bool {
-        let (Self::Hold(held, path, at), Self::Hold(other, _, from)) = (self, earlier) else { return false };
-        let is_within = |step: &Step| step.is_sql && !step.is_lasting;
-        held == other && from < at && path[*from..*at].iter().all(is_within) && path[*at].is_sql
-    }
+fn rank(comparison: &Comparison) -> Rank {
+    let (severity, class) =
+        comparison.verdict().map_or((Severity::Low, Class::Note), |one| (one.severity, one.class));
+    (class == Class::Note, severity, class, comparison.step.is_empty())
 }
 
 /// The worst comparison so far.
 #[derive(Default)]
 pub(super) struct Worst {
-    found: Option<(Class, Comparison)>,
+    found: Option<(Rank, Comparison)>,
     /// The number of scenes whose actors work.
     pub(super) scenes: usize,
     /// The [kinds](Scene::kind) of those that were raced.
@@ -62,17 +41,23 @@ pub(super) struct Worst {
 impl Worst {
     /// Whether no further schedule could change the answer.
     pub(super) fn is_final(&self) -> bool {
-        self.found.as_ref().is_some_and(|(class, _)| *class == Class::WrongResult)
+        matches!(self.found, Some(((_, Severity::High, ..), _)))
     }
 
-    /// Of two equally bad ones, that with a step says better which actor is to blame.
-    fn is_worse(&self, comparison: &Comparison) -> Option<Class> {
-        let class = comparison.verdict().map_or(Class::Note, |verdict| verdict.class);
-        let rank = |class, comparison: &Comparison| (class, comparison.step.is_empty());
-        self.found
-            .as_ref()
-            .is_none_or(|(known, other)| rank(class, comparison) < rank(*known, other))
-            .then_some(class)
+    fn is_worse(&self, comparison: &Comparison) -> bool {
+        self.found.as_ref().is_none_or(|(known, _)| rank(comparison) < *known)
+    }
+
+    /// Takes note of one attempt. An obstacle ends the search, unless there was only nothing to test.
+    pub(super) fn add(&mut self, result: Result<Comparison, Obstacle>) -> Result<(), Obstacle> {
+        match result {
+            Ok(comparison) if self.is_worse(&comparison) => {
+                self.found = Some((rank(&comparison), comparison))
+            }
+            Err(void @ Obstacle::Void(_)) => self.void = Some(void),
+            other => drop(other?),
+        }
+        Ok(())
     }
 
     pub(super) fn is_tried(&self) -> bool {
@@ -81,7 +66,7 @@ impl Worst {
 
     /// A finding stands, even if the search has `ended` at an obstacle after it.
     pub(super) fn finish(self, ended: Result<(), Obstacle>) -> Result<Comparison, Obstacle> {
-        if self.found.as_ref().is_none_or(|(class, _)| *class == Class::Note) {
+        if self.found.as_ref().is_none_or(|(_, comparison)| is_right(comparison)) {
             ended?;
         }
         let none = || Obstacle::Void("no step of one request conflicts with the other".to_owned());
@@ -98,12 +83,8 @@ impl Worst {
         scene.spare_reads().await;
         let sides: &[[usize; 2]] = if scene.are_equal() { &[[0, 1]] } else { &[[0, 1], [1, 0]] };
         for order in sides {
-            match scene.refer(&Order::of(order), None).await {
-                Err(void @ Obstacle::Void(_)) => {
-                    self.void = Some(void);
-                    return Ok(());
-                }
-                other => other?,
+            if let Err(obstacle) = scene.refer(&Order::of(order), None).await {
+                return self.add(Err(obstacle));
             }
         }
         self.scenes += 1;
@@ -121,7 +102,7 @@ impl Worst {
                     .filter(|at| !scene.is_unaffected(held, *at))
                     .take(HOLDS_MAX)
                     .enumerate()
-                    .map(|(rank, at)| (rank, Schedule::Hold(held, scene.paths[held].clone(), at))),
+                    .map(|(rank, at)| (rank, Hold::before(held, &scene.paths[held], at))),
             );
         }
         schedules.sort_by_key(|(rank, _)| *rank);
@@ -129,7 +110,8 @@ impl Worst {
             let (path, rival) = (&scene.paths[held], scene.whole_access(other));
             let is_shared = |step: &Step| step.objects.iter().any(|table| rival.writes.contains(table));
             let opens = (0..path.len()).filter(|at| path[*at].opens_to_write() && is_shared(&path[*at]));
-            schedules.extend(opens.take(OPENS_MAX).map(|at| (0, Schedule::Opened(held, path.clone(), at))));
+            let opened = |at| (0, Hold { moment: Moment::Answer, ..Hold::before(held, path, at) });
+            schedules.extend(opens.take(OPENS_MAX).map(opened));
         }
         let mut further =
             Vec::from_iter(sides.iter().map(|order| Order::of(&order[..1])).chain([Order::of(&[])]));
@@ -137,14 +119,17 @@ impl Worst {
         let has_two_jobs = !scene.are_equal() && (0..2).all(|actor| scene.recorded(actor).has_job());
         let commit =
             scene.paths[0].iter().rposition(|step| step.is_commit() && step.is_sql && !step.is_background);
-        let overtaken =
-            commit.filter(|_| has_two_jobs).map(|at| Schedule::Overtaken(0, scene.paths[0].clone(), at));
+        // A worker that remembers where it was skips a row that is committed after a later one.
+        let job_time = Some(scene.lab.within);
+        let overtaken = commit
+            .filter(|_| has_two_jobs)
+            .map(|at| Hold { job_time, ..Hold::before(0, &scene.paths[0], at) });
         if schedules.is_empty() && overtaken.is_none() && !scene.is_crossed() && self.is_tried() {
             return Ok(());
         }
         scene.refer(&Order::of(&sides[0]), None).await?;
         let schedules =
-            schedules.into_iter().map(|(_, schedule)| schedule).chain([Schedule::Turns]).chain(overtaken);
+            schedules.into_iter().map(|(_, hold)| Some(hold)).chain([None]).chain(overtaken.map(Some));
         self.try_all(&mut scene, schedules, &further).await
     }
 
@@ -172,27 +157,31 @@ impl Worst {
             &scene.lab.operations.access(&usual.path, &usual.entries),
             true,
         );
-        let schedules = Vec::from_iter(
-            points.into_iter().take(HOLDS_MAX).map(|at| Schedule::Hold(0, scene.paths[0].clone(), at)),
-        );
+        let job_time = usual.has_job().then_some(scene.lab.within);
+        let hold = |at| Some(Hold { job_time, ..Hold::before(0, &scene.paths[0], at) });
+        let schedules = Vec::from_iter(points.into_iter().take(HOLDS_MAX).map(hold));
         self.try_all(&mut scene, schedules, &[Order::of(&[0])]).await
     }
 
-    /// The references of the `further` orders are made only once an outcome differs.
+    /// Without a hold, the actors take turns. The references of the `further` orders are made only once an outcome differs.
     async fn try_all(
         &mut self,
         scene: &mut Scene<'_>,
-        schedules: impl IntoIterator<Item = Schedule>,
+        schedules: impl IntoIterator<Item = Option<Hold>>,
         further: &[Order],
     ) -> Result<(), Obstacle> {
         let mut blocking = Vec::new();
         for schedule in schedules {
-            if blocking.iter().any(|earlier| schedule.keeps_locks_of(earlier)) {
+            let hold = schedule.as_ref();
+            if hold.is_some_and(|hold| blocking.iter().any(|earlier| hold.keeps_locks_of(earlier))) {
                 continue;
             }
-            let Some(mut comparison) = observe(scene, &schedule, Duration::ZERO).await? else { continue };
-            blocking.extend(comparison.step.is_empty().then(|| schedule.clone()));
-            if !is_right(&comparison) && self.is_worse(&comparison).is_some() && !self.is_final() {
+            let Some(mut comparison) = observe(scene, hold, Duration::ZERO).await? else { continue };
+            let is_blocked =
+                matches!(comparison.setup.schedule, Schedule::Hold { until: Release::Blocked, .. });
+            blocking.extend(hold.filter(|_| is_blocked).cloned());
+            if !is_right(&comparison) && self.is_worse(&comparison) && !self.is_final() {
+                let end = scene.last_state();
                 // An order without an acknowledged request explains nothing. Of equal ones, either stands for the other.
                 let is_done =
                     |actor| comparison.trial.is_success(actor) && !comparison.trial.may_be_refused(actor);
@@ -206,19 +195,15 @@ impl Worst {
                 let may_go_on = scene.has_jobs() || !scene.lab.operations.queues.is_empty();
                 let wait = comparison.verdict().and_then(|verdict| match verdict.damage {
                     Damage::Stale => Some(scene.lab.within),
-                    _ => {
-                        (may_go_on && verdict.class < Class::Decision).then_some(REPAIR.min(scene.lab.within))
-                    }
+                    _ => (may_go_on && verdict.severity.fails()).then_some(REPAIR.min(scene.lab.within)),
                 });
                 if let Some(wait) = wait {
                     // Only an outcome that has become right replaces it: other things happen in that time too.
-                    comparison =
-                        observe(scene, &schedule, wait).await?.filter(is_right).unwrap_or(comparison);
+                    comparison = observe(scene, hold, wait).await?.filter(is_right).unwrap_or(comparison);
                 }
+                comparison.context.sequel = scene.sequel(&comparison, end).await;
             }
-            if let Some(class) = self.is_worse(&comparison) {
-                self.found = Some((class, comparison));
-            }
+            self.add(Ok(comparison))?;
             if self.is_final() && self.found.iter().all(|(_, comparison)| !comparison.step.is_empty()) {
                 break;
             }
@@ -267,159 +252,57 @@ pub(super) fn hold_points(
     writes.into_iter().chain(reads).collect()
 }
 
-/// Sets the trap for the step at `address`.
-pub(super) fn aim(lab: &Lab, Address { key, mut earlier }: Address, wanted: Moment, holds_rest: bool) {
-    let mut is_sprung = false;
-    lab.application.wire.borrow_mut().trap = Some(Box::new(move |step, moment| {
-        if is_sprung || moment != wanted || step.key != key {
-            return is_sprung && holds_rest && moment == Moment::Call && !step.is_background;
-        }
-        is_sprung = earlier == 0;
-        earlier = earlier.saturating_sub(1);
-        is_sprung
-    }));
-}
-
 /// `None` if the held actor doesn't come to its step, or doesn't wait there.
 async fn observe(
     scene: &Scene<'_>,
-    schedule: &Schedule,
+    hold: Option<&Hold>,
     wait: Duration,
 ) -> Result<Option<Comparison>, Obstacle> {
     scene.begin().await?;
-    let (answers, step, mut story) = match schedule {
-        Schedule::Hold(held, path, at) | Schedule::Overtaken(held, path, at) => {
-            let lets_job_run = matches!(schedule, Schedule::Overtaken(..));
-            let point = (&path[..], *at, Moment::Call);
-            let Some((answers, is_blocked)) = hold(scene, *held, point, lets_job_run).await else {
-                return Ok(None);
-            };
+    let (responses, schedule, step, what) = match hold {
+        None => (
+            scene.in_turns().await,
+            Schedule::Turns,
+            String::new(),
+            "A and B take turns, call by call".to_owned(),
+        ),
+        Some(hold) => {
+            let Some((responses, until)) = scene.with_hold(hold).await else { return Ok(None) };
             // An actor that had to wait may be the one that goes on with what it read before.
-            let step = (!is_blocked).then(|| site(path, *at));
-            (answers, step.unwrap_or_default(), vec![story(*held, path, *at, is_blocked)])
-        }
-        Schedule::Opened(held, path, at) => {
-            let Some((answers, false)) = hold(scene, *held, (path, *at, Moment::Answer), false).await else {
-                scene.settle().await;
-                return Ok(None);
-            };
-            let (one, other, words) = (letter(*held), letter(1 - *held), &path[*at].words);
-            let story =
-                format!("{one} has opened the file of its {words}, and waits while {other} runs to its end");
-            (answers, site(path, *at), vec![story])
-        }
-        Schedule::Turns => {
-            scene.park();
-            let to_next_turn =
-                |now: Duration| TURN - Duration::from_nanos((now.as_nanos() % TURN.as_nanos()) as u64);
-            let (one, other) = delayed(scene.lab, to_next_turn, join(scene.send(0), scene.send(1))).await;
-            let answers = [one, other].map(|response| scene.answer(response.as_ref()));
-            (answers, String::new(), vec!["A and B take turns, call by call".to_owned()])
+            let step = if until == Release::Blocked { String::new() } else { site(&hold.path, hold.at) };
+            (responses, Schedule::Hold { at: hold.breakpoint(), until }, step, story(hold, until))
         }
     };
-    scene.settle().await;
+    let (answers, failed_jobs) =
+        (responses.map(|response| scene.answer(response.as_ref())), scene.failed_jobs());
     let actors = match (scene.name(0), scene.name(1)) {
         (one, other) if one != other => format!("A is {one}, and B is {other}"),
         _ if scene.are_equal() => "A and B are the same request".to_owned(),
         _ => "A and B differ in their values".to_owned(),
     };
-    story.insert(0, actors);
-    story.push(format!("A gets {}, and B gets {}", answers[0].words(), answers[1].words()));
+    let story =
+        vec![actors, what, format!("A gets {}, and B gets {}", answers[0].words(), answers[1].words())];
     let compared = |outcome: &_| scene.comparison(Disturbance::Race, scene.trial(outcome, |_| true));
     let answers = answers.into_iter().map(Some).collect();
     let outcome =
         scene.outcome(answers, wait, true, |outcome| wait.is_zero() || is_right(&compared(outcome))).await?;
-    Ok(Some(Comparison { step, story, ..compared(&outcome) }))
+    let mut comparison = Comparison { step, story, ..compared(&outcome) };
+    (comparison.setup.schedule, comparison.context.failed_jobs) = (schedule, failed_jobs);
+    comparison.setup.is_new_check |=
+        hold.is_some_and(|hold| scene.duration(1 - hold.actor) > released::RIVAL_MAX);
+    Ok(Some(comparison))
 }
 
-/// Waits until the rival of an actor that is held at `step` gets no further.
-async fn until_blocked(Lab { application, .. }: &Lab, step: &Step) {
-    let (logged, quiet) = (application.logged(), || timeout(BLOCKED[1], application.until_quiet(BLOCKED[0])));
-    let _ = quiet().await;
-    // SQLite takes its lock within a mutex, which may keep the rival from its first read.
-    if step.kind == Kind::Disk && step.is_sql && !step.is_background && application.logged() == logged {
-        linux::files::report_locks_as_busy(true);
-        let _ = quiet().await;
-    }
-}
-
-/// The answers, and whether the other actor had to wait for the held one.
-async fn hold(
-    scene: &Scene<'_>,
-    held: usize,
-    (path, at, moment): (&[Step], usize, Moment),
-    lets_job_run: bool,
-) -> Option<([Answer; 2], bool)> {
-    let (application, is_job, is_answered) =
-        (&scene.lab.application, path[at].is_background, Cell::new(false));
-    let has_timed_out = Cell::new(false);
-    aim(scene.lab, Address::of(path, at), moment, !is_job);
-    scene.park();
-    let first = async {
-        let response = scene.send(held).await;
-        is_answered.set(true);
-        if is_job {
-            application.unpark();
-        }
-        response
-    };
-    let second = async {
-        let reach = Duration::from_nanos(path[at].at_ns - path[0].at_ns) + scene.quiet() + BLOCKED[1];
-        let Some(caught) = application.held(reach).await else {
-            application.open_trap();
-            return None;
-        };
-        sleep(TURN).await;
-        let end = now() + BLOCKED[1];
-        while is_job && !is_answered.get() && now() < end {
-            sleep(TURN).await;
-        }
-        let waiting = Vec::from_iter([caught].into_iter().chain(application.open_trap()));
-        let release = || {
-            linux::files::report_locks_as_busy(false);
-            has_timed_out.set(!is_job && is_answered.get());
-            waiting.iter().for_each(|held| tap::release(held.stream));
-        };
-        let blocked = pin!(until_blocked(scene.lab, &path[at]));
-        Some(match select(pin!(scene.send(1 - held)), blocked).await {
-            Either::Left((response, _)) => {
-                if lets_job_run {
-                    application.unpark();
-                }
-                if lets_job_run || is_job && scene.recorded(1).has_job() {
-                    application.until_quiet(application.poll + BLOCKED[0]).await;
-                }
-                release();
-                (response, false)
-            }
-            Either::Right((_, sending)) => {
-                release();
-                (sending.await, true)
-            }
-        })
-    };
-    let (own, rest) = join(first, second).await;
-    // A request that gives up while it is held has met a slow store, and no rival.
-    let Some((other, is_blocked)) = rest.filter(|_| !has_timed_out.get()) else {
-        scene.settle().await;
-        return None;
-    };
-    let mut answers = [own, other].map(|response| scene.answer(response.as_ref()));
-    answers.rotate_left(held);
-    Some((answers, is_blocked))
-}
-
-fn story(held: usize, path: &[Step], at: usize, is_blocked: bool) -> String {
-    let step = &path[at];
-    let actor = if step.is_background { "the job of A" } else { letter(held) };
+fn story(hold: &Hold, until: Release) -> String {
+    let (step, earlier) = (hold.step(), &hold.path[..hold.at]);
+    let actor = if step.is_background { "the job of A" } else { letter(hold.actor) };
     let same =
-        path[..at].iter().rfind(|earlier| earlier.objects.iter().any(|object| step.objects.contains(object)));
-    let after = same.or(path[..at].last()).map(|earlier| format!("between its {} and its", earlier.words));
-    let meanwhile = if is_blocked { "runs until it must wait" } else { "runs to its end" };
-    format!(
-        "{actor} waits {} {}, while {} {meanwhile}",
-        after.unwrap_or("before its".to_owned()),
-        step.words,
-        letter(1 - held)
-    )
+        earlier.iter().rfind(|earlier| earlier.objects.iter().any(|object| step.objects.contains(object)));
+    let place = match (hold.moment, same.or(earlier.last())) {
+        (Moment::Answer, _) => "after it has opened the file of".to_owned(),
+        (Moment::Call, Some(earlier)) => format!("between its {} and", earlier.words),
+        (Moment::Call, None) => "before".to_owned(),
+    };
+    let meanwhile = if until == Release::Blocked { "runs until it must wait" } else { "runs to its end" };
+    format!("{actor} waits {place} its {}, while {} {meanwhile}", step.words, letter(1 - hold.actor))
 }

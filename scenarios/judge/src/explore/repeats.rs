@@ -87,7 +87,7 @@ impl Lab {
         }
         let observed = scene.serial(&Order::of(&[0, 0])).await?;
         let has_key = requests::key_header(&scene.actors[0].request).is_some();
-        let has_id = self.has_own_id(exchange);
+        let has_id = self.has_own_id(exchange) || scene.actors[0].request.method == "DELETE";
         let compared = |scene: &Scene<'_>| {
             scene.comparison(Disturbance::Repeat { has_key, has_id }, scene.trial(&observed, |_| true))
         };

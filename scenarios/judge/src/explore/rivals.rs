@@ -8,7 +8,7 @@ use crate::observe::recording::Exchange;
 use crate::observe::step::Step;
 use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};
-use crate::stores::Snapshot;
+use crate::stores::{Snapshot, Table};
 use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry, Part};
 use std::collections::BTreeSet;
@@ -24,6 +24,19 @@ const TRIES_MAX: u32 = 12;
 const ROWS_MAX: u32 = 26;
 /// From this length on, a value that is the key of a row names that row. A shorter one does if the request changes the row.
 pub(super) const DISTINCT: usize = 8;
+
+/// A generator of scenes: each is a state and two actors.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Rivals {
+    AtOnce,
+    OtherValues,
+    AtOnceLater,
+    Scarce,
+    /// With the operation of this index.
+    With(usize),
+    /// Its job, with the operation of this index.
+    During(usize),
+}
 
 /// What the variants of a request have shown.
 #[derive(Clone, Default)]
@@ -95,10 +108,26 @@ fn aimed_at(exchange: &Exchange, other: &Exchange) -> Vec<HttpRequest> {
     if all.contains(&exchange.request) { Vec::new() } else { all }
 }
 
-/// Its request with two rows of one table swapped, as a transfer in the other direction.
-fn swapped(exchange: &Exchange) -> Option<HttpRequest> {
-    let all = subjects(exchange);
-    let mut pairs = all.iter().flat_map(|one| all.iter().map(move |other| (one, other)));
+/// The values of its request that name a row without being [subjects]: a short key, or a text that only one row has.
+fn mentions(exchange: &Exchange) -> Vec<Subject<'_>> {
+    let mut all = Vec::new();
+    for (place, key) in vary::values(&exchange.request) {
+        for (table, Table { rows, .. }) in exchange.before.iter().map(|(name, table)| (name, &**table)) {
+            let having =
+                rows.values().filter(|row| row.fields.iter().any(|(_, own)| own.as_ref() == Some(&key)));
+            if rows.contains_key(&key) || rows.len() > 1 && vary::is_text(&key) && having.count() == 1 {
+                all.push(Subject { table, key: key.clone(), place: place.clone() });
+            }
+        }
+    }
+    // Keys are likelier than other texts.
+    all.sort_by_key(|subject| !exchange.before[subject.table].rows.contains_key(&subject.key));
+    all
+}
+
+/// Its request with two of the `named` rows of one table swapped, as a transfer in the other direction.
+fn swapped(exchange: &Exchange, named: &[Subject<'_>]) -> Option<HttpRequest> {
+    let mut pairs = named.iter().flat_map(|one| named.iter().map(move |other| (one, other)));
     let (one, other) = pairs.find(|(one, other)| one.table == other.table && one.key != other.key)?;
     Some(vary::with(&vary::with(&exchange.request, &one.place, &other.key), &other.place, &one.key))
 }
@@ -143,12 +172,9 @@ impl Lab {
         exchange: usize,
         request: HttpRequest,
     ) -> Result<Option<Rc<Snapshot>>, Obstacle> {
-        match Scene::new(self, state.clone(), vec![Actor { exchange, request }])
-            .without_reads()
-            .serial(&Order::of(&[0]))
-            .await
-        {
-            Ok(_) => Ok(Some(self.application.snapshot(false).await.map_err(Obstacle::Spent)?.into())),
+        let mut scene = Scene::new(self, state.clone(), vec![Actor { exchange, request }]).without_reads();
+        match scene.serial(&Order::of(&[0])).await {
+            Ok(_) => Ok(Some(self.derived(state, &scene.actors, Snapshot::clone(&scene.last_state())))),
             Err(Obstacle::Void(_)) => Ok(None),
             Err(other) => Err(other),
         }
@@ -211,8 +237,25 @@ impl Lab {
             .collect())
     }
 
+    /// Races in each scene of `rivals`.
+    pub(super) async fn race(
+        &self,
+        worst: &mut Worst,
+        own: &Operation,
+        rivals: Rivals,
+    ) -> Result<(), Obstacle> {
+        match rivals {
+            Rivals::AtOnce => self.at_once(worst, own).await,
+            Rivals::OtherValues => self.with_other_values(worst, own).await,
+            Rivals::AtOnceLater => self.at_once_later(worst, own).await,
+            Rivals::Scarce => self.at_the_limit(worst, own).await,
+            Rivals::With(other) => self.with(worst, own, &self.operations.all[other]).await,
+            Rivals::During(other) => self.during(worst, own, &self.operations.all[other]).await,
+        }
+    }
+
     /// Races each recorded request with itself, and with its copy that has another idempotency key.
-    pub(super) async fn at_once(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
+    async fn at_once(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
         for index in self.instances(operation) {
             let Exchange { request, before, .. } = self.exchange(index);
             let mut rivals = vec![request.clone(), vary::varied(request, &[], 1)];
@@ -225,11 +268,7 @@ impl Lab {
     }
 
     /// Races a request with other recorded ones of its operation, and with its variants.
-    pub(super) async fn with_other_values(
-        &self,
-        worst: &mut Worst,
-        operation: &Operation,
-    ) -> Result<(), Obstacle> {
+    async fn with_other_values(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
         let all = Vec::from_iter(self.instances(operation));
         for pair in all.windows(2) {
             let actors = [pair[0], pair[1]].map(|index| (index, self.exchange(index).request.clone()));
@@ -246,11 +285,16 @@ impl Lab {
         if let Some(halves) = vary::halves(request).filter(|_| is_update) {
             worst.race(self.scene(before, halves.map(|half| (index, half)))).await?;
         }
-        if let Some((index, rival)) =
-            all.iter().find_map(|index| Some((*index, swapped(self.exchange(*index))?)))
-        {
+        let swap = |named: fn(&Exchange) -> Vec<Subject<'_>>| {
+            all.iter().find_map(|index| {
+                Some((*index, swapped(self.exchange(*index), &named(self.exchange(*index)))?))
+            })
+        };
+        if let Some((index, rival)) = swap(subjects).or_else(|| swap(mentions)) {
             let Exchange { request, before, .. } = self.exchange(index);
-            worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
+            let mut scene = self.scene(before, [(index, rival), (index, request.clone())]);
+            scene.is_new_check = swap(subjects).is_none();
+            worst.race(scene).await?;
         }
         for rival in self.variants(index).await? {
             worst.race(self.scene(before, [(index, rival), (index, request.clone())])).await?;
@@ -259,11 +303,7 @@ impl Lab {
     }
 
     /// Races equal requests after an earlier one has made what they share, such as their owner.
-    pub(super) async fn at_once_later(
-        &self,
-        worst: &mut Worst,
-        operation: &Operation,
-    ) -> Result<(), Obstacle> {
+    async fn at_once_later(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
         let index = operation.exchanges[operation.exchanges.len() - 1];
         let Exchange { request, after, .. } = self.exchange(index);
         for request in [request.clone()].into_iter().chain(self.variants(index).await?) {
@@ -273,11 +313,7 @@ impl Lab {
     }
 
     /// Races where there is enough for only one: in new rows with small amounts, after many repeats, and with large amounts.
-    pub(super) async fn at_the_limit(
-        &self,
-        worst: &mut Worst,
-        operation: &Operation,
-    ) -> Result<(), Obstacle> {
+    async fn at_the_limit(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
         let last = operation.exchanges[operation.exchanges.len() - 1];
         let own = self.amounts(last).await?.into_iter().take(2).map(|(_, amount)| amount.to_string());
         for amount in BTreeSet::from_iter(own.chain(["1".to_owned()])) {
@@ -351,12 +387,7 @@ impl Lab {
     }
 
     /// Races two operations in the state of either, also with one aimed at the rows of the other.
-    pub(super) async fn with(
-        &self,
-        worst: &mut Worst,
-        one: &Operation,
-        other: &Operation,
-    ) -> Result<(), Obstacle> {
+    async fn with(&self, worst: &mut Worst, one: &Operation, other: &Operation) -> Result<(), Obstacle> {
         let mut pairs = Vec::from_iter(self.instances(one).flat_map(|first| {
             self.instances(other).map(move |second| [first.min(second), first.max(second)])
         }));
@@ -364,7 +395,7 @@ impl Lab {
             rows(self.exchange(first)).iter().filter(|row| rows(self.exchange(second)).contains(row)).count()
         };
         pairs.sort_by_key(|pair| (std::cmp::Reverse(shared(*pair)), pair[1] - pair[0]));
-        for [first, second] in pairs.into_iter().take(INSTANCES_MAX) {
+        for [first, second] in pairs.iter().copied().take(INSTANCES_MAX) {
             for (host, guest) in [(first, second), (second, first)] {
                 let (own, visiting) = (self.exchange(host), self.exchange(guest));
                 let mut requests = [aimed_at(visiting, own), vec![visiting.request.clone()]].concat();
@@ -387,7 +418,45 @@ impl Lab {
                 worst.race(scene).await?;
             }
         }
+        self.in_other_states(worst, pairs[0]).await
+    }
+
+    /// Races two requests that check each other's writes in the other recorded states in which those tables differ.
+    async fn in_other_states(&self, worst: &mut Worst, pair: [usize; 2]) -> Result<(), Obstacle> {
+        let checked = self.cross_checked(pair);
+        let is_other = |index: &usize| {
+            !self.operations.accesses[*index].writes.is_disjoint(&checked)
+                && pair
+                    .iter()
+                    .all(|own| !Rc::ptr_eq(&self.exchange(*own).before, &self.exchange(*index).after))
+        };
+        let mut all = Vec::from_iter((0..self.operations.exchanges.len()).filter(is_other));
+        all.sort_by_key(|index| index.abs_diff(pair[0]) + index.abs_diff(pair[1]));
+        for index in all.into_iter().take(TRIES_MAX as usize) {
+            let mut scene = self.scene(
+                &self.exchange(index).after,
+                pair.map(|own| (own, self.exchange(own).request.clone())),
+            );
+            scene.is_new_check = true;
+            if worst.scenes <= SCENES_MAX {
+                worst.race(scene).await?;
+            }
+        }
         Ok(())
+    }
+
+    /// The tables in which each of two exchanges checks what the other writes, as in write skew. Empty unless both do, in two tables.
+    pub(super) fn cross_checked(&self, [first, second]: [usize; 2]) -> BTreeSet<String> {
+        let checked = |own: usize, other: usize| {
+            let path = &self.exchange(own).path;
+            let last = path.iter().rposition(|step| step.is_write && !step.is_background).unwrap_or(0);
+            let read = BTreeSet::from_iter(
+                path[..last].iter().flat_map(|step| step.checks(&self.operations.catalogue)),
+            );
+            &read & &self.operations.accesses[other].writes
+        };
+        let (one, other) = (checked(first, second), checked(second, first));
+        if one.is_empty() || other.is_empty() || one == other { BTreeSet::new() } else { &one | &other }
     }
 
     /// A request of `other` for the thing with a short timer that the exchange `timed` makes. The recording has it only for one with a long timer.
@@ -405,12 +474,7 @@ impl Lab {
 
     /// Races the job of `one` with requests of `other`: later ones, and the variants of an earlier or the same one. A double
     /// click makes two equal jobs.
-    pub(super) async fn during(
-        &self,
-        worst: &mut Worst,
-        one: &Operation,
-        other: &Operation,
-    ) -> Result<(), Obstacle> {
+    async fn during(&self, worst: &mut Worst, one: &Operation, other: &Operation) -> Result<(), Obstacle> {
         for first in self.instances(one).filter(|first| self.exchange(*first).has_job()) {
             let own = self.exchange(first);
             let later = other.exchanges.iter().copied().filter(|second| *second > first).take(2);

@@ -9,9 +9,7 @@ use crate::requests::{self, Trace, vary};
 use crate::stores::Snapshot;
 use decode::{HttpRequest, HttpResponse};
 use futures_util::future::{Either, select};
-use invariants::outcomes::{
-    Answer, Change, Class, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial,
-};
+use invariants::outcomes::{Answer, Change, Comparison, Entry, Outcome, Part, Reference, Trial};
 use sim::net::tap;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
@@ -21,7 +19,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 /// The least time between two repeats of a reference, so that times in whole seconds differ.
-const APART: Duration = Duration::from_millis(1100);
+pub(super) const APART: Duration = Duration::from_millis(1100);
 /// How long each call waits in a slow repeat, so that measured durations differ.
 const SLOW: Duration = Duration::from_millis(30);
 /// How long no step must happen until the work of a request is over: without a job, and beyond the longest pause of one.
@@ -38,7 +36,7 @@ const NUMBER_MAX: usize = 15;
 /// A request of a scene.
 #[derive(Clone)]
 pub(super) struct Actor {
-    /// The one of the recording that it is, or is a variant of.
+    /// Index of the recorded request that this actor sends or varies.
     pub(super) exchange: usize,
     pub(super) request: HttpRequest,
 }
@@ -104,7 +102,7 @@ pub(super) fn elsewhere(behaviour: &str) -> String {
 
 /// Whether nothing is wrong that a person should look at.
 pub(super) fn is_right(comparison: &Comparison) -> bool {
-    comparison.verdict().is_none_or(|verdict| verdict.class == Class::Note)
+    comparison.verdict().is_none_or(|verdict| !verdict.is_finding())
 }
 
 pub(super) struct Scene<'a> {
@@ -116,11 +114,19 @@ pub(super) struct Scene<'a> {
     /// Set if the second actor names what the first one makes.
     trace: Option<RefCell<Trace>>,
     /// Each with the time of its last repeat.
-    references: Vec<(Order, Reference, Duration)>,
+    pub(super) references: Vec<(Order, Reference, Duration)>,
     /// The steps of each actor when it comes first.
     pub(super) paths: Vec<Vec<Step>>,
     /// Its steps when it comes second.
     pub(super) later_paths: Vec<Vec<Step>>,
+    /// The longest that each actor has waited for its answer in a serial order.
+    pub(super) durations: Vec<Duration>,
+    /// The roles whose jobs fail in a serial order too.
+    pub(super) failing: BTreeSet<String>,
+    /// The stores at its latest outcome.
+    last_state: RefCell<Rc<Snapshot>>,
+    /// Whether releases up to 0.7.0 never raced its actors in its state.
+    pub(super) is_new_check: bool,
     is_limited: Cell<bool>,
     /// What its programs change whenever they start, and its requests don't.
     pub(super) of_start: Vec<Entry>,
@@ -131,6 +137,10 @@ impl<'a> Scene<'a> {
         let (reads, paths) = (reads(lab, &actors), vec![Vec::new(); actors.len()]);
         Self {
             lab,
+            durations: vec![Duration::ZERO; actors.len()],
+            failing: BTreeSet::new(),
+            last_state: state.clone().into(),
+            is_new_check: false,
             state,
             actors,
             reads,
@@ -161,6 +171,15 @@ impl<'a> Scene<'a> {
 
     pub(super) fn name(&self, actor: usize) -> &'a str {
         &self.lab.operations.names[self.actors[actor].exchange]
+    }
+
+    /// How long `actor` takes in serial order. Of equal ones, only the first does all the work there.
+    pub(super) fn duration(&self, actor: usize) -> Duration {
+        self.durations[actor].max(self.durations[if self.are_equal() { 0 } else { actor }])
+    }
+
+    pub(super) fn last_state(&self) -> Rc<Snapshot> {
+        self.last_state.borrow().clone()
     }
 
     pub(super) fn has_jobs(&self) -> bool {
@@ -274,7 +293,8 @@ impl<'a> Scene<'a> {
 
     /// The same, with the keys that expire.
     async fn effects(&self) -> Result<Vec<Entry>, Obstacle> {
-        let (application, now) = (&self.lab.application, self.now().await?);
+        let (application, now) = (&self.lab.application, Rc::new(self.now().await?));
+        self.last_state.replace(now.clone());
         Ok([application.entries(&self.state, &now), application.expiring(&self.state, &now)].concat())
     }
 
@@ -337,8 +357,9 @@ impl<'a> Scene<'a> {
         let (application, mut answers) = (&self.lab.application, vec![None; self.actors.len()]);
         for (position, actor) in order.actors.iter().copied().enumerate() {
             self.park();
-            let (sent, response, answered) =
-                (application.logged(), self.send(actor).await, application.logged());
+            let (begun, sent, response, answered) =
+                (now(), application.logged(), self.send(actor).await, application.logged());
+            self.durations[actor] = self.durations[actor].max(now() - begun);
             if !order.defers_jobs || position + 1 == order.actors.len() {
                 self.settle().await;
                 self.drain().await?;
@@ -351,6 +372,7 @@ impl<'a> Scene<'a> {
             }
             answers[actor] = Some(self.answer(response.as_ref()));
         }
+        self.failing.extend(application.failed_jobs().into_iter().map(|job| job.role));
         Ok(answers)
     }
 
@@ -388,7 +410,9 @@ impl<'a> Scene<'a> {
         let outcome = match lasts {
             None => self.serial(order).await?,
             Some(time) => {
+                let undelayed = self.durations.clone();
                 let answers = delayed(self.lab, |_| SLOW, self.send_in_order(order)).await?;
+                self.durations = undelayed;
                 sleep(time + SLOW).await;
                 self.settle().await;
                 self.outcome(answers, Duration::ZERO, true, |_| true).await?
@@ -485,27 +509,6 @@ impl<'a> Scene<'a> {
     /// Whether it has the same request twice, so that one order stands for both.
     pub(super) fn are_equal(&self) -> bool {
         self.trace.is_none() && matches!(&self.actors[..], [one, other] if one.request == other.request)
-    }
-
-    pub(super) fn comparison(&self, disturbance: Disturbance, trial: Trial) -> Comparison {
-        let mut actors = Vec::from_iter(0..self.actors.len());
-        actors.sort_by_key(|actor| {
-            self.lab.operations.all.iter().position(|operation| operation.name == self.name(*actor))
-        });
-        let mut names = Vec::from_iter(actors.into_iter().map(|actor| self.name(actor)));
-        names.dedup();
-        let operation = names.join(" and ");
-        Comparison {
-            accepted: self.lab.accepted_for(&names, &operation),
-            operation,
-            step: String::new(),
-            story: Vec::new(),
-            disturbance,
-            trial,
-            inputs: self.lab.operations.inputs.clone(),
-            queues: self.lab.operations.queues.clone(),
-            of_start: self.of_start.clone(),
-        }
     }
 }
 

@@ -12,7 +12,7 @@ use crate::rules::Rule;
 use crate::rules::infer::{self, Repeat};
 use crate::stores::Snapshot;
 use decode::HttpResponse;
-use invariants::outcomes::{Change, Part};
+use invariants::outcomes::{Change, Entry, Part};
 use sim::net::tap;
 use sim::time::sleep;
 use std::cmp::Reverse;
@@ -83,6 +83,7 @@ impl Lab {
                 .filter(|one| one.is_read())
                 .map(|one| requests::kind(&one.request))
                 .collect(),
+            data_flags: requests::DATA_FLAGS.with_borrow(Clone::clone),
             ..Steady::default()
         };
         if let Some(last) = last {
@@ -182,6 +183,8 @@ impl Lab {
                 rules,
                 view,
                 wording,
+                amounts: amounts(&repeats[position]),
+                unseen: self.unseen_in([index]),
             }));
         }
         if steady.writes.iter().any(Write::is_judged) {
@@ -268,6 +271,21 @@ impl Lab {
         }
         text
     }
+}
+
+/// The calls of the first of `repeats`, with only those numbers that the others have too.
+fn amounts(repeats: &[Repeat]) -> Vec<Entry> {
+    let mut calls = repeats[0].entries.clone();
+    calls.retain(|entry| matches!(entry.part, Part::Call(_)));
+    for Entry { part, fields, .. } in &mut calls {
+        fields.retain(|field| {
+            let has_it = |repeat: &Repeat| {
+                repeat.entries.iter().any(|own| own.part == *part && own.fields.contains(field))
+            };
+            field.1.as_ref().is_some_and(|value| value.parse::<f64>().is_ok()) && repeats.iter().all(has_it)
+        });
+    }
+    calls
 }
 
 /// Whether an exchange is a write that takes nothing away, and after which nothing happens by itself.

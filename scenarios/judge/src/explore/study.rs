@@ -31,6 +31,7 @@ impl Lab {
             is_home_broken,
             is_home_refused,
             piles: self.piles().await,
+            failed_jobs: self.failed_jobs(),
             ..Study::default()
         };
         let pairs = application.wire.borrow().pairs.clone();
@@ -59,6 +60,8 @@ impl Lab {
         for operation in &self.operations.all {
             self.regain_calls(operation).await;
         }
+        // An operation with unseen effects keeps its questions, whose answers say so.
+        lost.retain(|index, _| self.not_judged(&self.operations.all[*index]).is_none());
         self.regain(&mut lost).await;
         self.completed(overview, &lost, steady)
     }
@@ -68,9 +71,11 @@ impl Lab {
         for (index, Operation { name, exchanges: own, is_write }) in all.iter().enumerate() {
             match lost.get(&index) {
                 Some(why) => study.notes.push(format!("no experiment is made with {name}: {}", why.words())),
-                None => {
-                    study.operations.extend(is_write.then(|| (name.clone(), exchanges[own[0]].summary())))
+                None if !is_write => {}
+                None if !exchanges[own[0]].has_effect() && !exchanges[own[0]].unseen.is_empty() => {
+                    study.operations.push((name.clone(), "its effects can't be seen".to_owned()));
                 }
+                None => study.operations.push((name.clone(), exchanges[own[0]].summary())),
             }
         }
         study.notes.extend(self.note_of_unrepeated());
@@ -124,6 +129,15 @@ impl Lab {
         links
     }
 
+    /// By operation, a job of an accepted request that ends in an error.
+    fn failed_jobs(&self) -> BTreeMap<String, String> {
+        let Operations { exchanges, names, .. } = &self.operations;
+        let accepted = exchanges.iter().zip(names).filter(|(exchange, _)| exchange.response.status < 400);
+        accepted
+            .filter_map(|(one, name)| Some((name.clone(), one.failed_jobs.first()?.to_string())))
+            .collect()
+    }
+
     /// The writes that succeed, and never change what can be seen.
     fn unseen(&self) -> BTreeSet<&String> {
         let Operations { exchanges, names, .. } = &self.operations;
@@ -133,7 +147,9 @@ impl Lab {
                 .zip(names)
                 .filter(|(one, _)| !crate::requests::is_read(&one.request) && one.response.status < 400)
         };
-        let is_unseen = |name: &&String| writes().all(|(one, own)| own != *name || !one.has_effect());
+        let is_unseen = |name: &&String| {
+            writes().all(|(one, own)| own != *name || !one.has_effect() && one.unseen.is_empty())
+        };
         writes().map(|(_, name)| name).filter(is_unseen).collect()
     }
 

@@ -143,6 +143,8 @@ impl Load {
         let (round, mut facts) = (self.round.borrow(), shown);
         let calls = self.application.calls(|_| true).split_off(round.calls);
         let has_given_up = self.has_given_up(&state);
+        self.has_others.set(self.has_others.get() || round.has_others || has_given_up);
+        facts.extend(self.compare_amounts(round.calls));
         let has_failure = round.sent.iter().any(|sent| sent.response.is_none());
         let is_pruned = |table: &String| round.pruned.iter().any(|own| own.eq_ignore_ascii_case(table));
         let mut counts = BTreeSet::new();

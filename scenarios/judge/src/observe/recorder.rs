@@ -7,7 +7,7 @@ mod text;
 use super::step::{Kind as StepKind, Step};
 use crate::timeline::{Call, Difference, End, Event, Kind, Timelines, Write};
 use decode::{HttpRequest, Protocol, Reply, Verb};
-use invariants::outcomes::{Class, Comparison, Entry, Outcome, Part};
+use invariants::outcomes::{Comparison, Entry, Outcome, Part, Schedule, Verdict};
 use serde::Serialize;
 use sim::history::NodeIndex;
 use sim::net::tap::{Stream, Written};
@@ -346,9 +346,11 @@ impl Recorder {
         let rank = |sender: &Sender| {
             let last =
                 self.attempts.last().and_then(|attempt| attempt.events.get(&sender.last)?.call.as_ref());
-            let waits = last.is_some_and(|call| call.end == End::Open);
+            // A service makes its calls for the request that waits for it.
+            let is_nested = last.is_some_and(|call| call.end == End::Open && call.to == step.from);
+            let waits = last.is_some_and(|call| call.end == End::Open && (call.is_held || !is_nested));
             let is_pipeline = waits && last.is_some_and(|call| call.write == write && call.key != step.key);
-            (!is_pipeline, waits, !has(sender, true), sender.stream != Some(stream), sender.last)
+            (!is_pipeline, waits, !is_nested, !has(sender, true), sender.stream != Some(stream), sender.last)
         };
         let first = (0..self.senders.len()).min_by_key(|index| rank(&self.senders[*index]))?;
         self.senders[first].stream = Some(stream);
@@ -384,8 +386,8 @@ impl Recorder {
         self.add_before(event, next);
     }
 
-    /// The attempt that has led to `outcome`. Of several, the first that is held at `step`.
-    fn attempt(&self, outcome: &Outcome, is_disturbed: bool, step: &str) -> Option<&Attempt> {
+    /// The attempt that has led to `outcome`. Of several, the first that is held as in `schedule`.
+    fn attempt(&self, outcome: &Outcome, is_disturbed: bool, schedule: &Schedule) -> Option<&Attempt> {
         let reads = digest(outcome.entries.iter().filter(|entry| matches!(entry.part, Part::Read(_))));
         let fit = |attempt: &&Attempt| {
             let events = || attempt.events.values();
@@ -393,9 +395,19 @@ impl Recorder {
                 let own = events().find(|event| event.kind == Kind::Answer && event.actor == Some(actor));
                 own.map(|own| own.status) == answer.as_ref().map(|answer| answer.status)
             });
-            let held = events().flat_map(|event| &event.call).filter(|call| call.is_held);
-            let is_at_step =
-                held.min_by_key(|call| call.write.at_ns).is_some_and(|call| step.starts_with(&call.words));
+            let calls = || events().filter_map(|event| Some((event.actor, event.call.as_ref()?)));
+            let held = calls().filter(|(_, call)| call.is_held).min_by_key(|(_, call)| call.write.at_ns);
+            let is_at_step = match schedule {
+                Schedule::Hold { at, .. } | Schedule::Fault { at, .. } => {
+                    held.is_some_and(|(actor, call)| {
+                        call.key == at.key && actor.is_none_or(|own| own == at.actor)
+                    })
+                }
+                Schedule::Turns => {
+                    [0, 1].iter().all(|own| calls().any(|(actor, call)| call.is_held && actor == Some(*own)))
+                }
+                Schedule::Free => false,
+            };
             (attempt.is_disturbed == is_disturbed, has_answers, attempt.reads.contains(&reads), is_at_step)
         };
         // Later reads are no part of an attempt, but one that overlaps a write is all of its outcome.
@@ -421,7 +433,7 @@ impl Recorder {
             #[serde(flatten)]
             timelines: Option<Timelines>,
         }
-        let timelines = comparison.verdict().filter(|verdict| verdict.class < Class::Note).map(|verdict| {
+        let timelines = comparison.verdict().filter(Verdict::is_finding).map(|verdict| {
             let events = |attempt: Option<&Attempt>| {
                 let events = attempt.into_iter().flat_map(|attempt| attempt.events.values().cloned());
                 let is_burst = comparison.trial.observed.answers.len() > 2;
@@ -434,9 +446,9 @@ impl Recorder {
                 true => outcomes.clone().next(),
                 false => outcomes.max_by_key(|outcome| outcome.answers.iter().flatten().count()),
             };
-            let serial = serial.and_then(|outcome| self.attempt(outcome, false, ""));
+            let serial = serial.and_then(|outcome| self.attempt(outcome, false, &Schedule::Free));
             Timelines {
-                timeline: events(self.attempt(&comparison.trial.observed, true, &comparison.step)),
+                timeline: events(self.attempt(&comparison.trial.observed, true, &comparison.setup.schedule)),
                 serial_timeline: events(serial.filter(|attempt| !attempt.is_disturbed)),
             }
         });

@@ -342,6 +342,8 @@ impl<'a> Recorder<'a> {
         // Next time, the timer may just have fired.
         let longest_pause = longest_pause(answered_at, &path[answered..]).max(label.timer);
         let entries = application.entries(&before, &self.state);
+        let response =
+            if entries.is_empty() { response } else { requests::after_effects(&request, response) };
         (label.during_ns, label.mails) = ([sent_ns, now_ns()], application.wire.borrow().new_mails());
         (label.served, label.ahead) = (application.wire.borrow().served(), application.ahead.get());
         self.push(Exchange {

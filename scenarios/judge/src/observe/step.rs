@@ -1,9 +1,10 @@
 //! A step: one call of a program to a store or a service.
 
-use crate::stores::Snapshot;
+use crate::stores::{Snapshot, Table};
 use decode::{Call, Protocol, Verb};
 use sim::history::Digest;
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 /// The most writes that the words of a commit name.
 const NAMED_MAX: usize = 5;
@@ -179,6 +180,11 @@ impl Step {
         self.committed.iter().chain(self.committed.is_empty().then_some(&self.words)).map(String::as_str)
     }
 
+    /// The call without its values. Those on disks and commits have only their words.
+    pub(crate) fn statement(&self) -> &str {
+        if self.is_commit() || self.kind == Kind::Disk { &self.words } else { &self.shape }
+    }
+
     pub(crate) fn is_commit(&self) -> bool {
         self.shape.is_empty()
     }
@@ -210,6 +216,17 @@ impl Step {
             .iter()
             .filter(|(_, table)| table.role == self.to && words.contains(&table.object.to_lowercase()));
         named.map(|(name, _)| name.clone()).chain(self.targets(catalogue)).collect()
+    }
+
+    /// The tables that it is known to query, if it only reads. A read of SQLite names none.
+    pub(crate) fn checks(&self, catalogue: &Snapshot) -> BTreeSet<String> {
+        let is_named =
+            |table: &Rc<Table>| self.objects.iter().any(|own| own.eq_ignore_ascii_case(&table.object));
+        if self.is_write || !catalogue.values().any(is_named) {
+            BTreeSet::new()
+        } else {
+            self.tables(catalogue)
+        }
     }
 
     /// Whether what it does depends on what is stored. Only a plain insert or a commit doesn't.

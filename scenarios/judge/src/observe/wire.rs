@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hasher};
 use std::rc::Rc;
 use std::task::Waker;
+use std::time::Duration;
 
 /// The header of a user's request. Proxies pass it on, which tells their calls from the application's own.
 pub(crate) const USER_HEADER: &str = "x-hogwash";
@@ -221,6 +222,15 @@ impl Wire {
         let is_poll = |open: &Open| open.step.kind == Kind::Take && open.step.to == to;
         let waiting = self.links.iter().filter(|(_, link)| link.open.values().any(is_poll));
         waiting.map(|(stream, _)| *stream).collect()
+    }
+
+    /// Since when a request has waited for an answer or for the lock of SQLite. Calls before `begun` don't count.
+    pub(crate) fn waits_since(&self, begun: Duration) -> Option<Duration> {
+        let open =
+            self.links.values().flat_map(|link| link.open.values()).filter(|open| open.logged.is_some());
+        let steps =
+            open.map(|open| &open.step).chain(self.disks.waiting()).filter(|step| !step.is_background);
+        steps.map(|step| Duration::from_nanos(step.at_ns)).filter(|since| *since >= begun).min()
     }
 
     pub(crate) fn hear(&mut self, written: Written<'_>) -> Passage {

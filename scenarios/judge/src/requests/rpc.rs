@@ -7,6 +7,9 @@ use serde_json::Value;
 /// The members of an answer that say nothing but that it has failed, and how.
 const ENVELOPE: [&str; 8] = ["error", "errors", "jsonrpc", "id", "extensions", "status", "code", "message"];
 
+/// The members whose value `false` may say that a request has failed.
+const FLAGS: [&str; 2] = ["ok", "success"];
+
 /// A request in such a protocol.
 pub(crate) struct Procedure {
     /// The first field of a query or mutation, or the method.
@@ -58,9 +61,26 @@ pub(crate) fn hides_error(request: &HttpRequest, response: &HttpResponse) -> boo
             |result: &Value| ["errors", "userErrors", "errorCode"].iter().any(|name| is_said(&result[name]));
         return has("error") || has("errors") || is_mutation && results.any(fails);
     }
-    ["ok", "success"].iter().any(|name| body.get(*name).is_some_and(|flag| *flag == false))
+    // Any other status of success, such as 201, says more than a flag does.
+    response.status == 200 && FLAGS.iter().any(|name| body.get(*name).is_some_and(|flag| *flag == false))
         || (has("error") || has("errors"))
             && body.iter().all(|(name, value)| value.is_null() || ENVELOPE.contains(&&**name))
+}
+
+/// Whether a false flag is all that speaks of a failure in `response`.
+pub(super) fn has_only_flag(response: &HttpResponse) -> bool {
+    let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+    FLAGS.iter().any(|name| body[name] == false)
+        && ["error", "errors"].iter().all(|name| body[name].is_null())
+}
+
+/// The code of the first top-level error of GraphQL, and the first words of its message. Later words may quote values.
+pub(super) fn exception(response: &HttpResponse) -> Option<String> {
+    let body: Value = serde_json::from_slice(&response.body).ok()?;
+    let error = &body["errors"][0];
+    let words =
+        error["message"].as_str()?.split(' ').take_while(|word| word.chars().all(char::is_alphabetic));
+    Some(Vec::from_iter(error["extensions"]["code"].as_str().into_iter().chain(words.take(3))).join(" "))
 }
 
 #[cfg(test)]

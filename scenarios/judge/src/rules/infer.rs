@@ -98,7 +98,9 @@ fn is_counted(entry: &&Entry) -> bool {
 
 /// Whether it may name a state, which a date, an amount or an ID doesn't.
 pub(crate) fn is_word(value: &str) -> bool {
-    !value.contains(|letter: char| letter.is_ascii_digit())
+    let is_spelt = |word: &str| word.len() > 2 && word.chars().all(char::is_alphabetic);
+    let has_digit = value.contains(|letter: char| letter.is_ascii_digit());
+    !has_digit || value.split('_').any(is_spelt) && !crate::fields::is_id(value)
 }
 
 /// The rules of each operation, from its repeats. Where the team has `given` some, they replace its own. Each count gets a rule

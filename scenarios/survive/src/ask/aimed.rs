@@ -36,7 +36,7 @@ impl Work<'_> {
             match (answer.outcome, cut) {
                 (Outcome::Undecided, _) if index != indexes[0] => rest.push(index),
                 (Outcome::Undecided, Some(cut)) => self.cut_off(index, cut, None),
-                _ => self.screened(index, answer),
+                _ => self.screened(indexes, index, answer),
             }
         }
         if !rest.is_empty() {
@@ -56,7 +56,7 @@ impl Work<'_> {
         for fact in arriving {
             let of = |(at, index): (usize, &usize)| Some((at, of_fact(&self.questions[*index], &fact)?));
             if let Some((at, answer)) = open.iter().enumerate().find_map(of) {
-                self.screened(open.remove(at), answer);
+                self.screened(indexes, open.remove(at), answer);
             }
             if self.system.is_late() {
                 stop.store(true, Ordering::Relaxed);
@@ -66,11 +66,15 @@ impl Work<'_> {
     }
 
     /// A failure is asked again alone, which rules out that an earlier experiment is to blame.
-    fn screened(&self, index: usize, answer: Answer) {
-        match answer.has_failed() && !answer.is_tolerated() {
-            true => self.add_urgent(Job::Confirm(index, answer.into())),
-            false => self.answered(answer),
+    fn screened(&self, run: &[usize], index: usize, answer: Answer) {
+        if !answer.has_failed() || answer.is_tolerated() {
+            return self.answered(answer);
         }
+        let marked = Answer { is_unconfirmed: true, ..answer.clone() };
+        (self.on)(&marked);
+        let so_far = run.iter().copied().take_while(|other| *other != index).chain([index]).collect();
+        self.lock().screened.insert(index, (marked, so_far));
+        self.add_urgent(Job::Confirm(index, answer.into()));
     }
 
     /// Whether a run of its own has shown each of its causes already. Later questions don't count, so that a finding has the same
@@ -88,7 +92,19 @@ impl Work<'_> {
             self.answered(known.clone());
             return Ok(());
         }
-        let (watching, run, cut) = self.try_alone(index)?;
+        let (mut watching, mut run, mut cut) =
+            self.system.reserving(|| self.stored_run(&[index], judge::experiments))?;
+        let alone = answer(&self.questions[index], &watching);
+        // What programs remember is part of the state, and only the same run has it again.
+        let needs_same_state = before.is_some_and(|before| !has_fault(before) || alone.outcome.is_untested())
+            && (!alone.has_failed() || alone.is_tolerated() && !has_fault(&alone))
+            && cut.is_none()
+            && !self.system.is_stopped();
+        if needs_same_state {
+            run.into_iter().for_each(StoredRun::discard);
+            let so_far = self.lock().screened[&index].1.clone();
+            (watching, run, cut) = self.stored_run(&so_far, judge::screening)?;
+        }
         if let Some(cut) = cut {
             self.cut_off(index, cut, before);
             return Ok(());
@@ -105,9 +121,12 @@ impl Work<'_> {
             broken.evidence.push(line.clone());
             answer.causes.push(line);
         }
+        if let Some(broken) = answer.broken.first_mut().filter(|_| needs_same_state) {
+            broken.evidence.push("it shows only after the earlier experiments of its stored run".to_owned());
+        }
         match before {
             // A screening may mislead, as where a real restart repairs what a crash has left.
-            Some(before) if answer.outcome == Outcome::Survived => {
+            Some(before) if matches!(answer.outcome, Outcome::Survived | Outcome::NotJudged) => {
                 answer.causes.push(format!("its own run doesn't confirm this: {}", before.brief()));
             }
             Some(before) if !answer.has_failed() => {
@@ -126,13 +145,32 @@ impl Work<'_> {
         making(&crate::costs::without(&self.system.plan), &ids)
     }
 
-    fn try_alone(&self, index: usize) -> Result<(Watching, Option<StoredRun>, Option<Cut>)> {
-        let variant = Some(self.questions[index].name.clone());
-        let plan = Plan { variant, ..self.plan_of(&[index], judge::experiments) };
+    /// A run that is named after the last of its questions.
+    fn stored_run(
+        &self,
+        indexes: &[usize],
+        making: fn(&Plan, &[&str]) -> Plan,
+    ) -> Result<(Watching, Option<StoredRun>, Option<Cut>)> {
+        let variant = indexes.last().map(|index| self.questions[*index].name.clone());
+        let plan = Plan { variant, ..self.plan_of(indexes, making) };
         let watching = Watching::for_script(&plan, &self.system.idle);
         let (watching, report, cut) = self.system.run_so_far(&plan, watching, &Arc::default(), true)?;
         Ok((watching, report.stored, cut))
     }
+}
+
+/// Whether its experiment has a fault, which a screening may only imitate.
+fn has_fault(answer: &Answer) -> bool {
+    !answer.roles.is_empty()
+}
+
+/// The answer for a `failure` of a screening that there was no time to confirm.
+pub(super) fn unconfirmed(failure: Answer) -> Answer {
+    if !has_fault(&failure) {
+        return failure;
+    }
+    let causes = vec![format!("it failed in a screening: {}", failure.brief())];
+    Answer { outcome: Outcome::Undecided, broken: Vec::new(), causes, ..failure }
 }
 
 /// Whether each cause of `answer` is one of those that `others` have at the same role.
@@ -143,7 +181,7 @@ pub(super) fn has_causes_of(answer: &Answer, others: &[&Answer]) -> bool {
             let is_same_step = !other.step.is_empty() && other.step == broken.step;
             let kind = |broken: &Broken| broken.damage.as_ref().map(|(damage, _)| *damage);
             (other.cause == broken.cause || is_same_step && kind(other) == kind(broken))
-                && other.needs_decision <= broken.needs_decision
+                && (other.severity(), other.needs_decision) <= (broken.severity(), broken.needs_decision)
         })
     })
 }

@@ -5,9 +5,8 @@ use crate::logs::short;
 use crate::question::Question;
 use crate::rounds::{self, Round};
 use crate::seen::Watching;
-use crate::story::{self, Story};
-use invariants::effects::{Damage, LAW};
-use invariants::outcomes::{Class, Comparison, Verdict};
+use crate::story::Story;
+use invariants::outcomes::{Comparison, Severity, Verdict};
 use sim::history::Fact;
 
 fn unasked(question: &Question) -> Answer {
@@ -65,12 +64,19 @@ fn ruled(round: &Round, unasked: Answer) -> Answer {
 fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
     let requests = comparison.trial.observed.answers.len();
     let answer = Answer { back_ns: Some(0), is_back_in_time: true, requests, ..unasked };
-    match comparison.verdict() {
-        Some(mut verdict) if verdict.class < Class::Note => {
+    let verdict = comparison.verdict();
+    let unseen = Vec::from_iter(verdict.iter().flat_map(Verdict::unseen));
+    let answer = match verdict {
+        Some(mut verdict) if verdict.is_finding() => {
             if crate::released::was_accepted(&answer.id, comparison) {
-                verdict.class = Class::Decision;
+                verdict.class = invariants::outcomes::Class::Decision;
+                verdict
+                    .differences
+                    .iter_mut()
+                    .filter(|one| one.severity.fails())
+                    .for_each(|one| one.severity = Severity::Low);
             }
-            let broken = broken(comparison, verdict);
+            let broken = rounds::graded(comparison, verdict);
             let causes = [vec![broken.headline.clone()], broken.evidence.clone()].concat();
             Answer { outcome: Outcome::Failed, causes, broken: vec![broken], ..answer }
         }
@@ -87,30 +93,6 @@ fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
                 .collect(),
             ..answer
         },
-    }
-}
-
-fn broken(comparison: &Comparison, verdict: Verdict) -> Broken {
-    let (subject, headline) = story::headline(comparison, &verdict);
-    let (Comparison { operation, step, story, .. }, Verdict { class, damage, evidence, accepting, .. }) =
-        (comparison, verdict);
-    let needs_decision = class != Class::WrongResult;
-    let advice = accepting
-        .iter()
-        .filter(|_| needs_decision)
-        .map(|line| format!("if that is fine, add to the rules file: {line}"));
-    Broken {
-        law: LAW.name.to_owned(),
-        cause: rounds::cause(damage, subject),
-        headline,
-        damage: Some((damage, operation.clone())),
-        step: step.clone(),
-        is_outage: matches!(damage, Damage::Fails | Damage::RetryStorm) && !needs_decision,
-        is_transient: subject != operation,
-        needs_decision,
-        is_tolerated: class == Class::Decision,
-        evidence: story.iter().cloned().chain(evidence).chain(advice).collect(),
-        count: 1,
-        ..Broken::default()
-    }
+    };
+    answer.with_unseen(unseen)
 }

@@ -257,6 +257,13 @@ pub(super) fn pile(queue: &str, waiting: usize) -> Broken {
     piling(queue, vec![evidence])
 }
 
+/// The finding for an operation whose job ends in an error.
+pub(super) fn failed_job(operation: &str, evidence: &str) -> Broken {
+    let (cause, what) =
+        (format!("failed-job:{operation}"), format!("The job of {operation} ends in an error"));
+    Broken { is_new_check: true, ..broken(cause, &what, vec![evidence.to_owned()]) }
+}
+
 fn piling(queue: &str, evidence: Vec<String>) -> Broken {
     broken(format!("pile:{queue}"), &format!("Jobs pile up in {queue}"), evidence)
 }

@@ -61,6 +61,8 @@ pub struct Studied {
     pub(super) takes_earlier: bool,
     /// The machine's programs and libraries that the system has used.
     programs: Mutex<Programs>,
+    /// The real time that the search for lines will need; `None` before the first question.
+    pub(crate) reserve: Mutex<Option<std::time::Duration>>,
 }
 
 impl Studied {
@@ -237,6 +239,8 @@ impl Start {
             study.is_home_broken.then(|| health::broken_home(vec!["`GET /` gives status 500".to_owned()])),
         );
         self.broken.extend(study.piles.iter().map(|(queue, waiting)| health::pile(queue, *waiting)));
+        self.broken
+            .extend(study.failed_jobs.iter().map(|(operation, how)| health::failed_job(operation, how)));
         self.effects.clone_from(&study.operations);
         self.experiments.clone_from(&study.experiments);
         self.rules = (!study.is_draft()).then(|| study.rules.clone());

@@ -1,8 +1,8 @@
 //! Says what the references have where an outcome is wrong.
 
 use invariants::outcomes::{
-    Change, Circumstance, Comparison, Disturbance, Entry, Fields, Outcome, Part, Reference, Verdict,
-    accepting,
+    Change, Circumstance, Comparison, Difference, Disturbance, Entry, Fields, Mismatch, Outcome, Part,
+    Reference, Verdict,
 };
 use std::collections::BTreeSet;
 
@@ -14,26 +14,14 @@ const LETTERS_MAX: usize = 40;
 /// A row, a column or path in it, and its value.
 type Value<'a> = (&'a Change, &'a str, &'a str);
 
-/// The parts in which `verdict` finds a difference. Reads count only if nothing else does.
-pub(super) fn wrong_parts<'a>(comparison: &'a Comparison, verdict: &Verdict) -> BTreeSet<&'a Part> {
-    let repeats = comparison.trial.references.iter().flat_map(|reference| &reference.repeats);
-    let entries = repeats.chain([&comparison.trial.observed]).flat_map(|outcome| &outcome.entries);
-    let mut parts = BTreeSet::from_iter(entries.map(|entry| &entry.part));
-    parts.retain(|part| {
-        verdict.accepting.contains(&accepting(verdict.damage.word(), part.name(), &comparison.operation))
-    });
-    if parts.iter().any(|part| !matches!(part, Part::Read(_))) {
-        parts.retain(|part| !matches!(part, Part::Read(_)));
-    }
-    parts
+/// The parts in which `verdict` finds a difference, the worst first.
+pub(super) fn wrong_parts(verdict: &Verdict) -> Vec<&Part> {
+    let (findings, mut seen) = (verdict.differences.iter().filter(|one| one.is_finding()), BTreeSet::new());
+    findings.flat_map(|one| &one.part).filter(|part| seen.insert(*part)).collect()
 }
 
-/// A sentence for each serial order of all requests. It has the values that the `evidence` names, if any.
-pub(super) fn sentences(
-    comparison: &Comparison,
-    parts: &BTreeSet<&Part>,
-    evidence: &[String],
-) -> Vec<String> {
+/// A sentence for each serial order of all requests. It has the values that the `differences` name, if any.
+pub(super) fn sentences(comparison: &Comparison, parts: &[&Part], differences: &[Difference]) -> Vec<String> {
     let count = |reference: &Reference| reference.repeats[0].answers.iter().flatten().count();
     let references = || comparison.trial.references.iter().filter(|reference| !reference.repeats.is_empty());
     let most = references().map(count).max().unwrap_or(0);
@@ -53,7 +41,13 @@ pub(super) fn sentences(
         };
         let answers =
             Vec::from_iter(reference.repeats[0].answers.iter().flatten().map(|answer| answer.words()));
+        let is_checked = parts.first().is_some_and(|part| comparison.context.guards.contains(part.name()));
+        let is_refused = matches!(&reference.repeats[0].answers[..], [Some(one), Some(other)] if one.wording != other.wording);
         let answers = match &answers[..] {
+            [one, other] if one == other && is_checked => {
+                let fate = if is_refused { "is refused" } else { "stops at its check" };
+                Some(format!("the second request {fate}, though both get {one}"))
+            }
             [one] => Some(format!("the user gets {one}")),
             [one, other] if one == other => Some(format!("both get {one}")),
             [one, other] => Some(format!("A gets {one} and B gets {other}")),
@@ -63,7 +57,7 @@ pub(super) fn sentences(
         let told = parts
             .iter()
             .take(TOLD_MAX)
-            .map(|part| of_part(part, reference, &comparison.trial.observed, evidence));
+            .map(|part| of_part(part, reference, &comparison.trial.observed, differences));
         let all = Vec::from_iter(answers.into_iter().chain(told));
         sentences.extend((!all.is_empty()).then(|| (when, all.join("; "))));
     }
@@ -92,14 +86,13 @@ fn without(circumstance: &Circumstance) -> &'static str {
 }
 
 /// What `reference` has in `part`.
-fn of_part(part: &Part, reference: &Reference, observed: &Outcome, evidence: &[String]) -> String {
+fn of_part(part: &Part, reference: &Reference, observed: &Outcome, differences: &[Difference]) -> String {
     let own = |outcome| entries(outcome, part);
     let mut values = values(part, reference, observed);
     let is_named = |(_, path, _): &Value<'_>| {
-        evidence.iter().any(|line| {
-            line.contains(part.name())
-                && [" is ", " has "].iter().any(|verb| line.contains(&format!(" {path}{verb}")))
-        })
+        let changed =
+            differences.iter().filter(|one| one.kind == Mismatch::Changed && one.part.as_ref() == Some(part));
+        changed.flat_map(|one| &one.values).any(|value| value.path == *path)
     };
     if values.iter().any(is_named) {
         values.retain(is_named);

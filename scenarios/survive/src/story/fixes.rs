@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 pub(super) fn usual(
     comparison: &Comparison,
     damage: Damage,
-    parts: &BTreeSet<&Part>,
+    parts: &[&Part],
     events: &[Event],
 ) -> &'static str {
     let mut held = events.iter().flat_map(|event| &event.call).filter(|call| call.is_held);
@@ -112,7 +112,7 @@ fn has_sql(events: &[Event]) -> bool {
         .any(|call| ["SELECT ", "UPDATE ", "INSERT ", "read"].iter().any(|verb| call.words.starts_with(verb)))
 }
 
-fn of_race(comparison: &Comparison, parts: &BTreeSet<&Part>, events: &[Event]) -> &'static str {
+fn of_race(comparison: &Comparison, parts: &[&Part], events: &[Event]) -> &'static str {
     let added = |outcome: &invariants::outcomes::Outcome| {
         outcome
             .entries

@@ -1,7 +1,7 @@
 //! Chooses the few events of a timeline that tell a story.
 
 use super::{Kind, Step, Weight};
-use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, FILES, Part};
+use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, FILES, Part, Release, Schedule};
 use judge::timeline::{Call, Difference, End, Event, Timelines};
 use sim::history::Digest;
 use sim::text::counted;
@@ -67,8 +67,8 @@ pub(super) fn with_meanings<'a>(text: &str, events: impl Iterator<Item = &'a Eve
 
 pub(super) struct Teller<'a> {
     comparison: &'a Comparison,
-    /// Those that are wrong.
-    parts: &'a BTreeSet<&'a Part>,
+    /// Those that are wrong, the worst first.
+    parts: &'a [&'a Part],
 }
 
 fn calls(events: &[Event]) -> impl DoubleEndedIterator<Item = (usize, &Call)> + Clone {
@@ -97,7 +97,7 @@ pub(super) fn is_overtaken(events: &[Event]) -> bool {
 }
 
 impl<'a> Teller<'a> {
-    pub(super) fn new(comparison: &'a Comparison, parts: &'a BTreeSet<&'a Part>) -> Self {
+    pub(super) fn new(comparison: &'a Comparison, parts: &'a [&'a Part]) -> Self {
         Self { comparison, parts }
     }
 
@@ -145,10 +145,34 @@ impl<'a> Teller<'a> {
         self.parts.iter().any(|part| touches(call, part))
     }
 
+    /// The contested reads after which the other actor writes, and then their own. Those of the worst part come first.
+    fn stale_reads(&self, events: &[Event]) -> Vec<usize> {
+        let is_stale = |(at, read): &(usize, &Call)| {
+            let writers = calls(events).filter(|(later, call)| later > at && call.is_write);
+            let mut are_own = writers.map(|(later, _)| events[later].actor == events[*at].actor);
+            self.comparison.setup.contested_reads.contains(&read.key)
+                && are_own.any(|own| !own)
+                && are_own.any(|own| own)
+        };
+        let (mut stale, mut seen) = (Vec::from_iter(calls(events).filter(is_stale)), BTreeSet::new());
+        stale.sort_by_key(|(_, read)| {
+            self.parts.iter().position(|part| touches(read, part)).unwrap_or(usize::MAX)
+        });
+        stale
+            .into_iter()
+            .filter(|(_, read)| seen.insert(&read.key))
+            .map(|(at, _)| at)
+            .take(CONTEXT_MAX / 2)
+            .collect()
+    }
+
     /// The key steps, by index.
     fn weights(&self, events: &[Event]) -> BTreeMap<usize, Weight> {
         let is_race = has_overlap(self.comparison);
-        let held = calls(events).filter(|(_, call)| call.is_held && !self.comparison.step.is_empty());
+        let is_blocked =
+            matches!(self.comparison.setup.schedule, Schedule::Hold { until: Release::Blocked, .. });
+        let held = calls(events)
+            .filter(|(_, call)| call.is_held && (is_blocked || !self.comparison.step.is_empty()));
         // A read waits after the write that it overlaps.
         let held = held.min_by_key(|(at, call)| {
             (is_midway(self.comparison) && events[*at].actor != Some(1), call.write.at_ns)
@@ -158,7 +182,10 @@ impl<'a> Teller<'a> {
         let writes = || calls(events).filter(|(_, call)| call.is_write && !call.is_commit);
         let is_of_held =
             |at: &usize| held.is_none_or(|(held, _)| !is_race || events[held].actor == events[*at].actor);
-        let harms = || writes().filter(|(at, call)| self.touches_wrong(call) && is_of_held(at));
+        let worst =
+            self.parts.iter().find(|part| writes().any(|(at, call)| touches(call, part) && is_of_held(&at)));
+        let harms =
+            || writes().filter(|(at, call)| worst.is_some_and(|part| touches(call, part)) && is_of_held(at));
         let harm = harms().find(|(at, _)| held.is_some_and(|(held, _)| *at >= held)).or(harms().next_back());
         let Some((cause, call)) =
             held.or(harm).or(failed).or(writes().rfind(|(at, _)| is_race && events[*at].actor.is_some()))
@@ -195,6 +222,7 @@ impl<'a> Teller<'a> {
         partners
             .into_iter()
             .flatten()
+            .chain(self.stale_reads(events))
             .map(|at| (at, Weight::Partner))
             .chain([(cause, Weight::Cause)])
             .collect()
@@ -245,7 +273,7 @@ impl<'a> Teller<'a> {
         context.retain(|(at, call)| events[*at].actor.is_some() || seen.insert((&call.from, &call.key)));
         let room = CONTEXT_MAX + if weights.is_empty() { keys.len() } else { 0 };
         let shown = BTreeSet::from_iter(context.iter().take(room).map(|(at, _)| at).chain(weights.keys()));
-        let (mut steps, mut skipped) = (Vec::<Step>::new(), 0);
+        let (mut steps, mut skipped, stale) = (Vec::<Step>::new(), 0, self.stale_reads(events));
         for ((at, event), id) in events.iter().enumerate().zip(ids(events)) {
             if event.kind == Kind::Call && !shown.contains(&at) {
                 skipped += 1;
@@ -259,6 +287,7 @@ impl<'a> Teller<'a> {
                 to: to.unwrap_or_default(),
                 text: text(event, &events[..at], events),
                 weight: weight.unwrap_or_default(),
+                is_stale: stale.contains(&at),
                 skipped: std::mem::take(&mut skipped),
                 ..Step::default()
             });

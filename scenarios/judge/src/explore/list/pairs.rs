@@ -3,7 +3,7 @@
 use super::{Kind, Listed, Lister, RARE};
 use crate::explore::Lab;
 use crate::explore::races::hold_points;
-use crate::explore::rivals::rows;
+use crate::explore::rivals::{Rivals, rows};
 use crate::lesson::Forgetting;
 use crate::observe::operations::{Access, Operation};
 use crate::observe::step::Kind as StepKind;
@@ -77,6 +77,18 @@ pub(super) fn limit(all: &mut [Listed]) {
     }
 }
 
+/// Ranks the pairs first in which each checks what the other writes, about one thing. No lock on a single row protects these.
+pub(super) fn put_write_skew_first(lab: &Lab, all: &mut [Listed]) {
+    for listed in all.iter_mut().filter(|listed| listed.rank < RARE) {
+        let Kind::Race(Rivals::With(other)) = listed.kind else { continue };
+        let pair = [listed.operation, other].map(|operation| lab.operations.all[operation].exchanges[0]);
+        if !lab.sources(pair[0]).is_disjoint(lab.sources(pair[1])) && !lab.cross_checked(pair).is_empty() {
+            listed.rank = 0;
+        }
+    }
+    all.sort_by_key(|listed| listed.rank);
+}
+
 impl Lister<'_> {
     pub(super) fn of_pairs(&mut self) {
         for other in 0..self.profiles.len() {
@@ -104,7 +116,7 @@ impl Lister<'_> {
                 () => 4,
             };
             self.add(
-                Kind::During(index),
+                Kind::Race(Rivals::During(index)),
                 rank,
                 &format!("during:{}", other.name),
                 &format!("{} comes while its job runs", other.name),
@@ -130,7 +142,7 @@ impl Lister<'_> {
             + usize::from(mine.rows.is_disjoint(&theirs.rows))
             + 3 * usize::from(mine.only_adds || theirs.only_adds);
         self.add(
-            Kind::With(index),
+            Kind::Race(Rivals::With(index)),
             rank,
             &format!("with:{}", other.name),
             &format!("{} comes for the same thing at once", other.name),

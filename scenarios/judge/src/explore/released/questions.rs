@@ -3,6 +3,7 @@
 use crate::explore::Lab;
 use crate::explore::circumstances::Prelude;
 use crate::explore::list::{Kind, Listed};
+use crate::explore::rivals::Rivals;
 use crate::explore::strikes::Fault;
 use crate::observe::operations::Operation;
 use crate::observe::step::Step;
@@ -67,7 +68,7 @@ impl<'a> Former<'a> {
         let is_update = ["PUT", "PATCH"].contains(&first.request.method.as_str());
         let is_refused = |read: &usize| lab.exchange(*read).response.status == 401;
         match kind {
-            Kind::AtOnce => {
+            Kind::Race(Rivals::AtOnce) => {
                 let key = requests::key_header(&first.request);
                 self.add(
                     own,
@@ -79,7 +80,7 @@ impl<'a> Former<'a> {
                 };
                 self.add(own, "stalled", self.steps(own, false).map(waits));
             }
-            Kind::OtherValues => {
+            Kind::Race(Rivals::OtherValues) => {
                 self.add(own, "halves", is_update.then_some("two come at once, for different fields"));
                 let crossed =
                     self.parents(own).map(|_| "two come at once, with the same items in opposite orders");
@@ -90,7 +91,7 @@ impl<'a> Former<'a> {
                 };
                 self.add(own, "apart:", self.parents(own).flat_map(apart));
             }
-            Kind::Scarce => {
+            Kind::Race(Rivals::Scarce) => {
                 self.add(own, "large", ["equal requests come at once, each for most of what there is"]);
                 self.add(own, "other-users", ["different users send it at once, with enough for one"]);
                 self.add(
@@ -107,7 +108,7 @@ impl<'a> Former<'a> {
             Kind::After(Prelude::LateStore(..)) => {
                 self.add(own, "late-stores", ["the stores were late at the first start"])
             }
-            Kind::With(other) => {
+            Kind::Race(Rivals::With(other)) => {
                 self.add_pair(own, &lab.operations.all[*other]);
                 self.add_pair(&lab.operations.all[*other], own);
             }
@@ -120,13 +121,13 @@ impl<'a> Former<'a> {
         let lab = self.lab;
         let has_timer = !lab.exchange(own.exchanges[0]).label.timer.is_zero();
         match kind {
-            Kind::During(other) if lab.operations.all[*other].name == own.name => {
+            Kind::Race(Rivals::During(other)) if lab.operations.all[*other].name == own.name => {
                 let overtaken = |Step { from, to, words, .. }: &Step| {
                     format!("a later one is done while {words} of {from} is on its way to {to}")
                 };
                 self.add(own, "overtaken:", self.steps(own, true).filter(|_| is_update).map(overtaken));
             }
-            Kind::During(other) => {
+            Kind::Race(Rivals::During(other)) => {
                 let name = &lab.operations.all[*other].name;
                 let waits =
                     |Step { from, to, .. }: &Step| format!("{name} comes while {from} waits for {to}");

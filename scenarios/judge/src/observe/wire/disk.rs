@@ -55,6 +55,11 @@ pub(crate) struct Disks {
 }
 
 impl Disks {
+    /// The transactions that wait for the lock.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &Step> {
+        self.waiting.values().map(|writing| &writing.step)
+    }
+
     pub(crate) fn begin_request(&mut self, kind: String) {
         self.request = (kind, 0);
         self.waiting.retain(|_, writing| writing.gate.and_then(tap::state) == Some(tap::Gate::Closed));
