@@ -1,5 +1,7 @@
+mod properties;
+mod severities;
+
 use super::*;
-use proptest::prelude::*;
 
 fn fields(text: &str) -> Fields {
     let field =
@@ -50,15 +52,9 @@ fn reference(statuses: &[u16], entries: &[Entry]) -> Reference {
 
 fn comparison(disturbance: Disturbance, observed: Outcome, references: Vec<Reference>) -> Comparison {
     Comparison {
-        operation: "POST /orders".to_owned(),
-        step: String::new(),
-        story: Vec::new(),
-        disturbance,
-        trial: Trial { observed, references },
         inputs: ["wallets", "orders", "jobs"].map(str::to_owned).into(),
         queues: ["jobs".to_owned()].into(),
-        accepted: BTreeSet::new(),
-        of_start: Vec::new(),
+        ..Comparison::new("POST /orders".to_owned(), disturbance, Trial { observed, references })
     }
 }
 
@@ -73,13 +69,13 @@ fn spending(table: &str, statuses: &[u16], left: &str) -> Comparison {
 }
 
 #[test]
-fn a_lost_update_is_wrong_if_writers_read_its_table() {
+fn a_lost_update_is_wrong_whoever_reads_its_table() {
     assert_eq!(graded(&spending("wallets", &[200, 200], "4")), None);
     let verdict = spending("wallets", &[200, 200], "7").verdict().unwrap();
     assert_eq!((verdict.class, verdict.damage), (Class::WrongResult, Damage::Race));
     assert_eq!(verdict.evidence[0], "wallets, row 7: tokens is 7 instead of 4");
     assert_eq!(graded(&spending("files:/notes", &[200, 200], "7")), Some((Class::WrongResult, Damage::Race)));
-    assert_eq!(graded(&spending("statistics", &[200, 200], "7")), Some((Class::Note, Damage::Race)));
+    assert_eq!(graded(&spending("statistics", &[200, 200], "7")), Some((Class::WrongResult, Damage::Race)));
 }
 
 #[test]
@@ -259,7 +255,7 @@ fn an_acknowledged_request_has_its_effects_once_and_with_their_values() {
 fn a_stored_failure_is_told_from_stuck_work_by_when_it_was_written() {
     let ends = |state: &str| vec![added("orders", &format!("id=9 state={state}"))];
     assert_eq!(graded(&order(201, &ends("new"), None)), Some((Class::WrongResult, Damage::HalfDone)));
-    for state in ["failed", "unpaid", "zorp"] {
+    for state in ["failed", "unpaid", "zorp", "failed_3ds", "3ds"] {
         assert_eq!(graded(&order(502, &ends(state), None)), Some((Class::Decision, Damage::GivenUp)));
     }
     let charged = [ends("failed"), vec![call("order=9 cents=500")]].concat();
@@ -296,36 +292,8 @@ fn an_application_that_stays_broken_fails_though_the_request_was_done() {
     };
     assert_eq!(afterwards(None), Some((Class::WrongResult, Damage::Fails)));
     assert_eq!(afterwards(Some(500)), Some((Class::WrongResult, Damage::Fails)));
-    assert_eq!(afterwards(Some(201)), Some((Class::Decision, Damage::Fails)));
+    assert_eq!(afterwards(Some(201)), Some((Class::Call, Damage::Fails)));
     assert_eq!(afterwards(Some(429)), None);
-}
-
-fn entries() -> impl Strategy<Value = Vec<Entry>> {
-    let entry = (0..3_usize, 0..3_usize, 0..3_usize).prop_map(|(kind, table, value)| {
-        let values = format!("state={}", ["paid", "5", "#"][value]);
-        let table = ["orders", "jobs", "audit"][table];
-        [added(table, &values), updated(table, "state=new", &values), call(&values)][kind].clone()
-    });
-    prop::collection::vec(entry, 0..5)
-}
-
-proptest! {
-    #[test]
-    fn an_outcome_that_equals_a_reference_holds(one in entries(), other in entries(), is_race: bool) {
-        let references = vec![reference(&[200], &one), reference(&[200], &other)];
-        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier: Vec::new(), retry: None, of_refusals: BTreeSet::new(), lasting: None, tries_ns: Vec::new() } };
-        let observed = outcome(&[200], &Vec::from_iter(other.into_iter().rev()));
-        prop_assert_eq!(comparison(disturbance, observed, references).verdict(), None);
-    }
-
-    #[test]
-    fn no_name_decides_a_verdict(found in entries(), usual in entries(), earlier in entries(), is_race: bool) {
-        let disturbance = if is_race { Disturbance::Race } else { Disturbance::Fault { earlier, retry: None, of_refusals: BTreeSet::new(), lasting: None, tries_ns: Vec::new() } };
-        let original = comparison(disturbance, outcome(&[200], &found), vec![reference(&[200], &usual)]);
-        let names = [("orders", "pilk"), ("jobs", "kweb"), ("audit", "bux"), ("state", "token"), ("paid", "failed")];
-        let json = names.iter().fold(serde_json::to_string(&original).unwrap(), |json, (old, new)| json.replace(old, new));
-        prop_assert_eq!(graded(&serde_json::from_str(&json).unwrap()), graded(&original));
-    }
 }
 
 #[test]
@@ -341,7 +309,7 @@ fn an_early_callback_is_wrong_only_if_its_update_is_lost() {
     };
     let logged = |values: &str| class(&[added("orders", values), added("log", "at=9")]);
     assert_eq!(logged("state=pending version=2"), Some(Class::WrongResult));
-    assert_eq!(logged("state=pending version=3"), Some(Class::Call));
+    assert_eq!(logged("state=pending version=3"), Some(Class::WrongResult));
     assert_eq!(logged("state=paid version=2"), Some(Class::Note));
     assert_eq!(class(&[added("orders", "state=paid version=3")]), Some(Class::Decision));
 }
@@ -391,9 +359,9 @@ fn entries_of_a_stream_may_be_equal_in_a_race() {
 }
 
 #[test]
-fn a_key_that_expires_counts_only_after_successes_and_is_for_the_team() {
+fn a_key_that_expires_counts_only_after_successes() {
     let cart = format!("cart{EXPIRING}");
-    assert_eq!(graded(&spending(&cart, &[200, 200], "7")), Some((Class::Decision, Damage::Race)));
+    assert_eq!(graded(&spending(&cart, &[200, 200], "7")), Some((Class::WrongResult, Damage::Race)));
     assert_eq!(graded(&spending(&cart, &[200, 200], "4")), None);
     assert_eq!(graded(&spending(&cart, &[200, 409], "4")), None);
 }

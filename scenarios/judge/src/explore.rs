@@ -50,13 +50,13 @@ const READY_MAX: Duration = Duration::from_secs(300);
 
 /// Why an experiment has no result.
 #[derive(Clone, Debug)]
-enum Obstacle {
+enum Skip {
     /// There is nothing to test.
-    Void(String),
+    NotApplicable(String),
     /// A request doesn't work in its own state, or a store fails. A new run may help, as when a token has expired.
-    Spent(String),
+    NeedsFreshRun(String),
     /// A rate limit refuses requests.
-    Limited,
+    RateLimited,
 }
 
 /// A system with its recording.
@@ -89,7 +89,7 @@ pub(crate) struct Lab {
     /// By operation, what makes the programs forget the state before a restore.
     forgetting: RefCell<BTreeMap<String, Forgetting>>,
     /// By operation, whether it works again after a restore. Only a draft leaves that to this run.
-    checked: RefCell<BTreeMap<usize, Result<(), Obstacle>>>,
+    checked: RefCell<BTreeMap<usize, Result<(), Skip>>>,
     /// By exchange, the parts that it no longer changes then.
     unrepeated: RefCell<BTreeMap<usize, BTreeSet<Part>>>,
     /// The tables to which several operations only append.
@@ -197,7 +197,9 @@ impl Lab {
                     Err(obstacle)
                 }
                 Some(listed) => self.attempt(listed, position == 0).await,
-                None => Err(Obstacle::Void("this run's recording has no such step or operation".to_owned())),
+                None => {
+                    Err(Skip::NotApplicable("this run's recording has no such step or operation".to_owned()))
+                }
             };
             let experiment = id.to_owned();
             sim::node::record(match result {
@@ -205,22 +207,22 @@ impl Lab {
                     experiment,
                     json: self.application.wire.borrow().recorder.json(&comparison),
                 },
-                Err(Obstacle::Spent(_)) if position > 0 => return,
+                Err(Skip::NeedsFreshRun(_)) if position > 0 => return,
                 Err(obstacle) => Fact::Untested {
                     experiment,
                     reason: obstacle.words(),
-                    is_void: matches!(obstacle, Obstacle::Void(_)),
+                    is_void: matches!(obstacle, Skip::NotApplicable(_)),
                 },
             });
         }
     }
 
     /// Makes one experiment. If it `is_first` in its run, a fresh run wouldn't help it.
-    async fn attempt(&self, listed: &Listed, is_first: bool) -> Result<Comparison, Obstacle> {
-        let make = async || self.insist(async || self.make(listed).await).await;
+    async fn attempt(&self, listed: &Listed, is_first: bool) -> Result<Comparison, Skip> {
+        let make = async || self.retry_if_rate_limited(async || self.make(listed).await).await;
         let result = match self.check_operations(listed).await {
             Ok(()) => match make().await {
-                Err(Obstacle::Spent(_)) if is_first && self.regains(listed).await => make().await,
+                Err(Skip::NeedsFreshRun(_)) if is_first && self.regains(listed).await => make().await,
                 result => result,
             },
             Err(obstacle) => Err(obstacle),
@@ -228,7 +230,7 @@ impl Lab {
         result.or_else(|obstacle| self.not_judged(&self.operations.all[listed.operation]).ok_or(obstacle))
     }
 
-    async fn make(&self, Listed { operation, kind, .. }: &Listed) -> Result<Comparison, Obstacle> {
+    async fn make(&self, Listed { operation, kind, .. }: &Listed) -> Result<Comparison, Skip> {
         let (operation, mut worst) = (&self.operations.all[*operation], races::Worst::default());
         let first = operation.exchanges[0];
         self.application.front.pinned.take();
@@ -253,14 +255,14 @@ impl Lab {
             Kind::Burst => return self.burst(first).await,
             Kind::Start => return Ok(self.started_at_once()),
             Kind::Rules | Kind::WithoutCache => {
-                return Err(Obstacle::Void("it makes no comparison".to_owned()));
+                return Err(Skip::NotApplicable("it makes no comparison".to_owned()));
             }
         };
         worst.finish(ended)
     }
 
     /// Tries `attempt` more slowly while a rate limit refuses it.
-    async fn insist<T>(&self, attempt: impl AsyncFn() -> Result<T, Obstacle>) -> Result<T, Obstacle> {
+    async fn retry_if_rate_limited<T>(&self, attempt: impl AsyncFn() -> Result<T, Skip>) -> Result<T, Skip> {
         loop {
             let result = attempt().await;
             if result.is_err() {
@@ -270,7 +272,7 @@ impl Lab {
                 self.application.unpark();
             }
             match result {
-                Err(Obstacle::Limited) if self.pause.get() + 1 < PAUSES.len() => {
+                Err(Skip::RateLimited) if self.pause.get() + 1 < PAUSES.len() => {
                     self.pause.set(self.pause.get() + 1)
                 }
                 result => {
@@ -282,11 +284,11 @@ impl Lab {
     }
 }
 
-impl Obstacle {
+impl Skip {
     fn words(&self) -> String {
         match self {
-            Self::Void(why) | Self::Spent(why) => why.clone(),
-            Self::Limited => {
+            Self::NotApplicable(why) | Self::NeedsFreshRun(why) => why.clone(),
+            Self::RateLimited => {
                 "it gets status 429, even after a minute: raise the rate limit for the test".to_owned()
             }
         }

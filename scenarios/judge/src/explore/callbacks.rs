@@ -4,7 +4,7 @@ use super::races::Worst;
 use super::rivals::rows;
 use super::scene::{Actor, Order, Scene, is_right};
 use super::schedule::{Hold, SLACK};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::operations::Operation;
 use crate::observe::step::{Kind, Step, site};
 use crate::observe::wire::Moment;
@@ -54,13 +54,13 @@ impl Lab {
     }
 
     /// The scene of two recorded requests in the state of the first, with the references of both and of the first alone.
-    async fn in_order(&self, exchanges: [usize; 2], is_traced: bool) -> Result<Scene<'_>, Obstacle> {
+    async fn in_order(&self, exchanges: [usize; 2], is_traced: bool) -> Result<Scene<'_>, Skip> {
         let actors = exchanges.map(|index| Actor::recorded(self, index)).into();
         let scene = Scene::new(self, self.exchange(exchanges[0]).before.clone(), actors).without_reads();
         let mut scene = if is_traced { scene.traced() } else { scene };
         let (both, first) = (Order::of(&[0, 1]), Order::of(&[0]));
         for order in [&both, &first, &both, &first] {
-            scene.refer(order, None).await?;
+            scene.record_reference(order, None).await?;
         }
         let (usual, told) = (scene.recorded(1), scene.reference(&both).cloned().unwrap_or_default());
         // With the IDs of the recording, it would be accepted for nothing.
@@ -69,11 +69,11 @@ impl Lab {
         let works = scene.status(&both, 1) == Some(usual.response.status) && !(is_traced && is_idle);
         let why = format!("{} doesn't work just after {}", scene.name(1), scene.name(0));
         let advice = if is_traced { ": take its IDs from the call, with `# @capture`" } else { "" };
-        if works { Ok(scene) } else { Err(Obstacle::Void(why + advice)) }
+        if works { Ok(scene) } else { Err(Skip::NotApplicable(why + advice)) }
     }
 
     /// Sends each callback while its cause waits: for the answer to its call, and before each lasting step after that.
-    pub(super) async fn early(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
+    pub(super) async fn early(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Skip> {
         let mut causes = Vec::new();
         for [cause, callback] in self.first_callbacks(operation).take(CALLBACKS_MAX) {
             if causes.contains(&&self.operations.names[cause]) {
@@ -106,12 +106,12 @@ impl Lab {
     }
 
     /// Delivers each callback again: at once, and once more after the time in which effects are due.
-    pub(super) async fn redelivered(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
+    pub(super) async fn redelivered(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Skip> {
         for [_, callback] in self.callbacks(operation).take(CALLBACKS_MAX) {
             let actors = vec![Actor::recorded(self, callback)];
             let mut scene = Scene::new(self, self.exchange(callback).before.clone(), actors).without_reads();
             for _ in 0..2 {
-                scene.refer(&Order::of(&[0]), None).await?;
+                scene.record_reference(&Order::of(&[0]), None).await?;
             }
             scene.begin().await?;
             let (begun, answer) = (now(), scene.answer(scene.deliver(0).await.as_ref()));
@@ -130,7 +130,7 @@ impl Lab {
         worst: &mut Worst,
         own: &Operation,
         other: &Operation,
-    ) -> Result<(), Obstacle> {
+    ) -> Result<(), Skip> {
         for pair in self.overtakers(own, other) {
             match self.in_order(pair, false).await {
                 Ok(mut scene) => {
@@ -180,7 +180,7 @@ impl Scene<'_> {
         answers: Vec<Answer>,
         story: String,
         begun: Duration,
-    ) -> Result<Comparison, Obstacle> {
+    ) -> Result<Comparison, Skip> {
         let what = Circumstance::Callback(delivery);
         let disturbance = Disturbance::Circumstance { what, earlier: Vec::new() };
         let compared = |scene: &Self, outcome: &Outcome| {
@@ -202,7 +202,7 @@ impl Scene<'_> {
         path: &[Step],
         at: usize,
         moment: Moment,
-    ) -> Result<Comparison, Obstacle> {
+    ) -> Result<Comparison, Skip> {
         self.begin().await?;
         let hold = Hold {
             moment,
@@ -211,7 +211,7 @@ impl Scene<'_> {
         };
         let (begun, held) = (now(), self.with_hold(&hold).await);
         let ([own, first], until) =
-            held.ok_or_else(|| Obstacle::Void("its cause doesn't wait for it".to_owned()))?;
+            held.ok_or_else(|| Skip::NotApplicable("its cause doesn't wait for it".to_owned()))?;
         let waits = if moment == Moment::Answer { "for the answer to" } else { "before" };
         let story = format!(
             "{} waits {waits} its {}, while the callback comes and gets {}",
@@ -226,13 +226,13 @@ impl Scene<'_> {
     }
 
     /// The first actor, a callback, comes only after the second.
-    async fn with_late_callback(&mut self) -> Result<Comparison, Obstacle> {
+    async fn with_late_callback(&mut self) -> Result<Comparison, Skip> {
         self.begin().await?;
         let (begun, later, usual) = (now(), self.deliver(1).await, self.recorded(1));
         let delivery = if usual.label.callback.is_some() { Delivery::OutOfOrder } else { Delivery::Late };
         let status = later.as_ref().map(|response| response.status);
         if delivery == Delivery::Late && status != Some(usual.response.status) {
-            return Err(Obstacle::Void(format!("{} needs the callback first", self.name(1))));
+            return Err(Skip::NotApplicable(format!("{} needs the callback first", self.name(1))));
         }
         let own = self.deliver(0).await;
         let story = format!(
@@ -249,7 +249,7 @@ impl Scene<'_> {
     }
 
     /// The first actor, a callback, comes again after the second.
-    async fn with_late_repeat(&mut self) -> Result<Comparison, Obstacle> {
+    async fn with_late_repeat(&mut self) -> Result<Comparison, Skip> {
         self.begin().await?;
         let (begun, answers) = (now(), [self.deliver(0).await, self.deliver(1).await]);
         let is_noticed = self.deliver_again().await;

@@ -3,7 +3,7 @@
 use super::rivals::subjects;
 use super::scene::{Actor, Order, Scene, is_right};
 use super::strikes::{AWAY, GRACE, start_again};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::idle::START;
 use crate::observe::recording::Exchange;
 use crate::observe::step::Address;
@@ -44,11 +44,7 @@ pub(super) enum Prelude {
 }
 
 impl Lab {
-    pub(super) async fn after_prelude(
-        &self,
-        exchange: usize,
-        prelude: &Prelude,
-    ) -> Result<Comparison, Obstacle> {
+    pub(super) async fn after_prelude(&self, exchange: usize, prelude: &Prelude) -> Result<Comparison, Skip> {
         let (scene, application) = (self.alone(Actor::recorded(self, exchange)).await?, &self.application);
         let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
         scene.begin().await?;
@@ -75,7 +71,7 @@ impl Lab {
                     let changes = scene.changes().await?;
                     if let Some(entry) = changes.iter().find(|one| recorded().any(|own| own.part == one.part))
                     {
-                        return Err(Obstacle::Void(format!(
+                        return Err(Skip::NotApplicable(format!(
                             "refused requests change {} too",
                             entry.part.name()
                         )));
@@ -105,7 +101,7 @@ impl Lab {
         what: Circumstance,
         answer: Answer,
         earlier: Vec<Entry>,
-    ) -> Result<Comparison, Obstacle> {
+    ) -> Result<Comparison, Skip> {
         let with_reads = what != Circumstance::Text && !answer.is_open();
         let within = if answer.is_open() { Duration::ZERO } else { self.within };
         let restarted =
@@ -156,7 +152,7 @@ impl Lab {
         }
     }
 
-    async fn break_often(&self, scene: &Scene<'_>, at: usize) -> Result<String, Obstacle> {
+    async fn break_often(&self, scene: &Scene<'_>, at: usize) -> Result<String, Skip> {
         let (application, path) = (&self.application, &scene.recorded(0).path);
         let (most, mut broken, mut missed) = (BREAKS * application.nodes(&path[at].from).len().min(3), 0, 0);
         while broken < most && missed < MISSES_MAX {
@@ -171,7 +167,7 @@ impl Lab {
             }
         }
         if broken == 0 {
-            return Err(Obstacle::Void("the request doesn't come to that step".to_owned()));
+            return Err(Skip::NotApplicable("the request doesn't come to that step".to_owned()));
         }
         Ok(format!("{broken} connections of {} to {} break", path[at].from, path[at].to))
     }
@@ -216,7 +212,7 @@ impl Lab {
     }
 
     /// Sends a request to one replica, and reads it back there and at another.
-    pub(super) async fn at_each_replica(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+    pub(super) async fn at_each_replica(&self, exchange: usize) -> Result<Comparison, Skip> {
         let (recorded, front) = (self.exchange(exchange), &self.application.front);
         let (replicas, reads) =
             (self.application.replicas(recorded.server.as_ref()), self.reads_after(exchange));
@@ -227,7 +223,7 @@ impl Lab {
             reads.into_iter().filter(|read| self.exchange(*read).server == recorded.server).collect(),
         );
         if scene.reads.is_empty() && !self.reads_after(exchange).is_empty() {
-            return Err(Obstacle::Void("another role serves the reads after it".to_owned()));
+            return Err(Skip::NotApplicable("another role serves the reads after it".to_owned()));
         }
         let read_at = async |replica, within, is_right: &dyn Fn(&Outcome) -> bool| {
             front.pinned.replace(Option::clone(replica));
@@ -238,7 +234,7 @@ impl Lab {
             scene.settle().await;
             front.pinned.replace(Option::clone(replica));
             if answer.status != Some(recorded.response.status) {
-                return Err(Obstacle::Void(format!("at a single replica, it gets {}", answer.words())));
+                return Err(Skip::NotApplicable(format!("at a single replica, it gets {}", answer.words())));
             }
             scene.outcome(vec![Some(answer)], within, true, is_right).await
         };

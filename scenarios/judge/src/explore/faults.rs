@@ -3,7 +3,7 @@
 use super::scene::{Actor, Order, Scene, is_right};
 use super::schedule::Hold;
 use super::strikes::{AWAY, Fault, LEASE, OUTAGE};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::step::{Address, Step, site};
 use crate::observe::{now, persist};
 use crate::requests;
@@ -23,11 +23,11 @@ const TRIES_MAX: usize = 200;
 
 impl Lab {
     /// The scene of one request, with the references of sending it and of not sending it.
-    pub(super) async fn alone(&self, actor: Actor) -> Result<Scene<'_>, Obstacle> {
+    pub(super) async fn alone(&self, actor: Actor) -> Result<Scene<'_>, Skip> {
         let mut scene = Scene::new(self, self.exchange(actor.exchange).before.clone(), vec![actor]);
         scene.spare_reads().await;
         for order in [&[0][..], &[], &[0]] {
-            scene.refer(&Order::of(order), None).await?;
+            scene.record_reference(&Order::of(order), None).await?;
         }
         Ok(scene)
     }
@@ -39,14 +39,14 @@ impl Lab {
         exchange: usize,
         at: Option<usize>,
         fault: Fault,
-    ) -> Result<Comparison, Obstacle> {
+    ) -> Result<Comparison, Skip> {
         let mut actor = Actor::recorded(self, exchange);
         if let Some(key) = requests::key_header(&actor.request).filter(|_| at.is_none()) {
             actor.request.headers.remove(key);
         }
         let scene = self.alone(actor).await?;
         let path = if at.is_some() { &self.exchange(exchange).path } else { &scene.paths[0] }.clone();
-        let missed = || Obstacle::Void("the request doesn't come to that step".to_owned());
+        let missed = || Skip::NotApplicable("the request doesn't come to that step".to_owned());
         let at = at
             .or_else(|| path.iter().rposition(|step| step.is_lasting && !step.is_background))
             .ok_or_else(missed)?;
@@ -90,7 +90,7 @@ impl Lab {
         path: &[Step],
         at: usize,
         fault: Fault,
-    ) -> Result<Option<(Answer, Vec<Entry>)>, Obstacle> {
+    ) -> Result<Option<(Answer, Vec<Entry>)>, Skip> {
         let application = &self.application;
         scene.begin().await?;
         match fault {
@@ -155,7 +155,7 @@ impl Lab {
         answer: Answer,
         earlier: Vec<Entry>,
         restarted: BTreeSet<String>,
-    ) -> Result<Comparison, Obstacle> {
+    ) -> Result<Comparison, Skip> {
         let (of_refusals, mut lasting) = (RefCell::default(), None);
         let compared = |scene: &Scene<'_>, first: &Outcome, retried: Option<&Outcome>| {
             let retry = retried.map(|retried| scene.trial(retried, |requests| requests > 0));
@@ -202,7 +202,7 @@ impl Lab {
             });
         } else if !is_right(&compared(&scene, &first, retried.as_ref())) {
             if retried.is_some() {
-                scene.refer(&Order::of(&[0, 0]), None).await?;
+                scene.record_reference(&Order::of(&[0, 0]), None).await?;
             }
             if !is_right(&compared(&scene, &first, retried.as_ref())) {
                 scene.complete(&[], took).await?;
@@ -242,7 +242,7 @@ impl Lab {
         scene: &Scene<'_>,
         first: &Outcome,
         is_right: impl Fn(&Outcome) -> bool,
-    ) -> Result<Outcome, Obstacle> {
+    ) -> Result<Outcome, Skip> {
         let is_begun = first
             .entries
             .iter()

@@ -2,7 +2,7 @@
 
 use super::scene::{Actor, Scene, is_right, shown};
 use super::strikes::AWAY;
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::front::Address;
 use crate::observe::recording::Exchange;
 use crate::requests::{self, Trace, vary};
@@ -35,7 +35,7 @@ impl Lab {
     }
 
     /// Compares what the `later` requests get after an update, if they came before it too and if they didn't.
-    pub(super) async fn when_warm(&self, update: usize, later: &[usize]) -> Result<Comparison, Obstacle> {
+    pub(super) async fn when_warm(&self, update: usize, later: &[usize]) -> Result<Comparison, Skip> {
         let recorded = self.exchange(update);
         let is_one_role = later.iter().all(|index| self.exchange(*index).server == recorded.server);
         let replicas =
@@ -67,7 +67,9 @@ impl Lab {
         let mut comparison = compared(&repeats, sequence.run(true, true, Duration::ZERO).await?);
         if !is_right(&comparison) {
             if !is_right(&compared(&cold(false).await?, sequence.run(true, false, Duration::ZERO).await?)) {
-                return Err(Obstacle::Void("earlier requests matter even without the update".to_owned()));
+                return Err(Skip::NotApplicable(
+                    "earlier requests matter even without the update".to_owned(),
+                ));
             }
             // That outlasts the usual TTL of five minutes.
             let expired = self.within * 8 / 3;
@@ -86,14 +88,14 @@ impl Lab {
 
 impl Sequence<'_> {
     /// What the later requests get after `pause`. If it `warms`, they have come at each replica before.
-    async fn run(&self, warms: bool, updates: bool, pause: Duration) -> Result<Outcome, Obstacle> {
+    async fn run(&self, warms: bool, updates: bool, pause: Duration) -> Result<Outcome, Skip> {
         let (lab, application, mut trace) = (self.lab, &self.lab.application, Trace::default());
-        let snapshot = async || application.snapshot(false).await.map_err(Obstacle::Spent);
+        let snapshot = async || application.snapshot(false).await.map_err(Skip::NeedsFreshRun);
         let (before, has_write) =
             (snapshot().await?, self.later.iter().any(|index| !lab.exchange(*index).is_read()));
         application.front.pinned.take();
         // A small number may only look like the ID that some request has made, so one that fails needn't matter.
-        let mut made = Err(Obstacle::Void("it names nothing that a request makes".to_owned()));
+        let mut made = Err(Skip::NotApplicable("it names nothing that a request makes".to_owned()));
         for maker in &self.makers {
             let Exchange { request, response, .. } = lab.exchange(*maker);
             made = self
@@ -110,7 +112,7 @@ impl Sequence<'_> {
                 self.send(*index, &trace).await;
             }
             if has_write {
-                application.restore(&made).await.map_err(Obstacle::Spent)?;
+                application.restore(&made).await.map_err(Skip::NeedsFreshRun)?;
             }
         }
         application.wire.borrow_mut().clear();
@@ -146,12 +148,12 @@ impl Sequence<'_> {
         response
     }
 
-    async fn expect(&self, index: usize, trace: &Trace) -> Result<HttpResponse, Obstacle> {
+    async fn expect(&self, index: usize, trace: &Trace) -> Result<HttpResponse, Skip> {
         let usual = self.lab.exchange(index);
         let response =
             self.send(index, trace).await.filter(|response| response.status == usual.response.status);
         response.ok_or_else(|| {
-            Obstacle::Void(format!("{} doesn't work for new things", requests::kind(&usual.request)))
+            Skip::NotApplicable(format!("{} doesn't work for new things", requests::kind(&usual.request)))
         })
     }
 }

@@ -1,7 +1,7 @@
 //! What no scheduler can invent: unusual but valid values, bursts, and the start of all replicas at once.
 
 use super::scene::{Actor, Order, Scene, delayed, is_right};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::recording::Exchange;
 use crate::requests;
 use crate::requests::vary::{self, Place};
@@ -52,7 +52,7 @@ pub(super) fn later_amounts(exchange: &Exchange) -> Vec<(Place, f64)> {
 
 impl Lab {
     /// Unusual text may be refused, but what is accepted must be done.
-    pub(super) async fn with_text(&self, exchange: usize, kind: usize) -> Result<Comparison, Obstacle> {
+    pub(super) async fn with_text(&self, exchange: usize, kind: usize) -> Result<Comparison, Skip> {
         self.probe(exchange).await?;
         let (recorded, places) = (self.exchange(exchange), self.known_texts(exchange));
         let texts = Vec::from_iter(
@@ -67,7 +67,7 @@ impl Lab {
             [texts.iter().fold(recorded.request.clone(), longer), vary::varied(&recorded.request, &places, 1)]
         {
             scene.actors[0].request = request;
-            if scene.refer(&Order::of(&[0]), None).await.is_ok() {
+            if scene.record_reference(&Order::of(&[0]), None).await.is_ok() {
                 break;
             }
         }
@@ -87,7 +87,7 @@ impl Lab {
         scene.actors[0].request = recorded.request.clone();
         scene.settle().await;
         if request == recorded.request {
-            return Err(Obstacle::Void("it accepts no such text".to_owned()));
+            return Err(Skip::NotApplicable("it accepts no such text".to_owned()));
         }
         // The recorded request shows which of its values are there before its job.
         let (mut answer, mut earlier) = (Answer::default(), Vec::new());
@@ -104,10 +104,10 @@ impl Lab {
     }
 
     /// A request that is refused for its second item must leave nothing of its first.
-    pub(super) async fn partly_refused(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+    pub(super) async fn partly_refused(&self, exchange: usize) -> Result<Comparison, Skip> {
         let (recorded, of_refusals) = (self.exchange(exchange), self.probe(exchange).await?.of_refusals);
         let scene = self.alone(Actor::recorded(self, exchange)).await?;
-        let mut found = Err(Obstacle::Void("it is never refused for its second item".to_owned()));
+        let mut found = Err(Skip::NotApplicable("it is never refused for its second item".to_owned()));
         for (place, amount) in later_amounts(recorded) {
             for raise in 1..=RAISES_MAX {
                 scene.begin().await?;
@@ -117,7 +117,7 @@ impl Lab {
                     requests::answer(self.application.send_as(0, &request, &recorded.path).await.as_ref());
                 scene.settle().await;
                 if answer.status == Some(429) {
-                    return Err(Obstacle::Limited);
+                    return Err(Skip::RateLimited);
                 } else if matches!(answer.status, Some(400..500)) {
                     let story = vec![format!(
                         "with {raised} in its second item, the request gets {}",
@@ -148,7 +148,7 @@ impl Lab {
     }
 
     /// Many requests at once must end as they do one after the other.
-    pub(super) async fn burst(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+    pub(super) async fn burst(&self, exchange: usize) -> Result<Comparison, Skip> {
         self.probe(exchange).await?;
         let (recorded, places) = (self.exchange(exchange), self.known_texts(exchange));
         let actors = (0..)
@@ -161,7 +161,7 @@ impl Lab {
             let outcome = scene.serial(&in_turn(&order)).await?;
             if outcome.answers.iter().flatten().any(|answer| answer.status != Some(recorded.response.status))
             {
-                return Err(Obstacle::Void(format!("it doesn't work {BURST} times")));
+                return Err(Skip::NotApplicable(format!("it doesn't work {BURST} times")));
             }
             repeats.push(outcome);
             order.reverse();
@@ -189,7 +189,7 @@ impl Lab {
         let within = if is_served && scene.has_jobs() { self.within } else { Duration::ZERO };
         let observed = scene.outcome(answers, within, false, |outcome| is_right(&compared(outcome))).await?;
         if !is_served && observed.answers.iter().flatten().all(|answer| !answer.is_server_error()) {
-            return Err(Obstacle::Void("some are refused if they come at once".to_owned()));
+            return Err(Skip::NotApplicable("some are refused if they come at once".to_owned()));
         }
         // Requests that have timed out may still be at work.
         self.is_harmed.set(!is_served);

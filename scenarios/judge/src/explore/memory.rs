@@ -2,7 +2,7 @@
 
 use super::list::Listed;
 use super::scene::{Actor, Order, Scene, elsewhere};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::lesson::Forgetting;
 use crate::observe::idle::START;
 use crate::observe::operations::Operation;
@@ -30,7 +30,7 @@ impl Lab {
     pub(super) async fn unrepeatable(
         &self,
         operations: impl IntoIterator<Item = usize>,
-    ) -> BTreeMap<usize, Obstacle> {
+    ) -> BTreeMap<usize, Skip> {
         let mut lost = BTreeMap::new();
         for index in operations {
             let result = self.check_repeatable(self.operations.all[index].exchanges[0]).await;
@@ -40,7 +40,7 @@ impl Lab {
     }
 
     /// Checks the operations of an experiment once in this run, if the lesson is only a draft.
-    pub(super) async fn check_operations(&self, listed: &Listed) -> Result<(), Obstacle> {
+    pub(super) async fn check_operations(&self, listed: &Listed) -> Result<(), Skip> {
         let operations = [listed.operation].into_iter().chain(listed.kind.other());
         for index in operations.filter(|_| self.lesson.is_draft) {
             if !self.checked.borrow().contains_key(&index) {
@@ -64,14 +64,14 @@ impl Lab {
     }
 
     /// Checks that a request does again what it did in the recording. The first may find its cache expired, and fill it.
-    async fn check_repeatable(&self, exchange: usize) -> Result<(), Obstacle> {
-        self.insist(async || self.replay(exchange).await).await?;
-        self.insist(async || self.replay(exchange).await).await
+    async fn check_repeatable(&self, exchange: usize) -> Result<(), Skip> {
+        self.retry_if_rate_limited(async || self.replay(exchange).await).await?;
+        self.retry_if_rate_limited(async || self.replay(exchange).await).await
     }
 
     /// Finds the cheapest way to make each of the `lost` operations repeatable, and takes those out for which there is one.
-    pub(super) async fn regain(&self, lost: &mut BTreeMap<usize, Obstacle>) {
-        let spent = lost.iter().filter(|(_, obstacle)| matches!(obstacle, Obstacle::Spent(_)));
+    pub(super) async fn regain(&self, lost: &mut BTreeMap<usize, Skip>) {
+        let spent = lost.iter().filter(|(_, obstacle)| matches!(obstacle, Skip::NeedsFreshRun(_)));
         let mut hopeless = 0;
         for index in Vec::from_iter(spent.map(|(index, _)| *index)) {
             let Operation { name, exchanges, .. } = &self.operations.all[index];
@@ -107,7 +107,7 @@ impl Lab {
         self.operations.exchanges.last().map_or(Duration::ZERO, |last| last.label.ahead)
     }
 
-    async fn replay(&self, exchange: usize) -> Result<(), Obstacle> {
+    async fn replay(&self, exchange: usize) -> Result<(), Skip> {
         let recorded = self.exchange(exchange);
         let mut scene =
             Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]).without_reads();
@@ -116,7 +116,7 @@ impl Lab {
         let (repeated, others): (Vec<&Part>, Vec<&Part>) =
             recorded.entries.iter().map(|entry| &entry.part).partition(|part| is_repeated(part));
         if repeated.is_empty() && !others.is_empty() {
-            return Err(Obstacle::Spent(elsewhere("it changes nothing")));
+            return Err(Skip::NeedsFreshRun(elsewhere("it changes nothing")));
         }
         self.unrepeated.borrow_mut().insert(exchange, others.into_iter().cloned().collect());
         Ok(())
@@ -155,7 +155,7 @@ impl Scene<'_> {
         }
     }
 
-    pub(super) async fn forget(&self) -> Result<(), Obstacle> {
+    pub(super) async fn forget(&self) -> Result<(), Skip> {
         let (lab, exchanges) = (self.lab, || self.actors.iter().map(|actor| actor.exchange));
         let steps = exchanges().flat_map(|index| &lab.exchange(index).path);
         match lab.forgetting(exchanges()) {
@@ -164,7 +164,7 @@ impl Scene<'_> {
             Some(Forgetting::Restart) => {
                 self.restart(steps.map(|step| step.from.clone()).collect()).await?;
                 // A start may write too.
-                lab.application.restore(&self.state).await.map_err(Obstacle::Spent)?;
+                lab.application.restore(&self.state).await.map_err(Skip::NeedsFreshRun)?;
             }
             Some(Forgetting::Rewind) => {
                 let labels = exchanges().map(|index| &lab.exchange(index).label);
@@ -176,21 +176,21 @@ impl Scene<'_> {
                 roles.extend(lab.application.wire.borrow().idle.polls.keys().map(|(role, _)| role.clone()));
                 lab.application.set_ahead(ahead.saturating_sub(skipped));
                 self.restart(roles).await?;
-                lab.application.restore(&self.state).await.map_err(Obstacle::Spent)?;
+                lab.application.restore(&self.state).await.map_err(Skip::NeedsFreshRun)?;
                 lab.application.set_ahead(ahead);
             }
         }
         Ok(())
     }
 
-    async fn restart(&self, roles: BTreeSet<String>) -> Result<(), Obstacle> {
+    async fn restart(&self, roles: BTreeSet<String>) -> Result<(), Skip> {
         let application = &self.lab.application;
         let nodes = Vec::from_iter(roles.iter().flat_map(|role| application.nodes(role)));
         nodes.iter().copied().for_each(control::crash);
         // A start may take the steps of a job.
         application.unpark();
         nodes.into_iter().for_each(control::bring_up);
-        application.until_up(START).await.map_err(Obstacle::Spent)?;
+        application.until_up(START).await.map_err(Skip::NeedsFreshRun)?;
         sleep(WARM_UP).await;
         Ok(())
     }
@@ -201,7 +201,7 @@ impl Scene<'_> {
         &mut self,
         roles: BTreeSet<String>,
         observed: &Outcome,
-    ) -> Result<(), Obstacle> {
+    ) -> Result<(), Skip> {
         let references = self.trial(observed, |_| true).references;
         let usual = || references.iter().flat_map(|one| &one.repeats).flat_map(|repeat| &repeat.entries);
         let is_extra = |entry: &Entry| {

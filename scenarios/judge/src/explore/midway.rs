@@ -2,7 +2,7 @@
 
 use super::scene::{APART, Actor, Scene, is_right, shown};
 use super::schedule::Hold;
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::now;
 use crate::observe::step::{Address, Step, site};
 use crate::observe::wire::{Held, Moment};
@@ -95,7 +95,7 @@ impl Lab {
         (0..steps.len()).filter(|at| is_shared(&steps[*at])).skip(1).take(GAPS_MAX).collect()
     }
 
-    pub(super) async fn read_midway(&self, write: usize, reads: &[usize]) -> Result<Comparison, Obstacle> {
+    pub(super) async fn read_midway(&self, write: usize, reads: &[usize]) -> Result<Comparison, Skip> {
         let (recorded, mut last) = (self.exchange(write), None);
         for read in reads.iter().copied() {
             let scene = Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, write)]);
@@ -110,13 +110,13 @@ impl Lab {
                 break;
             }
         }
-        last.ok_or_else(|| Obstacle::Void("no read can overlap it".to_owned()))
+        last.ok_or_else(|| Skip::NotApplicable("no read can overlap it".to_owned()))
     }
 }
 
 impl Overlap<'_> {
     /// The first comparison that isn't right, or else the last.
-    async fn try_all(&self) -> Result<Option<Comparison>, Obstacle> {
+    async fn try_all(&self) -> Result<Option<Comparison>, Skip> {
         let (lab, write) = (self.scene.lab, self.scene.actors[0].exchange);
         let between = stages(lab, self.path).into_iter().map(Stage::Before);
         let mut views = Vec::new();
@@ -191,7 +191,7 @@ impl Overlap<'_> {
     }
 
     /// What the read shows if it begins at `stage`. Before its step `gap`, it waits for the end of the write.
-    async fn observe(&self, stage: Stage, gap: Option<Address>) -> Result<Option<Seen>, Obstacle> {
+    async fn observe(&self, stage: Stage, gap: Option<Address>) -> Result<Option<Seen>, Skip> {
         let (scene, application) = (&self.scene, &self.scene.lab.application);
         let recorded = &scene.lab.exchange(self.read).request;
         scene.begin().await?;

@@ -2,7 +2,7 @@
 
 use super::rivals::{DISTINCT, PLACES_MAX, last_word, subjects};
 use super::scene::{Actor, Scene};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::recording::Exchange;
 use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};
@@ -67,7 +67,7 @@ impl Lab {
     }
 
     /// The scene of two recorded requests, if the `first` had waited until the `second` has what it names. `None` if it has that anyway.
-    pub(super) async fn postponed(&self, first: usize, second: usize) -> Result<Option<Scene<'_>>, Obstacle> {
+    pub(super) async fn postponed(&self, first: usize, second: usize) -> Result<Option<Scene<'_>>, Skip> {
         let mut needed = vec![second];
         let by = |user: usize, index: usize| {
             let request = &self.exchange(index).request;
@@ -97,27 +97,27 @@ impl Lab {
 
     /// The scene of a recorded request and of its like for new rows of its own. Only what all requests share then conflicts, such as
     /// the next number or an outbox.
-    pub(super) async fn apart(&self, index: usize) -> Result<Option<Scene<'_>>, Obstacle> {
+    pub(super) async fn apart(&self, index: usize) -> Result<Option<Scene<'_>>, Skip> {
         let Some((state, trace)) = self.made_anew(index, None).await? else { return Ok(None) };
         let (guest, host) = (self.another(index).await?, self.exchange(index).request.clone());
         Ok(Some(self.scene(&state, [(index, trace.apply(&guest)), (index, host)])))
     }
 
     /// The scene of two like requests for new rows that have `amount` of everything, such as a stock or a balance.
-    pub(super) async fn with_only(&self, index: usize, amount: &str) -> Result<Option<Scene<'_>>, Obstacle> {
+    pub(super) async fn with_only(&self, index: usize, amount: &str) -> Result<Option<Scene<'_>>, Skip> {
         let Some((state, trace)) = self.made_anew(index, Some(amount)).await? else { return Ok(None) };
         let requests = [self.another(index).await?, self.exchange(index).request.clone()];
         Ok(Some(self.scene(&state, requests.map(|request| (index, trace.apply(&request))))))
     }
 
     /// The request of an exchange with other texts, and another idempotency key.
-    async fn another(&self, index: usize) -> Result<HttpRequest, Obstacle> {
+    async fn another(&self, index: usize) -> Result<HttpRequest, Skip> {
         self.probe(index).await?;
         Ok(vary::varied(&self.exchange(index).request, &self.known_texts(index), 1))
     }
 
     /// Makes again what the request of an exchange names, with `amount` in place of each larger one. `None` if there is none.
-    async fn made_anew(&self, index: usize, amount: Option<&str>) -> Result<Option<Prepared>, Obstacle> {
+    async fn made_anew(&self, index: usize, amount: Option<&str>) -> Result<Option<Prepared>, Skip> {
         let (mut actors, mut is_new) = (Vec::new(), amount.is_none());
         for exchange in self.makers(&[index]) {
             let mut request = self.another(exchange).await?;
@@ -134,7 +134,7 @@ impl Lab {
         &self,
         index: usize,
         amount: Option<&'a str>,
-    ) -> Result<Vec<(Place, &'a str)>, Obstacle> {
+    ) -> Result<Vec<(Place, &'a str)>, Skip> {
         let (exchange, mut all) = (self.exchange(index), Vec::new());
         let Some(amount) = amount else { return Ok(all) };
         let number = |text: &str| text.parse::<f64>().ok();
@@ -151,7 +151,7 @@ impl Lab {
     }
 
     /// Sends `actors` in the state of the exchange `host`. `None` if one of them doesn't work.
-    async fn prepared(&self, host: usize, actors: Vec<Actor>) -> Result<Option<Prepared>, Obstacle> {
+    async fn prepared(&self, host: usize, actors: Vec<Actor>) -> Result<Option<Prepared>, Skip> {
         let (before, mut trace) = (&self.exchange(host).before, Trace::default());
         Scene::new(self, before.clone(), actors.clone()).without_reads().begin().await?;
         let mut sent = Vec::new();
@@ -166,7 +166,7 @@ impl Lab {
             trace.learn(&recorded.request, &recorded.response, &live);
             scene.settle().await;
         }
-        let reached = self.application.snapshot(false).await.map_err(Obstacle::Spent)?;
+        let reached = self.application.snapshot(false).await.map_err(Skip::NeedsFreshRun)?;
         Ok(Some((self.derived(before, &sent, reached), trace)))
     }
 }

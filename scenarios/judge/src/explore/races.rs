@@ -2,7 +2,7 @@
 
 use super::scene::{Order, Scene, is_right, letter};
 use super::schedule::Hold;
-use super::{Lab, Obstacle, released};
+use super::{Lab, Skip, released};
 use crate::observe::operations::Access;
 use crate::observe::step::{Address, Kind, Step, site};
 use crate::observe::wire::Moment;
@@ -35,7 +35,7 @@ pub(super) struct Worst {
     pub(super) scenes: usize,
     /// The [kinds](Scene::kind) of those that were raced.
     kinds: Vec<Digest>,
-    void: Option<Obstacle>,
+    void: Option<Skip>,
 }
 
 impl Worst {
@@ -49,12 +49,12 @@ impl Worst {
     }
 
     /// Takes note of one attempt. An obstacle ends the search, unless there was only nothing to test.
-    pub(super) fn add(&mut self, result: Result<Comparison, Obstacle>) -> Result<(), Obstacle> {
+    pub(super) fn add(&mut self, result: Result<Comparison, Skip>) -> Result<(), Skip> {
         match result {
             Ok(comparison) if self.is_worse(&comparison) => {
                 self.found = Some((rank(&comparison), comparison))
             }
-            Err(void @ Obstacle::Void(_)) => self.void = Some(void),
+            Err(void @ Skip::NotApplicable(_)) => self.void = Some(void),
             other => drop(other?),
         }
         Ok(())
@@ -65,25 +65,25 @@ impl Worst {
     }
 
     /// A finding stands, even if the search has `ended` at an obstacle after it.
-    pub(super) fn finish(self, ended: Result<(), Obstacle>) -> Result<Comparison, Obstacle> {
+    pub(super) fn finish(self, ended: Result<(), Skip>) -> Result<Comparison, Skip> {
         if self.found.as_ref().is_none_or(|(_, comparison)| is_right(comparison)) {
             ended?;
         }
-        let none = || Obstacle::Void("no step of one request conflicts with the other".to_owned());
+        let none = || Skip::NotApplicable("no step of one request conflicts with the other".to_owned());
         self.found
             .map(|(_, comparison)| comparison)
             .ok_or_else(|| self.void.filter(|_| self.scenes == 0).unwrap_or_else(none))
     }
 
     /// Tries all schedules of two actors, if both work in the state of `scene`. The first is the one that may not.
-    pub(super) async fn race(&mut self, mut scene: Scene<'_>) -> Result<(), Obstacle> {
+    pub(super) async fn race(&mut self, mut scene: Scene<'_>) -> Result<(), Skip> {
         if self.is_final() {
             return Ok(());
         }
         scene.spare_reads().await;
         let sides: &[[usize; 2]] = if scene.are_equal() { &[[0, 1]] } else { &[[0, 1], [1, 0]] };
         for order in sides {
-            if let Err(obstacle) = scene.refer(&Order::of(order), None).await {
+            if let Err(obstacle) = scene.record_reference(&Order::of(order), None).await {
                 return self.add(Err(obstacle));
             }
         }
@@ -127,23 +127,23 @@ impl Worst {
         if schedules.is_empty() && overtaken.is_none() && !scene.is_crossed() && self.is_tried() {
             return Ok(());
         }
-        scene.refer(&Order::of(&sides[0]), None).await?;
+        scene.record_reference(&Order::of(&sides[0]), None).await?;
         let schedules =
             schedules.into_iter().map(|(_, hold)| Some(hold)).chain([None]).chain(overtaken.map(Some));
         self.try_all(&mut scene, schedules, &further).await
     }
 
     /// Holds the job of the first actor of `scene` while the second runs, which may name what the first has made.
-    pub(super) async fn race_with_job(&mut self, mut scene: Scene<'_>) -> Result<(), Obstacle> {
+    pub(super) async fn race_with_job(&mut self, mut scene: Scene<'_>) -> Result<(), Skip> {
         scene.spare_reads().await;
         let orders = [Order::of(&[0, 1]), Order::deferring(&[0, 1])];
         for order in orders.iter().chain(&orders[..1]) {
-            scene.refer(order, None).await?;
+            scene.record_reference(order, None).await?;
         }
         let usual = scene.recorded(1);
         if orders.iter().all(|order| scene.status(order, 1) != Some(usual.response.status)) {
             self.void =
-                Some(Obstacle::Void("the second request doesn't work just after the first".to_owned()));
+                Some(Skip::NotApplicable("the second request doesn't work just after the first".to_owned()));
             return Ok(());
         }
         // Equal jobs that are released together may race with each other.
@@ -169,7 +169,7 @@ impl Worst {
         scene: &mut Scene<'_>,
         schedules: impl IntoIterator<Item = Option<Hold>>,
         further: &[Order],
-    ) -> Result<(), Obstacle> {
+    ) -> Result<(), Skip> {
         let mut blocking = Vec::new();
         for schedule in schedules {
             let hold = schedule.as_ref();
@@ -253,11 +253,7 @@ pub(super) fn hold_points(
 }
 
 /// `None` if the held actor doesn't come to its step, or doesn't wait there.
-async fn observe(
-    scene: &Scene<'_>,
-    hold: Option<&Hold>,
-    wait: Duration,
-) -> Result<Option<Comparison>, Obstacle> {
+async fn observe(scene: &Scene<'_>, hold: Option<&Hold>, wait: Duration) -> Result<Option<Comparison>, Skip> {
     scene.begin().await?;
     let (responses, schedule, step, what) = match hold {
         None => (

@@ -2,7 +2,7 @@
 
 use super::rivals::{DISTINCT, is_new_row};
 use super::scene::{Actor, Order, Scene, is_right};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::requests::vary::{self, Place};
 use crate::{fields, requests};
 use invariants::outcomes::{Circumstance, Comparison, Disturbance, Outcome, Reference, Trial};
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 impl Lab {
     /// Sends another request for the same things. Their calls mustn't share an idempotency key, or the receiver drops the second.
-    pub(super) async fn again(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+    pub(super) async fn again(&self, exchange: usize) -> Result<Comparison, Skip> {
         self.probe(exchange).await?;
         let (recorded, application) = (self.exchange(exchange), &self.application);
         let second =
@@ -31,7 +31,7 @@ impl Lab {
         application.wire.borrow_mut().outgoing = keyed;
         // One that adds nothing and makes the same calls is a repeat, which its receiver should drop.
         if answers[0] != answers[1] || rows[1] <= rows[0] && calls[0] == calls[1] {
-            return Err(Obstacle::Void("the second request is refused, or only a repeat".to_owned()));
+            return Err(Skip::NotApplicable("the second request is refused, or only a repeat".to_owned()));
         }
         let order = "a receiver that has forgotten the keys of the first".to_owned();
         let references = vec![Reference {
@@ -75,7 +75,7 @@ impl Lab {
     }
 
     /// Sends a request again that must act only once.
-    pub(super) async fn twice(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+    pub(super) async fn twice(&self, exchange: usize) -> Result<Comparison, Skip> {
         let mut scene = Scene::new(
             self,
             self.operations.exchanges[exchange].before.clone(),
@@ -83,7 +83,7 @@ impl Lab {
         )
         .without_reads();
         for _ in 0..2 {
-            scene.refer(&Order::of(&[0]), None).await?;
+            scene.record_reference(&Order::of(&[0]), None).await?;
         }
         let observed = scene.serial(&Order::of(&[0, 0])).await?;
         let has_key = requests::key_header(&scene.actors[0].request).is_some();

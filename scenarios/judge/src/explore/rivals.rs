@@ -2,7 +2,7 @@
 
 use super::races::Worst;
 use super::scene::{Actor, Order, Scene};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::operations::Operation;
 use crate::observe::recording::Exchange;
 use crate::observe::step::Step;
@@ -171,17 +171,17 @@ impl Lab {
         state: &Rc<Snapshot>,
         exchange: usize,
         request: HttpRequest,
-    ) -> Result<Option<Rc<Snapshot>>, Obstacle> {
+    ) -> Result<Option<Rc<Snapshot>>, Skip> {
         let mut scene = Scene::new(self, state.clone(), vec![Actor { exchange, request }]).without_reads();
         match scene.serial(&Order::of(&[0])).await {
             Ok(_) => Ok(Some(self.derived(state, &scene.actors, Snapshot::clone(&scene.last_state())))),
-            Err(Obstacle::Void(_)) => Ok(None),
+            Err(Skip::NotApplicable(_)) => Ok(None),
             Err(other) => Err(other),
         }
     }
 
     /// Sends a request with another value at each place of its body.
-    pub(super) async fn probe(&self, index: usize) -> Result<Probed, Obstacle> {
+    pub(super) async fn probe(&self, index: usize) -> Result<Probed, Skip> {
         if let Some(known) = self.probed.borrow().get(&index) {
             return Ok(known.clone());
         }
@@ -200,7 +200,7 @@ impl Lab {
             } else if self.after(&exchange.before, index, request).await?.is_some() {
                 probed.free.push(place);
             } else {
-                let now = self.application.snapshot(false).await.map_err(Obstacle::Spent)?;
+                let now = self.application.snapshot(false).await.map_err(Skip::NeedsFreshRun)?;
                 let left = self.application.entries(&exchange.before, &now);
                 probed.of_refusals.extend(left.iter().map(|entry| entry.part.name().to_owned()));
             }
@@ -210,7 +210,7 @@ impl Lab {
     }
 
     /// The places at which a request may have another number, each with its own.
-    pub(super) async fn amounts(&self, index: usize) -> Result<Vec<(Place, f64)>, Obstacle> {
+    pub(super) async fn amounts(&self, index: usize) -> Result<Vec<(Place, f64)>, Skip> {
         let free = self.probe(index).await?.free;
         let amount = |(place, value): (Place, String)| {
             let amount = value.parse().ok().filter(|amount| free.contains(&place) && *amount > 0.0)?;
@@ -226,7 +226,7 @@ impl Lab {
     }
 
     /// Its request with another value at all free places, and at each alone.
-    async fn variants(&self, index: usize) -> Result<Vec<HttpRequest>, Obstacle> {
+    async fn variants(&self, index: usize) -> Result<Vec<HttpRequest>, Skip> {
         let (free, request) = (self.probe(index).await?.free, &self.exchange(index).request);
         let single = free.chunks(1).filter(|_| free.len() > 1);
         Ok([&free[..]]
@@ -238,12 +238,7 @@ impl Lab {
     }
 
     /// Races in each scene of `rivals`.
-    pub(super) async fn race(
-        &self,
-        worst: &mut Worst,
-        own: &Operation,
-        rivals: Rivals,
-    ) -> Result<(), Obstacle> {
+    pub(super) async fn race(&self, worst: &mut Worst, own: &Operation, rivals: Rivals) -> Result<(), Skip> {
         match rivals {
             Rivals::AtOnce => self.at_once(worst, own).await,
             Rivals::OtherValues => self.with_other_values(worst, own).await,
@@ -255,7 +250,7 @@ impl Lab {
     }
 
     /// Races each recorded request with itself, and with its copy that has another idempotency key.
-    async fn at_once(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
+    async fn at_once(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Skip> {
         for index in self.instances(operation) {
             let Exchange { request, before, .. } = self.exchange(index);
             let mut rivals = vec![request.clone(), vary::varied(request, &[], 1)];
@@ -268,7 +263,7 @@ impl Lab {
     }
 
     /// Races a request with other recorded ones of its operation, and with its variants.
-    async fn with_other_values(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
+    async fn with_other_values(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Skip> {
         let all = Vec::from_iter(self.instances(operation));
         for pair in all.windows(2) {
             let actors = [pair[0], pair[1]].map(|index| (index, self.exchange(index).request.clone()));
@@ -303,7 +298,7 @@ impl Lab {
     }
 
     /// Races equal requests after an earlier one has made what they share, such as their owner.
-    async fn at_once_later(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
+    async fn at_once_later(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Skip> {
         let index = operation.exchanges[operation.exchanges.len() - 1];
         let Exchange { request, after, .. } = self.exchange(index);
         for request in [request.clone()].into_iter().chain(self.variants(index).await?) {
@@ -313,7 +308,7 @@ impl Lab {
     }
 
     /// Races where there is enough for only one: in new rows with small amounts, after many repeats, and with large amounts.
-    async fn at_the_limit(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Obstacle> {
+    async fn at_the_limit(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Skip> {
         let last = operation.exchanges[operation.exchanges.len() - 1];
         let own = self.amounts(last).await?.into_iter().take(2).map(|(_, amount)| amount.to_string());
         for amount in BTreeSet::from_iter(own.chain(["1".to_owned()])) {
@@ -329,7 +324,7 @@ impl Lab {
         worst
             .is_tried()
             .then_some(())
-            .ok_or_else(|| Obstacle::Void("it is never refused for a limit".to_owned()))
+            .ok_or_else(|| Skip::NotApplicable("it is never refused for a limit".to_owned()))
     }
 
     /// The kinds of writes of the last request, without those of its job.
@@ -339,7 +334,7 @@ impl Lab {
         steps.iter().filter(is_own).map(|step| step.key.clone()).collect()
     }
 
-    async fn at_its_limit(&self, worst: &mut Worst, index: usize) -> Result<(), Obstacle> {
+    async fn at_its_limit(&self, worst: &mut Worst, index: usize) -> Result<(), Skip> {
         let (Exchange { request, before, after, .. }, free) =
             (self.exchange(index), self.probe(index).await?.free);
         let amounts = self.amounts(index).await?;
@@ -387,7 +382,7 @@ impl Lab {
     }
 
     /// Races two operations in the state of either, also with one aimed at the rows of the other.
-    async fn with(&self, worst: &mut Worst, one: &Operation, other: &Operation) -> Result<(), Obstacle> {
+    async fn with(&self, worst: &mut Worst, one: &Operation, other: &Operation) -> Result<(), Skip> {
         let mut pairs = Vec::from_iter(self.instances(one).flat_map(|first| {
             self.instances(other).map(move |second| [first.min(second), first.max(second)])
         }));
@@ -422,7 +417,7 @@ impl Lab {
     }
 
     /// Races two requests that check each other's writes in the other recorded states in which those tables differ.
-    async fn in_other_states(&self, worst: &mut Worst, pair: [usize; 2]) -> Result<(), Obstacle> {
+    async fn in_other_states(&self, worst: &mut Worst, pair: [usize; 2]) -> Result<(), Skip> {
         let checked = self.cross_checked(pair);
         let is_other = |index: &usize| {
             !self.operations.accesses[*index].writes.is_disjoint(&checked)
@@ -474,7 +469,7 @@ impl Lab {
 
     /// Races the job of `one` with requests of `other`: later ones, and the variants of an earlier or the same one. A double
     /// click makes two equal jobs.
-    async fn during(&self, worst: &mut Worst, one: &Operation, other: &Operation) -> Result<(), Obstacle> {
+    async fn during(&self, worst: &mut Worst, one: &Operation, other: &Operation) -> Result<(), Skip> {
         for first in self.instances(one).filter(|first| self.exchange(*first).has_job()) {
             let own = self.exchange(first);
             let later = other.exchanges.iter().copied().filter(|second| *second > first).take(2);

@@ -1,6 +1,6 @@
 //! A scene: some requests, the state in which they are sent, and what each serial order makes of them.
 
-use super::{Lab, Obstacle, PAUSES};
+use super::{Lab, PAUSES, Skip};
 use crate::observe::recording::Exchange;
 use crate::observe::step::{Kind, Step};
 use crate::observe::wire::Moment;
@@ -187,13 +187,13 @@ impl<'a> Scene<'a> {
     }
 
     /// Puts its state back, and fills the caches that its actors must invalidate.
-    pub(super) async fn begin(&self) -> Result<(), Obstacle> {
+    pub(super) async fn begin(&self) -> Result<(), Skip> {
         let Lab { application, operations, pause, .. } = self.lab;
         sleep(PAUSES[pause.get()]).await;
         self.reset_clocks().await;
         // The reads of the last scene may have started work.
         application.until_quiet(AFTER_READS).await;
-        application.restore(&self.state).await.map_err(Obstacle::Spent)?;
+        application.restore(&self.state).await.map_err(Skip::NeedsFreshRun)?;
         self.forget().await?;
         let fills = |read: &&usize| {
             let is_fill = |step: &Step| step.is_write && !step.is_sql;
@@ -259,7 +259,7 @@ impl<'a> Scene<'a> {
     }
 
     /// Waits for a job that is still in its queue. The recording doesn't show how long a worker rests before it takes the next.
-    async fn drain(&self) -> Result<(), Obstacle> {
+    async fn drain(&self) -> Result<(), Skip> {
         let recorded = (0..self.actors.len()).map(|actor| self.recorded(actor));
         let steps = recorded.flat_map(|exchange| exchange.path.iter().map(move |step| (exchange, step)));
         let takes = Vec::from_iter(steps.filter(|(_, step)| step.kind == Kind::Take && !step.is_sql));
@@ -287,23 +287,25 @@ impl<'a> Scene<'a> {
     }
 
     /// All that has changed since it began.
-    pub(super) async fn changes(&self) -> Result<Vec<Entry>, Obstacle> {
+    pub(super) async fn changes(&self) -> Result<Vec<Entry>, Skip> {
         Ok(self.lab.application.entries(&self.state, &self.now().await?))
     }
 
     /// The same, with the keys that expire.
-    async fn effects(&self) -> Result<Vec<Entry>, Obstacle> {
+    async fn effects(&self) -> Result<Vec<Entry>, Skip> {
         let (application, now) = (&self.lab.application, Rc::new(self.now().await?));
         self.last_state.replace(now.clone());
         Ok([application.entries(&self.state, &now), application.expiring(&self.state, &now)].concat())
     }
 
-    async fn now(&self) -> Result<Snapshot, Obstacle> {
+    async fn now(&self) -> Result<Snapshot, Skip> {
         let application = &self.lab.application;
         if self.is_limited.get() {
-            return Err(Obstacle::Limited);
+            return Err(Skip::RateLimited);
         }
-        persist(self.lab.within, async || application.snapshot(false).await).await.map_err(Obstacle::Spent)
+        persist(self.lab.within, async || application.snapshot(false).await)
+            .await
+            .map_err(Skip::NeedsFreshRun)
     }
 
     /// What its reads show now.
@@ -330,7 +332,7 @@ impl<'a> Scene<'a> {
         within: Duration,
         with_reads: bool,
         is_right: impl Fn(&Outcome) -> bool,
-    ) -> Result<Outcome, Obstacle> {
+    ) -> Result<Outcome, Skip> {
         let with = |entries| {
             let outcome = Outcome { answers: answers.clone(), entries };
             if is_right(&outcome) { Ok(outcome) } else { Err(Ok(outcome)) }
@@ -347,12 +349,12 @@ impl<'a> Scene<'a> {
     }
 
     /// The outcome of `order` without faults.
-    pub(super) async fn serial(&mut self, order: &Order) -> Result<Outcome, Obstacle> {
+    pub(super) async fn serial(&mut self, order: &Order) -> Result<Outcome, Skip> {
         let answers = self.send_in_order(order).await?;
         self.outcome(answers, Duration::ZERO, true, |_| true).await
     }
 
-    async fn send_in_order(&mut self, order: &Order) -> Result<Vec<Option<Answer>>, Obstacle> {
+    async fn send_in_order(&mut self, order: &Order) -> Result<Vec<Option<Answer>>, Skip> {
         self.begin().await?;
         let (application, mut answers) = (&self.lab.application, vec![None; self.actors.len()]);
         for (position, actor) in order.actors.iter().copied().enumerate() {
@@ -377,12 +379,12 @@ impl<'a> Scene<'a> {
     }
 
     /// Checks that an actor that comes first works in this state.
-    fn check(&self, actor: usize, response: Option<&HttpResponse>) -> Result<(), Obstacle> {
+    fn check(&self, actor: usize, response: Option<&HttpResponse>) -> Result<(), Skip> {
         let recorded = self.recorded(actor);
         let (found, usual) = (requests::answer(response), requests::answer(Some(&recorded.response)));
-        let is_at_home = self.is_at_home(actor);
+        let is_in_recorded_state = self.is_in_recorded_state(actor);
         match found.status {
-            Some(429) => Err(Obstacle::Limited),
+            Some(429) => Err(Skip::RateLimited),
             _ if found.status == usual.status
                 && (found.shape.is_subset(&usual.shape)
                     || usual.shape.is_subset(&found.shape) && found.shape.len() > 2) =>
@@ -391,12 +393,16 @@ impl<'a> Scene<'a> {
             }
             // As a PUT that made a row updates it now.
             Some(200..300)
-                if !is_at_home && matches!(usual.status, Some(200..300)) && found.status != usual.status =>
+                if !is_in_recorded_state
+                    && matches!(usual.status, Some(200..300))
+                    && found.status != usual.status =>
             {
                 Ok(())
             }
-            _ if !is_at_home => Err(Obstacle::Void("the requests never work in the same state".to_owned())),
-            _ => Err(Obstacle::Spent(elsewhere(&format!(
+            _ if !is_in_recorded_state => {
+                Err(Skip::NotApplicable("the requests never work in the same state".to_owned()))
+            }
+            _ => Err(Skip::NeedsFreshRun(elsewhere(&format!(
                 "it gets {}",
                 response.map_or("no answer".to_owned(), requests::brief)
             )))),
@@ -404,7 +410,11 @@ impl<'a> Scene<'a> {
     }
 
     /// Adds a repeat to the reference of `order`. One that `lasts` is slow, and is read only after that time.
-    pub(super) async fn refer(&mut self, order: &Order, lasts: Option<Duration>) -> Result<(), Obstacle> {
+    pub(super) async fn record_reference(
+        &mut self,
+        order: &Order,
+        lasts: Option<Duration>,
+    ) -> Result<(), Skip> {
         let known = self.references.iter().position(|(other, ..)| other == order);
         sleep(known.map_or(Duration::ZERO, |at| (self.references[at].2 + APART).saturating_sub(now()))).await;
         let outcome = match lasts {
@@ -430,13 +440,13 @@ impl<'a> Scene<'a> {
 
     /// Repeats the references after an outcome that differs, and adds those of `orders`. So whatever only time has changed
     /// differs between them too, also in the time that the outcome `took`.
-    pub(super) async fn complete(&mut self, orders: &[Order], took: Duration) -> Result<(), Obstacle> {
+    pub(super) async fn complete(&mut self, orders: &[Order], took: Duration) -> Result<(), Skip> {
         let known = Vec::from_iter(self.references.iter().map(|(order, ..)| order.clone()));
         for order in orders.iter().filter(|order| !known.contains(order)) {
-            self.refer(order, None).await?;
+            self.record_reference(order, None).await?;
         }
         for order in Vec::from_iter(self.references.iter().map(|(order, ..)| order.clone())) {
-            self.refer(&order, Some(took)).await?;
+            self.record_reference(&order, Some(took)).await?;
         }
         Ok(())
     }
@@ -495,13 +505,13 @@ impl<'a> Scene<'a> {
         let has = |entries: &[Entry]| entries.iter().any(|entry| entry.part == *part);
         let repeats = self.repeats(&Order::of(&[0]));
         matches!((part, &self.actors[..], repeats), (Part::Table(_), [_], [_, ..]))
-            && self.is_at_home(0)
+            && self.is_in_recorded_state(0)
             && has(&self.recorded(0).entries)
             && !self.references.iter().flat_map(|(_, one, _)| &one.repeats).any(|repeat| has(&repeat.entries))
     }
 
     /// Whether `actor` is a recorded request in its recorded state.
-    fn is_at_home(&self, actor: usize) -> bool {
+    fn is_in_recorded_state(&self, actor: usize) -> bool {
         let recorded = self.recorded(actor);
         Rc::ptr_eq(&self.state, &recorded.before) && self.actors[actor].request == recorded.request
     }

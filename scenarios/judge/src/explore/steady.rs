@@ -2,7 +2,7 @@
 
 use super::rivals::{is_new_row, texts};
 use super::scene::{Actor, Order, Scene};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::lesson::{Spot, Steady, Write};
 use crate::observe::recording::Exchange;
 use crate::observe::wire::Moment;
@@ -144,8 +144,8 @@ impl Lab {
         steady: &mut Steady,
         state: &Rc<Snapshot>,
         all: Vec<Repeatable>,
-    ) -> Result<(), Obstacle> {
-        self.application.restore(state).await.map_err(Obstacle::Spent)?;
+    ) -> Result<(), Skip> {
+        self.application.restore(state).await.map_err(Skip::NeedsFreshRun)?;
         self.application.wire.borrow_mut().clear();
         let mut repeats = Vec::from_iter(all.iter().map(|_| Vec::new()));
         let (mut order, mut turn) = (Vec::from_iter(0..all.len()), 200);
@@ -199,9 +199,9 @@ impl Lab {
         (index, places): &Repeatable,
         turn: u32,
         watches: bool,
-    ) -> Result<Option<(Repeat, HttpResponse)>, Obstacle> {
+    ) -> Result<Option<(Repeat, HttpResponse)>, Skip> {
         let (application, recorded) = (&self.application, self.exchange(*index));
-        let snapshot = async || application.snapshot(false).await.map_err(Obstacle::Spent);
+        let snapshot = async || application.snapshot(false).await.map_err(Skip::NeedsFreshRun);
         let (request, earlier) =
             (vary::varied(&recorded.request, places, turn), application.calls(|_| true).len());
         let (mark, before) = (vary::mark(&request, places), snapshot().await?);

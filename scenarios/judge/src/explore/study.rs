@@ -1,7 +1,7 @@
 //! What the run without faults shows: the operations, the experiments with them, and a steady load.
 
 use super::list::{self, Listed};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::lesson::{Lesson, Steady};
 use crate::observe::idle::START;
 use crate::observe::now;
@@ -21,7 +21,7 @@ impl Lab {
         let (Operations { names, notes, .. }, application) = (&self.operations, &self.application);
         if let Some(name) = self.rules.keys().find(|name| !names.contains(name)) {
             return Err(Failure::Unusable(format!(
-                "clients don't write by `{name}`: remove its rules, or delete the file to learn all anew"
+                "the recording has no operation `{name}`: remove its rules, or delete the file to learn all anew"
             )));
         }
         let home = application.until_up(START).await;
@@ -66,7 +66,7 @@ impl Lab {
         self.completed(overview, &lost, steady)
     }
 
-    fn completed(&self, mut study: Study, lost: &BTreeMap<usize, Obstacle>, steady: Steady) -> Study {
+    fn completed(&self, mut study: Study, lost: &BTreeMap<usize, Skip>, steady: Steady) -> Study {
         let Operations { all, exchanges, .. } = &self.operations;
         for (index, Operation { name, exchanges: own, is_write }) in all.iter().enumerate() {
             match lost.get(&index) {

@@ -2,7 +2,7 @@
 
 use super::rivals::texts;
 use super::scene::{Actor, Order, Scene};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::Study;
 use crate::observe::operations::Operation;
 use crate::requests::vary;
@@ -86,7 +86,7 @@ impl Lab {
                 parts.retain(|part| added(&again.entries, part) == added(&first.entries, part));
             }
             // A request that acts only once has a line for all that it adds.
-            Ok(_) | Err(Obstacle::Void(_)) => {}
+            Ok(_) | Err(Skip::NotApplicable(_)) => {}
             Err(_) => parts.clear(),
         }
         self.application.unpark();

@@ -1,7 +1,7 @@
 //! `without-cache`, a question of 0.6.0 that no comparison replaces: under a fault, the oracle lets any read fail.
 
 use crate::explore::scene::{Actor, Scene};
-use crate::explore::{Lab, Obstacle};
+use crate::explore::{Lab, Skip};
 use crate::observe::operations::Operation;
 use crate::observe::step::{Kind, Step};
 use crate::requests;
@@ -30,10 +30,10 @@ impl Lab {
         &self,
         aim: &str,
         operation: &Operation,
-    ) -> Result<(), Obstacle> {
+    ) -> Result<(), Skip> {
         let (application, index) = (&self.application, operation.exchanges[0]);
         let Step { from, to, .. } =
-            self.cache_fill(operation).ok_or(Obstacle::Void("it fills no cache".to_owned()))?;
+            self.cache_fill(operation).ok_or(Skip::NotApplicable("it fills no cache".to_owned()))?;
         let own = self.exchange(index);
         let answer = async |index: usize| {
             requests::answer(application.send(&self.exchange(index).request).await.ok().as_ref())
@@ -55,12 +55,12 @@ impl Lab {
             }
         }
         if others.is_empty() || !works(index).await {
-            return Err(Obstacle::Void(format!("no other read shows that users can do without {to}")));
+            return Err(Skip::NotApplicable(format!("no other read shows that users can do without {to}")));
         }
         let reads = async {
             for other in others {
                 if !works(other).await {
-                    return Err(Obstacle::Void(format!("reads without a cache need {to} too")));
+                    return Err(Skip::NotApplicable(format!("reads without a cache need {to} too")));
                 }
             }
             Ok(answer(index).await)

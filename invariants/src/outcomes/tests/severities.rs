@@ -1,0 +1,91 @@
+//! The rows of the table, each beside what it must not cover.
+
+use super::*;
+
+fn reason(comparison: &Comparison) -> Reason {
+    comparison.verdict().unwrap().differences[0].reason
+}
+
+fn race(found: &[Entry], usual: &[Entry]) -> Comparison {
+    comparison(Disturbance::Race, outcome(&[200, 200], found), vec![reference(&[200, 200], usual)])
+}
+
+fn fault(found: &[Entry], usual: &[Entry]) -> Comparison {
+    let mut fault = order(201, found, None);
+    fault.trial.references[0] = reference(&[201], usual);
+    fault
+}
+
+#[test]
+fn no_word_excuses_a_second_debit_or_a_lost_call() {
+    let debit = |left: &str| updated("wallets", "cents=100", left);
+    let usual = [added("orders", "id=# route=direct state=paid"), debit("cents=70"), call("cents=30")];
+    for row in ["id=9 route=retried state=paid", "id=9 route=direct state=failed"] {
+        let verdict = fault(&[added("orders", row), debit("cents=40")], &usual).verdict().unwrap();
+        assert_eq!((verdict.severity, verdict.damage), (Severity::High, Damage::DoneTwice), "{row}");
+    }
+    let verdict =
+        fault(&[added("orders", "id=9 route=retried state=paid"), debit("cents=70")], &usual).verdict();
+    assert!(
+        verdict.unwrap().differences.iter().any(|one| one.kind == Mismatch::Missing && one.severity.fails())
+    );
+}
+
+#[test]
+fn a_new_counter_that_is_raised_twice_is_called_doubled() {
+    let verdict = fault(&[added("paid", "value=10")], &[added("paid", "value=5")]).verdict().unwrap();
+    assert_eq!((verdict.severity, verdict.damage), (Severity::High, Damage::DoneTwice));
+}
+
+#[test]
+fn the_checked_table_leads_and_only_a_log_is_mild() {
+    let rows = [added("activity", "n=1"), added("badges", "n=1"), added("payouts", "n=1")];
+    let mut twice = race(&[rows.clone(), rows.clone()].concat(), &rows);
+    (twice.context.guards, twice.context.logs) =
+        (["payouts".to_owned()].into(), ["activity".to_owned()].into());
+    let verdict = twice.verdict().unwrap();
+    assert_eq!(verdict.gist, "payouts has a new row twice");
+    let reasons = Vec::from_iter(verdict.differences.iter().map(|one| one.reason));
+    assert_eq!(reasons, [Reason::CheckBypassed, Reason::Unexplained, Reason::Bookkeeping]);
+}
+
+#[test]
+fn a_file_that_a_race_destroys_is_grave_and_a_spare_one_is_mild() {
+    let (row, file) = (updated("logos", "n=1", "n=2"), updated("files:/store", "content=a", "content=b"));
+    let gone = Entry { change: Change::Removed("7".to_owned()), ..added("files:/store", "") };
+    let usual = [row.clone(), file.clone()];
+    assert_eq!(reason(&race(&[row.clone(), gone], &usual)), Reason::MissingFile);
+    assert_eq!(reason(&race(&[row, file, added("files:/store", "name=draft")], &usual)), Reason::Bookkeeping);
+}
+
+#[test]
+fn a_value_is_repaired_if_it_is_recomputed_and_not_if_it_is_overwritten() {
+    let total = |value: u8| [updated("totals", "n=0", &format!("n={value}"))];
+    let later = |[observed, usual, alone]: [u8; 3]| {
+        let mut stale = race(&total(1), &total(2));
+        let [observed, alone] = [observed, alone].map(|value| outcome(&[200], &total(value)));
+        let (tables, reference) = (["totals".to_owned()].into(), reference(&[200], &total(usual)));
+        stale.context.sequel = Some(Sequel { tables, observed, reference, alone });
+        reason(&stale)
+    };
+    assert_eq!(
+        [[3, 3, 1], [9, 9, 9], [2, 3, 1]].map(later),
+        [Reason::Repaired, Reason::LostWrite, Reason::LostWrite]
+    );
+}
+
+#[test]
+fn an_exception_of_graphql_is_no_refusal() {
+    let mut race = spending("wallets", &[200, HIDDEN_ERROR], "7");
+    assert_eq!(graded(&race), None);
+    race.trial.observed.answers[1].as_mut().unwrap().error = Some("Internal Server Error".to_owned());
+    assert_eq!(graded(&race), Some((Class::Decision, Damage::Fails)));
+}
+
+#[test]
+fn a_table_on_which_the_references_disagree_is_not_judged() {
+    let rows = |count| vec![added("orders", "n=1"); count];
+    let mut unsteady = race(&rows(3), &rows(1));
+    unsteady.trial.references[0].repeats[1].entries = rows(2);
+    assert_eq!(unsteady.verdict().unwrap().severity, Severity::NotJudged);
+}
