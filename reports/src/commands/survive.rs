@@ -375,7 +375,8 @@ fn ask_rest(
     let asked = share(&all, arguments.shard.unwrap_or_default());
     start.warnings.iter().filter(is_new).for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
-    let journal = answers::resumed(program, arguments, &start, journal);
+    let journal =
+        answers::resumed(program, arguments, &start, journal.with_programs(system.studied.programs()));
     let (earlier, first) = first.map(|first| (first.got.answers, first.journal)).unzip();
     let got = answers::ask(program, system, &asked, &start, &journal, &earlier.unwrap_or_default());
     let journals = first.into_iter().chain([journal]).collect();

@@ -225,6 +225,50 @@ fn node_has_lines_through_callbacks_and_source_maps_and_none_if_it_is_minified_o
 }
 
 #[test]
+fn a_shared_helper_gives_way_to_its_caller_even_if_the_second_run_makes_other_calls() {
+    needs_programs!();
+    let Some(project) = Project::python() else { return };
+    project.change("app/visits.py", "import asyncio\n", "import asyncio, sys\n");
+    project.change("app/visits.py", r#"call("SET", "visits","#, r#"save("visits","#);
+    let more = "if 'hogwash_probe' in sys.modules: await call('GET', 'other')\n\
+                async def save(key, value): await redis_driver.call('SET', key, value)";
+    project.change("app/visits.py", r#"await call("RPUSH", "log", "visit")"#, more);
+    // Only the start shows that it is shared.
+    project.change(
+        "app/visits.py",
+        "    await (await",
+        "    await asyncio.sleep(1); await save('up', '1'); await (await",
+    );
+    assert_eq!(project.lines(), ["GET app/visits.py:9 count_visit", "SET app/visits.py:10 count_visit"]);
+}
+
+#[test]
+fn php_has_lines() {
+    needs_programs!();
+    let command = "env PHP_CLI_SERVER_WORKERS=3 php -n -S 0.0.0.0:8000 visits.php";
+    let Some(project) = Project::new("php", "php", "vendor/redis_driver.php", command) else { return };
+    assert_eq!(
+        project.lines(),
+        ["GET app/visits.php:9 Visits::count", "SET app/visits.php:10 Visits::count"]
+    );
+}
+
+#[test]
+#[ignore = "CI has no time for a JVM"]
+fn the_jvm_has_lines() {
+    needs_programs!();
+    let Some(project) = Project::new("javac", "java", "vendor/Driver.java", "java -Xmx64m shop.Visits")
+    else {
+        return;
+    };
+    project.build("javac -d . visits.java vendor/Driver.java");
+    assert_eq!(
+        project.lines(),
+        ["GET app/visits.java:11 Visits.count", "SET app/visits.java:12 Visits.count"]
+    );
+}
+
+#[test]
 fn ruby_has_lines() {
     needs_programs!();
     let Some(project) =

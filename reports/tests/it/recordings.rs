@@ -3,6 +3,7 @@
 
 mod disks;
 mod formats;
+mod unseen;
 
 use serde_json::{Value, json};
 use std::path::Path;

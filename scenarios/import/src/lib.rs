@@ -139,7 +139,7 @@ impl Project {
         let whole = files::whole(&path);
         notes.extend(notes::differences(&services, &ignored));
         services.iter().for_each(|service| service.note_env_file(&outside));
-        let hidden = outside.hidden();
+        let hidden = outside.hidden(&secrets::project_names(name.as_deref(), &whole));
         notes
             .iter_mut()
             .for_each(|note| *note = sim::text::harmless(&hidden.conceal(note).replace('\n', " ")));

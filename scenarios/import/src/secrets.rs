@@ -45,8 +45,8 @@ impl Outside {
         self.public.borrow_mut().extend([text, "\n"]);
     }
 
-    /// What is to be hidden of them.
-    pub(super) fn hidden(self) -> Hidden {
+    /// What is to be hidden of them, in a project with these [names](project_names).
+    pub(super) fn hidden(self, names: &BTreeSet<String>) -> Hidden {
         let (public, mut hidden) = (self.public.into_inner(), Hidden::default());
         let is_public = |value: &str| {
             let is_whole = |at: usize| {
@@ -57,7 +57,7 @@ impl Outside {
         };
         let mut earlier = Secrets::new();
         for Found { name: variable, value, mut source } in self.found.into_inner() {
-            if is_public(&value) {
+            if is_public(&value) || hides_only_a_name(&value, names) {
                 continue;
             }
             let plain =
@@ -77,6 +77,32 @@ impl Outside {
         }
         Hidden { secrets: earlier, ..hidden }
     }
+}
+
+/// What the project with this `file` is called: its own `name`, and those of its folder and of the folders in that.
+pub(super) fn project_names(name: Option<&str>, file: &Path) -> BTreeSet<String> {
+    /// Deep enough for a package such as `apps/api/shop`.
+    const DEPTH: usize = 3;
+    let mut names = BTreeSet::from_iter(name.map(str::to_owned));
+    let mut folders = Vec::from_iter(file.parent().map(|folder| (folder.to_owned(), 0)));
+    while let Some((folder, depth)) = folders.pop() {
+        let name = folder.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        if depth == 0 || depth < DEPTH && !name.starts_with('.') && name != "node_modules" {
+            let entries = folder.read_dir().into_iter().flatten().flatten();
+            let inner = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+            folders.extend(inner.map(|entry| (entry.path(), depth + 1)));
+        }
+        // Below, a folder may be named by a token.
+        names.extend(Some(name).filter(|name| depth == 0 || !name.contains(char::is_numeric)));
+    }
+    names
+}
+
+/// Whether `value`, or the only password in it, is one of `names`. A mask would garble each path, and so give it away.
+fn hides_only_a_name(value: &str, names: &BTreeSet<String>) -> bool {
+    let mut mask = Mask::default();
+    mask.add("", value, true);
+    names.contains(value) || names.contains(&mask.reveal(&reference("#1"))) && !mask.knows(&reference("#2"))
 }
 
 /// The secrets of a project.

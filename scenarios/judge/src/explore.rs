@@ -196,7 +196,7 @@ impl Lab {
                 None => Err(Obstacle::Void("this run's recording has no such step or operation".to_owned())),
             };
             let experiment = id.to_owned();
-            sim::node::record(match result {
+            crate::secrets::record(match result {
                 Ok(comparison) => Fact::Compare {
                     experiment,
                     json: self.application.wire.borrow().recorder.json(&comparison),

@@ -20,6 +20,7 @@ mod observe;
 mod requests;
 mod rules;
 mod scripts;
+mod secrets;
 mod settings;
 mod stores;
 pub mod timeline;
@@ -30,7 +31,7 @@ use invariants::effects::{AIMS, ALL_AIMS};
 use lesson::Lesson;
 pub use load::PAUSE;
 pub use observe::report::{self, Report};
-pub use scripts::matching;
+pub use scripts::{matching, recording_variables};
 use serde::{Deserialize, Serialize};
 use sim::history::Fact;
 use sim::plan::{Plan, Workload};
@@ -273,8 +274,9 @@ pub fn client(client: Client, study: Option<Result<String, String>>, ready: Task
     })
 }
 
-fn record(learned: &Result<impl Serialize, Failure>) {
-    sim::node::record(Fact::Lesson { json: serde_json::to_string(learned).expect("its keys are texts") });
+fn record<T: Serialize + serde::de::DeserializeOwned>(learned: &Result<T, Failure>) {
+    let json = serde_json::to_string(learned).expect("its keys are texts");
+    secrets::record_as::<Result<T, Failure>>(Fact::Lesson { json });
 }
 
 async fn work(

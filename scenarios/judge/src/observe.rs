@@ -115,6 +115,7 @@ pub(crate) struct Application {
 impl Application {
     /// Starts to watch the network. It must see each connection from its first byte.
     pub(crate) fn new(deployment: Arc<Deployment>) -> Self {
+        crate::secrets::declare_those_of_plan();
         let wire = Rc::new(RefCell::new(Wire::new(&deployment)));
         let heard = wire.clone();
         tap::listen(move |written| heard.borrow_mut().hear(written));

@@ -14,6 +14,7 @@ pub(crate) use trace::Trace;
 use base64::Engine;
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::{Answer, Fields, HIDDEN_ERROR};
+use serde_json::Value;
 use sim::history::Digest;
 use sim::secrets::{is_harmless, password_fields};
 use std::collections::BTreeSet;
@@ -113,14 +114,41 @@ pub(crate) fn given(response: &HttpResponse) -> Vec<String> {
 /// The passwords and keys in the body of `request`. A variant of one wouldn't be masked, and would give it away.
 pub(crate) fn secrets(request: &HttpRequest) -> Vec<String> {
     let body = String::from_utf8_lossy(&request.body);
+    if let Ok(json) = serde_json::from_str(&body) {
+        return passwords_in(&json, false)
+            .into_iter()
+            .filter(|value| !rpc::is_syntax(request, value))
+            .collect();
+    }
     let fields = multipart::parts(request)
         .into_iter()
         .flatten()
         .filter(|part| part.file.is_none() && is_credential(&part.name));
     let fields = fields.filter_map(|part| String::from_utf8(part.content).ok());
-    let values =
-        password_fields(&body).map(|(_, value)| value).filter(|value| !rpc::is_syntax(request, value));
-    values.flat_map(as_sent_and_decoded).chain(fields).collect()
+    password_fields(&body).flat_map(|(_, value)| as_sent_and_decoded(value)).chain(fields).collect()
+}
+
+/// The values in `json` that are named like passwords. It `is_named` so itself.
+fn passwords_in(json: &Value, is_named: bool) -> Vec<String> {
+    match json {
+        Value::String(text) if is_named => vec![text.clone()],
+        Value::Number(number) if is_named => vec![number.to_string()],
+        Value::String(text) => {
+            password_fields(text).flat_map(|(_, value)| as_sent_and_decoded(value)).collect()
+        }
+        Value::Array(items) => items.iter().flat_map(|item| passwords_in(item, is_named)).collect(),
+        Value::Object(members) => {
+            let names_one = |name: &str| password_fields(&format!("{name}=")).next().is_some();
+            let is_named = |name: &str| match (name, members.get("key").and_then(Value::as_str)) {
+                // In a pair, the key names the value.
+                ("key", _) if members.contains_key("value") => false,
+                ("value", Some(key)) => names_one(key),
+                _ => names_one(name),
+            };
+            members.iter().flat_map(|(name, member)| passwords_in(member, is_named(name))).collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 fn as_sent_and_decoded(value: &str) -> impl Iterator<Item = String> {
@@ -220,7 +248,7 @@ pub(crate) fn conceal(request: &HttpRequest, earlier: &[&HttpResponse]) {
     for secret in secrets.iter().filter(|secret| !is_given(secret)) {
         let name = format!("recording-{}", &Digest::of(secret.as_bytes()).to_string()[..3]);
         // Plain words stay, since they may be part of a path too.
-        sim::node::with_mask(|mask| mask.add(&name, secret, false));
+        crate::secrets::hide(&name, secret, false);
     }
 }
 
@@ -248,5 +276,14 @@ mod tests {
         };
         assert_eq!(shape("/links#viuFkA"), shape("/links?page=two"));
         assert_ne!(shape("/links"), shape("/login"));
+    }
+
+    #[test]
+    fn a_password_is_found_whole_and_the_key_of_a_pair_is_none() {
+        let body = br#"{"password":"Invented7\"pass9","token":null,"tags":[{"key":"colour","value":"red"}]}"#;
+        assert_eq!(
+            secrets(&HttpRequest { body: body.into(), ..HttpRequest::default() }),
+            ["Invented7\"pass9"]
+        );
     }
 }

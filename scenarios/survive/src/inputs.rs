@@ -46,9 +46,31 @@ pub(crate) fn digest(plan: &Plan, written: &[&Path]) -> Digest {
     roots.sort();
     roots.dedup();
     let written: Vec<PathBuf> = written.iter().filter_map(|path| path.canonicalize().ok()).collect();
-    let mut listing = String::new();
+    let mut listing = format!("{:?}", judge::recording_variables(plan));
+    // A command may find its tests by itself. Those that it has read count among the files that a run has used.
+    if ["workload.traffic", "workload.prepare"].iter().any(|key| !super::setting(plan, key).is_empty())
+        && let Ok(folder) = Path::new(super::setting(plan, "workload.folder")).canonicalize()
+    {
+        list_names(&folder, &written, &mut listing);
+    }
     roots.iter().for_each(|(root, is_large)| list(root, *is_large, &written, &mut listing));
     Digest::of(listing.as_bytes())
+}
+
+/// Adds the names of the project's own files below `folder`.
+fn list_names(folder: &Path, written: &[PathBuf], listing: &mut String) {
+    let mut paths =
+        Vec::from_iter(folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()));
+    paths.retain(|path| {
+        !written.contains(path) && !SKIPPED.iter().chain(&LARGE).any(|name| path.ends_with(name))
+    });
+    paths.sort();
+    for path in paths {
+        match path.is_dir() && !path.is_symlink() {
+            true => list_names(&path, written, listing),
+            false => listing.push_str(&format!("{}\n", path.display())),
+        }
+    }
 }
 
 /// Adds a line for each file at or below `path`.
@@ -82,6 +104,7 @@ mod tests {
     fn a_new_request_or_a_changed_upload_is_another_input() {
         for (key, value, changed) in [
             ("traffic", "cd tests && bru run", "new.bru"),
+            ("traffic", "pytest", "test_new.py"),
             ("traffic", "httpyac send --all tests/*.http", "new.http"),
             ("description", "ROOT/tests/*.hurl", "new.hurl"),
             ("description", "ROOT/tests/a.hurl", "body"),

@@ -14,6 +14,8 @@ pub struct Journal {
     path: PathBuf,
     /// The system before its start.
     plan: Plan,
+    /// A digest of the host's files that its recording has used.
+    programs: Option<Digest>,
 }
 
 impl Journal {
@@ -21,7 +23,13 @@ impl Journal {
     pub fn of(store: &Path, plan: Plan, choice: &str) -> Self {
         let asked = Digest::of(choice.as_bytes()).to_string();
         let name = format!("{}-{}-{}", &plan_digest(&plan)[..16], &asked[..8], &program_digest()[..8]);
-        Self { path: store.join("survive").join(format!("{name}.jsonl")), plan }
+        Self { path: store.join("survive").join(format!("{name}.jsonl")), plan, programs: None }
+    }
+
+    /// Lets [`Self::for_files`] also depend on these [programs](crate::start::Studied::programs).
+    #[must_use]
+    pub fn with_programs(self, programs: Digest) -> Self {
+        Self { programs: Some(programs), ..self }
     }
 
     /// Whether any survey of its system was interrupted.
@@ -50,7 +58,11 @@ impl Journal {
     #[must_use]
     pub fn for_files(self, profile: Option<&Profile>, written: &[&Path]) -> (Self, bool) {
         let profile = profile.map(Profile::to_string).unwrap_or_default();
-        let files = format!("{}{profile}", super::inputs::digest(&self.plan, written));
+        let files = format!(
+            "{}{profile}{:?}",
+            super::inputs::digest(&self.plan, written),
+            self.programs.map(|digest| digest.0)
+        );
         let files = Digest::of(files.as_bytes()).to_string();
         let path = self.path.with_extension(format!("{}.jsonl", &files[..8]));
         let all = self

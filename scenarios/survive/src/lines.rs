@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex};
 /// How long the stand-in for outside services may take to pass a call on.
 const PASSING_NS: u64 = 20_000_000;
 const UNENDED: &str = "a second run with probes didn't end";
-const DIFFERS: &str = "a second run with probes doesn't make the same calls";
+const DIFFERS: &str = "a second run with probes doesn't make these calls";
 
 impl System<'_> {
     /// Gives the story of each finding its lines, or the reason why it has none. `project` is the folder with the sources.
@@ -39,11 +39,16 @@ impl System<'_> {
                 let Some(story) = answer.broken.iter_mut().find_map(|broken| broken.story.as_mut()) else {
                     return false;
                 };
-                let same =
-                    timelines.get(*id).filter(|again| story::requests_digest(&again.timeline) == story.calls);
-                match same {
+                let is_final = *id == first || is_last;
+                let is_usable = |again: &&Timelines| {
+                    let mut calls = story.key_steps().into_iter().filter(|step| step.kind == Kind::Call);
+                    story::requests_digest(&again.timeline) == story.calls
+                        || calls.all(|step| repeats(again, step))
+                        || is_final && story.steps.iter().any(|step| repeats(again, step))
+                };
+                match timelines.get(*id).filter(|again| **again != Timelines::default()).filter(is_usable) {
                     Some(again) => add_lines(story, again, &sent, &sources),
-                    None if *id == first || is_last => story.no_lines = Some(why.to_owned()),
+                    None if is_final => story.no_lines = Some(why.to_owned()),
                     None => return true,
                 }
                 false
@@ -51,7 +56,7 @@ impl System<'_> {
         }
     }
 
-    /// The timelines of the experiments that fail again, and all that the application's programs send.
+    /// The timelines of the experiments, and all that the application's programs send.
     fn watch(&self, ids: &[&str]) -> Option<(BTreeMap<String, Timelines>, Vec<Sent>)> {
         let plan = judge::experiments(&crate::costs::without(&self.plan), ids);
         let own = roles::all(&plan).into_iter().filter(|role| role.instance.is_none() && !role.is_once);
@@ -101,6 +106,38 @@ impl System<'_> {
     }
 }
 
+/// Whether the second run makes the call of `step`, in any place.
+fn repeats(again: &Timelines, step: &Step) -> bool {
+    again
+        .timeline
+        .iter()
+        .chain(&again.serial_timeline)
+        .flat_map(|event| &event.call)
+        .any(|call| step.id.contains(&call.key))
+}
+
+/// The stack of a `step` that has another place in the second run, if `all` calls like it come from one line.
+fn only_stack<'a>(step: &Step, all: &[(&str, &'a Stack)]) -> Option<&'a Stack> {
+    let mut alike = all.iter().filter(|(key, _)| step.id.contains(key)).map(|(_, stack)| *stack);
+    alike.next().filter(|first| alike.all(|other| other.own == first.own))
+}
+
+/// The stacks of the whole run that pass through the lines of `told`, each with the table or key of its call.
+fn other_uses<'a>(told: &[(&str, &Stack)], sent: &'a [Sent], sources: &Sources) -> Vec<(&'a str, Stack)> {
+    let own = told.iter().flat_map(|(_, stack)| &stack.own);
+    let lines = BTreeSet::from_iter(own.map(|own| (own.line, Path::new(&own.file).file_name())));
+    let distinct = BTreeMap::from_iter(
+        sent.iter().filter_map(|sent| Some(((sent.object.as_deref()?, sent.stack()), sent))),
+    );
+    distinct
+        .into_iter()
+        .filter(|(_, sent)| {
+            sent.frames().any(|frame| lines.contains(&(frame.line, Path::new(frame.file).file_name())))
+        })
+        .map(|((object, _), sent)| (object, sources.stack(sent)))
+        .collect()
+}
+
 fn add_lines(story: &mut Story, again: &Timelines, sent: &[Sent], sources: &Sources) {
     let [observed, serial] = [&again.timeline, &again.serial_timeline].map(|events| {
         let of_call = |(at, id): (usize, String)| {
@@ -109,9 +146,13 @@ fn add_lines(story: &mut Story, again: &Timelines, sent: &[Sent], sources: &Sour
         BTreeMap::from_iter(story::ids(events).into_iter().enumerate().filter_map(of_call))
     });
     let all = Vec::from_iter(observed.values().chain(serial.values()).map(|(key, stack)| (*key, stack)));
+    let uses = other_uses(&all, sent, sources);
+    let uses = Vec::from_iter(uses.iter().map(|(object, stack)| (*object, stack)));
     for (steps, known) in [(&mut story.steps, &observed), (&mut story.reference, &serial)] {
+        let find =
+            |step: &Step| known.get(&step.id).map(|(_, stack)| stack).or_else(|| only_stack(step, &all));
         let stacks =
-            Vec::from_iter(steps.iter().map(|step| Some(known.get(&step.id)?.1.outside_helpers(&all))));
+            Vec::from_iter(steps.iter().map(|step| Some(find(step)?.outside_helpers([&all, &uses]))));
         let of_keys = steps.iter().zip(&stacks).filter(|(step, _)| step.weight < Weight::Context);
         let of_keys = Vec::from_iter(of_keys.filter_map(|(_, stack)| stack.as_ref()));
         for (step, stack) in steps.iter_mut().zip(&stacks) {
@@ -124,7 +165,7 @@ fn add_lines(story: &mut Story, again: &Timelines, sent: &[Sent], sources: &Sour
     if story.steps.iter().filter(|step| step.kind == Kind::Call).all(|step| lacks(&step)) {
         story.no_lines = Some(match sent.iter().any(|sent| sent.frames().next().is_some()) {
             true => "no source of the application makes these calls: it may be missing or minified, or not match its source map",
-            false => "hogwash reads the stacks of Python, Node, Ruby and Go only",
+            false => "hogwash reads the stacks of Python, Node, Ruby, Go, PHP and the JVM only",
         }.to_owned());
     } else if let Some(step) = story.key_steps().into_iter().find(lacks) {
         story.no_lines = Some(format!(

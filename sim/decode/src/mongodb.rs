@@ -1,6 +1,7 @@
 //! MongoDB's `OP_MSG`: <https://www.mongodb.com/docs/manual/reference/mongodb-wire-protocol/>.
 
 use crate::bson::{self, DOCUMENT, Element};
+use crate::compression;
 use crate::input::Input;
 use crate::{
     Call, Codec, MALFORMED, MAX_KEPT, Output, Protocol, Reply, Side, Step, Stop, Undecodable, Verb, enqueue,
@@ -35,18 +36,32 @@ fn word(bytes: &[u8], index: usize) -> Option<u32> {
     Some(u32::from_le_bytes(*bytes.get(4 * index..)?.first_chunk()?))
 }
 
-/// `None` for another kind of message.
-fn frame(input: &mut Input) -> Step<Option<Frame<'_>>> {
+/// The message in an `OP_COMPRESSED`, without a header.
+fn uncompressed(body: &[u8]) -> Option<Vec<u8>> {
+    match body.get(8..)? {
+        [0, rest @ ..] => Some(rest.to_vec()),
+        [1, rest @ ..] => compression::unsnapped(rest),
+        [2, rest @ ..] => compression::expanded("deflate", rest),
+        [3, rest @ ..] => compression::expanded("zstd", rest),
+        _ => None,
+    }
+}
+
+/// `None` for another kind of message. A compressed one is expanded into `plain`.
+fn frame<'a>(input: &'a mut Input, plain: &'a mut Vec<u8>) -> Step<Option<Frame<'a>>> {
     let header: [u8; HEADER] = input.peek()?;
     let [length, id, answers, kind] = [0, 1, 2, 3].map(|index| word(&header, index).unwrap_or(0));
     let bytes =
         input.frame(Some(length as usize).filter(|length| *length >= HEADER).ok_or(MALFORMED)?, MAX_KEPT)?;
-    match kind {
-        OP_COMPRESSED => return Err(Stop::Failed(Undecodable::Unknown)),
-        OP_MSG => {}
+    let message: &[u8] = match kind {
+        OP_COMPRESSED if word(bytes, 4) == Some(OP_MSG) => {
+            *plain = uncompressed(&bytes[HEADER..]).ok_or(Stop::Failed(Undecodable::Unknown))?;
+            plain
+        }
+        OP_MSG => &bytes[HEADER..],
         _ => return Ok(None),
-    }
-    let (flags, mut rest) = bytes[HEADER..].split_at_checked(4).ok_or(MALFORMED)?;
+    };
+    let (flags, mut rest) = message.split_at_checked(4).ok_or(MALFORMED)?;
     let (mut body, mut beside) = (&[][..], &[][..]);
     while let Some((length, (kind, section))) = rest.get(1..).and_then(bson::length).zip(rest.split_first()) {
         let own;
@@ -130,13 +145,15 @@ impl Codec for Mongodb {
     }
 
     fn client(&mut self, input: &mut Input, out: &mut Output) -> Step {
-        let Some(frame) = frame(input)? else { return Ok(()) };
+        let mut plain = Vec::new();
+        let Some(frame) = frame(input, &mut plain)? else { return Ok(()) };
         let Some(call) = call(&frame).map(|call| out.call(call)) else { return Ok(()) };
         if frame.has_answer { enqueue(&mut self.pending, (frame.id, call)) } else { Ok(()) }
     }
 
     fn server(&mut self, input: &mut Input, out: &mut Output) -> Step {
-        let Some(Frame { answers, body, .. }) = frame(input)? else { return Ok(()) };
+        let mut plain = Vec::new();
+        let Some(Frame { answers, body, .. }) = frame(input, &mut plain)? else { return Ok(()) };
         // A driver that watches the server gets many answers to one call.
         if let Some((_, call)) = self.pending.front().copied().filter(|(id, _)| *id == answers) {
             self.pending.pop_front();

@@ -122,6 +122,9 @@ pub(crate) mod inspect {
     /// Changes nothing, as only programs have a page cache on the host.
     pub fn update(_: &str, _: &mut sim::inspect::Files) {}
 
+    /// Finds nothing.
+    pub fn search_memory(_: &str, _: [u8; 8], _: u64, _: &mut dyn FnMut(&[u8]) -> bool) {}
+
     /// The path as it is.
     pub fn host_path(path: &str) -> std::path::PathBuf {
         path.into()

@@ -1,8 +1,8 @@
 //! Looks at the programs of a node during a [visit](sim::inspect::Visitor), or runs another one there.
 //!
-//! All but [`update`] work on the current node: call them within [`sim::control::on`].
+//! All but [`update`] and [`search_memory`] work on the current node: call them within [`sim::control::on`].
 
-pub use crate::machine::inspect::{debuggee, execute, host_path, processes, update};
+pub use crate::machine::inspect::{debuggee, execute, host_path, processes, search_memory, update};
 
 use std::path::PathBuf;
 

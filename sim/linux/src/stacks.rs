@@ -1,9 +1,9 @@
 //! Finds the code of unmodified programs that sends on a connection, or uses a file.
 //!
-//! Python, Node and Ruby get a probe through their environment, and Go's stacks are read from memory. A probe takes simulated
-//! time, so a run that is watched has another history: never judge it.
+//! Python, Node and Ruby get a probe through their environment, the stacks of Go and PHP are read from memory, and the JVM is asked
+//! for thread dumps. That takes simulated time, so a run that is watched has another history: never judge it.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
@@ -18,6 +18,8 @@ pub struct Sent {
     pub length: usize,
     /// For a file, the [number](crate::files::Touch::number) of the call.
     pub access: Option<usize>,
+    /// The table or key that it is about, if that was [named](name_object).
+    pub object: Option<String>,
     /// A line for each frame, with tabs between its fields.
     pub(crate) stack: Arc<str>,
 }
@@ -25,17 +27,22 @@ pub struct Sent {
 /// A call on a stack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Frame<'a> {
-    /// Its source file on the node; for Go, where that was built.
+    /// Its source file on the node; for Go, where that was built; for the JVM, its package and name.
     pub file: &'a str,
     /// Counts from 1; 0 if the file has no line that can be trusted.
     pub line: usize,
     /// Empty if it has no name.
     pub function: &'a str,
-    /// The start of that line. For Go, `@` and the number of the line that declares the function, if that is known.
+    /// The start of that line. For Go, PHP and the JVM, `@` and the number of the line that declares the function, if that is known.
     pub code: &'a str,
 }
 
 impl Sent {
+    /// Equal for equal [frames](Self::frames).
+    pub fn stack(&self) -> &str {
+        &self.stack
+    }
+
     /// The innermost first, without those of the standard library. None for a runtime that isn't known.
     pub fn frames(&self) -> impl Iterator<Item = Frame<'_>> {
         self.stack.lines().filter_map(|text| {
@@ -58,6 +65,23 @@ pub struct Watch {
 thread_local! {
     /// Each world has its own thread.
     pub(crate) static WATCH: RefCell<Option<Watch>> = const { RefCell::new(None) };
+    pub(crate) static OBJECT: Cell<Option<String>> = const { Cell::new(None) };
+    pub(crate) static ARE_DUMPS_WANTED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether this world has a [`Watch`].
+pub fn are_watched() -> bool {
+    WATCH.with_borrow(Option::is_some)
+}
+
+/// Lets a tap name the table or key of the bytes that it is shown.
+pub fn name_object(object: &str) {
+    OBJECT.set((are_watched() && !object.is_empty()).then(|| object.to_owned()));
+}
+
+/// From now on, a watched JVM is asked for its stacks. That is too slow for a start.
+pub fn want_dumps() {
+    ARE_DUMPS_WANTED.set(true);
 }
 
 impl Watch {

@@ -186,6 +186,7 @@ impl Lab {
             let (place, value) =
                 vary::values(&exchange.request).into_iter().filter(is_id).chain(named).next()?;
             Some(vary::with(&exchange.request, &place, &vary::other(&value, 70_001)))
+                .filter(|other| *other != exchange.request)
         };
         let writes = self.operations.all.iter().filter(|operation| operation.is_write);
         writes

@@ -40,6 +40,7 @@ impl Lab {
         let mut seen = BTreeSet::new();
         let mut firsts = Vec::from_iter(
             (0..exchanges.len())
+                .filter(|index| !exchanges[*index].label.is_setup)
                 .filter(|index| is_lasting(&exchanges[*index]) && seen.insert(&names[*index])),
         );
         let usual = firsts.last().copied();

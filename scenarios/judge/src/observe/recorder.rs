@@ -106,6 +106,7 @@ fn difference(one: &HttpRequest, other: &HttpRequest) -> Option<Difference> {
 
 impl Recorder {
     pub(crate) fn begin_experiment(&mut self) {
+        linux::stacks::want_dumps();
         self.attempts = vec![Attempt::default()];
     }
 
@@ -173,6 +174,7 @@ impl Recorder {
         (caller, written): (NodeIndex, &Written<'_>),
         is_held: bool,
     ) {
+        linux::stacks::name_object(&call.object);
         if call.action.starts_with("EVALSHA") && !self.scripts.contains_key(&call.action) {
             self.scripts.extend(queues::purpose(written.bytes).map(|purpose| (call.action.clone(), purpose)));
         }
@@ -440,6 +442,17 @@ impl Recorder {
                 serial_timeline: events(serial.filter(|attempt| !attempt.is_disturbed)),
             }
         });
+        let timelines = timelines.or_else(|| linux::stacks::are_watched().then(|| self.longest_attempts()));
         serde_json::to_string(&Whole { comparison, timelines }).expect("it has no maps")
+    }
+
+    /// Probes change the timing, so an experiment may pass with them. Its calls still have their lines.
+    fn longest_attempts(&self) -> Timelines {
+        let [timeline, serial_timeline] = [true, false].map(|is_disturbed| {
+            let attempts = self.attempts.iter().filter(|attempt| attempt.is_disturbed == is_disturbed);
+            let longest = attempts.max_by_key(|attempt| attempt.events.len());
+            longest.into_iter().flat_map(|attempt| attempt.events.values().cloned()).collect()
+        });
+        Timelines { timeline, serial_timeline }
     }
 }

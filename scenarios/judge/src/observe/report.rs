@@ -152,6 +152,7 @@ impl Application {
             mails: &one.label.mails,
             comment: one.summary(),
             has_failed: super::operations::failure(one).is_some(),
+            is_setup: one.label.is_setup,
             skipped: one.label.skipped,
             timer: one.label.line.as_ref().map(|_| one.label.timer).unwrap_or_default(),
             callback: one.label.callback.as_ref().map(|(_, callback)| &**callback),

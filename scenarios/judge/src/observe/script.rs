@@ -5,7 +5,7 @@ use super::{Application, now};
 use crate::requests::hurl::{Callback, Cause, Entry, Served, Session};
 use crate::requests::{self, mail};
 use crate::scripts::Script;
-use crate::{Failure, settings};
+use crate::{Failure, secrets, settings};
 use decode::{HttpRequest, HttpResponse};
 use sim::text::counted;
 use sim::time::sleep;
@@ -47,7 +47,11 @@ impl Recorder<'_> {
     pub(super) async fn of_scripts(&mut self) -> Result<(), Failure> {
         let scripts = settings::scripts(&self.application.deployment).map_err(Failure::Unusable)?;
         for (name, value) in scripts.iter().flat_map(|script| &script.variables) {
-            sim::node::with_mask(|mask| mask.add(name, value, settings::is_secret_variable(name)));
+            let is_secret = settings::is_secret_variable(name);
+            secrets::hide(name, value, is_secret);
+            if is_secret {
+                secrets::declare(name, value);
+            }
         }
         for Script { name, entries, variables, .. } in scripts {
             let (mut session, line) = (Session::new(variables), |number| Line { file: name.clone(), number });
@@ -142,7 +146,12 @@ impl Recorder<'_> {
         entry: &Rc<Entry>,
         line: &Line,
     ) -> Result<(HttpRequest, Label), String> {
-        let label = Label { line: Some(line.clone()), expected: entry.status, ..Label::default() };
+        let label = Label {
+            line: Some(line.clone()),
+            expected: entry.status,
+            is_setup: entry.options.is_setup,
+            ..Label::default()
+        };
         let Some(cause) = &entry.options.cause else { return Ok((session.request(entry)?, label)) };
         let (index, served) = self.served(cause).await?;
         let callback = Callback::new(entry, session, &served)?;

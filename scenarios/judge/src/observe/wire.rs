@@ -2,13 +2,14 @@
 
 mod decoding;
 mod disk;
+mod tls;
 
 use super::step::{Kind, Step};
 use crate::requests::hurl::Served;
 use crate::requests::mail::Mail;
 use crate::stores::Local;
 use crate::stores::services::{self, Product};
-use decode::{Call, Decoder, HttpResponse, Message, Protocol, Reply, Verb};
+use decode::{Call, HttpResponse, Message, Protocol, Reply, Verb};
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Passage, Stream, Written};
 use sim::plan::NodePlan;
@@ -74,7 +75,7 @@ pub(crate) struct Idle {
 }
 
 struct Link {
-    decoder: Decoder,
+    decoder: decoding::Reader,
     caller: NodeIndex,
     /// The callee as the caller knows it.
     host: String,

@@ -67,6 +67,8 @@ pub(crate) struct Options {
     pub(crate) skipped: Duration,
     /// The period of the timer that finishes its work.
     pub(crate) timer: Duration,
+    /// Whether it only prepares others, and gets no experiments.
+    pub(crate) is_setup: bool,
     /// How often it is sent; `None`: once.
     pub(crate) repeat: Option<usize>,
     pub(crate) retries: usize,

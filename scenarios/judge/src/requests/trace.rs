@@ -99,7 +99,7 @@ impl Trace {
             let pairs = self.pairs.iter().filter(is_fitting).filter(|_| value.len() < DISTINCT);
             let pair = pairs.max_by_key(|pair| affinity(&name, &pair.field, &pair.path));
             if let Some(pair) = pair.filter(|pair| pair.live != value) {
-                request = vary::with(&request, &place, &pair.live);
+                request = vary::replaced(&request, &place, &pair.live);
             }
         }
         for Pair { recorded, live, .. } in

@@ -1,6 +1,7 @@
 //! The same request with other values. No name says what a value means: the application accepts a variant, or doesn't.
 
 use super::{multipart, rpc};
+use crate::secrets;
 use decode::HttpRequest;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -76,8 +77,14 @@ pub(crate) fn values(request: &HttpRequest) -> Vec<(Place, String)> {
         .collect()
 }
 
-/// `request` with `value` at `place`. In JSON, it keeps its type.
+/// `request` with `value` at `place`, unless a declared secret stands there.
 pub(crate) fn with(request: &HttpRequest, place: &Place, value: &str) -> HttpRequest {
+    let is_secret = values(request).iter().any(|(own, old)| own == place && secrets::is_declared_in(old));
+    if is_secret { request.clone() } else { replaced(request, place, value) }
+}
+
+/// `request` with `value` at `place`. In JSON, it keeps its type.
+pub(super) fn replaced(request: &HttpRequest, place: &Place, value: &str) -> HttpRequest {
     let mut changed = request.clone();
     let (path, query) = request.target.split_at(super::path(request).len());
     match (place, serde_json::from_slice::<Value>(&request.body)) {
@@ -120,7 +127,11 @@ fn form_with(form: &[u8], name: &str, value: &str) -> String {
 }
 
 /// The `turn`th other value of the same form, from 1: a higher number, the other flag, or a text with other last letters.
+/// A declared secret has none, and stays as it is.
 pub(crate) fn other(value: &str, turn: u32) -> String {
+    if secrets::is_declared_in(value) {
+        return value.to_owned();
+    }
     if let Ok(flag) = value.parse::<bool>() {
         return (!flag).to_string();
     }
@@ -289,5 +300,17 @@ mod tests {
             varied(&request("k1", "name=a+b&tag=x&tag=y"), &places, 1),
             request("k2", "name=a+c&tag=x&tag=y")
         );
+    }
+
+    #[test]
+    fn a_declared_secret_is_never_varied() {
+        secrets::declare("licence", "InventedH2w4e6r8t0");
+        let request = HttpRequest {
+            body: br#"{"a":"my InventedH2w4e6r8t0","b":"tea"}"#.into(),
+            ..HttpRequest::default()
+        };
+        let places = ["/a", "/b"].map(|pointer| Place::Body(pointer.to_owned()));
+        assert_eq!(varied(&request, &places, 1).body, br#"{"a":"my InventedH2w4e6r8t0","b":"teb"}"#);
+        assert_eq!(with(&request, &places[0], "MY INVENTEDH2W4E6R8T0"), request);
     }
 }

@@ -38,8 +38,14 @@ pub(super) struct Stack {
 
 impl Stack {
     /// The same from outside the application's own helpers, such as a `query` that all statements pass through. A line is a helper's
-    /// if the calls that it makes depend on its caller. `all` has each stack with the key of its call.
-    pub(super) fn outside_helpers(&self, all: &[(&str, &Self)]) -> Self {
+    /// if its statements or its tables depend on its caller. The lists have stacks with the key of their call, and with its table.
+    pub(super) fn outside_helpers(&self, lists: [&[(&str, &Self)]; 2]) -> Self {
+        let helpers = self.helpers(lists[0]).max(self.helpers(lists[1]));
+        Self { own: self.callers[..helpers].last().or(self.own.as_ref()).cloned(), ..self.clone() }
+    }
+
+    /// The number of callers that it takes to tell its calls from the others of its line in `all`.
+    fn helpers(&self, all: &[(&str, &Self)]) -> usize {
         let calls = |depth: usize| {
             let is_same = |other: &Self| {
                 (&other.own, &other.libraries) == (&self.own, &self.libraries)
@@ -47,9 +53,8 @@ impl Stack {
             };
             BTreeSet::from_iter(all.iter().filter(|(_, other)| is_same(other)).map(|(key, _)| key)).len()
         };
-        let helpers =
-            (0..self.callers.len()).take_while(|depth| calls(*depth) > calls(self.callers.len())).count();
-        Self { own: self.callers[..helpers].last().or(self.own.as_ref()).cloned(), ..self.clone() }
+        let fewest = calls(self.callers.len()).max(1);
+        (0..self.callers.len()).take_while(|depth| calls(*depth) > fewest).count()
     }
 
     /// The calls of libraries that are worth showing: where it parts from `others`, since a fix must span both, and for a key step
@@ -135,10 +140,12 @@ impl Sources {
                 Some((location, _)) if is_launcher(Path::new(&location.file)) => break,
                 Some((location, true)) if stack.own.is_none() => stack.own = Some(location),
                 Some((location, true)) if stack.callers.len() < CALLERS_MAX => stack.callers.push(location),
+                // A library may call a helper, as an ORM calls a model's `save`.
+                _ if stack.own.is_some() && stack.callers.len() < CALLERS_MAX => {}
                 _ if stack.own.is_some() => break,
                 // Its caller would pass for the code that makes the call.
                 _ if frame.line == 0 && !is_installed => break,
-                // The libraries of Go are drivers and frameworks, and have no text to check a line by.
+                // The libraries of Go, PHP and the JVM have no text to check a line by.
                 _ if frame.line == 0 || frame.code.starts_with('@') || is_carrier(frame.file) => {}
                 Some((location, _)) => stack.libraries.insert(0, location),
                 None => {
@@ -244,7 +251,11 @@ fn line_of(path: &Path, frame: &Frame<'_>) -> Option<String> {
     let lines = Vec::from_iter(text.split('\n').take(frame.line).map(str::trim));
     let line = lines.get(frame.line.checked_sub(1)?)?;
     let is_same = match frame.code.strip_prefix('@').and_then(|declared| declared.parse::<usize>().ok()) {
-        Some(declared) => declares(&lines, declared, frame.function),
+        Some(declared) => match path.extension().and_then(|ending| ending.to_str()) {
+            Some("go" | "s") => declares(&lines, declared, frame.function),
+            _ if frame.file.starts_with('/') => declares_in_php(&lines, declared, frame.function),
+            _ => declares_on_jvm(&lines, frame),
+        },
         None => line.starts_with(frame.code.trim()),
     };
     is_same.then(|| line.chars().take(LETTERS_MAX).collect())
@@ -262,6 +273,25 @@ fn declares(lines: &[&str], declared: usize, function: &str) -> bool {
         Some(at) => lines.get(at).is_some_and(|line| line.contains("func") && (is_closure || has_name(line))),
         None => lines.iter().rfind(|line| line.starts_with("func ")).is_some_and(has_name),
     }
+}
+
+/// The same for PHP, whose code outside functions has no declaration.
+fn declares_in_php(lines: &[&str], declared: usize, function: &str) -> bool {
+    let name = function.rsplit(':').next().filter(|name| !name.starts_with('<'));
+    let is_head = |line: &&str| {
+        name.map_or(line.contains("function") || line.contains("fn"), |name| line.contains(name))
+    };
+    declared.checked_sub(1).is_none_or(|at| lines.get(at).is_some_and(is_head))
+}
+
+/// Whether `lines` are in the package of `frame`, and name its method or, for generated ones, its class.
+fn declares_on_jvm(lines: &[&str], frame: &Frame<'_>) -> bool {
+    let packages = lines.iter().filter_map(|line| line.strip_prefix("package ")?.split([';', ' ']).next());
+    let (class, method) = frame.function.split_once('.').unwrap_or_default();
+    let name =
+        if frame.function.contains(['$', '<']) { class.split('$').next().unwrap_or(class) } else { method };
+    Vec::from_iter(packages).join("/").replace('.', "/") == frame.file.rsplit_once('/').unwrap_or_default().0
+        && lines.iter().any(|line| line.contains(name))
 }
 
 /// `path` from the current folder, if it is within that.

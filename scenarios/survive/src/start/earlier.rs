@@ -35,11 +35,12 @@ impl Earlier {
     /// Gives `system` the plan that its start has led to. `None` if there is none, or if its cost profile has changed.
     pub fn take(&self, system: &mut System<'_>) -> Option<Start> {
         system.studied.takes_earlier.then_some(())?;
-        let (_, Started { plan, idle, start, experiments }) = self.0.read()?;
+        let (programs, Started { plan, idle, start, experiments }) = self.0.read()?;
         let mut plan = plan_file::read(plan.as_bytes(), "plan.toml", system.stack.as_ref()).ok()?;
         let is_same =
             |(profile, path): &(Profile, PathBuf)| Profile::read(path).is_ok_and(|now| now == *profile);
         start.costs.profile.as_ref().is_none_or(is_same).then(|| {
+            system.studied.used().extend(programs);
             // Only this call has their values.
             plan.secrets = std::mem::take(&mut system.plan.secrets);
             (system.plan, system.idle) = (plan, idle);

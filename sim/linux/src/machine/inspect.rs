@@ -1,7 +1,10 @@
 //! See [`crate::inspect`].
 
 mod console;
+mod search;
 mod waits;
+
+pub use search::search_memory;
 
 use super::Running;
 use super::disk::paths::os_path;

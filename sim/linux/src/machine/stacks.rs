@@ -1,6 +1,8 @@
 //! See [`crate::stacks`].
 
 mod go;
+mod jvm;
+mod php;
 
 use super::disk::Disk;
 use super::disk::names::HERE;
@@ -13,7 +15,7 @@ use super::process::thread::{Call, Reply, Thread};
 use crate::Program;
 use crate::files::Action;
 use crate::machine::errno::Answer;
-use crate::stacks::{Sent, WATCH};
+use crate::stacks::{OBJECT, Sent, WATCH};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -95,6 +97,9 @@ impl Thread {
             self.hear(&String::from_utf8_lossy(&self.peek(args[1], args[2] as usize)?));
             return Ok(Reply::Answer(args[2] as isize));
         }
+        if number == call::write && args[0] == 1 && self.takes_for_dump(args[1], args[2] as usize) {
+            return Ok(Reply::Answer(args[2] as isize));
+        }
         let peer = self.callee(host, call);
         if peer.is_none() && !self.may_use_file(call) {
             return self.answer(call).await;
@@ -111,7 +116,10 @@ impl Thread {
         }
         let told =
             TOLD.with_borrow_mut(|told| if is_asked { told.remove(&id) } else { told.get(&id).cloned() });
-        let stack = of_go.as_deref().map(shared).or(told).unwrap_or_default();
+        let stack = match of_go.as_deref().map(shared).or(told) {
+            Some(stack) => stack,
+            None => shared(&self.unprobed_stack().await?.unwrap_or_default()),
+        };
         let at_ns = now_ns();
         let Some(peer) = peer else {
             CALLING.with_borrow_mut(|calling| calling.insert(id, stack));
@@ -119,9 +127,17 @@ impl Thread {
             CALLING.with_borrow_mut(|calling| calling.remove(&id));
             return answer;
         };
+        OBJECT.set(None);
         let answer = self.answer(call).await;
         if let Ok(Reply::Answer(length @ 1..)) = answer {
-            keep(Sent { nodes: [host.me, peer], at_ns, length: length as usize, access: None, stack });
+            keep(Sent {
+                nodes: [host.me, peer],
+                at_ns,
+                length: length as usize,
+                access: None,
+                object: OBJECT.take(),
+                stack,
+            });
         }
         answer
     }
@@ -188,7 +204,14 @@ impl Thread {
         let told = FOR_FILES.with_borrow_mut(|all| all.remove(&(self.process.pid.get(), name.to_owned())));
         let own = CALLING.with_borrow(|calling| calling.get(&self.machine_id()).cloned());
         if let Some(stack) = own.filter(|stack| !stack.trim().is_empty()).or(told) {
-            keep(Sent { nodes: [node; 2], at_ns: now_ns(), length: 0, access: Some(number), stack });
+            keep(Sent {
+                nodes: [node; 2],
+                at_ns: now_ns(),
+                length: 0,
+                access: Some(number),
+                object: None,
+                stack,
+            });
         }
     }
 
@@ -200,6 +223,14 @@ impl Thread {
         let [own, peer] = self.with_tcp(args[0], |socket| socket.with_connection(|one| one.addresses))??;
         let IpAddr::V4(peer) = peer.ip().to_canonical() else { return None };
         node_at(peer).filter(|_| !listening_ports(host).contains(&own.port()))
+    }
+
+    /// `None` unless its program is PHP or a JVM.
+    async fn unprobed_stack(&self) -> Answer<Option<String>> {
+        let pid = self.process.pid.get();
+        let maps = super::disk::read(format!("/proc/{pid}/maps").as_ref()).unwrap_or_default();
+        let maps = String::from_utf8_lossy(&maps);
+        if maps.contains("/libjvm.so") { self.jvm_stack().await } else { Ok(php::stack(pid, &maps)) }
     }
 
     /// `None` unless its program is written in Go.

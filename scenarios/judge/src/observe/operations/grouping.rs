@@ -55,6 +55,7 @@ impl Operations {
         let is_active = |step: &Step| step.is_http() || step.is_lasting && !self.is_routine(step);
         let is_used = |exchange: &Exchange| {
             exchange.response.status < 400
+                && !exchange.label.is_setup
                 && (!exchange.entries.is_empty() || exchange.path.iter().any(is_active))
         };
         let mut all: Vec<Operation> = Vec::new();

@@ -1,18 +1,37 @@
 //! Decodes the bytes of a link, and notes those that can't be decoded.
 
+use super::tls::{Session, Unreadable};
 use super::{Link, Wire};
-use decode::{Message, Side, Undecodable};
+use decode::{Decoder, Message, Protocol, Side, Undecodable};
 use sim::net::tap::Written;
 use std::hash::{DefaultHasher, Hasher};
+
+/// The length of the packet with which a client of MySQL asks for TLS.
+const MYSQL_TLS_REQUEST: usize = 36;
+
+/// A decoder that follows PostgreSQL and MySQL into TLS.
+#[derive(Default)]
+pub(super) struct Reader {
+    plain: Decoder,
+    /// MySQL doesn't repeat it within TLS.
+    greeting: Vec<u8>,
+    tls: Option<Result<Session, Unreadable>>,
+}
+
+impl Reader {
+    fn failure(&self) -> Option<Undecodable> {
+        matches!(self.tls, Some(Err(_))).then_some(Undecodable::Tls).or(self.plain.failure())
+    }
+}
 
 impl Wire {
     /// The messages that `written` completes.
     pub(super) fn decode(&mut self, link: &mut Link, written: &Written<'_>) -> Vec<Message> {
         let side = if written.is_callers { Side::Client } else { Side::Server };
         if written.bytes.is_empty() {
-            return link.decoder.close(side);
+            return link.decoder.plain.close(side);
         }
-        let messages = link.feed(side, written.bytes);
+        let messages = link.feed(side, written.bytes, &self.nodes[written.callee.0 as usize].name);
         if let Some(why) = link.decoder.failure() {
             self.note_undecoded(link, written, why);
         }
@@ -36,12 +55,37 @@ impl Wire {
 }
 
 impl Link {
-    fn feed(&mut self, side: Side, bytes: &[u8]) -> Vec<Message> {
+    fn feed(&mut self, side: Side, bytes: &[u8], server: &str) -> Vec<Message> {
+        if let Some(tls) = &mut self.decoder.tls {
+            let Ok(Ok(pieces)) = tls.as_mut().map(|session| session.feed(side, bytes, server)) else {
+                *tls = Err(Unreadable);
+                return Vec::new();
+            };
+            return pieces.iter().flat_map(|(side, plain)| self.feed_plain(*side, plain)).collect();
+        }
+        let (messages, reader) = (self.feed_plain(side, bytes), &mut self.decoder);
+        let rest = match (reader.plain.protocol(), reader.plain.failure()) {
+            (Some(Protocol::Postgres), Some(Undecodable::Tls)) => &[],
+            (Some(Protocol::Mysql), Some(Undecodable::Tls)) => {
+                bytes.get(MYSQL_TLS_REQUEST..).unwrap_or_default()
+            }
+            (Some(Protocol::Mysql), None) if reader.greeting.is_empty() => {
+                reader.greeting = bytes.to_vec();
+                return messages;
+            }
+            _ => return messages,
+        };
+        (reader.plain, reader.tls) = (Decoder::default(), Some(Ok(Session::default())));
+        reader.plain.feed(Side::Server, &reader.greeting);
+        self.feed(side, rest, server)
+    }
+
+    fn feed_plain(&mut self, side: Side, bytes: &[u8]) -> Vec<Message> {
         match side {
             Side::Server => self.answers.write(bytes),
             Side::Client if self.open.is_empty() => self.answers = DefaultHasher::new(),
             Side::Client => {}
         }
-        self.decoder.feed(side, bytes)
+        self.decoder.plain.feed(side, bytes)
     }
 }

@@ -180,6 +180,9 @@ impl<'a> Parser<'a> {
                 (_, Some(entry)) => self.of_request(entry, part, line)?,
             }
         }
+        if next.is_setup {
+            return Err("a request or `# @run` must follow `# @setup`".to_owned());
+        }
         if next.cause.is_some() { Err("a request must follow `# @callback`".to_owned()) } else { Ok(entries) }
     }
 
@@ -195,6 +198,8 @@ impl<'a> Parser<'a> {
                 next.new_cookies
                     .push(("set-cookie".to_owned(), format!("{name}={}; Path={path}", value.join(" "))));
             }
+            ("@setup", "") => next.is_setup = true,
+            ("@setup", _) => return Err("`# @setup` stands alone, above a request or `# @run`".to_owned()),
             ("@after", time) => {
                 let time_ns = sim::duration_text::parse(time.trim())
                     .map_err(|_| format!("`{time}` is no time such as `90s`, `5min` or `24h`"))?;

@@ -37,6 +37,7 @@ pub(crate) struct Seen<'a> {
     /// What it leads to.
     pub(crate) comment: String,
     pub(crate) has_failed: bool,
+    pub(crate) is_setup: bool,
     /// How far the clocks were set ahead before it.
     pub(crate) skipped: std::time::Duration,
     pub(crate) timer: std::time::Duration,
@@ -115,6 +116,7 @@ pub(crate) fn write(seen: &[Seen<'_>], host: &str) -> Written {
             if comment.is_empty() { String::new() } else { format!("# {}\n", comment.replace('\n', " ")) };
         text.extend((!skipped.is_zero()).then(|| format!("# @after {}s\n", skipped.as_secs())));
         text.extend((!one.timer.is_zero()).then(|| format!("# @timer {}ms\n", one.timer.as_millis())));
+        text.extend(one.is_setup.then_some("# @setup\n"));
         text.extend(one.callback.map(Callback::comments));
         let answer = match one.request.method == requests::RUN {
             true => captures(None).lines().skip(1).map(|line| format!("# @capture {line}\n")).collect(),

@@ -21,7 +21,7 @@ const RECEIVERS: [usize; 2] = [56, 64];
 /// Where a goroutine has its stack pointer while it waits. Its instruction pointer follows.
 const SAVED: usize = 56;
 /// The type of an ELF file that is loaded at any address.
-const MOVABLE: usize = 3;
+pub(super) const MOVABLE: usize = 3;
 /// The indexes of a function's table of inlined calls by address, and of its tree of them.
 const INLINED: [usize; 2] = [2, 3];
 
@@ -70,7 +70,7 @@ fn section(file: &[u8], name: &str) -> Option<(usize, usize)> {
     Some((word(file, header + 16, 8), word(file, header + 32, 8).min(file.len())))
 }
 
-fn text(bytes: &[u8], at: usize) -> &str {
+pub(super) fn text(bytes: &[u8], at: usize) -> &str {
     let text = bytes.get(at..).and_then(|rest| rest.split(|byte| *byte == 0).next());
     text.and_then(|text| std::str::from_utf8(text).ok()).unwrap_or_default()
 }

@@ -1,0 +1,3 @@
+POST http://localhost:8000/plain
+{"name": "ann"}
+HTTP 200
