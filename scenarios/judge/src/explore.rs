@@ -202,7 +202,7 @@ impl Lab {
                 }
             };
             let experiment = id.to_owned();
-            sim::node::record(match result {
+            crate::secrets::record(match result {
                 Ok(comparison) => Fact::Compare {
                     experiment,
                     json: self.application.wire.borrow().recorder.json(&comparison),
