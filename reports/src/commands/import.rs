@@ -32,7 +32,7 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
             eprintln!("{text}");
         }
     };
-    let mut project = arguments.compose.project(&arguments.file, &program.images, true)?;
+    let mut project = arguments.compose.project(&arguments.file, &program.images, true, None)?;
     let output = arguments.output.clone().unwrap_or_else(|| project.scenario_path());
     if output.exists() && !arguments.force {
         bail!("`{}` exists; `--force` replaces it, `--output` names another file", output.display());

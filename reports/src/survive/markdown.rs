@@ -6,17 +6,17 @@ use std::fmt::Write;
 
 pub(crate) fn markdown(survey: &Survey<'_>) -> String {
     let mut text = format!("### {}\n\n{}\n\n", escaped(&survey.title()), prose(&survey.effort()));
+    list(&mut text, "", survey.summary().map(|(label, answer)| format!("**{label}** {}", prose(&answer))));
     let warnings = survey.start.warnings.iter().map(|line| format!("**warning:** {}", prose(line)));
     let others = [survey.traffic(), survey.changes()].concat();
     list(&mut text, "", warnings.chain(others.iter().map(|line| prose(line))));
     let _ = write!(text, "\n#### {}\n\n", survey.verdict());
-    for (rank, finding) in (1..).zip(survey.findings()) {
-        let _ = writeln!(
-            text,
-            "{rank}. **{}** ({})",
-            prose(&words::headline(&finding)),
-            words::class(finding.class)
-        );
+    for (rank, (finding, is_told)) in (1..).zip(survey.told()) {
+        let _ =
+            writeln!(text, "{rank}. **{}** ({})", prose(&words::headline(&finding)), survey.label(&finding));
+        if !is_told {
+            continue;
+        }
         if let Some(told) = &finding.story {
             // Indented code can't be ended by what it holds.
             text.push('\n');

@@ -21,6 +21,8 @@ use tools::Tools;
 const SKIPPED: [&str; 6] = [".git", "node_modules", ".venv", "venv", "__pycache__", "target"];
 
 const SKIPPED_FILE: &str = "skipped.json";
+/// Has the [content](Recipe::content) of a finished build.
+const CONTENT_FILE: &str = "content";
 
 /// A finished build.
 pub(super) struct Built {
@@ -74,6 +76,30 @@ impl<'a> Build<'a> {
         }
     }
 
+    fn content(&self) -> String {
+        self.recipe.content(&[self.places.store.clone(), self.places.cache.clone()]).to_string()
+    }
+
+    /// A finished build of the same content, whichever folder its sources were in.
+    pub(super) fn equal(self, service: &'a str, say: &'a dyn Fn(&str)) -> Option<Built> {
+        let (content, mut all) = (self.content(), matching(&self.places.cache.join("builds"), "*"));
+        // The build that is newest is that of the other version, if that is equal.
+        all.sort_by_cached_key(|folder| {
+            folder.join(CONTENT_FILE).metadata().and_then(|file| file.modified()).ok()
+        });
+        let folder = all
+            .into_iter()
+            .rfind(|folder| fs::read_to_string(folder.join(CONTENT_FILE)).is_ok_and(|own| own == content))?;
+        Some(Self { tools: Tools::new(&folder, self.recipe, service, say), folder, ..self })
+            .filter(Self::exists)
+            .map(|build| build.built())
+    }
+
+    fn built(&self) -> Built {
+        let (path, gems) = (self.tools.runtime_path(), self.tools.gems());
+        Built { root: self.root(self.recipe.stages.len() - 1), path, gems, skipped: self.skipped() }
+    }
+
     /// Whether it was begun before, in files and folders of its own. Links in their place would have it write elsewhere.
     fn exists(&self) -> bool {
         let own = matching(&self.folder, "stage-*");
@@ -99,13 +125,13 @@ impl<'a> Build<'a> {
             fs::remove_dir_all(&self.folder)
                 .with_context(|| format!("`{}` can't be removed", self.folder.display()))?;
         }
-        let last = self.recipe.stages.len() - 1;
-        self.stage(last)?;
+        let _ = fs::remove_file(self.folder.join(CONTENT_FILE));
+        self.stage(self.recipe.stages.len() - 1)?;
         if has_consent {
             self.tools.finish()?;
         }
-        let (path, gems) = (self.tools.runtime_path(), self.tools.gems());
-        Ok(Some(Built { root: self.root(last), path, gems, skipped: self.skipped() }))
+        fs::write(self.folder.join(CONTENT_FILE), self.content())?;
+        Ok(Some(self.built()))
     }
 
     /// What the scripts have skipped when they last ran.

@@ -7,7 +7,6 @@ mod merge;
 mod revision;
 mod rollout;
 
-pub(crate) use contents::digest;
 pub use contents::{Line, sources};
 pub use declared::Declared;
 pub(crate) use declared::Document;
@@ -54,7 +53,7 @@ impl Description {
     /// The system of `plan`, whose files have `declared` more than that.
     pub fn new(plan: Plan, declared: Declared) -> Self {
         let objects = Setup::of(&plan).map(|setup| setup.objects);
-        Self { revealed: plan.revealed_settings().into_owned(), objects, plan, declared }
+        Self { revealed: plan.revealed_settings(), objects, plan, declared }
     }
 
     /// The same system, whose SQL database starts from `dump` in place of its own scripts.
@@ -63,9 +62,16 @@ impl Description {
         ensure!(dump.is_file(), "the dump `{}` isn't a file", dump.display());
         let suffix = [".sql", ".sql.gz"].into_iter().find(|suffix| name.ends_with(suffix));
         let suffix = suffix.context("a dump must be SQL, in a file `.sql` or `.sql.gz`: `pg_restore --no-owner -f dump.sql FILE` makes one")?;
-        let is_sql = |unit: &&str| self.instance(unit).is_some_and(|one| one.product.protocol.is_sql()) && self.kind(unit) == Kind::Store;
+        let is_sql = |unit: &&str| {
+            self.instance(unit).is_some_and(|one| one.product.protocol.is_sql())
+                && self.kind(unit) == Kind::Store
+        };
         let databases = Vec::from_iter(self.units().into_iter().filter(is_sql));
-        ensure!(databases.len() == 1, "`--dump` needs one PostgreSQL or MySQL; with {}, mount each dump below `{SCRIPTS}`", databases.len());
+        ensure!(
+            databases.len() == 1,
+            "`--dump` needs one PostgreSQL or MySQL; with {}, mount each dump below `{SCRIPTS}`",
+            databases.len()
+        );
         let role = databases[0].to_owned();
         for key in ["volumes", "texts"] {
             let mut words = self.words(&role, key);
@@ -80,7 +86,8 @@ impl Description {
     #[must_use]
     pub fn next(mut self) -> Self {
         for role in BTreeSet::from_iter(self.plan.nodes.iter().map(|node| node.role.clone())) {
-            let [next, bad] = ["next", "bad-env"].map(|key| Some(self.key(&role, key).to_owned()).filter(|value| !value.is_empty()));
+            let [next, bad] = ["next", "bad-env"]
+                .map(|key| Some(self.key(&role, key).to_owned()).filter(|value| !value.is_empty()));
             let env = bad.map(|bad| (format!("{role}.env"), format!("{} {bad}", self.key(&role, "env"))));
             self.plan.settings.extend(next.map(|run| (format!("{role}.run"), run)).into_iter().chain(env));
         }
@@ -125,7 +132,9 @@ impl Description {
             let own = objects.workloads.iter().filter(|workload| workload.kind != cluster::Kind::CronJob);
             return own.map(|workload| workload.role.as_str()).collect();
         }
-        let mut roles = Vec::from_iter(self.plan.nodes.iter().filter(|node| !node.is_client()).map(|node| node.role.as_str()));
+        let mut roles = Vec::from_iter(
+            self.plan.nodes.iter().filter(|node| !node.is_client()).map(|node| node.role.as_str()),
+        );
         roles.dedup();
         roles.retain(|role| self.key(role, crate::outside::KEY) != "true");
         roles
@@ -145,9 +154,14 @@ impl Description {
     }
 
     fn kind(&self, unit: &str) -> Kind {
-        let is_server = |one: &Instance| one.login().is_some() || one.product.runs_server(&one.config.command);
+        let is_server =
+            |one: &Instance| one.login().is_some() || one.product.runs_server(&one.config.command);
         match self.instance(unit).filter(is_server) {
-            _ if self.key(unit, "once") == "true" || self.workload(unit).is_some_and(|one| one.kind.ends()) => Kind::Job,
+            _ if self.key(unit, "once") == "true"
+                || self.workload(unit).is_some_and(|one| one.kind.ends()) =>
+            {
+                Kind::Job
+            }
             Some(instance) if instance.product.kind.holds_data() => Kind::Store,
             Some(_) => Kind::Proxy,
             None => Kind::Server,
@@ -162,15 +176,23 @@ fn joined(words: &[String]) -> String {
 
 /// Compares two versions. The files and folders in `skipped` belong to neither.
 pub fn compare(old: Description, new: &Description, skipped: &[PathBuf]) -> Result<Comparison> {
-    ensure!(old.objects.is_some() == new.objects.is_some(), "only one version is a cluster: compare two of a kind");
+    ensure!(
+        old.objects.is_some() == new.objects.is_some(),
+        "only one version is a cluster: compare two of a kind"
+    );
     let old = &merge::with_own_secrets(old, new);
-    let (mut names, skipped) = (new.units(), Vec::from_iter(skipped.iter().filter_map(|path| path.canonicalize().ok())));
+    let (mut names, skipped) =
+        (new.units(), Vec::from_iter(skipped.iter().filter_map(|path| path.canonicalize().ok())));
     names.extend(old.units().into_iter().filter(|name| new.roles(name).is_empty()));
     let all = Vec::from_iter(names.iter().map(|name| Differences::of([old, new], name, &skipped)));
     let mut change = rollout::derive([old, new], &names, &all)?;
     let plan = merge::plan([old, new], &mut change, &all, &skipped)?;
-    let sentence = |(name, own): (&&str, &Differences)| (!own.words.is_empty()).then(|| format!("{name}: {}", own.words.join("; ")));
-    let is_dormant = |(unit, own): &(&Unit, &Differences)| !unit.is_changed() && !own.words.is_empty() && unit.is_in(Version::New);
+    let sentence = |(name, own): (&&str, &Differences)| {
+        (!own.words.is_empty()).then(|| format!("{name}: {}", own.words.join("; ")))
+    };
+    let is_dormant = |(unit, own): &(&Unit, &Differences)| {
+        !unit.is_changed() && !own.words.is_empty() && unit.is_in(Version::New)
+    };
     let dormant = change.units.iter().zip(&all).filter(is_dormant);
     let mut steps = rollout::sentences(&change);
     steps.extend(dormant.map(|(unit, _)| format!("{} runs only in a new installation", unit.name)));

@@ -13,6 +13,7 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+use crate::change::Document;
 use crate::dockerfile::image_name;
 use crate::files::{self, folder_of};
 use crate::model::{Container, System};
@@ -100,6 +101,7 @@ pub(super) fn read(path: &Path, files: &[PathBuf], notes: &mut Vec<String>) -> R
     check_order(&containers).with_context(|| format!("`{first}`"))?;
     let profiles = scope.peek("COMPOSE_PROFILES").into_iter().flat_map(|names| names.split(','));
     Ok(System {
+        documents: documents(&document),
         name: document.get("name").and_then(text),
         project,
         containers,
@@ -109,6 +111,25 @@ pub(super) fn read(path: &Path, files: &[PathBuf], notes: &mut Vec<String>) -> R
         outside,
         cluster: None,
     })
+}
+
+fn documents(document: &Value) -> Vec<Document> {
+    let json = |value| serde_json::to_value(value).unwrap_or_default();
+    let services = yaml::entries(document.get("services")).map(|(title, service)| Document {
+        role: Some(crate::service::role(&title)),
+        title,
+        value: json(service),
+        ignored: ignored::of_service(service),
+    });
+    let title = "the compose file".to_owned();
+    services
+        .chain([Document {
+            title,
+            role: None,
+            value: json(document),
+            ignored: ignored::of_project(document),
+        }])
+        .collect()
 }
 
 fn unset_note(unset: &BTreeSet<String>, folder: &Path) -> Option<String> {

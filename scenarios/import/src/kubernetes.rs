@@ -69,7 +69,7 @@ impl<'a> Context<'a> {
 pub(super) fn read(path: &Path, selection: &Selection, notes: &mut Vec<String>) -> Result<System> {
     let path = &sources::rendered_folder(path).unwrap_or_else(|| path.to_owned());
     let overlay = overlay::Overlay::at(path);
-    let (objects, outside) = (sources::read(path, &selection.files, &overlay, notes)?, Outside::default());
+    let (objects, outside) = (sources::read(path, selection, &overlay, notes)?, Outside::default());
     notes.extend(gitops::commands(&objects));
     let workloads = workload::declared(&objects)?;
     ensure!(
@@ -122,6 +122,7 @@ pub(super) fn read(path: &Path, selection: &Selection, notes: &mut Vec<String>) 
         users.entry(crate::outside::KEY.to_owned()).or_insert_with(|| true.to_string());
     }
     Ok(System {
+        documents: objects.iter().map(|object| document_of(object, &workloads)).collect(),
         project: name.clone(),
         name: Some(name),
         containers,
@@ -130,6 +131,19 @@ pub(super) fn read(path: &Path, selection: &Selection, notes: &mut Vec<String>) 
         outside,
         ..System::default()
     })
+}
+
+fn document_of(object: &Object, workloads: &[Declared<'_>]) -> crate::change::Document {
+    let role = workloads
+        .iter()
+        .find(|workload| std::ptr::eq(workload.object, object))
+        .map(|workload| workload.role.clone());
+    crate::change::Document {
+        title: object.title(),
+        role,
+        value: object.value().clone(),
+        ignored: Vec::new(),
+    }
 }
 
 /// The annotations of `object` that are keys of a scenario, with their values in TOML.

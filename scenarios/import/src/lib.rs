@@ -5,6 +5,7 @@
 #![cfg(not(live))]
 
 mod build;
+pub mod change;
 mod command;
 mod compose;
 mod dockerfile;
@@ -46,6 +47,8 @@ pub struct Selection {
     pub hosts: Option<u32>,
     /// The number of its zones.
     pub zones: Option<u32>,
+    /// For the old version of a change, the new one. It takes that one's release name, and leaves its images alone.
+    pub successor: Option<PathBuf>,
 }
 
 /// The services of a compose file that can run here.
@@ -67,6 +70,9 @@ pub struct Project {
     workload: Vec<(String, String)>,
     /// What a build says before it runs on the host.
     fallbacks: Vec<String>,
+    documents: Vec<change::Document>,
+    /// Whether it is the old version of a change.
+    is_old: bool,
     /// What differs from `docker compose up`.
     pub notes: Vec<String>,
     /// Why the application can't run, if what is left serves no users.
@@ -107,7 +113,20 @@ impl Project {
     pub fn read_with(path: &Path, arguments: &Selection, images: Option<Images<'_>>) -> Result<Self> {
         let mut notes = Vec::new();
         let (system, path) = declared(path, arguments, &mut notes)?;
-        let System { name, project, containers, profiles, workload, ignored, outside, mut cluster } = system;
+        let System {
+            name,
+            project,
+            mut containers,
+            profiles,
+            workload,
+            ignored,
+            outside,
+            mut cluster,
+            documents,
+        } = system;
+        if arguments.successor.is_some() && images.is_some_and(|images| images.may_build) {
+            shipped::rename_builds(&mut containers, &project);
+        }
         let profiles = if arguments.profile.is_empty() { &profiles } else { &arguments.profile };
         let finder = images.map(|images| shipped::Finder::new(images, &project));
         let (mut finder, count) = (finder.transpose()?, containers.len());
@@ -139,7 +158,7 @@ impl Project {
         let whole = files::whole(&path);
         notes.extend(notes::differences(&services, &ignored));
         services.iter().for_each(|service| service.note_env_file(&outside));
-        let hidden = outside.hidden();
+        let hidden = outside.hidden(&secrets::project_names(name.as_deref(), &whole));
         notes
             .iter_mut()
             .for_each(|note| *note = sim::text::harmless(&hidden.conceal(note).replace('\n', " ")));
@@ -156,6 +175,8 @@ impl Project {
             mail_hosts,
             workload,
             fallbacks: finder.map(shipped::Finder::fallbacks).unwrap_or_default(),
+            documents,
+            is_old: arguments.successor.is_some(),
             notes,
             missing_application,
         })
@@ -198,7 +219,11 @@ impl Project {
         for service in &mut self.services {
             if let Some(recipe) = service.to_build() {
                 let built = match places {
-                    Some(places) => build::Build::new(recipe, places, &service.name, say).run(is_asked),
+                    Some(places) => {
+                        let build = || build::Build::new(recipe, places, &service.name, say);
+                        let equal = self.is_old.then(|| build().equal(&service.name, say)).flatten();
+                        equal.map_or_else(|| build().run(is_asked), |built| Ok(Some(built)))
+                    }
                     None if is_asked => bail!("there is no folder to build in: set XDG_CACHE_HOME"),
                     None => Ok(None),
                 };

@@ -22,6 +22,8 @@ pub(super) struct System {
     /// Keys beside the containers that have no effect here.
     pub(super) ignored: Vec<String>,
     pub(super) outside: Outside,
+    /// All of it as it is written, to compare two versions by.
+    pub(super) documents: Vec<crate::change::Document>,
     /// What runs the containers, unless Docker does.
     pub(super) cluster: Option<crate::kubernetes::Cluster>,
 }

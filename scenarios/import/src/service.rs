@@ -128,10 +128,8 @@ impl Service {
         service
     }
 
-    /// Its role. The nodes of the role `client` are those of the workload.
     pub(super) fn role(&self) -> String {
-        let role = role_name(&self.name).unwrap_or_else(|| "service".to_owned());
-        if role == CLIENT_ROLE { format!("{role}-app") } else { role }
+        role(&self.name)
     }
 
     /// Notes the values of a `.env` among its files, which its program may read and print.
@@ -369,6 +367,12 @@ impl Service {
             self.mounts.push((source.to_owned(), target.to_owned()));
         }
     }
+}
+
+/// The role of the service `name`. The nodes of the role `client` are those of the workload.
+pub(super) fn role(name: &str) -> String {
+    let role = role_name(name).unwrap_or_else(|| "service".to_owned());
+    if role == CLIENT_ROLE { format!("{role}-app") } else { role }
 }
 
 /// Refuses services whose roles would have the same name.

@@ -25,6 +25,17 @@ pub(super) struct Pin {
     pub(super) image: Arc<Image>,
 }
 
+/// Gives the images that `containers` build other names, so that the team's own keep theirs.
+pub(super) fn rename_builds(containers: &mut [Container], project: &str) {
+    for built in Vec::from_iter(containers.iter().filter(|container| container.build.is_some()).cloned()) {
+        let is_user = |one: &&mut Container| {
+            one.name == built.name || !one.image.is_empty() && one.image == built.image
+        };
+        let name = format!("{project}-{}:hogwash-old", built.name.to_ascii_lowercase());
+        containers.iter_mut().filter(is_user).for_each(|container| container.image.clone_from(&name));
+    }
+}
+
 /// Finds the images of one project.
 pub(super) struct Finder<'a> {
     images: Images<'a>,

@@ -21,6 +21,7 @@ mod observe;
 mod requests;
 mod rules;
 mod scripts;
+mod secrets;
 mod settings;
 mod stores;
 pub mod timeline;
@@ -31,7 +32,7 @@ use invariants::effects::{AIMS, ALL_AIMS};
 use lesson::Lesson;
 pub use load::PAUSE;
 pub use observe::report::{self, Report};
-pub use scripts::matching;
+pub use scripts::{matching, recording_variables};
 use serde::{Deserialize, Serialize};
 use sim::history::Fact;
 use sim::plan::{Plan, Workload};
@@ -81,6 +82,9 @@ pub struct Study {
     pub is_home_refused: bool,
     /// The queues whose workers stop to take jobs without faults, with the number of jobs that wait.
     pub piles: BTreeMap<String, usize>,
+    /// By operation, how its job ends in an error without faults.
+    #[serde(default)]
+    pub failed_jobs: BTreeMap<String, String>,
     lesson: Lesson,
 }
 
@@ -274,8 +278,9 @@ pub fn client(client: Client, study: Option<Result<String, String>>, ready: Task
     })
 }
 
-fn record(learned: &Result<impl Serialize, Failure>) {
-    sim::node::record(Fact::Lesson { json: serde_json::to_string(learned).expect("its keys are texts") });
+fn record<T: Serialize + serde::de::DeserializeOwned>(learned: &Result<T, Failure>) {
+    let json = serde_json::to_string(learned).expect("its keys are texts");
+    secrets::record_as::<Result<T, Failure>>(Fact::Lesson { json });
 }
 
 async fn work(

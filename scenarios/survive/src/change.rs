@@ -52,7 +52,9 @@ impl System<'_> {
                 let mut rehearsal = Rehearsal { unfinished: Some(String::new()), ..Rehearsal::default() };
                 loop {
                     match arriving.recv_timeout(Duration::from_secs(1)) {
-                        Ok(Fact::Lesson { json }) => serde_json::from_str(&json).into_iter().for_each(|news| rehearsal.hear(news, on)),
+                        Ok(Fact::Lesson { json }) => {
+                            serde_json::from_str(&json).into_iter().for_each(|news| rehearsal.hear(news, on))
+                        }
                         Err(RecvTimeoutError::Disconnected) => {
                             // After an error of the run, nothing counts.
                             stop.store(true, Ordering::Relaxed);
@@ -67,7 +69,9 @@ impl System<'_> {
             watching.results = None;
             let mut rehearsal = listening.join().unwrap_or_default();
             let why = cut.map(|cut| cut.to_string()).or(watching.all().error.filter(|_| !self.is_late()));
-            rehearsal.unfinished = rehearsal.unfinished.map(|_| why.unwrap_or_else(|| "the rehearsal has ended early".to_owned()));
+            rehearsal.unfinished = rehearsal
+                .unfinished
+                .map(|_| why.unwrap_or_else(|| "the rehearsal has ended early".to_owned()));
             rehearsal.run = report.stored.map(|stored| stored.name());
             Ok(rehearsal)
         })
@@ -90,7 +94,8 @@ impl Rehearsal {
 
     /// Adds an answer for each part of the change that is `unapplied`, and for what wasn't asked.
     pub fn add_gaps(&mut self, unapplied: &[String]) {
-        let unapplied = (!unapplied.is_empty()).then(|| ("unapplied", "the parts of the change that aren't applied", unapplied.join("; ")));
+        let unapplied = (!unapplied.is_empty())
+            .then(|| ("unapplied", "the parts of the change that aren't applied", unapplied.join("; ")));
         let unfinished = self.unfinished.clone().map(|why| ("unfinished", "the remaining questions", why));
         for (id, text, why) in unapplied.into_iter().chain(unfinished) {
             let question = Question::new(id, text);
@@ -106,7 +111,9 @@ impl Rehearsal {
     /// Its answers, as a survey has them.
     pub fn answers(&self, change: &Change, sources: &Sources<'_>) -> Vec<Answer> {
         let answer = |change::Answer { question, findings, unjudged }: &change::Answer| {
-            let broken = Vec::from_iter(findings.iter().map(|finding| self.broken(finding, question, change, sources)));
+            let broken = Vec::from_iter(
+                findings.iter().map(|finding| self.broken(finding, question, change, sources)),
+            );
             let answer = Answer {
                 id: question.id.clone(),
                 question: question.text.clone(),
@@ -123,17 +130,28 @@ impl Rehearsal {
         self.answers.iter().map(answer).collect()
     }
 
-    fn broken(&self, finding: &Finding, question: &Question, change: &Change, sources: &Sources<'_>) -> Broken {
+    fn broken(
+        &self,
+        finding: &Finding,
+        question: &Question,
+        change: &Change,
+        sources: &Sources<'_>,
+    ) -> Broken {
         let severity = match finding.harm {
             _ if !finding.fails(change) => Severity::Low,
             Harm::NoStart | Harm::Fails | Harm::JobFails | Harm::Lost | Harm::Repeated => Severity::High,
             _ => Severity::Medium,
         };
-        let (headline, mut steps) = (words::headline(finding), sources.steps(finding, change, &self.migration));
+        let (headline, mut steps) =
+            (words::headline(finding), sources.steps(finding, change, &self.migration));
         steps.iter_mut().take(1).for_each(|step| step.weight = Weight::Cause);
         let mut evidence = finding.wrong.clone();
         evidence.extend((!finding.stage.is_reached).then(|| words::unreached(finding).to_owned()));
-        evidence.extend(finding.fails(change).then(|| format!("if that is intended, add to the rules file: {}", finding.accepting())));
+        evidence.extend(
+            finding
+                .fails(change)
+                .then(|| format!("if that is intended, add to the rules file: {}", finding.accepting())),
+        );
         let story = Story {
             headline: headline.clone(),
             question: question.text.clone(),

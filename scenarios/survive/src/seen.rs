@@ -194,9 +194,10 @@ impl Watching {
         self.rounds.observe(event);
         match (&event.fact, &self.results) {
             (Fact::RunError { .. }, _) => self.results = None,
-            (Fact::Compare { .. } | Fact::Untested { .. } | Fact::Rule { .. }, Some(results)) => {
-                drop(results.send(event.fact.clone()))
-            }
+            (
+                Fact::Compare { .. } | Fact::Untested { .. } | Fact::Rule { .. } | Fact::Lesson { .. },
+                Some(results),
+            ) => drop(results.send(event.fact.clone())),
             _ => {}
         }
         match &event.fact {

@@ -35,6 +35,7 @@ impl ComposeArgs {
         path: &Path,
         sources: &images::Sources,
         is_to_run: bool,
+        successor: Option<&Path>,
     ) -> anyhow::Result<Project> {
         let Self { files, profile, without, build, hosts, zones } = self;
         let selection = Selection {
@@ -43,6 +44,7 @@ impl ComposeArgs {
             without: without.clone(),
             hosts: *hosts,
             zones: *zones,
+            successor: successor.map(Path::to_owned),
         };
         Project::read_with(path, &selection, Some(Images { sources, may_build: *build && is_to_run }))
     }

@@ -3,6 +3,7 @@
 use super::{SurviveArgs, costs, say, say_notes};
 use crate::program::Program;
 use anyhow::{Result, bail};
+use import::change::Declared;
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
@@ -17,6 +18,7 @@ pub(super) struct Described {
     /// What differs from the system as it is deployed.
     pub(super) notes: Vec<String>,
     pub(super) is_imported: bool,
+    pub(super) declared: Declared,
     /// The file that describes it, unless it is built in.
     pub(super) file: Option<PathBuf>,
     /// The services whose Dockerfiles install something that `--build` hasn't.
@@ -30,13 +32,22 @@ pub(super) struct Described {
 }
 
 pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
+    described_as(program, arguments, None)
+}
+
+/// With a `successor`, it is the old version of that system.
+pub(super) fn described_as(
+    program: &Program,
+    arguments: &SurviveArgs,
+    successor: Option<&Path>,
+) -> Result<Described> {
     let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
-    let mut skipped = BTreeMap::new();
+    let (mut skipped, mut declared) = (BTreeMap::new(), Declared::of_scenario(path));
     let (mut is_guessed, mut file) = (false, path.to_owned());
     let is_imported = import::is_compose(path) || import::is_kubernetes(path);
     let scenario = if is_imported {
-        let mut project = arguments.compose.project(path, &program.images, !arguments.list)?;
+        let mut project = arguments.compose.project(path, &program.images, !arguments.list, successor)?;
         if !arguments.list {
             let built = match project.missing() {
                 Some(missing) => Err(anyhow::Error::msg(missing)),
@@ -48,7 +59,7 @@ pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<De
         }
         let origin = project.scenario_path();
         let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
-        skipped = project.skipped_steps();
+        (skipped, declared) = (project.skipped_steps(), project.declared());
         (is_guessed, file) = (!project.has_rate(), project.path.clone());
         let mut scenario = Scenario::parse(text.as_bytes(), &origin.display().to_string(), stack)?;
         project.fill_secrets(&mut scenario.secrets);
@@ -80,6 +91,7 @@ pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<De
         plan: system::prepared(plan),
         notes,
         is_imported,
+        declared,
         file: file.exists().then_some(file),
         unbuilt,
         skipped,

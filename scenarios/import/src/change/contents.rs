@@ -1,7 +1,9 @@
 //! Compares files and folders by their content, wherever they are.
 #![expect(clippy::disallowed_methods, reason = "a project's files are the host's")]
 
-use crate::files::read_text;
+use crate::dockerfile::Recipe;
+use crate::dockerfile::steps::{Source, Step};
+use crate::files::{matching, read_text};
 use sim::history::Digest;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -54,17 +56,25 @@ pub(super) fn differing(roots: [&Path; 2], skipped: &[PathBuf]) -> Vec<PathBuf> 
 
 fn collect(roots: [&Path; 2], path: &Path, skipped: &[PathBuf], (found, most): (&mut Vec<PathBuf>, usize)) {
     let [one, other] = roots.map(|root| below(root, path));
-    if found.len() >= most || path.iter().count() > DEPTH_MAX || one.canonicalize().ok() == other.canonicalize().ok() {
+    if found.len() >= most
+        || path.iter().count() > DEPTH_MAX
+        || one.canonicalize().ok() == other.canonicalize().ok()
+    {
         return;
     }
     if one.is_file() || other.is_file() {
-        let look = |path: &Path| path.metadata().ok().map(|file| (file.is_file(), file.len(), file.mode() & 0o100));
-        found.extend((look(&one) != look(&other) || fs::read(&one).ok() != fs::read(&other).ok()).then(|| path.to_owned()));
+        let look =
+            |path: &Path| path.metadata().ok().map(|file| (file.is_file(), file.len(), file.mode() & 0o100));
+        found.extend(
+            (look(&one) != look(&other) || fs::read(&one).ok() != fs::read(&other).ok())
+                .then(|| path.to_owned()),
+        );
         return;
     }
     let known = found.len();
     // A report that hogwash writes may be in both.
-    let is_own = |name: &&OsString| other.join(name).canonicalize().ok().is_none_or(|path| !skipped.contains(&path));
+    let is_own =
+        |name: &&OsString| other.join(name).canonicalize().ok().is_none_or(|path| !skipped.contains(&path));
     for name in names(&one, skipped).union(&names(&other, skipped)).filter(is_own) {
         collect(roots, &path.join(name), skipped, (found, if has_packages(path) { known + 1 } else { most }));
     }
@@ -80,14 +90,16 @@ pub fn sources(path: &Path, is_skipped: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> 
         if next.is_file() {
             files.push(next);
         } else if next == path || !next.is_symlink() && (!has_packages(&next) || next.ends_with("vendor")) {
-            open.extend(names(&next, &[]).iter().map(|name| next.join(name)).filter(|inner| !is_skipped(inner)));
+            open.extend(
+                names(&next, &[]).iter().map(|name| next.join(name)).filter(|inner| !is_skipped(inner)),
+            );
         }
     }
     files
 }
 
 /// A digest of those files, with their names below `path`.
-pub(crate) fn digest(path: &Path, is_skipped: &dyn Fn(&Path) -> bool) -> Digest {
+fn digest(path: &Path, is_skipped: &dyn Fn(&Path) -> bool) -> Digest {
     let line = |file: &PathBuf| {
         let mode = file.metadata().map_or(0, |file| file.mode() & 0o100);
         format!("{:?} {mode} {}\n", file.strip_prefix(path), Digest::of(&fs::read(file).unwrap_or_default()))
@@ -95,16 +107,41 @@ pub(crate) fn digest(path: &Path, is_skipped: &dyn Fn(&Path) -> bool) -> Digest 
     Digest::of(String::from_iter(sources(path, is_skipped).iter().map(line)).as_bytes())
 }
 
+impl Recipe {
+    /// A digest of its steps and of the files that they copy, which is the same in any folder.
+    pub(crate) fn content(&self, skipped: &[PathBuf]) -> Digest {
+        let is_skipped = |path: &Path| self.ignored.has(path) || skipped.iter().any(|own| own == path);
+        let mut text = format!("{:?}", self.stages);
+        for step in self.stages.iter().flat_map(|stage| &stage.steps) {
+            let Step::Copy { from: Source::Folder(folder), patterns, .. } = step else { continue };
+            let copied = patterns
+                .iter()
+                .flat_map(|pattern| matching(folder, pattern))
+                .filter(|path| !is_skipped(path));
+            text.extend(copied.map(|path| format!("{path:?} {}", digest(&path, &is_skipped))));
+        }
+        Digest::of(text.replace(&*self.context.to_string_lossy(), ".").as_bytes())
+    }
+}
+
 /// The lines that the second of each pair of files or folders has, and the first lacks.
 pub(super) fn added_lines(pairs: &[[PathBuf; 2]], skipped: &[PathBuf]) -> Vec<Line> {
     let (mut lines, builds) = (BTreeSet::new(), images::user_cache().map(|cache| cache.join("builds")));
-    for [old, new] in pairs.iter().filter(|[_, new]| builds.as_ref().is_none_or(|builds| !new.starts_with(builds))) {
+    for [old, new] in
+        pairs.iter().filter(|[_, new]| builds.as_ref().is_none_or(|builds| !new.starts_with(builds)))
+    {
         for path in differing([old, new], skipped) {
-            let (file, before) = (crate::files::whole(&below(new, &path)), read_text(&below(old, &path)).ok());
+            let (file, before) =
+                (crate::files::whole(&below(new, &path)), read_text(&below(old, &path)).ok());
             let text = read_text(&file).ok().filter(|text| !text.contains('\0')).unwrap_or_default();
             let known = BTreeSet::from_iter(before.iter().flat_map(|text| text.lines()));
             let added = (1..).zip(text.lines()).filter(|(_, line)| !known.contains(line));
-            lines.extend(added.map(|(number, text)| Line { file: file.clone(), number, text: text.to_owned(), is_in_new_file: before.is_none() }));
+            lines.extend(added.map(|(number, text)| Line {
+                file: file.clone(),
+                number,
+                text: text.to_owned(),
+                is_in_new_file: before.is_none(),
+            }));
         }
     }
     lines.into_iter().collect()

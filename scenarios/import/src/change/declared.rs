@@ -36,7 +36,11 @@ pub struct Declared {
 impl Project {
     /// What its files say beyond its scenario.
     pub fn declared(&self) -> Declared {
-        Declared { path: files::whole(&self.path), documents: self.documents.clone(), services: self.services.clone() }
+        Declared {
+            path: files::whole(&self.path),
+            documents: self.documents.clone(),
+            services: self.services.clone(),
+        }
     }
 }
 
@@ -56,26 +60,39 @@ impl Declared {
 
     /// The document of `role`; null without one.
     pub(super) fn value(&self, role: &str) -> &Value {
-        self.documents.iter().find(|document| document.role.as_deref() == Some(role)).map_or(&Value::Null, |one| &one.value)
+        self.documents
+            .iter()
+            .find(|document| document.role.as_deref() == Some(role))
+            .map_or(&Value::Null, |one| &one.value)
     }
 
     /// The files that describe both versions, and the sources of their builds.
     pub(super) fn pairs(&self, new: &Self) -> Vec<[PathBuf; 2]> {
         let context = |own: &Self, role: &str| Some(own.service(role)?.recipe.as_ref()?.context.clone());
-        let built = new.services.iter().filter_map(|one| Some([context(self, &one.role())?, context(new, &one.role())?]));
-        built.chain([[self.path.clone(), new.path.clone()], [self, new].map(|own| own.folder().join(".env"))]).collect()
+        let built = new
+            .services
+            .iter()
+            .filter_map(|one| Some([context(self, &one.role())?, context(new, &one.role())?]));
+        built
+            .chain([[self.path.clone(), new.path.clone()], [self, new].map(|own| own.folder().join(".env"))])
+            .collect()
     }
 
     /// The values in a document by their path, without the project's folder.
     fn leaves(&self, title: &str) -> BTreeMap<Vec<String>, String> {
         let documents = self.documents.iter().filter(|document| document.title == title);
-        let (mut open, mut all) = (Vec::from_iter(documents.map(|document| (Vec::new(), &document.value))), BTreeMap::new());
+        let (mut open, mut all) =
+            (Vec::from_iter(documents.map(|document| (Vec::new(), &document.value))), BTreeMap::new());
         let folder = self.folder().display().to_string();
         while let Some((path, value)) = open.pop() {
             let inner = |key: String| [&path[..], &[key]].concat();
             match value {
-                Value::Object(members) => open.extend(members.iter().map(|(key, member)| (inner(key.clone()), member))),
-                Value::Array(items) => open.extend(items.iter().enumerate().map(|(at, item)| (inner(at.to_string()), item))),
+                Value::Object(members) => {
+                    open.extend(members.iter().map(|(key, member)| (inner(key.clone()), member)))
+                }
+                Value::Array(items) => {
+                    open.extend(items.iter().enumerate().map(|(at, item)| (inner(at.to_string()), item)))
+                }
                 other => _ = all.insert(path, other.to_string().replace(&folder, ".")),
             }
         }
@@ -102,9 +119,12 @@ pub(super) fn unapplied(versions @ [old, new]: [&Description; 2], skipped: &[Pat
         let name = &service.name;
         if earlier.image != service.image && !(earlier.is_shipped() && service.is_shipped()) {
             let images = format!("{} and {}", earlier.image, service.image);
-            all.insert(format!("the image of {name}: {images} aren't both on this host, and `--pull` fetches them"));
+            all.insert(format!(
+                "the image of {name}: {images} aren't both on this host, and `--pull` fetches them"
+            ));
         }
-        let is_stale = is_unbuilt(earlier) || is_unbuilt(service) || digests[0].is_some() && digests[0] == digests[1];
+        let is_stale =
+            is_unbuilt(earlier) || is_unbuilt(service) || digests[0].is_some() && digests[0] == digests[1];
         if is_stale && content(earlier) != content(service) {
             all.insert(format!("the build of {name}: `--build` builds both versions"));
         } else if earlier.skipped_steps() != service.skipped_steps() {
@@ -115,26 +135,39 @@ pub(super) fn unapplied(versions @ [old, new]: [&Description; 2], skipped: &[Pat
 }
 
 /// What isn't applied of a document that differs at `paths`. If it `is_whole`, it is added or removed.
-fn of_document(own: &Description, document: &Document, paths: &BTreeSet<&Vec<String>>, is_whole: bool) -> Option<String> {
+fn of_document(
+    own: &Description,
+    document: &Document,
+    paths: &BTreeSet<&Vec<String>>,
+    is_whole: bool,
+) -> Option<String> {
     let Document { title, role, value, ignored } = document;
     paths.iter().find(|path| !path.starts_with(&["metadata".to_owned(), "labels".to_owned()]))?;
-    let runs = |role: &str| own.units().contains(&role) && own.key(role, cluster::STAND_IN) != StandIn::Always.word();
+    let runs = |role: &str| {
+        own.units().contains(&role) && own.key(role, cluster::STAND_IN) != StandIn::Always.word()
+    };
     let fields = match (role, value["kind"].as_str().filter(|_| own.objects.is_some())) {
-        (Some(role), _) if !runs(role) => return Some(format!("{title}: its program doesn't run in a rehearsal")),
+        (Some(role), _) if !runs(role) => {
+            return Some(format!("{title}: its program doesn't run in a rehearsal"));
+        }
         (None, Some("ConfigMap" | "Secret" | "Service")) => return None,
         (None, Some(_)) => return Some(format!("{title}: it has no effect in a rehearsal")),
         _ if is_whole => return None,
         (Some(_), Some(_)) => {
-            let is_applied = |path: &Vec<String>| path.iter().any(|key| APPLIED.split_whitespace().any(|one| one == key));
+            let is_applied =
+                |path: &Vec<String>| path.iter().any(|key| APPLIED.split_whitespace().any(|one| one == key));
             Vec::from_iter(paths.iter().filter(|path| !is_applied(path)).map(|path| path.join(".")))
         }
         (_, None) => {
             let differs = |key: &&String| {
-                let is_within = |path: &&Vec<String>| key.starts_with(&path[0]) && key.split('.').all(|part| path.iter().any(|own| own == part));
+                let is_within = |path: &&Vec<String>| {
+                    key.starts_with(&path[0]) && key.split('.').all(|part| path.iter().any(|own| own == part))
+                };
                 *key != "deploy.update_config" && paths.iter().any(is_within)
             };
             ignored.iter().filter(differs).cloned().collect()
         }
     };
-    (!fields.is_empty()).then(|| format!("{} of {title}: that has no effect in a rehearsal", crate::notes::some_of(&fields)))
+    (!fields.is_empty())
+        .then(|| format!("{} of {title}: that has no effect in a rehearsal", crate::notes::some_of(&fields)))
 }

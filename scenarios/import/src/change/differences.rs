@@ -27,7 +27,11 @@ pub(super) struct Differences {
 
 fn assignments(text: &str) -> BTreeMap<String, String> {
     let words = programs::words(text).unwrap_or_default();
-    words.iter().filter_map(|word| word.split_once('=')).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    words
+        .iter()
+        .filter_map(|word| word.split_once('='))
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect()
 }
 
 fn unequal<T: PartialEq>([old, new]: &[BTreeMap<String, T>; 2]) -> Vec<String> {
@@ -46,7 +50,10 @@ impl Differences {
             let known = all.words.len();
             all.compare_files(versions, role, skipped);
             all.compare_keys(versions, role, skipped);
-            all.words[known..].iter_mut().filter(|_| *role != unit).for_each(|words| *words += &format!(" of {role}"));
+            all.words[known..]
+                .iter_mut()
+                .filter(|_| *role != unit)
+                .for_each(|words| *words += &format!(" of {role}"));
         }
         let [before, after] = versions.map(|version| version.replicas(unit));
         if before != after {
@@ -69,11 +76,17 @@ impl Differences {
             self.has_settings |= earlier.is_none();
             let earlier = earlier.unwrap_or_else(|| "/dev/null/none".into());
             let paths = contents::differing([&earlier, &source], skipped);
-            files.extend(paths.iter().map(|path| contents::below(Path::new(&target), path).display().to_string()));
+            files.extend(
+                paths.iter().map(|path| contents::below(Path::new(&target), path).display().to_string()),
+            );
             if !paths.is_empty() {
-                let is_built = versions[1].declared.service(role).is_some_and(|one| one.files.iter().any(|(_, own)| *own == target));
+                let is_built = versions[1]
+                    .declared
+                    .service(role)
+                    .is_some_and(|one| one.files.iter().any(|(_, own)| *own == target));
                 self.has_settings |= is_built;
-                self.has_code |= source.is_dir() || versions[1].words(role, "run").iter().take(3).any(|word| target.ends_with(word));
+                self.has_code |= source.is_dir()
+                    || versions[1].words(role, "run").iter().take(3).any(|word| target.ends_with(word));
                 self.sources.push([earlier, source]);
             }
         }
@@ -93,13 +106,21 @@ impl Differences {
             self.setting("the image");
         }
         let mut variables = unequal(&versions.map(|version| assignments(version.clear(role, "env"))));
-        if versions.iter().any(|version| version.declared.service(role).is_some_and(|one| one.installed.is_some())) {
+        if versions
+            .iter()
+            .any(|version| version.declared.service(role).is_some_and(|one| one.installed.is_some()))
+        {
             // These lead into the build's folder.
-            let is_built = variables.extract_if(.., |name| ["PATH", "GEM_HOME"].contains(&name.as_str())).count() > 0;
+            let is_built =
+                variables.extract_if(.., |name| ["PATH", "GEM_HOME"].contains(&name.as_str())).count() > 0;
             is_built.then(|| self.setting("the build"));
         }
         if !variables.is_empty() {
-            self.setting(&format!("the variable{} {}", if variables.len() > 1 { "s" } else { "" }, some_of(&variables)));
+            self.setting(&format!(
+                "the variable{} {}",
+                if variables.len() > 1 { "s" } else { "" },
+                some_of(&variables)
+            ));
         }
         let keys = BTreeSet::from_iter(old.keys(role).chain(new.keys(role)));
         for key in keys.into_iter().filter(|key| OTHER_KEYS.split_whitespace().all(|other| other != *key)) {
@@ -118,7 +139,11 @@ impl Differences {
                 ("the health check", format!("{:?}", service.map(|service| &service.health))),
             ]
         });
-        before.iter().zip(&after).filter(|(one, other)| one != other).for_each(|((words, _), _)| self.setting(words));
+        before
+            .iter()
+            .zip(&after)
+            .filter(|(one, other)| one != other)
+            .for_each(|((words, _), _)| self.setting(words));
     }
 
     fn compare_objects(&mut self, versions: [&Description; 2], unit: &str) {
@@ -130,8 +155,12 @@ impl Differences {
                 (service.name.clone(), Vec::from_iter(ports))
             };
             (
-                Vec::from_iter(containers.map(|container| Container { uses: Vec::new(), ..container.clone() })),
-                Vec::from_iter(services.filter(|service| service.roles.iter().any(|role| role == unit)).map(ports)),
+                Vec::from_iter(
+                    containers.map(|container| Container { uses: Vec::new(), ..container.clone() }),
+                ),
+                Vec::from_iter(
+                    services.filter(|service| service.roles.iter().any(|role| role == unit)).map(ports),
+                ),
                 &version.declared.value(unit)["spec"]["template"],
             )
         });

@@ -4,7 +4,7 @@ use super::chart::{CHART, Completed};
 use super::document::{self, Object, Source};
 use super::overlay::Overlay;
 use super::stories::Story;
-use crate::files;
+use crate::{Selection, files};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -104,7 +104,7 @@ pub(super) fn release(chart: &Path) -> String {
 /// The objects at `path`. The `others` are patches or further objects, or for a chart values files.
 pub(super) fn read(
     path: &Path,
-    others: &[PathBuf],
+    Selection { files: others, successor, .. }: &Selection,
     overlay: &Overlay,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Object>> {
@@ -113,7 +113,10 @@ pub(super) fn read(
         others.iter().cloned().partition(|file| is_chart && !is_manifest(file));
     let (sources, mut patches) = match Story::at(path) {
         Some((story, is_fixed)) => story.sources(is_fixed),
-        None if is_chart => (vec![helm(path, &values, notes)?], Vec::new()),
+        None if is_chart => {
+            let named = successor.as_ref().map(|new| rendered_folder(new).unwrap_or(new.clone()));
+            (vec![helm(&release(named.as_deref().unwrap_or(path)), path, &values, notes)?], Vec::new())
+        }
         None => (sources(path, notes)?, Vec::new()),
     };
     for file in &others {
@@ -178,12 +181,17 @@ pub(super) fn sources(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Source
     plain.iter().map(|file| of_file(file)).collect()
 }
 
-pub(super) fn helm(chart: &Path, values: &[PathBuf], notes: &mut Vec<String>) -> Result<Source> {
+pub(super) fn helm(
+    release: &str,
+    chart: &Path,
+    values: &[PathBuf],
+    notes: &mut Vec<String>,
+) -> Result<Source> {
     let completed = Completed::of(&files::whole(chart))?;
     let differences = completed.as_ref().map(Completed::notes).unwrap_or_default();
     let folder = completed.as_ref().map_or_else(|| files::whole(chart), |completed| completed.folder.clone());
     let mut command = Command::new("helm");
-    command.arg("template").arg(release(chart)).arg(folder);
+    command.arg("template").arg(release).arg(folder);
     for file in values {
         command.arg("--values").arg(file);
     }

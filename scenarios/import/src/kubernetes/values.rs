@@ -105,6 +105,7 @@ impl Chart<'_> {
         let mut written = std::fs::File::create_new(&file).ok()?;
         let source = serde_json::to_writer(&mut written, values).ok().and_then(|()| {
             sources::helm(
+                &sources::release(self.folder),
                 self.folder,
                 &[&self.files[..], std::slice::from_ref(&file)].concat(),
                 &mut Vec::new(),

@@ -158,7 +158,8 @@ pub struct Question {
 }
 
 impl Question {
-    pub(super) fn new(id: &str, text: impl Into<String>) -> Self {
+    /// One without a rollback. `id` follows `change:`.
+    pub fn new(id: &str, text: impl Into<String>) -> Self {
         Self { id: format!("change:{id}"), text: text.into(), rolls_back: false }
     }
 

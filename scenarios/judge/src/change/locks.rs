@@ -144,7 +144,7 @@ impl Migration<'_> {
             || rig.statements.borrow().is_incomplete
         {
             let why = format!(
-                "locks are judged for PostgreSQL and MySQL without TLS, in up to {STATEMENTS_MAX} statements"
+                "locks are judged for PostgreSQL and MySQL, in up to {STATEMENTS_MAX} statements that can be decoded"
             );
             return self.answer(scans, Err(why));
         }

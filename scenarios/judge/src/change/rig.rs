@@ -89,14 +89,11 @@ impl Rig {
         let databases =
             Store::all(&application.deployment).into_iter().filter(|one| one.language() != Language::Lua);
         let mut statements = Statements::default();
-        statements.clients.extend(application.nodes(sim::plan::CLIENT_ROLE));
         statements.databases.extend(databases.flat_map(|store| application.nodes(store.role())));
         let statements = Rc::new(RefCell::new(statements));
-        let (heard, wire) = (statements.clone(), application.wire.clone());
-        tap::listen(move |written| {
-            heard.borrow_mut().hear(written);
-            wire.borrow_mut().hear(written)
-        });
+        let heard = statements.clone();
+        application.wire.borrow_mut().listener =
+            Some(Box::new(move |written, messages| heard.borrow_mut().hear(written, messages)));
         let (launches, latest, servers, known, migrating, migration) = Default::default();
         Self {
             application,

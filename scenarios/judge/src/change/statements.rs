@@ -1,6 +1,6 @@
 //! Watches the connections between services, with the full text of what they send to SQL databases. Steps have no values.
 
-use decode::{Call, Decoder, Message, Reply, Side};
+use decode::{Call, Message, Reply};
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Stream, Written};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,14 +24,12 @@ pub(super) struct Statement {
 
 struct Link {
     ends: [NodeIndex; 2],
-    decoder: Decoder,
     database: Option<String>,
     open: BTreeMap<u64, Statement>,
 }
 
 #[derive(Default)]
 pub(super) struct Statements {
-    pub(super) clients: BTreeSet<NodeIndex>,
     pub(super) databases: BTreeSet<NodeIndex>,
     links: BTreeMap<Stream, Link>,
     /// The nodes that have called another, and those that have been called.
@@ -43,20 +41,15 @@ pub(super) struct Statements {
 }
 
 impl Statements {
-    pub(super) fn hear(&mut self, written: Written<'_>) {
-        let Written { stream, caller, callee, bytes, at_ns, .. } = written;
-        if self.clients.contains(&caller) || caller == callee || bytes.is_empty() {
+    pub(super) fn hear(&mut self, written: &Written<'_>, messages: Option<&[Message]>) {
+        let Written { stream, caller, callee, bytes, at_ns, .. } = *written;
+        if caller == callee {
             return;
         }
         let link = self.links.entry(stream).or_insert_with(|| {
             self.callers.insert(caller);
             self.callees.insert(callee);
-            Link {
-                ends: [caller, callee],
-                decoder: Decoder::default(),
-                database: None,
-                open: BTreeMap::new(),
-            }
+            Link { ends: [caller, callee], database: None, open: BTreeMap::new() }
         });
         if !self.databases.contains(&callee) {
             return;
@@ -65,9 +58,10 @@ impl Statements {
             let name = bytes.split(|byte| *byte == 0).skip_while(|word| *word != b"database").nth(1);
             link.database = name.map(|name| String::from_utf8_lossy(name).into_owned());
         }
-        let messages = link.decoder.feed(if written.is_callers { Side::Client } else { Side::Server }, bytes);
+        self.is_incomplete |= messages.is_none();
+        let messages = messages.unwrap_or_default();
         let count = messages.len();
-        for (number, message) in (1..).zip(messages) {
+        for (number, message) in (1..).zip(messages.iter().cloned()) {
             match message {
                 Message::Call(call) => {
                     let (database, is_joined) = (link.database.clone(), number < count);
@@ -80,7 +74,7 @@ impl Statements {
                         link.open.remove(&reply.call).filter(|_| self.answered.len() < STATEMENTS_MAX);
                     self.answered.extend(statement.map(|one| Statement { reply: Some(reply), ..one }));
                 }
-                Message::Undecodable(_) => self.is_incomplete = true,
+                Message::Undecodable(_) => {}
             }
         }
     }

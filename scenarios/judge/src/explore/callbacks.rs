@@ -1,49 +1,24 @@
 //! A provider calls back early, twice, late and out of order. It sends a callback again until that is accepted.
 
-use super::races::{BLOCKED, aim};
+use super::races::Worst;
 use super::rivals::rows;
 use super::scene::{Actor, Order, Scene, is_right};
-use super::{Lab, Obstacle};
+use super::schedule::{Hold, SLACK};
+use super::{Lab, Skip};
 use crate::observe::operations::Operation;
-use crate::observe::step::{Address, Kind, Step, site};
+use crate::observe::step::{Kind, Step, site};
 use crate::observe::wire::Moment;
 use crate::observe::{now, persist};
 use decode::HttpResponse;
-use futures_util::future::{Either, join, select};
 use invariants::outcomes::{
-    Answer, Circumstance, Class, Comparison, Delivery, Disturbance, Outcome, Reference, Trial,
+    Answer, Circumstance, Comparison, Delivery, Disturbance, Outcome, Reference, Schedule, Trial,
 };
-use sim::net::tap;
-use sim::time::{sleep, timeout};
-use std::cell::Cell;
-use std::pin::pin;
+use sim::time::sleep;
 use std::time::Duration;
 
 /// The most callbacks of one operation that are tried, and the most steps at which a cause waits for one.
 const CALLBACKS_MAX: usize = 3;
 const HOLDS_MAX: usize = 4;
-
-/// The worst comparison so far, or else why there is none.
-struct Worst(Result<Comparison, Obstacle>);
-
-impl Worst {
-    fn new(why: &str) -> Self {
-        Self(Err(Obstacle::Void(why.to_owned())))
-    }
-
-    fn add(&mut self, result: Result<Comparison, Obstacle>) -> Result<(), Obstacle> {
-        let class =
-            |comparison: &Comparison| comparison.verdict().map_or(Class::Note, |verdict| verdict.class);
-        match (&self.0, &result) {
-            (Ok(known), Ok(new)) if class(known) <= class(new) => {}
-            (Ok(_), Err(Obstacle::Void(_))) => {}
-            (Ok(known), Err(_)) if !is_right(known) => {}
-            (_, Ok(_) | Err(Obstacle::Void(_))) => self.0 = result,
-            (_, Err(_)) => return result.map(drop),
-        }
-        Ok(())
-    }
-}
 
 fn is_accepted(response: Option<&HttpResponse>) -> bool {
     response.is_some_and(|response| response.status < 300)
@@ -79,13 +54,13 @@ impl Lab {
     }
 
     /// The scene of two recorded requests in the state of the first, with the references of both and of the first alone.
-    async fn in_order(&self, exchanges: [usize; 2], is_traced: bool) -> Result<Scene<'_>, Obstacle> {
+    async fn in_order(&self, exchanges: [usize; 2], is_traced: bool) -> Result<Scene<'_>, Skip> {
         let actors = exchanges.map(|index| Actor::recorded(self, index)).into();
         let scene = Scene::new(self, self.exchange(exchanges[0]).before.clone(), actors).without_reads();
         let mut scene = if is_traced { scene.traced() } else { scene };
         let (both, first) = (Order::of(&[0, 1]), Order::of(&[0]));
         for order in [&both, &first, &both, &first] {
-            scene.refer(order, None).await?;
+            scene.record_reference(order, None).await?;
         }
         let (usual, told) = (scene.recorded(1), scene.reference(&both).cloned().unwrap_or_default());
         // With the IDs of the recording, it would be accepted for nothing.
@@ -94,12 +69,12 @@ impl Lab {
         let works = scene.status(&both, 1) == Some(usual.response.status) && !(is_traced && is_idle);
         let why = format!("{} doesn't work just after {}", scene.name(1), scene.name(0));
         let advice = if is_traced { ": take its IDs from the call, with `# @capture`" } else { "" };
-        if works { Ok(scene) } else { Err(Obstacle::Void(why + advice)) }
+        if works { Ok(scene) } else { Err(Skip::NotApplicable(why + advice)) }
     }
 
     /// Sends each callback while its cause waits: for the answer to its call, and before each lasting step after that.
-    pub(super) async fn early(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
-        let (mut worst, mut causes) = (Worst::new("its cause doesn't wait for it"), Vec::new());
+    pub(super) async fn early(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Skip> {
+        let mut causes = Vec::new();
         for [cause, callback] in self.first_callbacks(operation).take(CALLBACKS_MAX) {
             if causes.contains(&&self.operations.names[cause]) {
                 continue;
@@ -127,17 +102,16 @@ impl Lab {
                 worst.add(scene.with_early_callback(&path, at, moment).await)?;
             }
         }
-        worst.0
+        Ok(())
     }
 
     /// Delivers each callback again: at once, and once more after the time in which effects are due.
-    pub(super) async fn redelivered(&self, operation: &Operation) -> Result<Comparison, Obstacle> {
-        let mut worst = Worst::new("it is no callback");
+    pub(super) async fn redelivered(&self, worst: &mut Worst, operation: &Operation) -> Result<(), Skip> {
         for [_, callback] in self.callbacks(operation).take(CALLBACKS_MAX) {
             let actors = vec![Actor::recorded(self, callback)];
             let mut scene = Scene::new(self, self.exchange(callback).before.clone(), actors).without_reads();
             for _ in 0..2 {
-                scene.refer(&Order::of(&[0]), None).await?;
+                scene.record_reference(&Order::of(&[0]), None).await?;
             }
             scene.begin().await?;
             let (begun, answer) = (now(), scene.answer(scene.deliver(0).await.as_ref()));
@@ -147,12 +121,16 @@ impl Lab {
             let story = "the callback is delivered again at once, and once more later".to_owned();
             worst.add(scene.judge(Delivery::Again { is_noticed }, vec![answer], story, begun).await)?;
         }
-        worst.0
+        Ok(())
     }
 
     /// Delivers each callback of `own` only after a later request of `other`, and both before and after it.
-    pub(super) async fn overtaken(&self, own: &Operation, other: &Operation) -> Result<Comparison, Obstacle> {
-        let mut worst = Worst::new("no later request is about the same thing");
+    pub(super) async fn overtaken(
+        &self,
+        worst: &mut Worst,
+        own: &Operation,
+        other: &Operation,
+    ) -> Result<(), Skip> {
         for pair in self.overtakers(own, other) {
             match self.in_order(pair, false).await {
                 Ok(mut scene) => {
@@ -162,7 +140,7 @@ impl Lab {
                 Err(obstacle) => worst.add(Err(obstacle))?,
             }
         }
-        worst.0
+        Ok(())
     }
 }
 
@@ -202,7 +180,7 @@ impl Scene<'_> {
         answers: Vec<Answer>,
         story: String,
         begun: Duration,
-    ) -> Result<Comparison, Obstacle> {
+    ) -> Result<Comparison, Skip> {
         let what = Circumstance::Callback(delivery);
         let disturbance = Disturbance::Circumstance { what, earlier: Vec::new() };
         let compared = |scene: &Self, outcome: &Outcome| {
@@ -224,48 +202,16 @@ impl Scene<'_> {
         path: &[Step],
         at: usize,
         moment: Moment,
-    ) -> Result<Comparison, Obstacle> {
-        let (application, is_answered) = (&self.lab.application, Cell::new(false));
+    ) -> Result<Comparison, Skip> {
         self.begin().await?;
-        aim(self.lab, Address::of(path, at), moment, false);
-        self.park();
-        let begun = now();
-        let cause = async {
-            let response = self.send(0).await;
-            is_answered.set(true);
-            application.unpark();
-            response
+        let hold = Hold {
+            moment,
+            job_time: self.recorded(1).has_job().then_some(SLACK),
+            ..Hold::before(0, path, at)
         };
-        let callback = async {
-            let reach = Duration::from_nanos(path[at].at_ns - path[0].at_ns) + self.quiet() + BLOCKED[1];
-            let held = application.held(reach).await;
-            application.open_trap();
-            let (stream, has_waited) = (held?.stream, Cell::new(false));
-            let release = || {
-                has_waited.set(path[at].is_background || !is_answered.get());
-                tap::release(stream);
-            };
-            let blocked = || timeout(BLOCKED[1], application.until_quiet(BLOCKED[0]));
-            let response = match select(pin!(self.send(1)), pin!(blocked())).await {
-                Either::Left((response, _)) => {
-                    if self.recorded(1).has_job() {
-                        application.unpark();
-                        let _ =
-                            timeout(BLOCKED[1], application.until_quiet(application.poll + BLOCKED[0])).await;
-                    }
-                    release();
-                    response
-                }
-                Either::Right((_, sending)) => {
-                    release();
-                    sending.await
-                }
-            };
-            has_waited.get().then_some(response)
-        };
-        let (own, first) = join(cause, callback).await;
-        self.settle().await;
-        let first = first.ok_or_else(|| Obstacle::Void("its cause doesn't wait for it".to_owned()))?;
+        let (begun, held) = (now(), self.with_hold(&hold).await);
+        let ([own, first], until) =
+            held.ok_or_else(|| Skip::NotApplicable("its cause doesn't wait for it".to_owned()))?;
         let waits = if moment == Moment::Answer { "for the answer to" } else { "before" };
         let story = format!(
             "{} waits {waits} its {}, while the callback comes and gets {}",
@@ -274,17 +220,19 @@ impl Scene<'_> {
             self.answer(first.as_ref()).words()
         );
         let answers = vec![self.answer(own.as_ref()), self.until_accepted(1, first).await];
-        Ok(Comparison { step: site(path, at), ..self.judge(Delivery::Early, answers, story, begun).await? })
+        let mut comparison = self.judge(Delivery::Early, answers, story, begun).await?;
+        comparison.setup.schedule = Schedule::Hold { at: hold.breakpoint(), until };
+        Ok(Comparison { step: site(path, at), ..comparison })
     }
 
     /// The first actor, a callback, comes only after the second.
-    async fn with_late_callback(&mut self) -> Result<Comparison, Obstacle> {
+    async fn with_late_callback(&mut self) -> Result<Comparison, Skip> {
         self.begin().await?;
         let (begun, later, usual) = (now(), self.deliver(1).await, self.recorded(1));
         let delivery = if usual.label.callback.is_some() { Delivery::OutOfOrder } else { Delivery::Late };
         let status = later.as_ref().map(|response| response.status);
         if delivery == Delivery::Late && status != Some(usual.response.status) {
-            return Err(Obstacle::Void(format!("{} needs the callback first", self.name(1))));
+            return Err(Skip::NotApplicable(format!("{} needs the callback first", self.name(1))));
         }
         let own = self.deliver(0).await;
         let story = format!(
@@ -301,7 +249,7 @@ impl Scene<'_> {
     }
 
     /// The first actor, a callback, comes again after the second.
-    async fn with_late_repeat(&mut self) -> Result<Comparison, Obstacle> {
+    async fn with_late_repeat(&mut self) -> Result<Comparison, Skip> {
         self.begin().await?;
         let (begun, answers) = (now(), [self.deliver(0).await, self.deliver(1).await]);
         let is_noticed = self.deliver_again().await;

@@ -1,10 +1,9 @@
 //! What came before a request must not matter: restarts, broken connections, refusals, and the replica that has served it.
 
-use super::races::aim;
 use super::rivals::subjects;
 use super::scene::{Actor, Order, Scene, is_right};
 use super::strikes::{AWAY, GRACE, start_again};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::idle::START;
 use crate::observe::recording::Exchange;
 use crate::observe::step::Address;
@@ -45,11 +44,7 @@ pub(super) enum Prelude {
 }
 
 impl Lab {
-    pub(super) async fn after_prelude(
-        &self,
-        exchange: usize,
-        prelude: &Prelude,
-    ) -> Result<Comparison, Obstacle> {
+    pub(super) async fn after_prelude(&self, exchange: usize, prelude: &Prelude) -> Result<Comparison, Skip> {
         let (scene, application) = (self.alone(Actor::recorded(self, exchange)).await?, &self.application);
         let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
         scene.begin().await?;
@@ -76,7 +71,7 @@ impl Lab {
                     let changes = scene.changes().await?;
                     if let Some(entry) = changes.iter().find(|one| recorded().any(|own| own.part == one.part))
                     {
-                        return Err(Obstacle::Void(format!(
+                        return Err(Skip::NotApplicable(format!(
                             "refused requests change {} too",
                             entry.part.name()
                         )));
@@ -106,7 +101,7 @@ impl Lab {
         what: Circumstance,
         answer: Answer,
         earlier: Vec<Entry>,
-    ) -> Result<Comparison, Obstacle> {
+    ) -> Result<Comparison, Skip> {
         let with_reads = what != Circumstance::Text && !answer.is_open();
         let within = if answer.is_open() { Duration::ZERO } else { self.within };
         let restarted =
@@ -157,11 +152,11 @@ impl Lab {
         }
     }
 
-    async fn break_often(&self, scene: &Scene<'_>, at: usize) -> Result<String, Obstacle> {
+    async fn break_often(&self, scene: &Scene<'_>, at: usize) -> Result<String, Skip> {
         let (application, path) = (&self.application, &scene.recorded(0).path);
         let (most, mut broken, mut missed) = (BREAKS * application.nodes(&path[at].from).len().min(3), 0, 0);
         while broken < most && missed < MISSES_MAX {
-            aim(self, Address::of(path, at), Moment::Call, false);
+            self.set_breakpoint(Address::of(path, at), Moment::Call, false);
             let reset = async { application.held(AWAY).await.map(|held| tap::reset(held.stream)) };
             let (response, was_reset) = join(scene.send(0), reset).await;
             application.open_trap();
@@ -172,7 +167,7 @@ impl Lab {
             }
         }
         if broken == 0 {
-            return Err(Obstacle::Void("the request doesn't come to that step".to_owned()));
+            return Err(Skip::NotApplicable("the request doesn't come to that step".to_owned()));
         }
         Ok(format!("{broken} connections of {} to {} break", path[at].from, path[at].to))
     }
@@ -186,6 +181,7 @@ impl Lab {
             let (place, value) =
                 vary::values(&exchange.request).into_iter().filter(is_id).chain(named).next()?;
             Some(vary::with(&exchange.request, &place, &vary::other(&value, 70_001)))
+                .filter(|other| *other != exchange.request)
         };
         let writes = self.operations.all.iter().filter(|operation| operation.is_write);
         writes
@@ -217,7 +213,7 @@ impl Lab {
     }
 
     /// Sends a request to one replica, and reads it back there and at another.
-    pub(super) async fn at_each_replica(&self, exchange: usize) -> Result<Comparison, Obstacle> {
+    pub(super) async fn at_each_replica(&self, exchange: usize) -> Result<Comparison, Skip> {
         let (recorded, front) = (self.exchange(exchange), &self.application.front);
         let (replicas, reads) =
             (self.application.replicas(recorded.server.as_ref()), self.reads_after(exchange));
@@ -228,7 +224,7 @@ impl Lab {
             reads.into_iter().filter(|read| self.exchange(*read).server == recorded.server).collect(),
         );
         if scene.reads.is_empty() && !self.reads_after(exchange).is_empty() {
-            return Err(Obstacle::Void("another role serves the reads after it".to_owned()));
+            return Err(Skip::NotApplicable("another role serves the reads after it".to_owned()));
         }
         let read_at = async |replica, within, is_right: &dyn Fn(&Outcome) -> bool| {
             front.pinned.replace(Option::clone(replica));
@@ -239,7 +235,7 @@ impl Lab {
             scene.settle().await;
             front.pinned.replace(Option::clone(replica));
             if answer.status != Some(recorded.response.status) {
-                return Err(Obstacle::Void(format!("at a single replica, it gets {}", answer.words())));
+                return Err(Skip::NotApplicable(format!("at a single replica, it gets {}", answer.words())));
             }
             scene.outcome(vec![Some(answer)], within, true, is_right).await
         };

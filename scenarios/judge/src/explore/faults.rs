@@ -1,15 +1,15 @@
 //! One fault at one step of a request.
 
-use super::races::aim;
 use super::scene::{Actor, Order, Scene, is_right};
+use super::schedule::Hold;
 use super::strikes::{AWAY, Fault, LEASE, OUTAGE};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::observe::step::{Address, Step, site};
 use crate::observe::{now, persist};
 use crate::requests;
 use futures_util::future::join;
 use invariants::effects::Damage;
-use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, Entry, Outcome};
+use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, Entry, Outcome, Schedule};
 use sim::control;
 use sim::history::Fact;
 use sim::net::tap;
@@ -23,11 +23,11 @@ const TRIES_MAX: usize = 200;
 
 impl Lab {
     /// The scene of one request, with the references of sending it and of not sending it.
-    pub(super) async fn alone(&self, actor: Actor) -> Result<Scene<'_>, Obstacle> {
+    pub(super) async fn alone(&self, actor: Actor) -> Result<Scene<'_>, Skip> {
         let mut scene = Scene::new(self, self.exchange(actor.exchange).before.clone(), vec![actor]);
         scene.spare_reads().await;
         for order in [&[0][..], &[], &[0]] {
-            scene.refer(&Order::of(order), None).await?;
+            scene.record_reference(&Order::of(order), None).await?;
         }
         Ok(scene)
     }
@@ -39,29 +39,30 @@ impl Lab {
         exchange: usize,
         at: Option<usize>,
         fault: Fault,
-    ) -> Result<Comparison, Obstacle> {
+    ) -> Result<Comparison, Skip> {
         let mut actor = Actor::recorded(self, exchange);
         if let Some(key) = requests::key_header(&actor.request).filter(|_| at.is_none()) {
             actor.request.headers.remove(key);
         }
         let scene = self.alone(actor).await?;
         let path = if at.is_some() { &self.exchange(exchange).path } else { &scene.paths[0] }.clone();
-        let missed = || Obstacle::Void("the request doesn't come to that step".to_owned());
+        let missed = || Skip::NotApplicable("the request doesn't come to that step".to_owned());
         let at = at
             .or_else(|| path.iter().rposition(|step| step.is_lasting && !step.is_background))
             .ok_or_else(missed)?;
         let processes = Vec::from_iter(self.nodes().map(|node| (node, control::process(node))));
         let (answer, earlier) = self.hit(&scene, &path, at, fault).await?.ok_or_else(missed)?;
         let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
-        let step = site(&path, at);
+        let (step, hold) = (site(&path, at), Hold { moment: fault.moment(), ..Hold::before(0, &path, at) });
+        let told = |mut comparison: Comparison, step| {
+            comparison.setup.schedule =
+                Schedule::Fault { at: hold.breakpoint(), fault: fault.word().to_owned() };
+            Ok(Comparison { story: vec![story], step, ..comparison })
+        };
         if fault == Fault::Stop && !path[at].is_background {
             let what = Circumstance::Stop(path[at].from.clone());
             drop(self.application.until_up(self.within).await);
-            return Ok(Comparison {
-                story: vec![story],
-                step,
-                ..self.judge_under(scene, what, answer, earlier).await?
-            });
+            return told(self.judge_under(scene, what, answer, earlier).await?, step);
         }
         let tries_ns = self.tries(&path, at);
         let has_restarted = |role: &String| {
@@ -79,7 +80,7 @@ impl Lab {
         let is_forgotten =
             fault == Fault::PowerLoss && comparison.verdict().is_some_and(|one| one.damage == Damage::Lost);
         let step = if is_forgotten { format!("a commit to {}", path[at].to) } else { step };
-        Ok(Comparison { story: vec![story], step, ..comparison })
+        told(comparison, step)
     }
 
     /// Sends the request of `scene` with the fault. Returns its answer and what had changed at the fault, if it comes to that step.
@@ -89,7 +90,7 @@ impl Lab {
         path: &[Step],
         at: usize,
         fault: Fault,
-    ) -> Result<Option<(Answer, Vec<Entry>)>, Obstacle> {
+    ) -> Result<Option<(Answer, Vec<Entry>)>, Skip> {
         let application = &self.application;
         scene.begin().await?;
         match fault {
@@ -99,7 +100,7 @@ impl Lab {
             _ => {}
         }
         let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
-        aim(self, Address::of(path, at), fault.moment(), false);
+        self.set_breakpoint(Address::of(path, at), fault.moment(), false);
         scene.park();
         let is_answered = Cell::new(false);
         let is_staged = fault == Fault::CrashBefore && self.can_stage_crash(&path[at]);
@@ -110,9 +111,7 @@ impl Lab {
             requests::answer(response.as_ref())
         };
         let striking = async {
-            let reach = Duration::from_nanos(path[at].at_ns - path[0].at_ns) + scene.quiet() + AWAY;
-            let held = application.held(reach).await;
-            application.open_trap();
+            let held = self.until_held(scene.due(path, at) + AWAY).await;
             let (held, earlier) = (held?, scene.changes().await);
             sim::node::record(Fact::Strike { what: fault.describe(&path[at]) });
             application.wire.borrow_mut().recorder.fault(fault.describe(&path[at]));
@@ -156,7 +155,7 @@ impl Lab {
         answer: Answer,
         earlier: Vec<Entry>,
         restarted: BTreeSet<String>,
-    ) -> Result<Comparison, Obstacle> {
+    ) -> Result<Comparison, Skip> {
         let (of_refusals, mut lasting) = (RefCell::default(), None);
         let compared = |scene: &Scene<'_>, first: &Outcome, retried: Option<&Outcome>| {
             let retry = retried.map(|retried| scene.trial(retried, |requests| requests > 0));
@@ -179,7 +178,7 @@ impl Lab {
         // What happens every few minutes happens in a reference too, if that takes as long.
         let took = if scene.changes().await? == at_first { Duration::ZERO } else { now() - begun };
         self.end_staged_crash().await;
-        let mut retried = None;
+        let (end, mut retried) = (scene.last_state(), None);
         if !is_success {
             retried = Some(
                 self.retry(&scene, &first, |retried| is_right(&compared(&scene, &first, Some(retried))))
@@ -203,7 +202,7 @@ impl Lab {
             });
         } else if !is_right(&compared(&scene, &first, retried.as_ref())) {
             if retried.is_some() {
-                scene.refer(&Order::of(&[0, 0]), None).await?;
+                scene.record_reference(&Order::of(&[0, 0]), None).await?;
             }
             if !is_right(&compared(&scene, &first, retried.as_ref())) {
                 scene.complete(&[], took).await?;
@@ -217,6 +216,7 @@ impl Lab {
         if let Disturbance::Fault { lasting: own, .. } = &mut comparison.disturbance {
             *own = lasting;
         }
+        comparison.context.sequel = scene.sequel(&comparison, end).await;
         Ok(comparison)
     }
 
@@ -242,7 +242,7 @@ impl Lab {
         scene: &Scene<'_>,
         first: &Outcome,
         is_right: impl Fn(&Outcome) -> bool,
-    ) -> Result<Outcome, Obstacle> {
+    ) -> Result<Outcome, Skip> {
         let is_begun = first
             .entries
             .iter()

@@ -1,6 +1,6 @@
 //! A scene: some requests, the state in which they are sent, and what each serial order makes of them.
 
-use super::{Lab, Obstacle, PAUSES};
+use super::{Lab, PAUSES, Skip};
 use crate::observe::recording::Exchange;
 use crate::observe::step::{Kind, Step};
 use crate::observe::wire::Moment;
@@ -9,9 +9,7 @@ use crate::requests::{self, Trace, vary};
 use crate::stores::Snapshot;
 use decode::{HttpRequest, HttpResponse};
 use futures_util::future::{Either, select};
-use invariants::outcomes::{
-    Answer, Change, Class, Comparison, Disturbance, Entry, Outcome, Part, Reference, Trial,
-};
+use invariants::outcomes::{Answer, Change, Comparison, Entry, Outcome, Part, Reference, Trial};
 use sim::net::tap;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
@@ -21,7 +19,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 /// The least time between two repeats of a reference, so that times in whole seconds differ.
-const APART: Duration = Duration::from_millis(1100);
+pub(super) const APART: Duration = Duration::from_millis(1100);
 /// How long each call waits in a slow repeat, so that measured durations differ.
 const SLOW: Duration = Duration::from_millis(30);
 /// How long no step must happen until the work of a request is over: without a job, and beyond the longest pause of one.
@@ -38,7 +36,7 @@ const NUMBER_MAX: usize = 15;
 /// A request of a scene.
 #[derive(Clone)]
 pub(super) struct Actor {
-    /// The one of the recording that it is, or is a variant of.
+    /// Index of the recorded request that this actor sends or varies.
     pub(super) exchange: usize,
     pub(super) request: HttpRequest,
 }
@@ -104,7 +102,7 @@ pub(super) fn elsewhere(behaviour: &str) -> String {
 
 /// Whether nothing is wrong that a person should look at.
 pub(super) fn is_right(comparison: &Comparison) -> bool {
-    comparison.verdict().is_none_or(|verdict| verdict.class == Class::Note)
+    comparison.verdict().is_none_or(|verdict| !verdict.is_finding())
 }
 
 pub(super) struct Scene<'a> {
@@ -116,11 +114,19 @@ pub(super) struct Scene<'a> {
     /// Set if the second actor names what the first one makes.
     trace: Option<RefCell<Trace>>,
     /// Each with the time of its last repeat.
-    references: Vec<(Order, Reference, Duration)>,
+    pub(super) references: Vec<(Order, Reference, Duration)>,
     /// The steps of each actor when it comes first.
     pub(super) paths: Vec<Vec<Step>>,
     /// Its steps when it comes second.
     pub(super) later_paths: Vec<Vec<Step>>,
+    /// The longest that each actor has waited for its answer in a serial order.
+    pub(super) durations: Vec<Duration>,
+    /// The roles whose jobs fail in a serial order too.
+    pub(super) failing: BTreeSet<String>,
+    /// The stores at its latest outcome.
+    last_state: RefCell<Rc<Snapshot>>,
+    /// Whether releases up to 0.7.0 never raced its actors in its state.
+    pub(super) is_new_check: bool,
     is_limited: Cell<bool>,
     /// What its programs change whenever they start, and its requests don't.
     pub(super) of_start: Vec<Entry>,
@@ -131,6 +137,10 @@ impl<'a> Scene<'a> {
         let (reads, paths) = (reads(lab, &actors), vec![Vec::new(); actors.len()]);
         Self {
             lab,
+            durations: vec![Duration::ZERO; actors.len()],
+            failing: BTreeSet::new(),
+            last_state: state.clone().into(),
+            is_new_check: false,
             state,
             actors,
             reads,
@@ -163,18 +173,27 @@ impl<'a> Scene<'a> {
         &self.lab.operations.names[self.actors[actor].exchange]
     }
 
+    /// How long `actor` takes in serial order. Of equal ones, only the first does all the work there.
+    pub(super) fn duration(&self, actor: usize) -> Duration {
+        self.durations[actor].max(self.durations[if self.are_equal() { 0 } else { actor }])
+    }
+
+    pub(super) fn last_state(&self) -> Rc<Snapshot> {
+        self.last_state.borrow().clone()
+    }
+
     pub(super) fn has_jobs(&self) -> bool {
         (0..self.actors.len()).any(|actor| self.recorded(actor).has_job())
     }
 
     /// Puts its state back, and fills the caches that its actors must invalidate.
-    pub(super) async fn begin(&self) -> Result<(), Obstacle> {
+    pub(super) async fn begin(&self) -> Result<(), Skip> {
         let Lab { application, operations, pause, .. } = self.lab;
         sleep(PAUSES[pause.get()]).await;
         self.reset_clocks().await;
         // The reads of the last scene may have started work.
         application.until_quiet(AFTER_READS).await;
-        application.restore(&self.state).await.map_err(Obstacle::Spent)?;
+        application.restore(&self.state).await.map_err(Skip::NeedsFreshRun)?;
         self.forget().await?;
         let fills = |read: &&usize| {
             let is_fill = |step: &Step| step.is_write && !step.is_sql;
@@ -240,7 +259,7 @@ impl<'a> Scene<'a> {
     }
 
     /// Waits for a job that is still in its queue. The recording doesn't show how long a worker rests before it takes the next.
-    async fn drain(&self) -> Result<(), Obstacle> {
+    async fn drain(&self) -> Result<(), Skip> {
         let recorded = (0..self.actors.len()).map(|actor| self.recorded(actor));
         let steps = recorded.flat_map(|exchange| exchange.path.iter().map(move |step| (exchange, step)));
         let takes = Vec::from_iter(steps.filter(|(_, step)| step.kind == Kind::Take && !step.is_sql));
@@ -268,22 +287,25 @@ impl<'a> Scene<'a> {
     }
 
     /// All that has changed since it began.
-    pub(super) async fn changes(&self) -> Result<Vec<Entry>, Obstacle> {
+    pub(super) async fn changes(&self) -> Result<Vec<Entry>, Skip> {
         Ok(self.lab.application.entries(&self.state, &self.now().await?))
     }
 
     /// The same, with the keys that expire.
-    async fn effects(&self) -> Result<Vec<Entry>, Obstacle> {
-        let (application, now) = (&self.lab.application, self.now().await?);
+    async fn effects(&self) -> Result<Vec<Entry>, Skip> {
+        let (application, now) = (&self.lab.application, Rc::new(self.now().await?));
+        self.last_state.replace(now.clone());
         Ok([application.entries(&self.state, &now), application.expiring(&self.state, &now)].concat())
     }
 
-    async fn now(&self) -> Result<Snapshot, Obstacle> {
+    async fn now(&self) -> Result<Snapshot, Skip> {
         let application = &self.lab.application;
         if self.is_limited.get() {
-            return Err(Obstacle::Limited);
+            return Err(Skip::RateLimited);
         }
-        persist(self.lab.within, async || application.snapshot(false).await).await.map_err(Obstacle::Spent)
+        persist(self.lab.within, async || application.snapshot(false).await)
+            .await
+            .map_err(Skip::NeedsFreshRun)
     }
 
     /// What its reads show now.
@@ -310,7 +332,7 @@ impl<'a> Scene<'a> {
         within: Duration,
         with_reads: bool,
         is_right: impl Fn(&Outcome) -> bool,
-    ) -> Result<Outcome, Obstacle> {
+    ) -> Result<Outcome, Skip> {
         let with = |entries| {
             let outcome = Outcome { answers: answers.clone(), entries };
             if is_right(&outcome) { Ok(outcome) } else { Err(Ok(outcome)) }
@@ -327,18 +349,19 @@ impl<'a> Scene<'a> {
     }
 
     /// The outcome of `order` without faults.
-    pub(super) async fn serial(&mut self, order: &Order) -> Result<Outcome, Obstacle> {
+    pub(super) async fn serial(&mut self, order: &Order) -> Result<Outcome, Skip> {
         let answers = self.send_in_order(order).await?;
         self.outcome(answers, Duration::ZERO, true, |_| true).await
     }
 
-    async fn send_in_order(&mut self, order: &Order) -> Result<Vec<Option<Answer>>, Obstacle> {
+    async fn send_in_order(&mut self, order: &Order) -> Result<Vec<Option<Answer>>, Skip> {
         self.begin().await?;
         let (application, mut answers) = (&self.lab.application, vec![None; self.actors.len()]);
         for (position, actor) in order.actors.iter().copied().enumerate() {
             self.park();
-            let (sent, response, answered) =
-                (application.logged(), self.send(actor).await, application.logged());
+            let (begun, sent, response, answered) =
+                (now(), application.logged(), self.send(actor).await, application.logged());
+            self.durations[actor] = self.durations[actor].max(now() - begun);
             if !order.defers_jobs || position + 1 == order.actors.len() {
                 self.settle().await;
                 self.drain().await?;
@@ -351,16 +374,17 @@ impl<'a> Scene<'a> {
             }
             answers[actor] = Some(self.answer(response.as_ref()));
         }
+        self.failing.extend(application.failed_jobs().into_iter().map(|job| job.role));
         Ok(answers)
     }
 
     /// Checks that an actor that comes first works in this state.
-    fn check(&self, actor: usize, response: Option<&HttpResponse>) -> Result<(), Obstacle> {
+    fn check(&self, actor: usize, response: Option<&HttpResponse>) -> Result<(), Skip> {
         let recorded = self.recorded(actor);
         let (found, usual) = (requests::answer(response), requests::answer(Some(&recorded.response)));
-        let is_at_home = self.is_at_home(actor);
+        let is_in_recorded_state = self.is_in_recorded_state(actor);
         match found.status {
-            Some(429) => Err(Obstacle::Limited),
+            Some(429) => Err(Skip::RateLimited),
             _ if found.status == usual.status
                 && (found.shape.is_subset(&usual.shape)
                     || usual.shape.is_subset(&found.shape) && found.shape.len() > 2) =>
@@ -369,12 +393,16 @@ impl<'a> Scene<'a> {
             }
             // As a PUT that made a row updates it now.
             Some(200..300)
-                if !is_at_home && matches!(usual.status, Some(200..300)) && found.status != usual.status =>
+                if !is_in_recorded_state
+                    && matches!(usual.status, Some(200..300))
+                    && found.status != usual.status =>
             {
                 Ok(())
             }
-            _ if !is_at_home => Err(Obstacle::Void("the requests never work in the same state".to_owned())),
-            _ => Err(Obstacle::Spent(elsewhere(&format!(
+            _ if !is_in_recorded_state => {
+                Err(Skip::NotApplicable("the requests never work in the same state".to_owned()))
+            }
+            _ => Err(Skip::NeedsFreshRun(elsewhere(&format!(
                 "it gets {}",
                 response.map_or("no answer".to_owned(), requests::brief)
             )))),
@@ -382,13 +410,19 @@ impl<'a> Scene<'a> {
     }
 
     /// Adds a repeat to the reference of `order`. One that `lasts` is slow, and is read only after that time.
-    pub(super) async fn refer(&mut self, order: &Order, lasts: Option<Duration>) -> Result<(), Obstacle> {
+    pub(super) async fn record_reference(
+        &mut self,
+        order: &Order,
+        lasts: Option<Duration>,
+    ) -> Result<(), Skip> {
         let known = self.references.iter().position(|(other, ..)| other == order);
         sleep(known.map_or(Duration::ZERO, |at| (self.references[at].2 + APART).saturating_sub(now()))).await;
         let outcome = match lasts {
             None => self.serial(order).await?,
             Some(time) => {
+                let undelayed = self.durations.clone();
                 let answers = delayed(self.lab, |_| SLOW, self.send_in_order(order)).await?;
+                self.durations = undelayed;
                 sleep(time + SLOW).await;
                 self.settle().await;
                 self.outcome(answers, Duration::ZERO, true, |_| true).await?
@@ -406,13 +440,13 @@ impl<'a> Scene<'a> {
 
     /// Repeats the references after an outcome that differs, and adds those of `orders`. So whatever only time has changed
     /// differs between them too, also in the time that the outcome `took`.
-    pub(super) async fn complete(&mut self, orders: &[Order], took: Duration) -> Result<(), Obstacle> {
+    pub(super) async fn complete(&mut self, orders: &[Order], took: Duration) -> Result<(), Skip> {
         let known = Vec::from_iter(self.references.iter().map(|(order, ..)| order.clone()));
         for order in orders.iter().filter(|order| !known.contains(order)) {
-            self.refer(order, None).await?;
+            self.record_reference(order, None).await?;
         }
         for order in Vec::from_iter(self.references.iter().map(|(order, ..)| order.clone())) {
-            self.refer(&order, Some(took)).await?;
+            self.record_reference(&order, Some(took)).await?;
         }
         Ok(())
     }
@@ -471,13 +505,13 @@ impl<'a> Scene<'a> {
         let has = |entries: &[Entry]| entries.iter().any(|entry| entry.part == *part);
         let repeats = self.repeats(&Order::of(&[0]));
         matches!((part, &self.actors[..], repeats), (Part::Table(_), [_], [_, ..]))
-            && self.is_at_home(0)
+            && self.is_in_recorded_state(0)
             && has(&self.recorded(0).entries)
             && !self.references.iter().flat_map(|(_, one, _)| &one.repeats).any(|repeat| has(&repeat.entries))
     }
 
     /// Whether `actor` is a recorded request in its recorded state.
-    fn is_at_home(&self, actor: usize) -> bool {
+    fn is_in_recorded_state(&self, actor: usize) -> bool {
         let recorded = self.recorded(actor);
         Rc::ptr_eq(&self.state, &recorded.before) && self.actors[actor].request == recorded.request
     }
@@ -485,27 +519,6 @@ impl<'a> Scene<'a> {
     /// Whether it has the same request twice, so that one order stands for both.
     pub(super) fn are_equal(&self) -> bool {
         self.trace.is_none() && matches!(&self.actors[..], [one, other] if one.request == other.request)
-    }
-
-    pub(super) fn comparison(&self, disturbance: Disturbance, trial: Trial) -> Comparison {
-        let mut actors = Vec::from_iter(0..self.actors.len());
-        actors.sort_by_key(|actor| {
-            self.lab.operations.all.iter().position(|operation| operation.name == self.name(*actor))
-        });
-        let mut names = Vec::from_iter(actors.into_iter().map(|actor| self.name(actor)));
-        names.dedup();
-        let operation = names.join(" and ");
-        Comparison {
-            accepted: self.lab.accepted_for(&names, &operation),
-            operation,
-            step: String::new(),
-            story: Vec::new(),
-            disturbance,
-            trial,
-            inputs: self.lab.operations.inputs.clone(),
-            queues: self.lab.operations.queues.clone(),
-            of_start: self.of_start.clone(),
-        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::rivals::{is_new_row, texts};
 use super::scene::{Actor, Order, Scene};
-use super::{Lab, Obstacle};
+use super::{Lab, Skip};
 use crate::lesson::{Spot, Steady, Write};
 use crate::observe::recording::Exchange;
 use crate::observe::wire::Moment;
@@ -12,7 +12,7 @@ use crate::rules::Rule;
 use crate::rules::infer::{self, Repeat};
 use crate::stores::Snapshot;
 use decode::HttpResponse;
-use invariants::outcomes::{Change, Part};
+use invariants::outcomes::{Change, Entry, Part};
 use sim::net::tap;
 use sim::time::sleep;
 use std::cmp::Reverse;
@@ -40,6 +40,7 @@ impl Lab {
         let mut seen = BTreeSet::new();
         let mut firsts = Vec::from_iter(
             (0..exchanges.len())
+                .filter(|index| !exchanges[*index].label.is_setup)
                 .filter(|index| is_lasting(&exchanges[*index]) && seen.insert(&names[*index])),
         );
         let usual = firsts.last().copied();
@@ -83,6 +84,7 @@ impl Lab {
                 .filter(|one| one.is_read())
                 .map(|one| requests::kind(&one.request))
                 .collect(),
+            data_flags: requests::DATA_FLAGS.with_borrow(Clone::clone),
             ..Steady::default()
         };
         if let Some(last) = last {
@@ -143,8 +145,8 @@ impl Lab {
         steady: &mut Steady,
         state: &Rc<Snapshot>,
         all: Vec<Repeatable>,
-    ) -> Result<(), Obstacle> {
-        self.application.restore(state).await.map_err(Obstacle::Spent)?;
+    ) -> Result<(), Skip> {
+        self.application.restore(state).await.map_err(Skip::NeedsFreshRun)?;
         self.application.wire.borrow_mut().clear();
         let mut repeats = Vec::from_iter(all.iter().map(|_| Vec::new()));
         let (mut order, mut turn) = (Vec::from_iter(0..all.len()), 200);
@@ -182,6 +184,8 @@ impl Lab {
                 rules,
                 view,
                 wording,
+                amounts: amounts(&repeats[position]),
+                unseen: self.unseen_in([index]),
             }));
         }
         if steady.writes.iter().any(Write::is_judged) {
@@ -196,9 +200,9 @@ impl Lab {
         (index, places): &Repeatable,
         turn: u32,
         watches: bool,
-    ) -> Result<Option<(Repeat, HttpResponse)>, Obstacle> {
+    ) -> Result<Option<(Repeat, HttpResponse)>, Skip> {
         let (application, recorded) = (&self.application, self.exchange(*index));
-        let snapshot = async || application.snapshot(false).await.map_err(Obstacle::Spent);
+        let snapshot = async || application.snapshot(false).await.map_err(Skip::NeedsFreshRun);
         let (request, earlier) =
             (vary::varied(&recorded.request, places, turn), application.calls(|_| true).len());
         let (mark, before) = (vary::mark(&request, places), snapshot().await?);
@@ -268,6 +272,21 @@ impl Lab {
         }
         text
     }
+}
+
+/// The calls of the first of `repeats`, with only those numbers that the others have too.
+fn amounts(repeats: &[Repeat]) -> Vec<Entry> {
+    let mut calls = repeats[0].entries.clone();
+    calls.retain(|entry| matches!(entry.part, Part::Call(_)));
+    for Entry { part, fields, .. } in &mut calls {
+        fields.retain(|field| {
+            let has_it = |repeat: &Repeat| {
+                repeat.entries.iter().any(|own| own.part == *part && own.fields.contains(field))
+            };
+            field.1.as_ref().is_some_and(|value| value.parse::<f64>().is_ok()) && repeats.iter().all(has_it)
+        });
+    }
+    calls
 }
 
 /// Whether an exchange is a write that takes nothing away, and after which nothing happens by itself.

@@ -60,6 +60,8 @@ pub(crate) struct Label {
     pub(crate) name: Option<String>,
     /// The time after which something may happen by itself.
     pub(crate) timer: Duration,
+    /// Whether it only prepares others, and gets no experiments.
+    pub(crate) is_setup: bool,
     /// Its line in a Hurl file, the status that it must get, and why it isn't as the file says.
     pub(super) line: Option<Line>,
     pub(super) expected: Option<u16>,
@@ -343,6 +345,8 @@ impl<'a> Recorder<'a> {
         // Next time, the timer may just have fired.
         let longest_pause = longest_pause(answered_at, &path[answered..]).max(label.timer);
         let entries = application.entries(&before, &self.state);
+        let response =
+            if entries.is_empty() { response } else { requests::after_effects(&request, response) };
         (label.during_ns, label.mails) = ([sent_ns, now_ns()], application.wire.borrow().new_mails());
         (label.served, label.ahead) = (application.wire.borrow().served(), application.ahead.get());
         self.push(Exchange {

@@ -2,13 +2,14 @@
 
 mod decoding;
 mod disk;
+mod tls;
 
 use super::step::{Kind, Step};
 use crate::requests::hurl::Served;
 use crate::requests::mail::Mail;
 use crate::stores::Local;
 use crate::stores::services::{self, Product};
-use decode::{Call, Decoder, HttpResponse, Message, Protocol, Reply, Verb};
+use decode::{Call, HttpResponse, Message, Protocol, Reply, Verb};
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Passage, Stream, Written};
 use sim::plan::NodePlan;
@@ -18,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hasher};
 use std::rc::Rc;
 use std::task::Waker;
+use std::time::Duration;
 
 /// The header of a user's request. Proxies pass it on, which tells their calls from the application's own.
 pub(crate) const USER_HEADER: &str = "x-hogwash";
@@ -40,6 +42,9 @@ pub(crate) enum Moment {
 
 /// Says which steps to hold.
 pub(crate) type Trap = Box<dyn FnMut(&Step, Moment) -> bool>;
+
+/// Hears each write between services, with the messages that it completes; `None` if it can't be decoded.
+pub(crate) type Listener = Box<dyn FnMut(&Written<'_>, Option<&[Message]>)>;
 
 /// A connection that is held.
 #[derive(Clone, Copy, Debug)]
@@ -74,7 +79,7 @@ pub(crate) struct Idle {
 }
 
 struct Link {
-    decoder: Decoder,
+    decoder: decoding::Reader,
     caller: NodeIndex,
     /// The callee as the caller knows it.
     host: String,
@@ -137,6 +142,7 @@ pub(crate) struct Wire {
     /// Those in the mailbox.
     pub(super) mails: Vec<Mail>,
     pub(crate) trap: Option<Trap>,
+    pub(crate) listener: Option<Listener>,
     /// All that the first role sends to the second is held.
     pub(crate) cut: Option<(String, String)>,
     /// All that this node sends on connections that it has opened is held.
@@ -221,6 +227,15 @@ impl Wire {
         let is_poll = |open: &Open| open.step.kind == Kind::Take && open.step.to == to;
         let waiting = self.links.iter().filter(|(_, link)| link.open.values().any(is_poll));
         waiting.map(|(stream, _)| *stream).collect()
+    }
+
+    /// Since when a request has waited for an answer or for the lock of SQLite. Calls before `begun` don't count.
+    pub(crate) fn waits_since(&self, begun: Duration) -> Option<Duration> {
+        let open =
+            self.links.values().flat_map(|link| link.open.values()).filter(|open| open.logged.is_some());
+        let steps =
+            open.map(|open| &open.step).chain(self.disks.waiting()).filter(|step| !step.is_background);
+        steps.map(|step| Duration::from_nanos(step.at_ns)).filter(|since| *since >= begun).min()
     }
 
     pub(crate) fn hear(&mut self, written: Written<'_>) -> Passage {

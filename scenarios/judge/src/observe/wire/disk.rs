@@ -60,6 +60,11 @@ impl Disks {
         *self = Self { idle: std::mem::take(&mut self.idle), ..Self::default() };
     }
 
+    /// The transactions that wait for the lock.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &Step> {
+        self.waiting.values().map(|writing| &writing.step)
+    }
+
     pub(crate) fn begin_request(&mut self, kind: String) {
         self.request = (kind, 0);
         self.waiting.retain(|_, writing| writing.gate.and_then(tap::state) == Some(tap::Gate::Closed));
