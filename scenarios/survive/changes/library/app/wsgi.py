@@ -1,0 +1,4 @@
+# mypy: disable-error-code="import-not-found"
+from django.core.wsgi import get_wsgi_application
+
+application = get_wsgi_application()
