@@ -89,7 +89,7 @@ pub const SETTINGS: &[Setting] = &[
         &["derived", "rolling", "downtime"],
     ),
     text(
-        "workload.order",
+        "workload.rollout-order",
         "for `survive --from`: the order in which the team deploys its services, such as `migrate, worker, api`",
     ),
     text(

@@ -18,12 +18,12 @@ pub(super) fn derive(
     all: &[Differences],
 ) -> Result<Change> {
     let order = Vec::from_iter(
-        listed(new.key("workload", "order")).map(|name| crate::role_name(name).unwrap_or_default()),
+        listed(new.key("workload", "rollout-order")).map(|name| crate::role_name(name).unwrap_or_default()),
     );
     for name in &order {
         ensure!(
             names.contains(&name.as_str()),
-            "`order` names `{name}`, which isn't one of {}",
+            "`rollout-order` names `{name}`, which isn't one of {}",
             names.join(", ")
         );
     }

@@ -276,8 +276,9 @@ impl Course<'_> {
             return true;
         };
         if !has_room && !self.trials.change.is_thorough {
-            let unjudged =
-                Some(format!("only {PARTIAL_MAX} partial rollouts are tried: set `order`, or add `--all`"));
+            let unjudged = Some(format!(
+                "only {PARTIAL_MAX} partial rollouts are tried: set `rollout-order`, or add `--all`"
+            ));
             self.examiner.answer(Answer { question: trial.question, unjudged, ..Answer::default() });
             return false;
         }

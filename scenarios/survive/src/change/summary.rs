@@ -34,7 +34,11 @@ impl Rehearsal {
         let is_single = change.steps(|unit| unit.is_changed() && unit.is_in(Version::New)).concat().len() < 2;
         let order = match order {
             Some(order) if !failures.is_empty() => {
-                format!("{}. Make sure of that, and say `order: {}`", order.join(", then "), order.join(", "))
+                format!(
+                    "{}. Make sure of that, and say `rollout-order: {}`",
+                    order.join(", then "),
+                    order.join(", ")
+                )
             }
             Some(_) if is_single => "it has only one step".to_owned(),
             Some(order) => order.join(", then "),
