@@ -7,6 +7,7 @@
 //! One run has both versions, each on nodes of its own. Every trial starts the programs anew from saved disks, which is the way
 //! back from a migrated schema.
 
+mod clues;
 mod examiner;
 mod finding;
 mod locks;

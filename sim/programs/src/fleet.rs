@@ -136,9 +136,9 @@ impl Platform for Fleet {
                         .find(|one| one.name == container.name);
                     let earlier = earlier.and_then(|earlier| self.nodes(&earlier.role).get(number).copied());
                     disks::replace(node, earlier, &container.kept);
+                    health::forget(&self.deployment.nodes[node.0 as usize].name);
                 }
                 if !self.is_cluster() && number < replicas as usize {
-                    health::forget(&self.deployment.nodes[node.0 as usize].name);
                     control::forgive(node);
                     control::bring_up(node);
                 }

@@ -10,11 +10,14 @@ use anyhow::{Context, Result, anyhow, ensure};
 use import::change::{Checkout, Comparison, Description, compare};
 use sim::text::harmless;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use survive::answer::Answer;
 use survive::change::Sources;
 use survive::shards::About;
 use survive::start::Start;
+
+/// One run has all questions, so it may take longer than a survey's.
+const CPU_MAX: Duration = Duration::from_secs(3600);
 
 /// Both versions, compared.
 struct Versions {
@@ -129,6 +132,7 @@ pub(super) fn rehearse(
     let Some(mut opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
     let (mut notes, is_changed) = (opened.notes(), change.units.iter().any(Unit::is_changed));
     opened.system.plan = comparison.plan.clone();
+    opened.system.budget.cpu = program.common.cpu_limit.unwrap_or(CPU_MAX);
     let tell = |what: &str| say(program, &format!("{} …", harmless(what)));
     let mut rehearsal = if is_changed { opened.system.rehearse(change, &tell)? } else { Default::default() };
     notes.extend(

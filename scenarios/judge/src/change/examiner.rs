@@ -139,7 +139,7 @@ impl Examiner {
             let is_read = same[0]
                 .slot
                 .is_some_and(|slot| requests::is_read(&book.script.exchanges[slot.request].request));
-            if same[0].place.is_empty() && !is_read {
+            if same[0].place.is_empty() && !is_read && first.harm != Harm::NoRollback {
                 break;
             }
         }

@@ -45,7 +45,6 @@ pub(super) enum Event {
     Answer(Slot, Box<Outcome>),
     /// What the jobs that were queued have done.
     Jobs(Box<Outcome>),
-    /// Ends the pass.
     Down(Down),
     /// What the stores hold after the last request.
     Rows(Result<Places, String>),
@@ -121,7 +120,16 @@ impl Pass {
             }
             let events =
                 self.act(rig, script, act, next).await.unwrap_or_else(|down| vec![Event::Down(down)]);
-            let is_over = matches!(events.last(), Some(Event::Down(_)));
+            // `helm rollback` and `kubectl rollout undo` don't run the old migration, so its refusal needn't stop them.
+            let is_skipped = |down: &Down| {
+                matches!(act, Act::Start(units, Version::Old) if units.len() == 1)
+                    && rig.change.units[down.unit].kind == Kind::Job
+                    && !rig.change.stops_first
+            };
+            let is_over = matches!(events.last(), Some(Event::Down(down)) if !is_skipped(down));
+            if let Some(Event::Down(down)) = events.last().filter(|_| !is_over) {
+                rig.kill(down.unit).await;
+            }
             self.seen.extend(events.into_iter().map(|event| Seen {
                 act: index,
                 stage: stage.clone(),

@@ -26,8 +26,8 @@ const JOB_MAX: Duration = Duration::from_secs(600);
 /// The restarts that a new version gets. At a start of the whole system, services may also fail for lack of each other.
 const RESTARTS: u32 = 1;
 const FIRST_RESTARTS: u32 = 8;
-/// The number of a failing program's last lines that are kept.
-const LINES_MAX: usize = 150;
+/// The most statements of a migration that are kept.
+const STATEMENTS_MAX: usize = 150;
 
 /// The disks of a stopped system.
 pub(super) struct Checkpoint {
@@ -280,7 +280,7 @@ impl Rig {
             !writes.is_empty() || steps.any(|step| group.containers.iter().any(|one| one.name == step.from));
         if has_written && !self.known.contains(&unit) {
             self.migrating.insert(unit);
-            self.migration.extend(writes.into_iter().take(LINES_MAX));
+            self.migration.extend(writes.into_iter().take(STATEMENTS_MAX));
         }
     }
 
@@ -433,45 +433,5 @@ impl Rig {
         self.platform.take_log();
         self.statements.borrow_mut().answered.clear();
         self.application.wire.borrow_mut().clear();
-    }
-
-    /// What the nodes that are `such` have said since then.
-    pub(super) fn clues(&self, such: impl Fn(NodeIndex) -> bool) -> Clues {
-        let mut logs = BTreeMap::<NodeIndex, Vec<String>>::new();
-        for (node, line) in self.platform.take_log().into_iter().filter(|(node, _)| such(*node)) {
-            logs.entry(node).or_default().push(line);
-        }
-        logs.values_mut().for_each(|lines| drop(lines.drain(..lines.len().saturating_sub(LINES_MAX))));
-        let statements = self.statements.borrow();
-        let own = Vec::from_iter(statements.answered.iter().filter(|statement| such(statement.caller)));
-        // After an error, the rest of its transaction fails too.
-        let failed =
-            own.iter().rev().skip_while(|one| one.error().is_none()).take_while(|one| one.error().is_some());
-        let failed = failed.last();
-        let reason = |lines: &Vec<String>| {
-            invariants::reason_in_log(&Vec::from_iter(lines.iter().map(String::as_str)))
-        };
-        let loudest = logs.iter().max_by_key(|(_, lines)| (reason(lines).is_some(), lines.len()));
-        let node = failed.map(|statement| statement.caller).or(loudest.map(|(node, _)| *node));
-        let log = node.and_then(|node| logs.remove(&node)).unwrap_or_default();
-        // A program may expect an error of its database, and fail for another reason.
-        let is_logged = |error: &str| {
-            let (_code, message) = error.split_once(' ').unwrap_or_default();
-            log.iter().any(|line| line.replace('\\', "").contains(message))
-        };
-        let failed = failed
-            .filter(|one| log.len() < 5 || reason(&log).is_none() || one.error().is_some_and(is_logged));
-        Clues {
-            error: failed.and_then(|one| one.error()).map(str::to_owned).or_else(|| reason(&log)),
-            statement: failed.map(|statement| statement.text()),
-            role: node.map(|node| self.role(node).to_owned()),
-            log,
-        }
-    }
-
-    /// Whether `node` runs the team's own code, or a proxy.
-    pub(super) fn is_application(&self, node: NodeIndex) -> bool {
-        let name = self.change.name_of(self.role(node));
-        self.change.units.iter().all(|unit| unit.name != name || unit.kind != Kind::Store)
     }
 }

@@ -1,0 +1,75 @@
+//! Finds what programs and their databases say about a failure.
+
+use super::rig::Rig;
+use super::{Clues, Kind};
+use sim::history::NodeIndex;
+use std::collections::BTreeMap;
+
+/// The number of a failing program's last lines that are kept.
+const LINES_MAX: usize = 150;
+/// A shorter log has no stack, and may not tell the real error.
+const STACK_MIN: usize = 5;
+
+/// An error of a database.
+struct Refusal {
+    caller: Option<NodeIndex>,
+    message: String,
+    statement: Option<String>,
+}
+
+fn reason(lines: &[String]) -> Option<String> {
+    invariants::reason_in_log(&Vec::from_iter(lines.iter().map(String::as_str)))
+}
+
+/// A statement that PostgreSQL refuses to prepare is no call, and only its log has it.
+fn logged_refusal(lines: &[String]) -> Option<Refusal> {
+    let after = |mark: &str| lines.iter().find_map(|line| Some(line.split_once(mark)?.1));
+    let message = after("ERROR:  ")?.split(" at character ").next()?.to_owned();
+    Some(Refusal { caller: None, message, statement: after("STATEMENT:  ").map(str::to_owned) })
+}
+
+impl Rig {
+    /// Whether `node` runs the team's own code, or a proxy.
+    pub(super) fn is_application(&self, node: NodeIndex) -> bool {
+        let name = self.change.name_of(self.role(node));
+        self.change.units.iter().all(|unit| unit.name != name || unit.kind != Kind::Store)
+    }
+
+    fn refusal(&self, such: impl Fn(NodeIndex) -> bool) -> Option<Refusal> {
+        let statements = self.statements.borrow();
+        let own = statements.answered.iter().rev().filter(|statement| such(statement.caller));
+        // After an error, the rest of its transaction fails too.
+        let first =
+            own.skip_while(|one| one.error().is_none()).take_while(|one| one.error().is_some()).last()?;
+        let (_code, message) = first.error()?.split_once(' ')?;
+        Some(Refusal {
+            caller: Some(first.caller),
+            message: message.to_owned(),
+            statement: Some(first.text()),
+        })
+    }
+
+    /// What the nodes that are `such` have said since the last [`Self::forget`].
+    pub(super) fn clues(&self, such: impl Fn(NodeIndex) -> bool) -> Clues {
+        let (mut logs, mut of_stores) = (BTreeMap::<NodeIndex, Vec<String>>::new(), Vec::new());
+        for (node, line) in self.platform.take_log() {
+            if such(node) {
+                logs.entry(node).or_default().push(line);
+            } else if !self.is_application(node) {
+                of_stores.push(line);
+            }
+        }
+        logs.values_mut().for_each(|lines| drop(lines.drain(..lines.len().saturating_sub(LINES_MAX))));
+        let refusal = self.refusal(&such).or_else(|| logged_refusal(&of_stores));
+        let loudest = logs.iter().max_by_key(|(_, lines)| (reason(lines).is_some(), lines.len()));
+        let node = refusal.as_ref().and_then(|refusal| refusal.caller).or(loudest.map(|(node, _)| *node));
+        let log = node.and_then(|node| logs.remove(&node)).unwrap_or_default();
+        // A program may expect an error of its database, and fail for another reason.
+        let is_logged = |message: &str| log.iter().any(|line| line.replace('\\', "").contains(message));
+        let refusal =
+            refusal.filter(|one| log.len() < STACK_MIN || reason(&log).is_none() || is_logged(&one.message));
+        let (message, statement) = refusal.map(|refusal| (refusal.message, refusal.statement)).unzip();
+        let role = node.map(|node| self.role(node).to_owned());
+        Clues { error: message.or_else(|| reason(&log)), statement: statement.flatten(), role, log }
+    }
+}
