@@ -237,7 +237,7 @@ fn a_shared_helper_gives_way_to_its_caller_even_if_the_second_run_makes_other_ca
     project.change(
         "app/visits.py",
         "    await (await",
-        "    await asyncio.sleep(1); await save('up', '1'); await (await",
+        "    await asyncio.sleep(1); await save('up', '0'); await save('up', '1'); await (await",
     );
     assert_eq!(project.lines(), ["GET app/visits.py:9 count_visit", "SET app/visits.py:10 count_visit"]);
 }

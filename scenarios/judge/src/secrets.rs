@@ -25,9 +25,14 @@ pub(crate) fn declare(name: &str, value: &str) {
     DECLARED.with_borrow_mut(|mask| mask.add(name, value, true));
 }
 
-/// Whether `text` has a declared secret. No mask would know a variant of it.
-pub(crate) fn is_declared_in(text: &str) -> bool {
-    DECLARED.with_borrow(|mask| mask.conceal(text) != text)
+/// Whether `new` lacks a declared secret that `old` has. It may have most of it, which no mask would hide.
+pub(crate) fn is_altered(old: &str, new: &str) -> bool {
+    DECLARED.with_borrow(|mask| {
+        !references(&mask.conceal(old)).all(|(reference, _)| {
+            let [old, new] = [old, new].map(|text| mask.conceal(text).matches(reference).count());
+            old <= new
+        })
+    })
 }
 
 /// Masks a value of the recording, also as SQL and string literals escape it.

@@ -77,9 +77,9 @@ pub(crate) fn values(request: &HttpRequest) -> Vec<(Place, String)> {
         .collect()
 }
 
-/// `request` with `value` at `place`, unless a declared secret stands there.
+/// `request` with `value` at `place`, unless that would alter a declared secret.
 pub(crate) fn with(request: &HttpRequest, place: &Place, value: &str) -> HttpRequest {
-    let is_secret = values(request).iter().any(|(own, old)| own == place && secrets::is_declared_in(old));
+    let is_secret = values(request).iter().any(|(own, old)| own == place && secrets::is_altered(old, value));
     if is_secret { request.clone() } else { replaced(request, place, value) }
 }
 
@@ -129,9 +129,12 @@ fn form_with(form: &[u8], name: &str, value: &str) -> String {
 /// The `turn`th other value of the same form, from 1: a higher number, the other flag, or a text with other last letters.
 /// A declared secret has none, and stays as it is.
 pub(crate) fn other(value: &str, turn: u32) -> String {
-    if secrets::is_declared_in(value) {
-        return value.to_owned();
-    }
+    Some(shifted(value, turn))
+        .filter(|new| !secrets::is_altered(value, new))
+        .unwrap_or_else(|| value.to_owned())
+}
+
+fn shifted(value: &str, turn: u32) -> String {
     if let Ok(flag) = value.parse::<bool>() {
         return (!flag).to_string();
     }
@@ -312,5 +315,6 @@ mod tests {
         let places = ["/a", "/b"].map(|pointer| Place::Body(pointer.to_owned()));
         assert_eq!(varied(&request, &places, 1).body, br#"{"a":"my InventedH2w4e6r8t0","b":"teb"}"#);
         assert_eq!(with(&request, &places[0], "MY INVENTEDH2W4E6R8T0"), request);
+        assert_eq!(other("ann@InventedH2w4e6r8t0", 1), "ano@InventedH2w4e6r8t0");
     }
 }

@@ -97,7 +97,10 @@ impl Thread {
             self.hear(&String::from_utf8_lossy(&self.peek(args[1], args[2] as usize)?));
             return Ok(Reply::Answer(args[2] as isize));
         }
-        if number == call::write && args[0] == 1 && self.takes_for_dump(args[1], args[2] as usize) {
+        if number == call::write
+            && args[0] == jvm::OUTPUT
+            && self.takes_for_dump(args[0], &self.peek(args[1], args[2] as usize)?)
+        {
             return Ok(Reply::Answer(args[2] as isize));
         }
         let peer = self.callee(host, call);

@@ -141,7 +141,7 @@ impl Thread {
         if let FileKind::File(file) = &open.kind {
             // A copy, since the disk would keep all that was posted with it.
             file.was_written(offset, Bytes::copy_from_slice(&data));
-        } else {
+        } else if !self.takes_for_dump(descriptor, &data) {
             let written = open.poll_write(self, &mut data);
             debug_assert!(written.is_ready() && data.is_empty(), "the room was promised");
         }

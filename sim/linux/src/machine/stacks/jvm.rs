@@ -11,6 +11,8 @@ use std::time::Duration;
 /// The pause between two looks at a dump, and the most looks.
 const PAUSE: Duration = Duration::from_micros(200);
 const LOOKS_MAX: usize = 500;
+/// The descriptor to which a dump is printed.
+pub(super) const OUTPUT: u64 = 1;
 const START: &str = "Full thread dump";
 const END: &str = "JNI global ref";
 
@@ -55,11 +57,12 @@ impl Thread {
     }
 
     /// Whether the bytes that it prints belong to a dump that was asked for. They stay out of the log.
-    pub(super) fn takes_for_dump(&self, address: u64, length: usize) -> bool {
+    pub(crate) fn takes_for_dump(&self, descriptor: u64, bytes: &[u8]) -> bool {
         DUMPS.with_borrow_mut(|dumps| {
-            let Some(dump) = dumps.get_mut(&self.process.pid.get()) else { return false };
-            let Ok(bytes) = self.peek(address, length) else { return false };
-            let text = String::from_utf8_lossy(&bytes);
+            let Some(dump) = dumps.get_mut(&self.process.pid.get()).filter(|_| descriptor == OUTPUT) else {
+                return false;
+            };
+            let text = String::from_utf8_lossy(bytes);
             dump.printer = dump.printer.or(text.contains(START).then_some(self.number));
             let is_taken = dump.printer == Some(self.number);
             if is_taken {
