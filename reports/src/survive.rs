@@ -27,7 +27,7 @@ use survive::{baseline, released, roles};
 /// The end of the warning about an `--only` that selects nothing.
 pub(crate) const UNMATCHED: &str = "matches no question";
 
-/// The most findings that a terminal and a pull request tell in full.
+/// The most findings that a terminal tells in full.
 const STORIES_MOST: usize = 5;
 
 /// A survey to show.

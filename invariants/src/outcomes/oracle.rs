@@ -133,12 +133,13 @@ impl Comparison {
                 .remarks
                 .extend(is_visible.then(|| "that lasts until the user sends the request again".to_owned()));
         }
-        first.differences.append(&mut later.differences);
         if answer.is_open() && retry.usual_answers(0).all(|usual| usual.status != answer.status) {
             let sentence = format!("long after the fault, a retry still gets {}", answer.words());
             // What the first attempt has left is then the cause, and names the finding.
             first.regrade(Reason::Stuck, |one| one.reason == Reason::Unexplained);
             first.differences.extend(self.unless_accepted((Reason::Stuck, Damage::Fails, sentence)));
+        } else {
+            first.differences.append(&mut later.differences);
         }
         first
     }

@@ -10,12 +10,9 @@ pub(crate) fn markdown(survey: &Survey<'_>) -> String {
     let others = [survey.traffic(), survey.changes()].concat();
     list(&mut text, "", warnings.chain(others.iter().map(|line| prose(line))));
     let _ = write!(text, "\n#### {}\n\n", survey.verdict());
-    for (rank, (finding, is_told)) in (1..).zip(survey.told()) {
+    for (rank, finding) in (1..).zip(survey.findings()) {
         let _ =
             writeln!(text, "{rank}. **{}** ({})", prose(&words::headline(&finding)), survey.label(&finding));
-        if !is_told {
-            continue;
-        }
         if let Some(told) = &finding.story {
             // Indented code can't be ended by what it holds.
             text.push('\n');

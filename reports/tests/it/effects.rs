@@ -175,7 +175,7 @@ fn a_cache_that_nothing_invalidates_is_not_learned_as_the_rule() {
 #[ignore = "CI has no time for another survey"]
 fn a_read_may_fill_its_cache_after_the_invalidation() {
     let only = ["--set", "api.env=BUG=late-fill", "--only", "PUT /tasks/{id}:late-read:GET /tasks/{id}"];
-    expect("survive", &only, 0, &["stay stale after", "[for you to decide]"]);
+    expect("survive", &only, 1, &["stay stale after", "[medium, fails]"]);
 }
 
 #[test]

@@ -103,13 +103,13 @@ fn no_name_of_a_table_column_state_or_route_decides_a_verdict() {
     assert_eq!(replaced(&plain.0, &renamed), odd.0);
     let findings = [
         &format!(
-            "Race between two requests to {SPEND}: tokens is 97 instead of 94 in db.wallets  [wrong result]"
+            "Race between two requests to {SPEND}: tokens is 97 instead of 94 in db.wallets  [high, fails]"
         ),
         "A waits between its SELECT wallets and its UPDATE wallets, while B runs to its end",
         "db.wallets, row 1: tokens is 97 instead of 94",
-        &format!("{SPEND} stays half done  [wrong result]"),
+        &format!("{SPEND} stays half done  [medium, fails]"),
         &format!("{SPEND} and POST /wallets/{{id}}.json action=rename"),
-        "POST /orders is abandoned, and recorded as such  [for you to decide]",
+        "POST /orders is abandoned, and recorded as such  [low, doesn't fail]",
     ];
     assert_has(&plain.1, 1, &findings);
 }
@@ -155,8 +155,8 @@ fn a_rare_timer_is_no_part_of_an_outcome_and_a_doubled_audit_event_is_for_the_te
         ["spend: api crashes before its COMMIT of INSERT", "POST /wallets/{id}.json action=rename:at-once"];
     let survey = survive(folder.path(), "two-commits,events,totals", &only, &[]);
     let words = [
-        "action=spend stays half done  [wrong result]",
-        "action=rename: db.events has a new row twice  [for you to decide]",
+        "action=spend stays half done  [medium, fails]",
+        "action=rename: db.events has a new row twice  [low, doesn't fail]",
         "db.events has a new row twice",
     ];
     assert_has(&survey, 1, &words);
@@ -171,7 +171,7 @@ fn a_call_with_other_values_fails_until_the_team_accepts_it() {
     }
     let (folder, only) = (wallets(&[]), ["can't reach outside"]);
     let found = survive(folder.path(), "euros", &only, &[]);
-    assert_has(&found, 1, &["[for you to decide]", "cents is 50000 instead of 500"]);
+    assert_has(&found, 1, &["[medium, fails]", "cents is 50000 instead of 500"]);
     let line = found.1.split("add to the rules file: ").nth(1).unwrap().lines().next().unwrap();
     std::fs::write(folder.path().join("rules.txt"), format!("\u{feff}{line}\r\n")).unwrap();
     assert_has(&survive(folder.path(), "euros", &only, &["--rules=rules.txt"]), 0, &["no finding"]);

@@ -110,7 +110,7 @@ fn a_race_in_python_is_told_in_order_and_its_lines_are_in_each_form() {
     let (finding, text) =
         project.finding(RACE, "--sarif a.sarif --code-quality a.json --html a.html --markdown a.md");
     let story = [
-        "1. Race between two requests to POST /visits: value is 2 instead of 3 in redis.visits [wrong result]\n",
+        "1. Race between two requests to POST /visits: value is 2 instead of 3 in redis.visits [high, fails]\n",
         "at app/visits.py:10 in count_visit\n",
         "A sends POST /visits page=home\nA GET visits app/visits.py:9 in count_visit\nB sends the same request\n",
         "B gets status 200\n> A SET visits 2 app/visits.py:10 in count_visit\n",

@@ -3,6 +3,7 @@
 
 mod disks;
 mod formats;
+mod severities;
 mod unseen;
 
 use serde_json::{Value, json};
@@ -251,8 +252,8 @@ fn a_scheduled_command_is_raced_with_itself() {
 fn deliver_again(files: &[&str]) {
     let (credits, only) = (system("credits"), [&survive(&["it is sent again"])[..], files].concat());
     run(&credits, &[], &only, 0, &["+1 row in credits.db.credits; finished by worker", "no finding\n"]);
-    let finding = ["[for you to decide]", "twice: cents = 500"];
-    run(&credits, &[("BUGS", "forgets")], &only, 0, &finding);
+    let finding = ["[medium, fails]", "twice: cents = 500"];
+    run(&credits, &[("BUGS", "forgets")], &only, 1, &finding);
 }
 
 #[test]
@@ -319,7 +320,7 @@ fn a_callback_comes_early_twice_and_out_of_order() {
     }
     let findings = [
         "A callback comes early, with POST /orders and POST /events/paid: ",
-        "[wrong result]",
+        "[high, fails]",
         "cents is 1500 instead of 500",
         r#"out of order, with POST /events/paid and POST /events/refunded: state is "paid" instead of "refunded""#,
     ];
@@ -368,7 +369,7 @@ fn a_lost_job_is_not_blamed_on_the_disk_of_a_worker_without_data() {
         return;
     }
     let (carts, only) = (system("carts"), [&survive(&["lost-disk:worker"])[..], &["--costs=none"]].concat());
-    run(&carts, &[("BUGS", "skips-pending")], &only, 1, &["stays half done", "[wrong result]"]);
+    run(&carts, &[("BUGS", "skips-pending")], &only, 1, &["stays half done", "[medium, fails]"]);
 }
 
 #[test]
@@ -378,7 +379,7 @@ fn a_key_that_expires_and_the_entries_of_streams_are_judged() {
         return;
     }
     let findings = [
-        "value is 1 instead of 2 in redis.cart (expiring)  [for you to decide]",
+        "value is 1 instead of 2 in redis.cart (expiring)  [high, fails]",
         r#"state is "open" instead of "shipped""#,
     ];
     let (carts, only) = (system("carts"), ["POST /cart:at-once", "worker crashes after its XREADGROUP"]);
@@ -390,7 +391,7 @@ fn a_key_that_expires_and_the_entries_of_streams_are_judged() {
         &findings,
     );
     let only = [&survive(&["can't reach redis for its XADD news"])[..], &["--no-lines"]].concat();
-    run(&carts, &[("BUGS", "tells-later")], &only, 1, &["[for you to decide]", "redis.news (stream) lacks"]);
+    run(&carts, &[("BUGS", "tells-later")], &only, 1, &["[medium, fails]", "redis.news (stream) lacks"]);
 }
 
 #[test]

@@ -169,7 +169,7 @@ fn a_regraded_finding_warns_and_the_given_costs_are_written() {
     let shop =
         Shop::with_rules(&[]).with("old", &baseline("failed")).with("costs.toml", "[api]\nstart = \"1ms\"");
     let flags = [LOST_PING, "--baseline=old", "--costs=costs.toml", "--message-format=json"];
-    shop.survey(&flags, 0, &["warning: new or regraded", "--json FILE", r#""costs":{"api":"#]);
+    shop.survey(&flags, 0, &["warning: new or regraded", "--adopt FILE", r#""costs":{"api":"#]);
     shop.with("old", &baseline("survived")).survey(&flags, 1, &["worse than the baseline: POST"]);
 }
 

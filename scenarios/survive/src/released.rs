@@ -200,6 +200,20 @@ mod tests {
     }
 
     #[test]
+    fn a_baseline_without_severities_excuses_only_what_its_release_saw_or_could_not_see() {
+        let excuses = |fields: &str, note: &str| {
+            let answer = format!(r#"{{"type":"answer","id":"POST /a:at-once","outcome":"survived",{fields}}}"#);
+            let before = baseline::read(&format!(r#"{answer} {{"notes":["{note}"]}}"#)).unwrap();
+            is_due_to_upgrade(&before, &new("POST /a:at-once", "race"))
+        };
+        assert!(excuses(r#""steps":"digest","causes":["harmless: n is 1"]"#, ""));
+        assert!(excuses(r#""steps":"none""#, "the calls of api to db (TLS) can't be decoded"));
+        assert!(!excuses(r#""steps":"digest""#, ""));
+        assert!(!excuses(r#""steps":"other","causes":["harmless: n is 1"]"#, ""));
+        assert!(!excuses(r#""steps":"digest","causes":["harmless: n is 1"],"severity":null"#, ""));
+    }
+
+    #[test]
     fn an_upgrade_excuses_new_questions_and_no_change_of_the_application() {
         let before = [old("POST /a:at-once", ""), old("POST /a:slow:api>db:SET", "lost"), old("gone:db", "")];
         for id in ["POST /a:midway", "POST /a:slow:api>db:SET", "bridge:db"] {

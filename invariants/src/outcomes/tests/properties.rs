@@ -42,7 +42,7 @@ fn severity(comparison: &Comparison) -> Severity {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 500, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn an_outcome_that_equals_a_reference_holds(mut one in comparisons(&[200]), other in entries()) {

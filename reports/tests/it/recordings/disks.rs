@@ -15,7 +15,7 @@ fn sqlite_and_files_are_judged_with_either_journal() {
         run(&album, &[("JOURNAL", journal)], &only, 0, &["no finding\n"]);
         let findings = [
             "album.db.photos, row 1: likes is 1 instead of 2",
-            "POST /photos stays half done  [wrong result]\n      at web.py:68 in add_photo\n",
+            "POST /photos stays half done  [high, fails]\n      at web.py:68 in add_photo\n",
             "web.py:77 in graphql\n",
             "at web.py:80 in graphql\n",
         ];
@@ -37,14 +37,14 @@ fn a_held_request_that_fails_and_leaves_nothing_is_no_wrong_result() {
     needs_programs!();
     let (variables, only) =
         ([("JOURNAL", "wal"), ("BUGS", "deferred")], survive(&["POST /graphql like:at-once"]));
-    run(&system("album"), &variables, &only, 0, &["can fail if requests overlap  [for you to decide]"]);
+    run(&system("album"), &variables, &only, 0, &["can fail if requests overlap  [low, doesn't fail]"]);
 }
 
 #[test]
 fn a_file_without_its_row_is_for_the_team_to_decide() {
     needs_programs!();
     let only = survive(&["crashes before its COMMIT of INSERT photos"]);
-    run(&system("album"), &[], &only, 0, &["[for you to decide]", "files:/data/photos"]);
+    run(&system("album"), &[], &only, 0, &["[low, doesn't fail]", "files:/data/photos"]);
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn a_reused_id_a_remembered_cursor_and_a_notice_are_no_findings() {
 fn what_a_program_removes_at_each_start_is_for_the_team_to_decide() {
     needs_programs!();
     let words =
-        ["[for you to decide]", "links has lost row 1", "a restart does that without any request too"];
+        ["[low, doesn't fail]", "links has lost row 1", "a restart does that without any request too"];
     run(&system("board"), &[], &survive(&["PUT /posts/{id}: web crashes"]), 0, &words);
 }
 

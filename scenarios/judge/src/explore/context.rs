@@ -45,6 +45,7 @@ impl Lab {
         let Operations { all, names, exchanges, .. } = &mut self.operations;
         for (index, (exchange, name)) in exchanges.iter().zip(&*names).enumerate() {
             if exchange.unseen.is_empty()
+                || exchange.label.is_setup
                 || exchange.response.status >= 400
                 || requests::is_read(&exchange.request)
             {

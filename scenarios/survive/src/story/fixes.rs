@@ -117,7 +117,7 @@ fn of_race(comparison: &Comparison, parts: &[&Part], events: &[Event]) -> &'stat
         outcome
             .entries
             .iter()
-            .filter(|entry| entry.change == Change::Added && parts.contains(&entry.part))
+            .filter(|entry| entry.change == Change::Added && parts.contains(&&entry.part))
             .count()
     };
     let usual = comparison.trial.references.iter().flat_map(|reference| &reference.repeats).map(added).max();
