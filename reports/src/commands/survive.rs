@@ -181,6 +181,13 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
         list(program, chosen(questions::guessed(plan), questions::possible(plan, None), arguments, None));
         return Ok(Exit::Success);
     }
+    if let Some(role) = survive::roles::with_unused_next(plan) {
+        anyhow::bail!(
+            "a survey doesn't run the `next` version of {}: add `--from {}` to rehearse it, or `--set {0}.next=` to go without it",
+            role.name,
+            arguments.system
+        );
+    }
     make_folders(&files_of(arguments))?;
     run(program, arguments, described, before.as_deref())
 }

@@ -8,6 +8,8 @@ mod needs;
 
 mod batches;
 mod calc;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod changes;
 mod check;
 mod commands;
 mod compare;

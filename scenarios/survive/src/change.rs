@@ -12,7 +12,7 @@ use crate::story::{Story, Weight};
 use crate::system::System;
 use anyhow::Result;
 use invariants::outcomes::Severity;
-use judge::change::{self, Change, Finding, Harm, News, Question};
+use judge::change::{self, Change, Finding, Harm, News, Question, StageKind};
 use sim::history::Fact;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -139,6 +139,7 @@ impl Rehearsal {
     ) -> Broken {
         let severity = match finding.harm {
             _ if !finding.fails(change) => Severity::Low,
+            Harm::Fails if finding.stage.kind == StageKind::RolledBack => Severity::Medium,
             Harm::NoStart | Harm::Fails | Harm::JobFails | Harm::Lost | Harm::Repeated => Severity::High,
             _ => Severity::Medium,
         };

@@ -25,6 +25,7 @@ const NEEDS: &[(&str, &[&str])] = &[
     ("clients/libraries", &["python3"]),
     ("curl ", &["curl"]),
     ("systems/checkout", &["python3", "redis-server"]),
+    ("systems/contacts", &["python3"]),
     ("systems/wallets", &["python3"]),
     ("systems/orders", &["python3", "redis-server", "psql"]),
 ];

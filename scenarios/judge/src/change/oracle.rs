@@ -30,9 +30,10 @@ impl Values {
     }
 
     pub(super) fn words(&self) -> String {
+        let short = |value: &str| cut(&Vec::from_iter(value.split_whitespace()).join(" "), LETTERS_MAX);
         let word = |(value, count): (&String, &usize)| match count {
-            1 => format!("`{}`", cut(value, LETTERS_MAX)),
-            _ => format!("`{}` {count} times", cut(value, LETTERS_MAX)),
+            1 => format!("`{}`", short(value)),
+            _ => format!("`{}` {count} times", short(value)),
         };
         let mut words = Vec::from_iter(self.0.iter().take(NAMED_MAX).map(word));
         words.extend((self.0.len() > NAMED_MAX).then(|| format!("and {} more", self.0.len() - NAMED_MAX)));

@@ -322,7 +322,10 @@ impl Course<'_> {
             clients: Some(&clients),
         };
         let pass = examiner.perform(origin, &trial.acts, New).await;
-        let has_migrated = before.is_err() || tables::all(&examiner.rig.application).await != before;
+        // Of SQLite, neither the statements nor the schema are known.
+        let has_migrated = examiner.rig.migration.is_empty()
+            || before.is_err()
+            || tables::all(&examiner.rig.application).await != before;
         let answer = examiner
             .judge(origin, &trial, &pass, |one| one.slot.is_none_or(|slot| !book.is_moved(slot.request)))
             .await;

@@ -267,17 +267,15 @@ impl Rig {
         Ok(())
     }
 
-    /// Takes note of what `unit` has written after so many statements and steps.
-    fn note_migration(&mut self, unit: usize, (statements, steps): (usize, usize)) {
+    /// Takes note of what `unit` has written after so many statements.
+    fn note_migration(&mut self, unit: usize, statements: usize) {
         let group = &self.change.units[unit].groups[&Version::New];
         let (nodes, all, wire) =
             (self.nodes(group), self.statements.borrow(), self.application.wire.borrow());
         let own = all.answered.iter().skip(statements).filter(|one| nodes.contains(&one.caller));
         let writes =
             Vec::from_iter(own.filter(|one| one.call.verb == decode::Verb::Write).map(Statement::text));
-        let mut steps = wire.steps.iter().skip(steps).filter(|step| step.is_sql && step.is_write);
-        let has_written =
-            !writes.is_empty() || steps.any(|step| group.containers.iter().any(|one| one.name == step.from));
+        let has_written = !writes.is_empty() || nodes.iter().any(|node| wire.disks.writers.contains(node));
         if has_written && !self.known.contains(&unit) {
             self.migrating.insert(unit);
             self.migration.extend(writes.into_iter().take(STATEMENTS_MAX));

@@ -52,6 +52,8 @@ pub(crate) struct Disks {
     idle: BTreeMap<String, usize>,
     /// The roles that others call, and that write files for requests.
     pub(crate) unread: BTreeSet<String>,
+    /// The nodes that have begun to write. A change of only the schema leaves no step.
+    pub(crate) writers: BTreeSet<NodeIndex>,
 }
 
 impl Disks {
@@ -253,6 +255,7 @@ impl Wire {
             return known.gate;
         }
         self.disks.request.1 += 1;
+        self.disks.writers.insert(node);
         let tag = format!("{:?}", self.disks.request);
         let mut step = self.on_disk(Step::of_sqlite(self.role(node), database, &tag, now_ns()));
         step.is_unasked = step.is_background || self.open_requests == 0;

@@ -1,0 +1,132 @@
+//! `survive --from`, on an address book in a git repository. `.ci/changes` has the cases with real frameworks.
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test may panic, and has files")]
+
+use std::process::Command;
+use tempfile::TempDir;
+
+/// Has the repository `book`, whose only commit is the old version.
+struct Project(TempDir);
+
+impl Project {
+    /// `script` changes the old version. `None` without git.
+    fn new(script: &str) -> Option<Self> {
+        if Command::new("git").arg("--version").output().is_err() {
+            crate::skip::skip(format_args!("there is no git"));
+            return None;
+        }
+        let project = Self(tempfile::tempdir().unwrap());
+        std::fs::create_dir(project.0.path().join("book")).unwrap();
+        let commit = "git init -q; git add .; git -c user.name=a -c user.email=a@b commit -qm old";
+        project.run(&format!("cp -R \"$CONTACTS\"/old/. .\n{script}\n{commit}"), 0, &[]);
+        Some(project)
+    }
+
+    /// Asserts the exit code of `script`, and that its output has `words`.
+    #[track_caller]
+    fn run(&self, script: &str, code: i32, words: &[&str]) -> String {
+        let start = r#"hogwash() { "$HOGWASH" --store "$HOME/store" "$@"; }; exec 2>&1"#;
+        let mut command = Command::new("sh");
+        command.args(["-ec", &format!("{start}\n{script}")]).current_dir(self.0.path().join("book"));
+        command
+            .env("HOGWASH", env!("CARGO_BIN_EXE_hogwash"))
+            .env("HOME", self.0.path())
+            .env_remove("XDG_CACHE_HOME");
+        command
+            .env("CONTACTS", concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/survive/systems/contacts"));
+        let output = command.output().unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{text}");
+        words.iter().for_each(|words| assert!(text.contains(words), "no `{words}` in: {text}"));
+        text
+    }
+}
+
+#[test]
+fn a_rename_is_safe_only_with_downtime_and_the_working_tree_stays() {
+    needs_programs!();
+    let Some(project) = Project::new("") else { return };
+    let status = project.run("cp -R \"$CONTACTS\"/new/. .; git status --short --ignored", 0, &[]);
+    let words = ["Can it roll out? no", "at migrations/2-email.sql:1", "app.py:23"];
+    project.run("hogwash survive --from HEAD --only 'after migrate' --sarif ../sarif", 1, &words);
+    project.run("cat ../sarif", 0, &["\"uri\": \"migrations/2-email.sql\""]);
+    let words = ["step 1: stop web", "Can it roll out? yes", "Can it be rolled back? no"];
+    project.run("hogwash survive --from HEAD --set workload.rollout=downtime", 0, &words);
+    let required = "hogwash survive --from HEAD --set workload.rollout=downtime --set workload.require=rollback --only rollback";
+    project.run(required, 1, &["fails after the rollback"]);
+    assert_eq!(project.run("git status --short --ignored", 0, &[]), status);
+}
+
+#[test]
+fn an_intended_change_is_listed_and_no_secret_is_stored() {
+    needs_programs!();
+    let Some(project) = Project::new(
+        "echo API_TOKEN=old-horse-7391 >web.env; sed -i 's/^    restart: always/&\\n    env_file: web.env/' compose.yaml",
+    ) else {
+        return;
+    };
+    let script = r#"echo API_TOKEN=new-horse-2648 >web.env
+        echo 'ALTER TABLE contacts ADD phone TEXT;' >migrations/2-phone.sql
+        sed -i 's/{"id": number,/& "kind": "person",/; s/^import json/import json, os; print(os.environ, flush=True)/' app.py
+        hogwash survive --from HEAD --json ../store/answers --html ../store/page"#;
+    let text = project.run(
+        script,
+        0,
+        &[
+            "API_TOKEN",
+            "Can it roll out? yes",
+            "In which order? migrate, then web",
+            "rolled back? yes",
+            "person",
+        ],
+    );
+    assert!(!text.contains("-horse-"), "{text}");
+    project.run("grep -r -e -horse- ../store", 1, &[]);
+    assert!(!project.run("hogwash events latest --kind note", 0, &["API_TOKEN"]).contains("-horse-"));
+}
+
+#[test]
+fn a_migration_that_is_killed_between_two_commits_is_applied_twice() {
+    needs_programs!();
+    let Some(project) = Project::new("") else { return };
+    let script = r#"echo "CREATE TABLE IF NOT EXISTS lists (name); INSERT INTO lists VALUES ('all'); COMMIT; BEGIN;" >migrations/2-lists.sql
+        hogwash survive --from HEAD --only killed"#;
+    project.run(script, 1, &["migrate leaves other data if it is killed after commit 1"]);
+    let script = "echo 'CREATE INDEX mails ON contacts (mail); COMMIT; BEGIN;' >migrations/2-lists.sql; hogwash survive --from HEAD --only killed";
+    project.run(script, 0, &["Warning: migrate can't run again if it is killed after commit 1"]);
+}
+
+#[test]
+fn a_bad_config_file_fails_all_replicas_at_their_next_restart() {
+    needs_programs!();
+    let old = r#"echo '{"page": 10}' >settings.json
+        sed -i 's|^import json|&; json.load(open("/app/settings.json"))["page"]|' app.py
+        sed -i '/rollout:/d; s|"./app.py:/app/app.py"|&, "./settings.json:/app/settings.json"|; s/ports: .*/ports: ["8000"]\n    deploy: { replicas: 2 }/' compose.yaml"#;
+    let Some(project) = Project::new(old) else { return };
+    let words =
+        ["which nothing restarts", "at the next restart", "2 of 2 replicas fail together", "settings.json:1"];
+    project.run("echo '{\"pages\": 10}' >settings.json; hogwash survive --from HEAD", 1, &words);
+}
+
+#[test]
+fn the_next_version_of_a_job_is_rehearsed_and_never_ignored() {
+    needs_programs!();
+    let Some(project) = Project::new("") else { return };
+    project.run("hogwash survive --set migrate.next=false", 2, &["add `--from .`"]);
+    project.run("hogwash survive --set migrate.next=false --from .", 1, &["The new migrate fails"]);
+}
+
+#[test]
+fn an_old_version_that_is_the_same_or_unusable_is_no_pass_of_a_change() {
+    needs_programs!();
+    let Some(project) = Project::new("echo 'exit(3)' >migrate.py") else { return };
+    project.run("touch app.py; hogwash survive --from HEAD", 0, &["Nothing differs from HEAD"]);
+    project.run("hogwash survive --from nowhere", 2, &["run `git fetch`"]);
+    let shallow =
+        "git clone -q --depth 1 \"file://$PWD\" ../shallow; cd ../shallow; hogwash survive --from HEAD~1";
+    project.run(shallow, 2, &["this shallow clone lacks `HEAD~1`"]);
+    project.run(
+        "cp \"$CONTACTS\"/old/migrate.py .; hogwash survive --from HEAD",
+        4,
+        &["the old version doesn't work"],
+    );
+}
