@@ -3,7 +3,7 @@
 #   .hogwash: { stage: verify }
 # For unmodified programs, the runner's containers need the seccomp profile `.devcontainer/seccomp.json` of hogwash's repository.
 # Variables to set:
-#   SURVIVE                  a compose file to survey
+#   SURVIVE                  a compose file to survey, and to compare with the base of a merge request
 #   HOGWASH_REPOSITORY       the Git URL of your copy of hogwash's repository
 #   HOGWASH_REFERENCE        its tag, branch or whole commit hash; by default its HEAD
 #   HOGWASH_BUILD, HOGWASH   in place of those two: the command that builds a program of your own, and that program's path
@@ -70,6 +70,14 @@ hogwash-survive:
     reports:
       codequality: findings.json
       junit: junit.xml
+# Can the merge request roll out, and be rolled back? It needs requests, such as a smoke test.
+hogwash-change:
+  extends: hogwash-survive
+  rules:
+    - if: $SURVIVE && $CI_PIPELINE_SOURCE == "merge_request_event"
+  script:
+    - git fetch --quiet --no-tags origin $CI_MERGE_REQUEST_DIFF_BASE_SHA
+    - $HOGWASH survive $SURVIVE --from $CI_MERGE_REQUEST_DIFF_BASE_SHA --code-quality findings.json --junit junit.xml --html survey.html
 hogwash-merge:
   extends: .hogwash
   needs: [hogwash-build, hogwash-fuzz]

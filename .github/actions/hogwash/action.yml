@@ -2,11 +2,14 @@ name: hogwash
 description: Asks what your system survives, or fuzzes your scenarios, and comments on the pull request
 inputs:
   command:
-    description: "`survive`, `fuzz`, or `install`, which only puts hogwash on the `PATH` of later steps"
+    description: "`change` rehearses the pull request. Or `survive`, `fuzz`, or `install`, which only puts hogwash on the `PATH` of later steps"
     default: survive
   arguments:
     description: Its arguments, quoted as in a shell, such as `compose.yaml --time-limit 10min`
     default: ""
+  from:
+    description: With `change`, the commit, branch or tag that is deployed. By default the pull request's base, or the commit before a push
+    default: ${{ github.event.pull_request.base.sha || github.event.merge_group.base_sha || github.event.before }}
   baseline:
     description: A file of `survive --json`, against which only what got worse fails
     default: ""
@@ -27,7 +30,7 @@ outputs:
     description: The path of the installed program
     value: ${{ steps.download.outputs.folder }}/bin/hogwash
   results:
-    description: A folder with the comment, a JUnit file, the stored runs and, of `survive`, `answers.jsonl` and `findings.sarif`
+    description: A folder with the comment, a JUnit file, the stored runs and, of `change` and `survive`, `answers.jsonl` and `findings.sarif`
     value: ${{ steps.run.outputs.results }}
 runs:
   using: composite
@@ -70,6 +73,7 @@ runs:
       env:
         COMMAND: ${{ inputs.command }}
         ARGUMENTS: ${{ inputs.arguments }}
+        FROM: ${{ inputs.from }}
         BASELINE: ${{ inputs.baseline }}
         CODE_SCANNING: ${{ inputs.code-scanning }}
     - name: Upload to code scanning

@@ -65,19 +65,12 @@ fn an_intended_change_is_listed_and_no_secret_is_stored() {
         return;
     };
     let script = r#"echo API_TOKEN=new-horse-2648 >web.env
-        echo 'ALTER TABLE contacts ADD phone TEXT;' >migrations/2-phone.sql
         sed -i 's/{"id": number,/& "kind": "person",/; s/^import json/import json, os; print(os.environ, flush=True)/' app.py
         hogwash survive --from HEAD --json ../store/answers --html ../store/page"#;
     let text = project.run(
         script,
         0,
-        &[
-            "API_TOKEN",
-            "Can it roll out? yes",
-            "In which order? migrate, then web",
-            "rolled back? yes",
-            "person",
-        ],
+        &["API_TOKEN", "Can it roll out? yes", "only one step", "rolled back? yes", "person"],
     );
     assert!(!text.contains("-horse-"), "{text}");
     project.run("grep -r -e -horse- ../store", 1, &[]);

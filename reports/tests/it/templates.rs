@@ -29,6 +29,7 @@ fn calls(script: &str) -> Vec<Vec<String>> {
         ("${{ github.sha }}", "0123456789abcdef0123"),
         ("$CI_COMMIT_SHA", "0123456789abcdef0123"),
         ("${{ matrix.shard }}", "2"),
+        ("$CI_MERGE_REQUEST_DIFF_BASE_SHA", "0123456789abcdef0123"),
         ("$CI_NODE_INDEX", "2"),
         ("$CI_NODE_TOTAL", "4"),
         ("$SLURM_ARRAY_TASK_COUNT", "64"),
@@ -54,7 +55,7 @@ fn the_templates_are_yaml_and_their_commands_are_ours() {
     for (name, verbs) in [
         ("github.yml", ["fuzz", "merge"].as_slice()),
         ("github-cluster.yml", &["fuzz"]),
-        ("gitlab.yml", &["fuzz", "survive", "merge"]),
+        ("gitlab.yml", &["fuzz", "survive", "survive", "merge"]),
         ("kubernetes.yaml", &["survive", "fuzz"]),
         ("slurm.sh", &["survive", "fuzz"]),
     ] {
@@ -158,6 +159,21 @@ fn the_gitlab_job_builds_each_commit_of_hogwash_once() {
     ));
     let install = "install --locked --profile dist --path reports";
     assert_eq!(text, format!("version 1: {install}\nversion 2: {install}\n"));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_action_fetches_the_base_that_a_shallow_checkout_lacks() {
+    if Command::new("git").arg("--version").output().is_err() {
+        return crate::skip::skip(format_args!("there is no git"));
+    }
+    let text = in_job(
+        r#"commit() (cd ../sources; git init -q; git -c user.name=a -c user.email=a@b commit --allow-empty -qm $1; git rev-parse HEAD)
+        base=$(commit base) head=$(commit head); git clone -q --depth 1 "file://$HOME/sources" .
+        hogwash() { [ $1 = doctor ] || echo "$1 $2 $7 $(git log --format=%s $8)"; }; export -f hogwash
+        COMMAND=change FROM=$base ARGUMENTS=k8s "$STEPS" run"#,
+    );
+    assert_eq!(text, "survive k8s --from base\n");
 }
 
 #[test]

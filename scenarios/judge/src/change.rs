@@ -58,5 +58,7 @@ pub async fn rehearse(change: Change, platform: Rc<dyn Platform>, users: [Users;
 }
 
 fn tell(news: &News) {
-    sim::node::record(Fact::Lesson { json: serde_json::to_string(news).expect("its keys are texts") });
+    crate::secrets::record_as::<News>(Fact::Lesson {
+        json: serde_json::to_string(news).expect("its keys are texts"),
+    });
 }

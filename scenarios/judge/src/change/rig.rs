@@ -253,7 +253,7 @@ impl Rig {
         units: &[(usize, Option<u32>)],
         version: Version,
     ) -> Result<(), Down> {
-        let earlier = (self.statements.borrow().answered.len(), self.application.logged());
+        let earlier = self.statements.borrow().answered.len();
         self.start_with(units, version, RESTARTS).await?;
         self.await_proxy().await;
         let mut has_new_server = false;
