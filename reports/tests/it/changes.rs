@@ -70,7 +70,7 @@ fn an_intended_change_is_listed_and_no_secret_is_stored() {
     let text = project.run(
         script,
         0,
-        &["API_TOKEN", "Can it roll out? yes", "only one step", "rolled back? yes", "person"],
+        &["API_TOKEN", "Can it roll out? yes", "only one step", "rolled back? yes", "adds `[].kind`"],
     );
     assert!(!text.contains("-horse-"), "{text}");
     project.run("grep -r -e -horse- ../store", 1, &[]);
@@ -98,6 +98,48 @@ fn a_bad_config_file_fails_all_replicas_at_their_next_restart() {
     let words =
         ["which nothing restarts", "at the next restart", "2 of 2 replicas fail together", "settings.json:1"];
     project.run("echo '{\"pages\": 10}' >settings.json; hogwash survive --from HEAD", 1, &words);
+}
+
+#[test]
+fn a_migration_that_drops_repeated_rows_loses_data() {
+    needs_programs!();
+    let Some(project) = Project::new("") else { return };
+    let script = "echo 'DELETE FROM contacts WHERE id NOT IN (SELECT min(id) FROM contacts GROUP BY mail);' >migrations/2-unique.sql
+        hogwash survive --from HEAD --only varied-data";
+    project.run(script, 1, &["GET /contacts loses data on rows that are repeated or incomplete"]);
+}
+
+#[test]
+fn each_difference_is_applied_or_named() {
+    let old =
+        r#"sed -i 's|"./app.py|"${PWD}/app.py|' compose.yaml; ln -s . migrations/a; ln -s . migrations/b"#;
+    let Some(project) = Project::new(old) else { return };
+    for (change, flags, words) in [
+        ("echo >>app.py", "", "changed: web: /app/app.py\n"),
+        ("echo >>migrations/1-contacts.sql", "", "changed: migrate: /app/migrations/1-contacts.sql\n"),
+        ("sed -i 's/data: {}/data: { name: empty }/' compose.yaml", "", "not applied: volumes.data.name"),
+        (
+            "echo 'services: { web: { environment: [A=1] } }' >new.yml",
+            "-f new.yml",
+            "not applied: a change of `new.yml`",
+        ),
+    ] {
+        project.run(
+            &format!("git checkout -q .; {change}; hogwash survive --from HEAD --list {flags}"),
+            0,
+            &[words],
+        );
+    }
+}
+
+#[test]
+fn the_build_of_the_old_version_leaves_ignored_folders_alone() {
+    needs_programs!();
+    let old = r"printf 'FROM python:3.11-slim\nWORKDIR /src\nCOPY . .\nRUN rm small/mine large/mine\n' >Dockerfile
+        printf 'small\nlarge\n' >.gitignore; mkdir small large; touch small/mine large/mine; truncate -s 65M large/file
+        sed -i '0,/image: .*/s//build: ./' compose.yaml";
+    let Some(project) = Project::new(old) else { return };
+    project.run("hogwash survive --from HEAD --build; ls small/mine large/mine", 0, &["Nothing differs"]);
 }
 
 #[test]

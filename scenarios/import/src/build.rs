@@ -247,7 +247,8 @@ impl<'a> Build<'a> {
 
     /// Copies a file or folder, and returns the files that it has written.
     fn copy(&self, from: &Path, to: &Path, is_repository: bool) -> std::io::Result<Vec<PathBuf>> {
-        let kind = from.symlink_metadata()?.file_type();
+        let kind =
+            if crate::files::is_lent(from) { from.metadata() } else { from.symlink_metadata() }?.file_type();
         // Nothing is written through a link, which may lead out of the build.
         if to.symlink_metadata().is_ok_and(|known| !known.is_dir()) {
             fs::remove_file(to)?;

@@ -198,9 +198,12 @@ pub fn compare(old: Description, new: &Description, skipped: &[PathBuf]) -> Resu
     steps.extend(dormant.map(|(unit, _)| format!("{} runs only in a new installation", unit.name)));
     let mut pairs = Vec::from_iter(all.iter().flat_map(|own| own.sources.clone()));
     pairs.extend(old.declared.pairs(&new.declared));
+    let changed = Vec::from_iter(
+        names.iter().zip(&all).filter(|(_, own)| !own.words.is_empty()).map(|(name, _)| *name),
+    );
     Ok(Comparison {
         differences: names.iter().zip(&all).filter_map(sentence).collect(),
-        unapplied: declared::unapplied([old, new], &skipped),
+        unapplied: declared::unapplied([old, new], &changed, &skipped),
         lines: contents::added_lines(&pairs, &skipped),
         plan,
         change,

@@ -76,6 +76,20 @@ pub(super) fn matching(folder: &Path, pattern: &str) -> Vec<PathBuf> {
     found
 }
 
+/// The folder of all checkouts in the user's cache.
+pub(crate) const REVISIONS: &str = "revisions";
+
+/// Whether `path` is a checkout's link into the working tree. A build must copy its files, or it would write there.
+pub(crate) fn is_lent(path: &Path) -> bool {
+    let is_in = |cache: PathBuf| {
+        let above = folder_of(path).canonicalize().ok()?;
+        Some(above.starts_with(cache.join(REVISIONS).canonicalize().ok()?))
+    };
+    path.read_link()
+        .is_ok_and(|target| target.is_absolute() && target.file_name() == path.file_name() && target.exists())
+        && images::user_cache().and_then(is_in) == Some(true)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -83,6 +83,7 @@ impl Rehearsal {
         match news {
             News::Begins(what) => on(&what),
             News::Unusable(why) => self.unusable = Some(why),
+            News::Warning(text) if self.warnings.contains(&text) => {}
             News::Warning(text) => self.warnings.push(text),
             News::Differences(all) => self.differences = all,
             News::Migration(statements) => self.migration = statements,

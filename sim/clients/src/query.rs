@@ -95,6 +95,14 @@ impl Store {
     /// # Errors
     /// If the store can't be reached, or refuses.
     pub async fn ask(&mut self, query: &str) -> Result<Option<String>, Error> {
+        self.ask_within(query, TIMEOUT).await
+    }
+
+    /// The same for a query that may take as long as `limit`.
+    ///
+    /// # Errors
+    /// If the store can't be reached, or refuses.
+    pub async fn ask_within(&mut self, query: &str, limit: Duration) -> Result<Option<String>, Error> {
         let kept =
             self.connection.take().and_then(|mut connection| connection.is_idle().then_some(connection));
         let asked = async {
@@ -115,7 +123,7 @@ impl Store {
             why: trouble.why().to_owned(),
             is_for_good: matches!(trouble, Trouble::Refused { .. }),
         };
-        let (connection, value) = timeout(TIMEOUT, asked).await.map_err(late)?.map_err(error)?;
+        let (connection, value) = timeout(limit, asked).await.map_err(late)?.map_err(error)?;
         self.connection = Some(connection);
         Ok(value)
     }

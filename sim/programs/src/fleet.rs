@@ -1,78 +1,22 @@
 //! Runs the versions of a [change](judge::change): nodes stay down until the rehearsal launches them.
 
-mod disks;
 mod routes;
 
 use crate::known_products::Config;
-use crate::{End, Program, health, kube};
-use judge::change::{Change, Container, Disk, Group, Platform, SETTING, Status};
+use crate::rehearsal::{STATE, State, disks, with};
+use crate::{End, health, kube};
+use judge::change::{Change, Container, Disk, Group, Platform, Status};
 use sim::control;
 use sim::history::{Down, NodeIndex};
-use sim::stack::{Deployment, Process, RESTART, Task};
+use sim::stack::{Deployment, RESTART, Task};
 use std::any::Any;
-use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The most lines of logs that are kept.
-const LINES_MAX: usize = 5000;
 /// How long a program may take to stop unless its role says, and to reload.
 const GRACE: Duration = Duration::from_secs(30);
-
-#[derive(Default)]
-struct State {
-    /// The number of replicas by role.
-    wanted: BTreeMap<String, u32>,
-    /// The roles that get no new connections, since another version does.
-    shunned: BTreeSet<String>,
-    /// By role, how often its program has failed, and ended well.
-    ends: BTreeMap<String, [u32; 2]>,
-    log: VecDeque<(NodeIndex, String)>,
-}
-
-thread_local! {
-    /// `None` without a rehearsal. Each world has its own thread.
-    static STATE: RefCell<Option<State>> = const { RefCell::new(None) };
-}
-
-fn with<T: Default>(use_it: impl FnOnce(&mut State) -> T) -> T {
-    STATE.with_borrow_mut(|state| state.as_mut().map(use_it).unwrap_or_default())
-}
-
-/// The change that `deployment` rehearses.
-pub(crate) fn change(deployment: &Deployment) -> Option<serde_json::Result<Change>> {
-    is_rehearsed(deployment).then(|| serde_json::from_str(deployment.setting(SETTING)))
-}
-
-pub(crate) fn is_rehearsed(deployment: &Deployment) -> bool {
-    !deployment.setting(SETTING).is_empty()
-}
-
-pub(crate) fn is_shunned(role: &str) -> bool {
-    with(|state| state.shunned.contains(role))
-}
-
-/// Takes note of a line that the current node's program has printed.
-pub(crate) fn hear(line: &str) {
-    with(|state| {
-        state.log.extend(control::current().map(|node| (node, line.to_owned())));
-        state.log.drain(..state.log.len().saturating_sub(LINES_MAX));
-    });
-}
-
-pub(crate) fn count_end(role: &str, is_success: bool) {
-    with(|state| state.ends.entry(role.to_owned()).or_default()[usize::from(is_success)] += 1);
-}
-
-/// Prepares the disk of a `process` that has been launched. One that the world has started waits for good.
-pub(crate) async fn admit(program: &Program, process: &Process) {
-    if !with(|state| state.wanted.contains_key(&process.node.role)) {
-        std::future::pending::<()>().await;
-    }
-    disks::prepare(program, process).await;
-}
 
 #[derive(Clone)]
 pub(crate) struct Fleet {

@@ -32,6 +32,8 @@ mod probe;
 #[cfg(not(live))]
 mod readiness;
 #[cfg(not(live))]
+mod rehearsal;
+#[cfg(not(live))]
 mod rollout;
 #[cfg(all(test, target_os = "linux", target_arch = "x86_64", not(live)))]
 #[path = "../../tests/common/skip.rs"]

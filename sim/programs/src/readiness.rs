@@ -27,7 +27,7 @@ pub(crate) fn watch(deployment: &Arc<Deployment>, role: &str) -> Option<JoinHand
     let probe = Probe::of(deployment, role, READINESS).ok()??;
     let (node, role) = (control::current()?, role.to_owned());
     let (process, deployment) = (control::process(node)?, deployment.clone());
-    if !crate::fleet::is_rehearsed(&deployment) {
+    if !crate::rehearsal::is_rehearsed(&deployment) {
         overlay::install(Rc::new(Balancer { deployment: deployment.clone(), turn: Cell::new(0) }));
     }
     Some(sim::task::spawn(probe.watch_readiness(sim::time::Instant::now(), move |is_ready| {

@@ -11,7 +11,7 @@ use crate::effects::{self, Judge};
 use crate::facts;
 use crate::keys::PROGRAM;
 use crate::starts::{Extent, Preparation, StartCache, Starts};
-use crate::{fleet, kube, lessons};
+use crate::{fleet, kube, lessons, rehearsal};
 use program::Keys;
 use sim::fs::FileSystem;
 use sim::node;
@@ -168,7 +168,7 @@ impl<S: Stack> Stack for Hosting<S> {
             program: judge::change::SETTING.to_owned(),
             reason: error.to_string(),
         };
-        fleet::change(deployment).transpose().map_err(damaged)?;
+        rehearsal::change(deployment).transpose().map_err(damaged)?;
         if lessons::has_users(deployment) {
             let cannot = |reason| CannotRun { program: "the users".to_owned(), reason };
             (self.judge.check)(deployment).map_err(cannot)?;
@@ -190,7 +190,7 @@ impl<S: Stack> Stack for Hosting<S> {
         self.own.prepare(plan, deployment, stop).or_else(|| {
             sim::stack::program_roles(&plan.settings).next()?;
             let learning = Some(plan)
-                .filter(|_| lessons::has_users(deployment) && !fleet::is_rehearsed(deployment))
+                .filter(|_| lessons::has_users(deployment) && !rehearsal::is_rehearsed(deployment))
                 .and_then(self.judge.learning);
             let lesson = learning.map(|plan| lessons::learned(plan, self.judge, &self.folders, stop));
             Some(Arc::new(Preparation {
@@ -251,7 +251,7 @@ impl<S: Stack> Stack for Hosting<S> {
         if !brings_clients(&client.deployment) {
             return self.own.client(client);
         }
-        if let Some(Ok(change)) = fleet::change(&client.deployment) {
+        if let Some(Ok(change)) = rehearsal::change(&client.deployment) {
             return self.rehearse(change, client.deployment);
         } else if lessons::has_users(&client.deployment) {
             let deployment = client.deployment.clone();

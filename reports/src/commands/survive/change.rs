@@ -30,7 +30,7 @@ fn is_same(one: &Path, other: &Path) -> bool {
     one.canonicalize().ok() == other.canonicalize().ok()
 }
 
-/// The arguments that name the old version. A file that it lacks, such as a new override, serves both.
+/// The arguments that name the old version.
 fn old_arguments(arguments: &SurviveArgs, from: &str, checkout: Option<&Checkout>) -> Result<SurviveArgs> {
     let (system, from_path) = (Path::new(&arguments.system), Path::new(from));
     let find = |path: &Path| match checkout {
@@ -53,6 +53,10 @@ fn old_arguments(arguments: &SurviveArgs, from: &str, checkout: Option<&Checkout
 }
 
 fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versions> {
+    ensure!(
+        arguments.rules.as_ref().is_none_or(|path| path.exists()),
+        "the file of `--rules` doesn't exist: only a survey without `--from` writes one"
+    );
     let system = Path::new(&arguments.system);
     let skipped = Vec::from_iter(
         files::written(arguments)
@@ -63,7 +67,8 @@ fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versio
     let checkout = (!Path::new(from).exists()).then(|| Checkout::new(system, from, &skipped)).transpose()?;
     let earlier = old_arguments(arguments, from, checkout.as_ref())?;
     let mut new = described_as(program, arguments, None)?;
-    let old = described_as(program, &earlier, Some(system)).context("the old version can't be read")?;
+    let mut old = described_as(program, &earlier, Some(system)).context("the old version can't be read")?;
+    checkout.iter().for_each(|checkout| checkout.redirect(&mut old.plan));
     for (word, version) in [("old", &old), ("new", &new)] {
         let stand_ins = survive::cluster::stand_ins::all(&version.plan);
         let replaced =
@@ -88,6 +93,10 @@ fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versio
         description(&new)?
     };
     let mut comparison = compare(description(&old)?, &next, &skipped)?;
+    let shared = arguments.compose.files.iter().filter(|file| earlier.compose.files.contains(file));
+    comparison.unapplied.extend(shared.map(|file| {
+        format!("a change of `{}`: the old version lacks that file, so both use it", file.display())
+    }));
     let change = &mut comparison.change;
     (change.has_dump, change.is_thorough) = (arguments.dump.is_some(), arguments.all);
     // A fix may change which commits and stages there are, so its check asks all.
@@ -121,6 +130,7 @@ pub(super) fn rehearse(
     let Versions { new, comparison, checkout } = read(program, arguments, from)?;
     let (outline, change) = (outline(&comparison), &comparison.change);
     if arguments.list {
+        super::say_notes(program, &new.notes);
         println!(
             "{}",
             if outline.is_empty() { format!("nothing differs from {from}") } else { outline.join("\n") }
@@ -189,6 +199,9 @@ pub(super) fn rehearse(
     let exit = match judge(&survey, false, arguments.strict) {
         _ if opened.is_stopped() => Exit::Interrupted,
         Exit::Success if is_cut_short || !is_changed && !answers.is_empty() => Exit::NothingRan,
+        Exit::Success if !arguments.check.is_empty() && answers.iter().any(Answer::has_failed) => {
+            Exit::Violation
+        }
         exit => exit,
     };
     Ok(despite(exit, unmatched.map(|words| anyhow!("`--only {words}` {UNMATCHED}")).chain(unwritten)))

@@ -3,7 +3,7 @@
 
 use crate::dockerfile::Recipe;
 use crate::dockerfile::steps::{Source, Step};
-use crate::files::{matching, read_text};
+use crate::files::{is_lent, matching, read_text};
 use sim::history::Digest;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -56,7 +56,13 @@ pub(super) fn differing(roots: [&Path; 2], skipped: &[PathBuf]) -> Vec<PathBuf> 
 
 fn collect(roots: [&Path; 2], path: &Path, skipped: &[PathBuf], (found, most): (&mut Vec<PathBuf>, usize)) {
     let [one, other] = roots.map(|root| below(root, path));
+    // What both links lead to is compared at its own path.
+    let inner = |root: &Path, link: &Path| {
+        let target = (link != root && link.is_symlink()).then(|| link.canonicalize().ok())??;
+        Some(target.strip_prefix(root.canonicalize().ok()?).ok()?.to_owned())
+    };
     if found.len() >= most
+        || inner(roots[0], &one).is_some_and(|target| Some(target) == inner(roots[1], &other))
         || path.iter().count() > DEPTH_MAX
         || one.canonicalize().ok() == other.canonicalize().ok()
     {
@@ -89,7 +95,9 @@ pub fn sources(path: &Path, is_skipped: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> 
     while let Some(next) = open.pop() {
         if next.is_file() {
             files.push(next);
-        } else if next == path || !next.is_symlink() && (!has_packages(&next) || next.ends_with("vendor")) {
+        } else if next == path
+            || (!next.is_symlink() || is_lent(&next)) && (!has_packages(&next) || next.ends_with("vendor"))
+        {
             open.extend(
                 names(&next, &[]).iter().map(|name| next.join(name)).filter(|inner| !is_skipped(inner)),
             );

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 const APPLIED: &str = "metadata replicas strategy updateStrategy image command args env envFrom workingDir ports volumes volumeMounts \
     startupProbe readinessProbe livenessProbe lifecycle limits runAsUser terminationGracePeriodSeconds restartPolicy backoffLimit \
     activeDeadlineSeconds name";
+const NOT_RUN: &str = "its program doesn't run in a rehearsal";
 
 /// A compose file's service or other keys, or an object of manifests.
 #[derive(Clone, Debug, Default)]
@@ -100,15 +101,47 @@ impl Declared {
     }
 }
 
-/// The differences that no run has, each with the reason.
-pub(super) fn unapplied(versions @ [old, new]: [&Description; 2], skipped: &[PathBuf]) -> Vec<String> {
+/// The differences that no run has, each with the reason. Only the `changed` units run in both versions.
+pub(super) fn unapplied(
+    versions @ [old, new]: [&Description; 2],
+    changed: &[&str],
+    skipped: &[PathBuf],
+) -> Vec<String> {
     let mut all = BTreeSet::new();
     for own in versions {
         for document in &own.declared.documents {
             let [before, after] = versions.map(|version| version.declared.leaves(&document.title));
             let mut paths = BTreeSet::from_iter(before.keys().chain(after.keys()));
             paths.retain(|path| before.get(*path) != after.get(*path));
-            all.extend(of_document(own, document, &paths, before.is_empty() || after.is_empty()));
+            let (is_whole, role, title) =
+                (before.is_empty() || after.is_empty(), document.role.as_deref(), &document.title);
+            let named = of_document(own, document, &paths, is_whole);
+            paths.retain(|path| {
+                !is_whole
+                    && match Vec::from_iter(path.iter().map(String::as_str))[..] {
+                        // Both versions share their volumes and addresses.
+                        ["name"]
+                        | ["volumes", _, "name"]
+                        | ["metadata", "namespace"]
+                        | ["spec", "type" | "externalName"] => true,
+                        ["metadata", "labels", ..] | ["x-hogwash", ..] => false,
+                        _ => named.is_none() && role.is_some_and(|role| !changed.contains(&role)),
+                    }
+            });
+            all.extend(
+                named
+                    .into_iter()
+                    .chain(without_effect(title, &Vec::from_iter(paths.iter().map(|path| path.join("."))))),
+            );
+            let has_other_files = |(path, text): (&Vec<String>, &String)| {
+                let [one, other] =
+                    versions.map(|version| version.declared.folder().join(text.trim_matches('"')));
+                path.iter().any(|key| ["env_file", "source", "context"].contains(&key.as_str()))
+                    && !super::contents::differing([&one, &other], skipped).is_empty()
+            };
+            if role.is_some_and(|role| !own.units().contains(&role)) && after.iter().any(has_other_files) {
+                all.insert(format!("{title}: {NOT_RUN}"));
+            }
         }
     }
     for service in &new.declared.services {
@@ -118,9 +151,8 @@ pub(super) fn unapplied(versions @ [old, new]: [&Description; 2], skipped: &[Pat
         let is_unbuilt = |one: &Service| one.to_build().is_some() && one.installed.is_none();
         let name = &service.name;
         if earlier.image != service.image && !(earlier.is_shipped() && service.is_shipped()) {
-            let images = format!("{} and {}", earlier.image, service.image);
             all.insert(format!(
-                "the image of {name}: {images} aren't both on this host, and `--pull` fetches them"
+                "the image of {name}: its versions aren't both on this host, and `--pull` fetches them"
             ));
         }
         let is_stale =
@@ -148,7 +180,7 @@ fn of_document(
     };
     let fields = match (role, value["kind"].as_str().filter(|_| own.objects.is_some())) {
         (Some(role), _) if !runs(role) => {
-            return Some(format!("{title}: its program doesn't run in a rehearsal"));
+            return Some(format!("{title}: {NOT_RUN}"));
         }
         (None, Some("ConfigMap" | "Secret" | "Service")) => return None,
         (None, Some(_)) => return Some(format!("{title}: it has no effect in a rehearsal")),
@@ -168,6 +200,10 @@ fn of_document(
             ignored.iter().filter(differs).cloned().collect()
         }
     };
+    without_effect(title, &fields)
+}
+
+fn without_effect(title: &str, fields: &[String]) -> Option<String> {
     (!fields.is_empty())
-        .then(|| format!("{} of {title}: that has no effect in a rehearsal", crate::notes::some_of(&fields)))
+        .then(|| format!("{} of {title}: that has no effect in a rehearsal", crate::notes::some_of(fields)))
 }

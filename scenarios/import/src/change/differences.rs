@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Keys that are compared in other ways, or that say how hogwash runs a service and not what it is.
-const OTHER_KEYS: &str = "env texts volumes files image digest aliases shared after ready once health health-timeout health-within \
+const OTHER_KEYS: &str = "env texts volumes files image digest aliases shared after ready once health \
     answers reload next bad-env remember";
 
 #[derive(Default)]

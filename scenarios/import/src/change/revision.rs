@@ -3,13 +3,14 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use sim::history::Digest;
+use sim::plan::Plan;
 use std::fs::{self, File};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// An untracked file that is longer is linked, not copied.
-const COPY_BYTES_MAX: u64 = 1 << 20;
+/// An untracked file or folder that is larger is linked, not copied.
+const COPY_BYTES_MAX: u64 = 64 << 20;
 
 /// A revision of the repository around a project.
 pub struct Checkout {
@@ -28,10 +29,16 @@ fn git(folder: &Path, index: Option<&Path>, arguments: &[&str]) -> Result<String
         "-c",
         "core.fsmonitor=false",
         "-c",
+        "core.hooksPath=/dev/null",
+        "-c",
         "core.sparseCheckout=false",
         "-c",
         "core.splitIndex=false",
     ]);
+    // A hook that calls hogwash has these.
+    for name in ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_PREFIX"] {
+        command.env_remove(name);
+    }
     command.args(arguments).envs(index.map(|index| ("GIT_INDEX_FILE", index))).stdin(Stdio::null());
     let output = command
         .output()
@@ -69,7 +76,7 @@ impl Checkout {
         let cache =
             images::user_cache().context("there is no folder for the old version: set XDG_CACHE_HOME")?;
         let own = cache
-            .join("revisions")
+            .join(crate::files::REVISIONS)
             .join(&Digest::of(repository.as_os_str().as_encoded_bytes()).to_string()[..12]);
         let folder = own.join(repository.file_name().unwrap_or("project".as_ref()));
         // It gets copies of `.env` and other secrets.
@@ -90,11 +97,26 @@ impl Checkout {
 
     /// Where it has the working tree's `path`, if it does.
     pub fn find(&self, path: &Path) -> Option<PathBuf> {
-        let own = super::contents::below(
-            &self.folder,
-            path.canonicalize().ok()?.strip_prefix(&self.repository).ok()?,
-        );
+        // A link to a file may have led elsewhere.
+        let whole = if path.is_file() {
+            crate::files::folder_of(path).canonicalize().ok()?.join(path.file_name()?)
+        } else {
+            path.canonicalize().ok()?
+        };
+        let own = super::contents::below(&self.folder, whole.strip_prefix(&self.repository).ok()?);
         own.exists().then_some(own)
+    }
+
+    /// Lets `plan` mount the revision's files where it names the working tree's, as `${PWD}` does.
+    pub fn redirect(&self, plan: &mut Plan) {
+        let moved = |word: &String| {
+            let (source, target) = word.rsplit_once(':')?;
+            Some(format!("{}:{target}", self.find(Path::new(source))?.display()))
+        };
+        for (_, value) in plan.settings.iter_mut().filter(|(key, _)| key.ends_with(".volumes")) {
+            let words = programs::words(value).into_iter().flatten();
+            *value = super::joined(&Vec::from_iter(words.map(|word| moved(&word).unwrap_or(word))));
+        }
     }
 
     fn add_untracked(&mut self, skipped: &[PathBuf]) -> Result<()> {
@@ -116,8 +138,8 @@ impl Checkout {
             {
                 continue;
             }
-            match source.metadata().is_ok_and(|file| file.is_file() && file.len() <= COPY_BYTES_MAX) {
-                true => fs::copy(&source, &target).map(drop),
+            match room_after(&source, COPY_BYTES_MAX).is_some() {
+                true => copy(&source, &target),
                 false => std::os::unix::fs::symlink(&source, &target),
             }
             .with_context(|| format!("`{name}` can't be given to the old version"))?;
@@ -125,6 +147,32 @@ impl Checkout {
         }
         Ok(())
     }
+}
+
+/// What a copy of `path` leaves of so many bytes. `None` if it is too large, or can't be read.
+fn room_after(path: &Path, bytes: u64) -> Option<u64> {
+    let file = path.symlink_metadata().ok().filter(|file| !file.is_file() || File::open(path).is_ok())?;
+    let left = bytes.checked_sub(file.len().max(4096))?;
+    if file.is_dir() {
+        fs::read_dir(path).ok()?.try_fold(left, |left, entry| room_after(&entry.ok()?.path(), left))
+    } else {
+        Some(left)
+    }
+}
+
+fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
+    if from.is_symlink() {
+        std::os::unix::fs::symlink(fs::read_link(from)?, to)?;
+    } else if from.is_file() {
+        fs::copy(from, to)?;
+    } else if from.is_dir() {
+        fs::create_dir(to)?;
+        for entry in fs::read_dir(from)? {
+            let name = entry?.file_name();
+            copy(&from.join(&name), &to.join(&name))?;
+        }
+    }
+    Ok(())
 }
 
 /// Makes `folder` what `commit` has, with its submodules. Files that stay the same keep their times.
@@ -140,6 +188,8 @@ fn check_out(repository: &Path, commit: &str, folder: &Path, indexes: &Path) -> 
     };
     there(&["clean", "-dxfq"])?;
     there(&["read-tree", "--reset", "-u", "--no-recurse-submodules", commit])?;
+    // The files of a removed submodule are untracked only now.
+    there(&["clean", "-dxfq"])?;
     for entry in
         there(&["ls-files", "-z", "--stage"])?.split('\0').filter_map(|entry| entry.strip_prefix("160000 "))
     {

@@ -150,7 +150,8 @@ fn update(versions @ [_, new]: [&Description; 2], name: &str, own: &Differences,
     let configs = new.objects.iter().flat_map(|objects| &objects.configs);
     let is_unwatched =
         uses.any(|used| configs.clone().any(|config| config.id == used.config && !config.rolls_users));
-    let is_same = before["spec"] == after["spec"]
+    let is_same = before["spec"]["template"] == after["spec"]["template"]
+        && (after["spec"]["template"].is_object() || before["spec"] == after["spec"])
         && own.sources.is_empty()
         && !own.has_code
         && new.key(name, "next").is_empty();

@@ -18,7 +18,8 @@ const EXCLUSIVE: &str = "AccessExclusiveLock";
 const SESSION: &str = "select json_object_agg(relname, json_build_object(\
     'lock', (select min(mode) from pg_locks where pid = pg_backend_pid() and relation = relid \
     and mode in ('AccessExclusiveLock', 'ExclusiveLock', 'ShareLock', 'ShareRowExclusiveLock')), \
-    'scans', seq_scan, 'rows', n_tup_upd + n_tup_del, 'file', pg_relation_filenode(relid)::text, 'id', relid::text)) \
+    'scans', seq_scan, 'read', seq_tup_read + coalesce(idx_tup_fetch, 0), \
+    'rows', n_tup_upd + n_tup_del, 'file', pg_relation_filenode(relid)::text, 'id', relid::text)) \
     from pg_stat_xact_user_tables";
 
 #[derive(Deserialize)]
@@ -26,6 +27,7 @@ struct Table {
     id: String,
     lock: Option<String>,
     scans: u64,
+    read: u64,
     rows: u64,
     file: Option<String>,
 }
@@ -39,7 +41,7 @@ struct Scan {
 }
 
 async fn ask(store: &mut Store, query: &str) -> Result<Option<String>, String> {
-    store.ask(query).await.map_err(|error| error.why)
+    store.ask_within(query, super::rig::JOB_MAX).await.map_err(|error| error.why)
 }
 
 async fn session(store: &mut Store) -> Result<BTreeMap<String, Table>, String> {
@@ -47,9 +49,10 @@ async fn session(store: &mut Store) -> Result<BTreeMap<String, Table>, String> {
     serde_json::from_str(&json).map_err(|error| error.to_string())
 }
 
-/// The text with which `statement` is repeated; `None` if it only reads.
+/// The text with which `statement` is repeated; `None` if it only reads, and holds no lock.
 fn repeatable(Statement { call, .. }: &Statement) -> Option<String> {
-    let is_read = call.verb == Verb::Read || call.verb == Verb::Other && call.action == "SELECT";
+    let is_read = call.verb == Verb::Read && !(call.in_transaction && call.action == "SELECT")
+        || call.verb == Verb::Other && call.action == "SELECT";
     if is_read && !call.shape.contains("set_config")
         || ["COPY", "DEALLOCATE", "EXECUTE", "FETCH", "CLOSE"].contains(&&*call.action)
     {
@@ -100,17 +103,18 @@ async fn scans_in_postgres(store: &mut Store, statement: &Statement) -> Result<V
     let scan = |(name, now): (&String, &Table)| {
         let then = before.get(name).filter(|then| then.id == now.id)?;
         let (table, is_rewrite) = (name.clone(), now.file != then.file);
+        let is_scan = if call.verb == Verb::Read {
+            now.read > then.read + 1
+        } else {
+            now.scans > then.scans || now.rows > then.rows + 1
+        };
         match has_own_transactions {
             true => is_rewrite.then(|| Scan {
                 table,
                 is_rewrite,
                 locks: [(name.clone(), EXCLUSIVE.to_owned())].into(),
             }),
-            false => (now.scans > then.scans || now.rows > then.rows + 1).then(|| Scan {
-                table,
-                is_rewrite,
-                locks: locks.clone(),
-            }),
+            false => is_scan.then(|| Scan { table, is_rewrite, locks: locks.clone() }),
         }
     };
     Ok(after.iter().filter_map(scan).collect())
@@ -187,7 +191,10 @@ impl Migration<'_> {
         let wrong = Vec::from_iter(locks.iter().filter_map(blocked));
         let when = format!("while it {} {table}", if *is_rewrite { "rewrites" } else { "scans" });
         let clues = Clues { statement: Some(statement.text()), ..Clues::default() };
-        (!wrong.is_empty() && script.fills(table))
+        // A table that requests only read is taken for a short list, unless the team's dump has it.
+        let is_large =
+            script.fills(table) || !script.users_of(table, !self.examiner.rig.change.has_dump).is_empty();
+        (!wrong.is_empty() && is_large)
             .then(|| Finding { clues, ..self.finding(Harm::Blocks, when, self.is_beside_old_code, wrong) })
     }
 

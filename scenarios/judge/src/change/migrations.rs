@@ -144,10 +144,13 @@ impl Migration<'_> {
             Ok(all) => all,
             Err(why) => return self.answer(killed("each commit"), Err(why)),
         };
-        let mut keys = BTreeSet::new();
+        let (mut keys, takes_all) =
+            (BTreeSet::new(), self.examiner.rig.change.is_thorough || commits.len() <= KILLS_MAX);
         let is_first_of_sqlite = |(at, step): &(usize, &Step)| *at == 0 && step.kind == step::Kind::Disk;
-        let distinct =
-            commits.iter().enumerate().filter(|one| !is_first_of_sqlite(one) && keys.insert(&one.1.key));
+        let distinct = commits
+            .iter()
+            .enumerate()
+            .filter(|one| !is_first_of_sqlite(one) && (takes_all || keys.insert(&one.1.key)));
         let mut distinct = Vec::from_iter(distinct);
         if distinct.len() > KILLS_MAX && !self.examiner.rig.change.is_thorough {
             let left = sim::text::counted(distinct.drain(KILLS_MAX..).count(), "later commit");

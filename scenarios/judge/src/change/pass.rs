@@ -110,7 +110,13 @@ impl Pass {
         });
         let is_spared =
             |unit: &usize| rig.change.units[*unit].kind != Kind::Store && rig.group(*unit, next).is_some();
-        if let Err(down) = rig.resume(disks, &Vec::from_iter(stopped.filter(is_spared))).await {
+        let spared = Vec::from_iter(stopped.filter(is_spared));
+        let mut resumed = rig.resume(disks, &spared).await;
+        if resumed.is_err() && !spared.is_empty() {
+            // Another service may wait for one of them.
+            resumed = rig.resume(disks, &[]).await;
+        }
+        if let Err(down) = resumed {
             return self.fail(if disks.version == Version::New { acts } else { &[] }, down);
         }
         let mut stage = None;

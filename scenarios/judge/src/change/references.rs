@@ -56,6 +56,17 @@ impl Book {
         Self { volatile: script.exchanges.iter().enumerate().map(volatile).collect(), script, old, new: None }
     }
 
+    /// That of the reads of `clients`, who have written more. Where the new version alone drops no value, it must keep theirs.
+    pub(super) fn worn(&self, clients: &Pass) -> Self {
+        let is_kept = |slot: &Slot| {
+            self.references(main_slot(slot.request))
+                .is_some_and(|both| !both.old.is_page && both.vanished().is_empty())
+        };
+        let mut same = clients.clone();
+        same.seen.retain(|seen| matches!(&seen.event, Event::Answer(slot, _) if is_kept(slot)));
+        Self { new: Some([same.clone(), same]), ..Self::new(self.script.clone(), clients.clone()) }
+    }
+
     /// The outcome of a request that doesn't get the answer of the recording when it is sent again.
     fn unrepeated(&self, request: usize) -> Option<&Outcome> {
         self.old

@@ -131,6 +131,16 @@ async fn references(
     examiner.rig.application.deployment = old_users;
     // If it can't be installed, the migrated system is the only reference.
     let is_usable = installed.is_ok() && alone.findings.is_empty();
+    // The recording may have tokens or IDs that only the old installation has made.
+    let is_refused =
+        |one: &Mismatch| one.finding.harm == Harm::Fails && one.status.is_some_and(|status| status < 500);
+    if book.mismatches(&pass, &change).first().is_some_and(is_refused) {
+        alone.unjudged = alone
+            .findings
+            .drain(..)
+            .next()
+            .map(|one| format!("it refuses the old installation's {}: {}", one.subject, one.wrong[0]));
+    }
     book.new = Some([if is_usable { pass } else { migrated.clone() }, migrated.clone()]);
     tell(&News::Differences(book.intended()));
     book.vanished().into_iter().filter(|_| change.has_dump).for_each(|words| tell(&News::Warning(words)));
@@ -233,6 +243,12 @@ impl Course<'_> {
                 self.ask(&self.trials.both(&order[..at], *unit, turns)).await;
             }
         }
+        for unit in self.servers(|unit| unit.is_stateful && unit.is_rolling()) {
+            let name = &self.trials.change.units[unit].name;
+            let question = Question::new(&format!("both:{name}"), format!("both versions of {name} serve"));
+            let unjudged = Some("replicas with their own data are replaced together".to_owned());
+            self.examiner.answer(Answer { question, unjudged, ..Answer::default() });
+        }
         if let Some(trial) = self.trials.warm(&order, &called) {
             self.ask(&trial).await;
         }
@@ -253,7 +269,10 @@ impl Course<'_> {
                 let mut safe = None;
                 for (at, unit) in left.iter().enumerate() {
                     let done = [&order[..], &[*unit]].concat();
-                    let holds = self.partial(&done, tried.len() < PARTIAL_MAX).await;
+                    let mut holds = true;
+                    for cut in BTreeSet::from([self.trials.cuts.full, self.trials.cuts.end]) {
+                        holds = holds && self.partial(&done, cut, tried.len() < PARTIAL_MAX).await;
+                    }
                     safe = safe.or(holds.then_some(at));
                     tried.push((done, holds));
                 }
@@ -270,8 +289,9 @@ impl Course<'_> {
     }
 
     /// Whether the system works while only `done` are new, as far as the team's rollout gets there.
-    async fn partial(&mut self, done: &[usize], has_room: bool) -> bool {
-        let Some(trial) = self.trials.partial(done).filter(|trial| self.examiner.begins(&trial.question))
+    async fn partial(&mut self, done: &[usize], cut: usize, has_room: bool) -> bool {
+        let Some(trial) =
+            self.trials.partial(done, cut).filter(|trial| self.examiner.begins(&trial.question))
         else {
             return true;
         };
@@ -316,18 +336,17 @@ impl Course<'_> {
         let clients = examiner.perform(self.origin, &self.trials.wear(), New).await;
         let before = tables::all(&examiner.rig.application).await;
         let disks = examiner.rig.save(Old).await?;
-        let origin = Origin {
-            book: &Book::new(book.script.clone(), clients.clone()),
-            disks: &disks,
-            clients: Some(&clients),
-        };
+        let origin = Origin { book: &book.worn(&clients), disks: &disks, clients: Some(&clients) };
         let pass = examiner.perform(origin, &trial.acts, New).await;
         // Of SQLite, neither the statements nor the schema are known.
         let has_migrated = examiner.rig.migration.is_empty()
             || before.is_err()
             || tables::all(&examiner.rig.application).await != before;
         let answer = examiner
-            .judge(origin, &trial, &pass, |one| one.slot.is_none_or(|slot| !book.is_moved(slot.request)))
+            .judge(origin, &trial, &pass, |one| {
+                !matches!(one.finding.harm, Harm::Differs | Harm::ThirdValue)
+                    && one.slot.is_none_or(|slot| !book.is_moved(slot.request))
+            })
             .await;
         if !examiner.answer(answer) && has_migrated {
             migrations::examine(examiner, &self.trials, origin).await;

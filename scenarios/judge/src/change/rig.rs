@@ -22,7 +22,7 @@ const STEADY: Duration = Duration::from_secs(2);
 const HEAD_START: Duration = Duration::from_secs(10);
 /// How long a server may take to start. A job, or a server that is migrating, has Kubernetes' progress deadline.
 const START_MAX: Duration = Duration::from_secs(120);
-const JOB_MAX: Duration = Duration::from_secs(600);
+pub(super) const JOB_MAX: Duration = Duration::from_secs(600);
 /// The restarts that a new version gets. At a start of the whole system, services may also fail for lack of each other.
 const RESTARTS: u32 = 1;
 const FIRST_RESTARTS: u32 = 8;
@@ -213,8 +213,16 @@ impl Rig {
         }
         let ready = is_ready.then(|| launch.ready.unwrap_or(now()));
         self.launches[at] = Launch { ready, failures, ..launch.clone() };
-        let limit =
-            if is_job || is_busy { JOB_MAX } else { START_MAX + Duration::from_secs(group.unready_seconds) };
+        // A server's time counts from the end of its migration.
+        let is_write =
+            |one: &&Statement| status.nodes.contains(&one.caller) && one.call.verb == decode::Verb::Write;
+        let written_ns = self.statements.borrow().answered.iter().rfind(is_write).map_or(0, |one| one.at_ns);
+        let migrated = Duration::from_nanos(written_ns).saturating_sub(launch.at).min(JOB_MAX);
+        let limit = if is_job || is_busy {
+            JOB_MAX
+        } else {
+            migrated + START_MAX + Duration::from_secs(group.unready_seconds)
+        };
         if ready.is_none() && passed > limit {
             let how = if is_job { "hasn't ended" } else { "isn't ready" };
             return Err(self.down(launch, &format!("{how} after {} s", passed.as_secs())));
@@ -276,7 +284,10 @@ impl Rig {
         let writes =
             Vec::from_iter(own.filter(|one| one.call.verb == decode::Verb::Write).map(Statement::text));
         let has_written = !writes.is_empty() || nodes.iter().any(|node| wire.disks.writers.contains(node));
-        if has_written && !self.known.contains(&unit) {
+        let is_unseen = self.change.units[unit].kind == Kind::Job
+            && nodes.iter().any(|node| all.callers.contains(node))
+            && !all.answered.iter().skip(statements).any(|one| nodes.contains(&one.caller));
+        if (has_written || is_unseen) && !self.known.contains(&unit) {
             self.migrating.insert(unit);
             self.migration.extend(writes.into_iter().take(STATEMENTS_MAX));
         }

@@ -264,18 +264,22 @@ impl Trials<'_> {
         Vec::from_iter(units.iter().map(|unit| word(self.unit(*unit)))).join(" and ")
     }
 
-    /// All requests come while only `done` are new. Then the rollout ends, and must find what they have written.
-    pub(super) fn partial(&self, done: &[usize]) -> Option<Trial> {
+    /// The requests before `cut` come while only `done` are new. Then the rollout ends, and must find what they have written.
+    pub(super) fn partial(&self, done: &[usize], cut: usize) -> Option<Trial> {
         let (stage, all) = (self.partial_stage(done)?, self.steps().concat());
         let left = Vec::from_iter(all.iter().copied().filter(|unit| !done.contains(unit)));
         let finished = Stage { when: format!("if it was written {}", stage.when), ..stage.clone() };
+        let (part, which, requests) = match cut == self.cuts.end {
+            true => ("", "", self.rest(0)),
+            false => (":first", "the first ", vec![Act::Send(cut), Act::Read]),
+        };
         let trial = trial(
-            &format!("after:{}", self.names(done).join("+")),
-            format!("requests come {}", stage.when),
+            &format!("after:{}{part}", self.names(done).join("+")),
+            format!("{which}requests come {}", stage.when),
             [
                 vec![Act::Hold(Some(stage))],
                 self.replace(done),
-                self.rest(0),
+                requests,
                 vec![Act::Hold(Some(finished))],
                 self.replace(&left),
                 vec![Act::Read],
@@ -338,7 +342,13 @@ impl Trials<'_> {
             text,
             [self.finish(false), send.clone(), self.roll_back(), vec![Act::Read]],
         )];
-        for done in orders.iter().filter(|done| called.iter().all(|unit| done.contains(unit))) {
+        let entrances = self
+            .change
+            .steps(|unit| unit.is_changed() && unit.groups.get(&New).is_some_and(|new| new.is_entrance))
+            .concat();
+        for done in
+            orders.iter().filter(|done| called.iter().chain(&entrances).all(|unit| done.contains(unit)))
+        {
             let id = format!("new-requests:{}", self.names(done).join("+"));
             if let Some(stage) = self.partial_stage(done) {
                 let text = format!("the new version's requests come {}", stage.when);

@@ -12,10 +12,12 @@ impl Rehearsal {
             all.partition(|finding| finding.stage.kind == StageKind::RolledBack);
         let (failures, warnings): (Vec<_>, Vec<_>) =
             forward.into_iter().partition(|finding| finding.fails(change));
+        // Only these questions try other orders than the safe one.
+        let later = self.answers.iter().filter(|answer| !answer.question.id.starts_with("change:after:"));
         let order = self
             .safe_order
             .as_ref()
-            .filter(|_| failures.iter().all(|one| one.stage.kind == StageKind::Partial));
+            .filter(|_| !later.flat_map(|answer| &answer.findings).any(|one| failures.contains(&one)));
         let gap = self
             .answers
             .iter()

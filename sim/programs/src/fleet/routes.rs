@@ -1,7 +1,8 @@
 //! Leads connections for a service to the version that serves, whichever address a caller remembers.
 
-use super::{Fleet, is_shunned};
+use super::Fleet;
 use crate::kube::Proxy;
+use crate::rehearsal::is_shunned;
 use sim::history::NodeIndex;
 use sim::net::overlay::{self, Overlay, Route};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -8,7 +8,7 @@ use super::stand_in::{Server, is_stand_in};
 use super::state::{self, State};
 use crate::probe::{self, LIVENESS, Probe};
 use crate::starts::Start;
-use crate::{End, Line, Program, facts, fleet};
+use crate::{End, Line, Program, facts, rehearsal};
 use cluster::{Check, Container, Field, Stage};
 use sim::history::{Fact, NodeIndex, ProgramEnd};
 use sim::net::overlay;
@@ -49,8 +49,8 @@ enum Event {
 pub(super) async fn run(mut program: Program, process: Process, node: NodeIndex) {
     until(node, |cell| (cell.is_wanted && cell.phase(node) == Phase::Waiting).then_some(())).await;
     set_phase(node, Phase::Starting);
-    if fleet::is_rehearsed(&process.deployment) {
-        fleet::admit(&program, &process).await;
+    if rehearsal::is_rehearsed(&process.deployment) {
+        rehearsal::admit(&program, &process).await;
     } else if with_cell(node, |cell| std::mem::take(&mut cell.is_stale)) {
         linux::inside::replace_disk();
     } else if let Some(start) = Start::of(&process) {
@@ -60,7 +60,7 @@ pub(super) async fn run(mut program: Program, process: Process, node: NodeIndex)
     program.computing = crate::costs::computing(deployment, role);
     program.is_init = deployment.program(role, "init") != Some("true");
     // A rehearsal pushes files itself.
-    let texts = if fleet::is_rehearsed(deployment) { BTreeMap::new() } else { program.texts.clone() };
+    let texts = if rehearsal::is_rehearsed(deployment) { BTreeMap::new() } else { program.texts.clone() };
     let Some(launch) = state::with(|state| state.prepare(node, &mut program)) else { return };
     linux::aliases::publish(deployment);
     linux::inside::replace_texts(&program.texts);
@@ -70,7 +70,7 @@ pub(super) async fn run(mut program: Program, process: Process, node: NodeIndex)
     let is_deleted = with_cell(node, |cell| cell.deadline.is_some());
     let is_success = end == Some(Ok(End::Exited(0)));
     if !is_deleted {
-        fleet::count_end(role, is_success);
+        rehearsal::count_end(role, is_success);
     }
     match end {
         // A restart would fail in the same way.
@@ -132,7 +132,7 @@ async fn supervise(
         Event::Deleted(deadline) => deadline.saturating_sub(control::now()),
         Event::Asked => launch.grace,
         Event::Unhealthy(why) => {
-            fleet::hear(&format!("error: {why}"));
+            rehearsal::hear(&format!("error: {why}"));
             node::record(Fact::Unhealthy { why });
             launch.grace
         }

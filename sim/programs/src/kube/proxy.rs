@@ -129,7 +129,7 @@ impl State {
         let workloads = service
             .roles
             .iter()
-            .filter(|role| !crate::fleet::is_shunned(role))
+            .filter(|role| !crate::rehearsal::is_shunned(role))
             .filter_map(|role| Some((role.as_str(), self.cluster.objects.index_of(role)?)));
         let all = workloads.flat_map(move |(role, workload)| {
             self.endpoints.at(workload, time).iter().map(move |one| (role, one))

@@ -3,7 +3,7 @@
 use super::container;
 use crate::probe::{LIVENESS, Probe};
 use crate::starts::Start;
-use crate::{End, Line, Program, facts, fleet, health};
+use crate::{End, Line, Program, facts, health, rehearsal};
 use sim::history::{Fact, ProgramEnd};
 use sim::stack::{Deployment, Process, RESTART};
 use sim::{node, time};
@@ -27,8 +27,8 @@ pub(super) async fn run(program: Program, process: Process) {
     container::stop_grace(deployment, role).into_iter().for_each(node::set_stop_grace);
     connect(&process);
     let running = linux::aliases::Running::new(&process.node.name);
-    if fleet::is_rehearsed(deployment) {
-        fleet::admit(&program, &process).await;
+    if rehearsal::is_rehearsed(deployment) {
+        rehearsal::admit(&program, &process).await;
     } else if let Some(start) = &start {
         start.replay(&program).await;
         if let Err(refusal) = linux::inside::share_volumes(program.clone()).await {
@@ -66,7 +66,7 @@ pub(super) async fn run(program: Program, process: Process) {
     let commands = crate::operator::attend();
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
     drop((running, commands));
-    fleet::count_end(role, end == Ok(End::Exited(0)));
+    rehearsal::count_end(role, end == Ok(End::Exited(0)));
     if end == Ok(End::Exited(0)) && option(RESTART) == container::ON_FAILURE {
         node::set_restart(node::Restart::NEVER);
     }

@@ -21,7 +21,7 @@ fn is_empty() -> bool {
 }
 
 /// Gives `node` a new disk, with what programs have written to the folders `kept` of its `predecessor`.
-pub(super) fn replace(node: NodeIndex, predecessor: Option<NodeIndex>, kept: &[String]) {
+pub(crate) fn replace(node: NodeIndex, predecessor: Option<NodeIndex>, kept: &[String]) {
     let files = predecessor.filter(|_| !kept.is_empty()).map(|other| control::on(other, || written(kept)));
     INHERITED.with_borrow_mut(|all| all.insert(node, files.unwrap_or_default()));
     empty(node);
@@ -56,7 +56,7 @@ fn written(folders: &[String]) -> Vec<(String, Entry)> {
 }
 
 /// Fills the current node's disk, if that is new.
-pub(super) async fn prepare(program: &Program, process: &Process) {
+pub(crate) async fn prepare(program: &Program, process: &Process) {
     let files = control::current()
         .and_then(|node| INHERITED.with_borrow_mut(|all| all.remove(&node)))
         .unwrap_or_default();
@@ -74,14 +74,14 @@ pub(super) async fn prepare(program: &Program, process: &Process) {
 }
 
 #[derive(Default)]
-pub(super) struct Saved {
+pub(crate) struct Saved {
     disks: BTreeMap<NodeIndex, Snapshot>,
     volumes: Volumes,
 }
 
 impl Saved {
     /// `None` if a disk is too large.
-    pub(super) fn of(nodes: &BTreeSet<NodeIndex>) -> Option<Self> {
+    pub(crate) fn of(nodes: &BTreeSet<NodeIndex>) -> Option<Self> {
         let volumes = linux::inside::save_volumes();
         let used = nodes.iter().filter(|node| !control::on(**node, is_empty));
         let disks =
@@ -89,7 +89,7 @@ impl Saved {
         Some(Self { disks, volumes })
     }
 
-    pub(super) fn restore(&self, nodes: &BTreeSet<NodeIndex>) {
+    pub(crate) fn restore(&self, nodes: &BTreeSet<NodeIndex>) {
         INHERITED.take();
         nodes.iter().copied().for_each(empty);
         for (node, disk) in &self.disks {

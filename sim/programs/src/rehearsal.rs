@@ -1,0 +1,67 @@
+//! What the programs of a rehearsed change share with their fleet.
+
+pub(crate) mod disks;
+
+use crate::Program;
+use judge::change::{Change, SETTING};
+use sim::control;
+use sim::history::NodeIndex;
+use sim::stack::{Deployment, Process};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The most lines of logs that are kept.
+const LINES_MAX: usize = 5000;
+
+#[derive(Default)]
+pub(crate) struct State {
+    /// The number of replicas by role.
+    pub(crate) wanted: BTreeMap<String, u32>,
+    /// The roles that get no new connections, since another version does.
+    pub(crate) shunned: BTreeSet<String>,
+    /// By role, how often its program has failed, and ended well.
+    pub(crate) ends: BTreeMap<String, [u32; 2]>,
+    pub(crate) log: VecDeque<(NodeIndex, String)>,
+}
+
+thread_local! {
+    /// `None` without a rehearsal. Each world has its own thread.
+    pub(crate) static STATE: RefCell<Option<State>> = const { RefCell::new(None) };
+}
+
+pub(crate) fn with<T: Default>(use_it: impl FnOnce(&mut State) -> T) -> T {
+    STATE.with_borrow_mut(|state| state.as_mut().map(use_it).unwrap_or_default())
+}
+
+/// The change that `deployment` rehearses.
+pub(crate) fn change(deployment: &Deployment) -> Option<serde_json::Result<Change>> {
+    is_rehearsed(deployment).then(|| serde_json::from_str(deployment.setting(SETTING)))
+}
+
+pub(crate) fn is_rehearsed(deployment: &Deployment) -> bool {
+    !deployment.setting(SETTING).is_empty()
+}
+
+pub(crate) fn is_shunned(role: &str) -> bool {
+    with(|state| state.shunned.contains(role))
+}
+
+/// Takes note of a line that the current node's program has printed.
+pub(crate) fn hear(line: &str) {
+    with(|state| {
+        state.log.extend(control::current().map(|node| (node, line.to_owned())));
+        state.log.drain(..state.log.len().saturating_sub(LINES_MAX));
+    });
+}
+
+pub(crate) fn count_end(role: &str, is_success: bool) {
+    with(|state| state.ends.entry(role.to_owned()).or_default()[usize::from(is_success)] += 1);
+}
+
+/// Prepares the disk of a `process` that has been launched. One that the world has started waits for good.
+pub(crate) async fn admit(program: &Program, process: &Process) {
+    if !with(|state| state.wanted.contains_key(&process.node.role)) {
+        std::future::pending::<()>().await;
+    }
+    disks::prepare(program, process).await;
+}
