@@ -252,7 +252,6 @@ impl Delta {
             (Changed, _) if is_row => format!("{name}, new row: {}", listed(values)),
             (Changed, _) => format!("{name}: {}", listed(values)),
             (Missing, Change::Removed(key)) => format!("{name} still has row {}", cut(key)),
-            (Missing, Change::Updated(key)) => format!("{name} lacks row {}", cut(key)),
             (_, Change::Removed(key) | Change::Updated(key)) => format!("{name} has lost row {}", cut(key)),
             (Missing, _) if is_row => format!("{name} lacks a new row{}", shown(fields)),
             (Missing, _) => format!("{name} is missing{}", shown(fields)),

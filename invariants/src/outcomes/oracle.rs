@@ -7,7 +7,7 @@ use super::mask::{Mask, Parts, VOLATILE, entries};
 use super::table::Case;
 use super::{
     Answer, Change, Circumstance, Comparison, Delivery, Difference, Disturbance, Entry, HIDDEN_ERROR,
-    Mismatch, Part, Reason, Reference, Severity, Trial, Verdict, accepting,
+    Mismatch, Part, Reason, Reference, Trial, Verdict, accepting,
 };
 use crate::damage::Damage;
 use std::cmp::Reverse;
@@ -124,7 +124,7 @@ impl Comparison {
             let told =
                 |one: &Difference| format!("after a retry, which gets {}: {}", answer.words(), one.sentence);
             first.remarks.extend(worst.map(told));
-            later.differences.retain(|one| one.severity == Severity::High);
+            later.differences.retain(|one| first.findings().all(|own| one.severity < own.severity));
         } else if !first.is_right() && !later.fails() {
             // Other users may meet an old row that is half changed.
             let is_visible = evidence.observed.values().flatten().any(alters_old_row);

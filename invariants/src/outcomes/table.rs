@@ -426,8 +426,12 @@ impl Case<'_> {
         let evidence = self.evidence;
         if self.is_race() {
             let is_shared = evidence.comparison.context.shared.contains(self.part().name());
-            let is_one_row = !self.is_new() || is_shared && self.rows(&evidence.observed).len() == 1;
-            evidence.is_confirmed && is_one_row && self.value.is_some_and(|value| !value.is_volatile())
+            // An update of a table without a key shows as a new row too.
+            let added = self.rows(&evidence.observed).iter().filter(|row| row.change == Change::Added);
+            let is_one_row = !self.is_new() || is_shared && added.count() == 1;
+            let is_overwritten = is_one_row && self.value.is_some_and(|value| !value.is_volatile());
+            let is_gone = self.is_new() && self.is_missing() && self.part().is_lasting();
+            evidence.is_confirmed && (is_overwritten || is_gone)
         } else if self.delivery() == Some(Delivery::Early) {
             self.is_table() && self.value.is_some() && self.lacks_callback()
         } else {

@@ -202,7 +202,8 @@ mod tests {
     #[test]
     fn a_baseline_without_severities_excuses_only_what_its_release_saw_or_could_not_see() {
         let excuses = |fields: &str, note: &str| {
-            let answer = format!(r#"{{"type":"answer","id":"POST /a:at-once","outcome":"survived",{fields}}}"#);
+            let answer =
+                format!(r#"{{"type":"answer","id":"POST /a:at-once","outcome":"survived",{fields}}}"#);
             let before = baseline::read(&format!(r#"{answer} {{"notes":["{note}"]}}"#)).unwrap();
             is_due_to_upgrade(&before, &new("POST /a:at-once", "race"))
         };

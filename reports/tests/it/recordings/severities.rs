@@ -10,14 +10,27 @@ fn a_lost_write_fails_until_it_is_adopted_and_a_repaired_total_comes_last() {
     let ask = |only: &[&str], flag: &str, code, words: &[&str]| {
         run(&bonus, &[], &[&survive(only)[..], &["--no-lines", flag]].concat(), code, words);
     };
-    let labels = ["app.db.wallet  [high, known, doesn't fail]", "app.db.totals  [low, doesn't fail]", "(not confirmed yet)"];
+    let labels = [
+        "app.db.wallet  [high, known, doesn't fail]",
+        "app.db.totals  [low, doesn't fail]",
+        "(not confirmed yet)",
+    ];
     ask(&only, "--adopt=known", 0, &labels);
     let known = std::fs::read_to_string(bonus.path().join("known")).unwrap();
     let lines = Vec::from_iter(known.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()));
     let (worst, schedule) = (&lines[0], &lines[0]["schedule"]);
-    assert_eq!(json!([worst["reason"], worst["fails"], lines[1]["reason"]]), json!(["lost-write", true, "repaired"]));
-    assert_eq!(worst["differences"][0]["values"], json!([{"path": "cents", "found": "-5", "expected": "45", "before": "0"}]));
-    assert_eq!(json!([worst["state"]["recorded"], schedule["at"]["actor"], schedule["until"]]), json!([0, 0, "answered"]));
+    assert_eq!(
+        json!([worst["reason"], worst["fails"], lines[1]["reason"]]),
+        json!(["lost-write", true, "repaired"])
+    );
+    assert_eq!(
+        worst["differences"][0]["values"],
+        json!([{"path": "cents", "found": "-5", "expected": "45", "before": null}])
+    );
+    assert_eq!(
+        json!([worst["state"]["recorded"], schedule["at"]["actor"], schedule["until"]]),
+        json!([0, 0, "answered"])
+    );
     assert_eq!(worst["requests"][0]["body"], r#"{"cents": 5}"#);
     assert!(!known.contains("made-up"));
     ask(&only[1..], "--baseline=known", 0, &["nothing is worse"]);

@@ -29,12 +29,19 @@ impl Actor {
             (name.clone(), if requests::is_credential(name) { SECRET } else { value }.to_owned())
         };
         let body = std::str::from_utf8(&request.body).ok().filter(|body| body.len() <= BODY_MAX);
+        // The mask of the history leaves a password that is a plain word.
+        let hide = |body: String, secret: &String| {
+            body.replace(&format!("\"{secret}\""), &format!("\"{SECRET}\""))
+                .replace(&format!("={secret}"), &format!("={SECRET}"))
+        };
         Request {
             recorded: *exchange,
             method: request.method.clone(),
             target: request.target.clone(),
             headers: request.headers.iter().map(header).collect(),
-            body: body.map(str::to_owned),
+            body: body.map(|body| {
+                requests::secrets(request).iter().filter(|one| !one.is_empty()).fold(body.to_owned(), hide)
+            }),
         }
     }
 }

@@ -8,6 +8,8 @@ use crate::observe::now;
 use crate::observe::operations::{Operation, Operations};
 use crate::{Failure, Study};
 use decode::QueueCommand;
+use invariants::effects::Damage;
+use invariants::outcomes::accepting;
 use sim::time::sleep;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -134,6 +136,7 @@ impl Lab {
         let Operations { exchanges, names, .. } = &self.operations;
         let accepted = exchanges.iter().zip(names).filter(|(exchange, _)| exchange.response.status < 400);
         accepted
+            .filter(|(_, name)| !self.accepted.contains(&accepting(Damage::Fails.word(), "jobs", name)))
             .filter_map(|(one, name)| Some((name.clone(), one.failed_jobs.first()?.to_string())))
             .collect()
     }

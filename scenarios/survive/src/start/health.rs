@@ -261,7 +261,9 @@ pub(super) fn pile(queue: &str, waiting: usize) -> Broken {
 pub(super) fn failed_job(operation: &str, evidence: &str) -> Broken {
     let (cause, what) =
         (format!("failed-job:{operation}"), format!("The job of {operation} ends in an error"));
-    Broken { is_new_check: true, ..broken(cause, &what, vec![evidence.to_owned()]) }
+    let line = invariants::outcomes::accepting(invariants::effects::Damage::Fails.word(), "jobs", operation);
+    let evidence = vec![evidence.to_owned(), format!("if that is fine, add to the rules file: {line}")];
+    Broken { is_new_check: true, ..broken(cause, &what, evidence) }
 }
 
 fn piling(queue: &str, evidence: Vec<String>) -> Broken {
