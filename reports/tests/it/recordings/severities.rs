@@ -25,7 +25,7 @@ fn a_lost_write_fails_until_it_is_adopted_and_a_repaired_total_comes_last() {
     );
     assert_eq!(
         worst["differences"][0]["values"],
-        json!([{"path": "cents", "found": "-5", "expected": "45", "before": "0"}])
+        json!([{"path": "cents", "found": "-5", "expected": "45", "before": null}])
     );
     assert_eq!(
         json!([worst["state"]["recorded"], schedule["at"]["actor"], schedule["until"]]),
