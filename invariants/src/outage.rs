@@ -18,6 +18,11 @@ use std::fmt;
 /// Below this share of failed requests, other replicas serve the rest.
 pub const SHARE_OF_REPLICA: f64 = 0.75;
 
+/// The node that the client of request `id` stays with during faults. Such a client is no user, so its failures are no outage.
+pub fn stays_with(id: Id) -> Option<NodeIndex> {
+    id.client().checked_sub(1_000_000).filter(|node| *node < 10_000).map(NodeIndex)
+}
+
 /// A part of a run. A request belongs to it if it was first sent in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
@@ -244,7 +249,7 @@ impl Requests {
     fn send(&mut self, event: &Event, id: Id, is_write: bool) {
         if let Some(index) = self.open.get(&id) {
             self.all[*index].is_write |= is_write;
-        } else if self.counts_last_client || id.client() != u32::MAX {
+        } else if (self.counts_last_client || id.client() != u32::MAX) && stays_with(id).is_none() {
             self.open.insert(id, self.all.len());
             let (node, sent_ns) = (event.node, event.at_ns);
             self.all.push(Request { id, is_write, node, state: State::Open, sent_ns, ended_ns: sent_ns });

@@ -2,13 +2,19 @@
 
 use crate::names::Names;
 use crate::tolerances::LOG_LAST_NS;
-use sim::fault::Member;
+use sim::fault::{Inject, Member};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How programs report `ENOSYS`.
 const NOT_IMPLEMENTED: [&str; 2] = ["unction not implemented", "ENOSYS"];
+
+/// How a node's log says that an operator's command has failed.
+pub(crate) fn failed_command(fact: &Fact) -> Option<&str> {
+    let Fact::Note { text } = fact else { return None };
+    text.strip_prefix("hogwash: error: ").filter(|rest| rest.starts_with("the operator's command has failed"))
+}
 
 /// Finds the first error of a run.
 pub(crate) struct RunErrors {
@@ -20,6 +26,11 @@ pub(crate) struct RunErrors {
     led: BTreeSet<String>,
     /// By node, its last unsupported call, and when its program last complained of one.
     unsupported: BTreeMap<NodeIndex, (String, Option<u64>)>,
+    /// The faults that are commands, and whether another has begun, which may make a command fail.
+    commands: Vec<bool>,
+    is_disturbed: bool,
+    /// The first command that failed before that.
+    failed_command: Option<String>,
     /// Its time and reason.
     pub(crate) first: Option<(u64, String)>,
 }
@@ -42,6 +53,9 @@ impl RunErrors {
             targets: plan.faults.iter().map(leaders).collect(),
             led: BTreeSet::new(),
             unsupported: BTreeMap::new(),
+            commands: plan.faults.iter().map(|fault| matches!(fault.inject, Inject::Command(_))).collect(),
+            is_disturbed: false,
+            failed_command: None,
             first: None,
         }
     }
@@ -50,6 +64,13 @@ impl RunErrors {
         if let Some(reason) = self.error(event) {
             self.first.get_or_insert((event.at_ns, reason));
         }
+        if let Some(text) = failed_command(&event.fact).filter(|_| !self.is_disturbed) {
+            self.failed_command.get_or_insert(format!("{}: {text}", self.names.name(event.node)));
+        }
+        // The system must keep its laws after a failed command, too.
+        if let (Fact::End { .. }, Some(reason)) = (&event.fact, &self.failed_command) {
+            self.first.get_or_insert((u64::MAX, reason.clone()));
+        }
     }
 
     fn error(&mut self, event: &Event) -> Option<String> {
@@ -57,6 +78,7 @@ impl RunErrors {
             Fact::RunError { reason } => return Some(format!("{}: {reason}", self.names.name(event.node))),
             Fact::Lead { .. } => self.led.extend(self.roles.get(event.node.0 as usize).cloned()),
             Fact::FaultStart { fault, .. } => {
+                self.is_disturbed |= self.commands.get(*fault as usize) != Some(&true);
                 let role =
                     self.targets.get(*fault as usize)?.iter().find(|role| !self.led.contains(*role))?;
                 return Some(format!(

@@ -2,6 +2,7 @@
 //! fingerprint.
 #![expect(clippy::disallowed_types, reason = "batches have time limits")]
 
+pub mod around;
 mod causes;
 mod done;
 mod happened;

@@ -72,6 +72,8 @@
 mod aims;
 pub mod case;
 pub mod costs;
+#[cfg(not(live))]
+pub mod damage;
 pub mod describe;
 pub mod diagnostics;
 #[cfg(not(live))]
@@ -88,6 +90,8 @@ pub mod idle;
 pub mod incident;
 pub mod kinds;
 pub mod library;
+#[cfg(not(live))]
+pub mod minority;
 pub mod partitions;
 pub mod plan_file;
 pub mod planner;
@@ -98,6 +102,8 @@ pub mod reference;
 pub mod replay;
 #[cfg(not(live))]
 pub mod requests;
+#[cfg(not(live))]
+mod retime;
 #[cfg(not(live))]
 pub mod runner;
 #[cfg(not(live))]

@@ -18,7 +18,7 @@ use deal::Hand;
 use prey::Prey;
 use serde::Deserialize as _;
 use sim::fault::{After, Cause, Fault, Inject, Trigger};
-use sim::plan::{NodePlan, PLAN_VERSION, Plan};
+use sim::plan::{NodePlan, Objectives, PLAN_VERSION, Plan};
 use sim::rng::Stream;
 use sim::stack::{Stack, program_roles};
 use std::collections::BTreeMap;
@@ -47,25 +47,14 @@ pub fn plan(
         expect.extend(variant.expect.clone());
     }
     let mut objectives = scenario.objectives;
-    for (name, value) in overrides {
-        if name == ERRORS_FOR {
-            let wrong = |_| ScenarioError::Set {
-                argument: format!("{name}={value}"),
-                reason: "it must be a time, such as `5s`".to_owned(),
-            };
-            objectives.errors_for_ns = Some(sim::duration_text::parse(value).map_err(wrong)?.max(1));
-            continue;
-        }
-        check_override(stack, name, value)?;
-        check_role(stack, name, value, scenario)?;
-        settings.insert(name.clone(), value.clone());
-    }
+    apply(overrides, stack, &scenario.settings, &mut settings, &mut objectives)?;
     let drawn = |settings: &BTreeMap<_, _>| setting::drawn(settings, stack, &scenario.name, seed);
     settings = drawn(&settings);
     let mut usual = usual::of(&drawn(&scenario.settings), &settings, stack);
     usual.remove(crate::costs::COSTS);
     crate::costs::expand(&mut settings)?;
     let nodes = crate::scenario::expand(&scenario.nodes_of(variant), seed);
+    revise(&mut settings, &nodes);
     let prey = Prey::of(&nodes, &settings, &stack.store_programs());
     let from = Draw { stack, nodes: &nodes, prey: &prey, duration_ns: scenario.duration_ns, seed };
     let faults = scenario.faults.iter().flat_map(|fault| draw(fault, &from));
@@ -89,6 +78,65 @@ pub fn plan(
         faults: faults.collect(),
         nodes,
     })
+}
+
+/// `plan` with these `overrides` (`--set key=value`).
+///
+/// # Errors
+/// If one isn't a setting of the service.
+pub fn overridden(
+    plan: &Plan,
+    stack: &dyn Stack,
+    overrides: &[(String, String)],
+) -> Result<Plan, ScenarioError> {
+    let (mut new, mut changed) = (plan.clone(), BTreeMap::new());
+    apply(overrides, stack, &plan.settings, &mut changed, &mut new.objectives)?;
+    new.settings.extend(setting::drawn(&changed, stack, &plan.scenario, plan.seed));
+    if changed.contains_key(crate::costs::COSTS) {
+        crate::costs::expand(&mut new.settings)?;
+    }
+    for (name, usual) in usual::of(&plan.settings, &new.settings, stack) {
+        new.usual.entry(name).or_insert(usual);
+    }
+    Ok(new)
+}
+
+/// Applies `overrides` to a system whose programs are those of `base`.
+fn apply(
+    overrides: &[(String, String)],
+    stack: &dyn Stack,
+    base: &BTreeMap<String, String>,
+    settings: &mut BTreeMap<String, String>,
+    objectives: &mut Objectives,
+) -> Result<(), ScenarioError> {
+    for (name, value) in overrides {
+        if name == ERRORS_FOR {
+            let wrong = |_| ScenarioError::Set {
+                argument: format!("{name}={value}"),
+                reason: "it must be a time, such as `5s`".to_owned(),
+            };
+            objectives.errors_for_ns = Some(sim::duration_text::parse(value).map_err(wrong)?.max(1));
+            continue;
+        }
+        check_override(stack, name, value)?;
+        check_role(stack, name, value, base)?;
+        settings.insert(name.clone(), value.clone());
+    }
+    Ok(())
+}
+
+/// Gives what may be a cluster today's clients. A plan without this setting replays with those of 0.7.0.
+pub(crate) fn revise(settings: &mut BTreeMap<String, String>, nodes: &[NodePlan]) {
+    let setting = |name: &str| settings.get(name).map_or("", String::as_str);
+    let is_replicated = |role: &str| nodes.iter().filter(|node| node.role == role).count() > 1;
+    let has_keys = !["", "none", "web", "app"].contains(&setting("workload.client"));
+    let is_cluster = |role: &str| {
+        has_keys && (is_replicated(role) || setting("workload.target").contains(','))
+            || !setting(&format!("{role}.leader")).is_empty()
+    };
+    if program_roles(settings).any(is_cluster) {
+        settings.entry("workload.revision".to_owned()).or_insert_with(|| "2".to_owned());
+    }
 }
 
 fn find_variant<'a>(scenario: &'a Scenario, name: &str) -> Result<&'a Variant, ScenarioError> {
@@ -118,13 +166,18 @@ fn check_override(stack: &dyn Stack, name: &str, value: &str) -> Result<(), Scen
 }
 
 /// Rejects a setting of a program that no node runs.
-fn check_role(stack: &dyn Stack, name: &str, value: &str, scenario: &Scenario) -> Result<(), ScenarioError> {
+fn check_role(
+    stack: &dyn Stack,
+    name: &str,
+    value: &str,
+    base: &BTreeMap<String, String>,
+) -> Result<(), ScenarioError> {
     let role = name.rsplit_once('.').map_or(name, |(role, _)| role);
     let is_own = stack.settings().iter().any(|setting| setting.name == name);
-    if is_own || is_of_own_role(stack, name) || program_roles(&scenario.settings).any(|known| known == role) {
+    if is_own || is_of_own_role(stack, name) || program_roles(base).any(|known| known == role) {
         return Ok(());
     }
-    let known = one_of(program_roles(&scenario.settings));
+    let known = one_of(program_roles(base));
     let reason = format!("no node runs a program as `{role}`; roles that do: {known}");
     Err(ScenarioError::Set { argument: format!("{name}={value}"), reason })
 }

@@ -21,6 +21,7 @@ pub(crate) use tester::{Answer, Outcome};
 use control::Control;
 use tester::Tester;
 
+use crate::damage::Dating;
 use crate::error::ScenarioError;
 use crate::expectation::{Expectation, Judgement};
 use crate::requests::Failed;
@@ -196,22 +197,17 @@ pub fn shrink(
 ) -> Result<Shrunk, ShrinkError> {
     let reached = OnceLock::new();
     let pace = Pace::new(options.budget, options.time_limit, stop).noting(&reached);
-    let (mut failed, tried) = (Failed::default(), aims::Tried::default());
-    let observers = vec![Box::new(failed.clone()) as _, Box::new(tried.clone()) as _];
+    let (mut failed, tried, dating) = (Failed::default(), aims::Tried::default(), Dating::default());
+    let observers =
+        vec![Box::new(failed.clone()) as _, Box::new(tried.clone()) as _, Box::new(dating.clone()) as _];
     let (broken, verdict, first) = first_failure(plan, stack, options, pace, observers)?;
     let tried = tried.before(broken.at_ns);
     let before = Size::of(aims::with(plan, &tried).as_ref().unwrap_or(plan));
     events(&Event::Begun { broken: &broken, size: before });
     let answer = Answer::to(&broken, verdict);
-    let (short, early_runs) = early::shortest(plan, &broken, &answer, stack, pace);
-    let controlled = |plan: Plan| {
-        let control = Control::of(&plan, &broken.invariant, stack, pace, options.jobs);
-        let calm = (!plan.faults.is_empty()).then(|| Plan { faults: Vec::new(), ..plan.clone() });
-        (calm.and_then(|calm| control.holds(&calm, stack, pace)), control, plan)
-    };
-    // One that fails without its faults may only be too short.
-    let short = short.map(controlled).filter(|(holds, ..)| *holds != Some(false));
-    let (holds_without_faults, control, short) = short.unwrap_or_else(|| controlled(plan.clone()));
+    let damage = dating.take().damage(&broken, first.outage);
+    let (short, early_runs) = early::shortest(plan, &broken, damage.as_ref(), &answer, stack, pace);
+    let (holds_without_faults, control, short) = controlled(plan, short, &broken, stack, pace, options.jobs);
     if short != *plan {
         events(&Event::Smaller { what: "the run's end", size: Size::of(&short), runs: 1 + early_runs });
     }
@@ -265,6 +261,25 @@ pub fn shrink(
         answers,
         failed,
     })
+}
+
+/// Whether the law holds without faults, the control runs, and their plan: the `short` one, unless that is no use.
+fn controlled(
+    plan: &Plan,
+    short: Option<Plan>,
+    broken: &Broken,
+    stack: &Arc<dyn Stack>,
+    pace: Pace<'_>,
+    jobs: usize,
+) -> (Option<bool>, Control, Plan) {
+    let controlled = |plan: Plan| {
+        let control = Control::of(&plan, &broken.invariant, stack, pace, jobs);
+        let calm = (!plan.faults.is_empty()).then(|| Plan { faults: Vec::new(), ..plan.clone() });
+        (calm.and_then(|calm| control.holds(&calm, stack, pace)), control, plan)
+    };
+    // One that fails without its faults may only be too short.
+    let short = short.map(controlled).filter(|(holds, ..)| *holds != Some(false));
+    short.unwrap_or_else(|| controlled(plan.clone()))
 }
 
 /// Repeats all reductions until none helps, or runs or time are spent.

@@ -225,6 +225,12 @@ pub fn digests<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> BTreeMap<Str
     files.into_iter().map(digest).collect()
 }
 
+/// These [`digests`] with the names of their files, which are the same in every checkout.
+pub(crate) fn by_name(digests: &BTreeMap<String, String>) -> std::collections::BTreeSet<(String, String)> {
+    let name = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
+    digests.iter().map(|(path, digest)| (name(path), digest.clone())).collect()
+}
+
 /// Digest of a plan's file.
 pub fn plan_digest(plan: &Plan) -> String {
     digest_of_plan(plan_file::write(plan).as_bytes())
@@ -240,12 +246,13 @@ pub(crate) fn digest_of_plan(file: &[u8]) -> String {
 pub struct Store {
     folder: PathBuf,
     is_optional: bool,
+    keeps_plans: bool,
 }
 
 impl Store {
     /// The store in `folder`, which is created with the first run.
     pub fn new(folder: impl Into<PathBuf>) -> Self {
-        Self { folder: folder.into(), is_optional: false }
+        Self { folder: folder.into(), is_optional: false, keeps_plans: false }
     }
 
     /// The same store, but a run that can't be written to it still has its report, whose
@@ -253,6 +260,12 @@ impl Store {
     #[must_use]
     pub fn optional(self) -> Self {
         Self { is_optional: true, ..self }
+    }
+
+    /// The same store, but a stored run keeps its plan if another plan gives the same history.
+    #[must_use]
+    pub fn keeping_plans(self) -> Self {
+        Self { keeps_plans: true, ..self }
     }
 
     pub(crate) fn is_optional(&self) -> bool {
@@ -386,6 +399,12 @@ impl Partial {
             write_file(&folder.join(SUMMARY), text.as_bytes())?;
             return Ok(there);
         }
+        let is_taken = self.store.keeps_plans && folder.exists();
+        let folder = if is_taken {
+            folder.with_file_name(format!("{}-{}", there.name(), &summary.plan_digest[..8]))
+        } else {
+            folder
+        };
         let _ = fs::remove_dir_all(&folder);
         let _ = fs::remove_file(self.folder.join(LOCK));
         fs::rename(&self.folder, &folder).map_err(|error| cannot("write", &folder, &error))?;

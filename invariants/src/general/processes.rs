@@ -48,6 +48,8 @@ struct Processes {
     to_come: Vec<usize>,
     violations: Violations,
     booted: u64,
+    /// The first command of an operator that failed. The run lacks what that was to do.
+    failed_command: Option<String>,
 }
 
 impl Processes {
@@ -69,11 +71,15 @@ impl Processes {
             to_come: vec![0; plan.nodes.len()],
             violations: Violations::default(),
             booted: 0,
+            failed_command: None,
         }
     }
 
     /// Remembers what a node's process logs.
     fn hear(&mut self, event: &Event) {
+        if let Some(text) = crate::run_error::failed_command(&event.fact) {
+            self.failed_command.get_or_insert(format!("{}: {text}", self.names.name(event.node)));
+        }
         let Some(log) = self.log.get_mut(event.node.0 as usize) else { return };
         match &event.fact {
             Fact::Boot { .. } => *log = Log::default(),
@@ -257,7 +263,11 @@ impl Invariant for Processes {
     }
 
     fn finish(self: Box<Self>) -> Outcome {
-        Outcome { violations: self.violations.into_vec(), exercised: self.booted, unknown: None }
+        Outcome {
+            violations: self.violations.into_vec(),
+            exercised: self.booted,
+            unknown: self.failed_command,
+        }
     }
 }
 

@@ -331,7 +331,9 @@ impl Invariant for Levels {
         }
         match event.fact {
             Fact::Submit { id, attempt } => self.send(event, id, attempt),
-            Fact::Write { id, .. } | Fact::Delete { id, .. } | Fact::Read { id, .. } if self.programs => {
+            Fact::Write { id, .. } | Fact::Delete { id, .. } | Fact::Read { id, .. }
+                if self.programs && crate::outage::stays_with(id).is_none() =>
+            {
                 self.send(event, id, 1);
             }
             Fact::Written { id } | Fact::Found { id, .. } if self.programs => {

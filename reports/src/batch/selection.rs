@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result, bail};
 use scenarios::scenario::Scenario;
+use scenarios::store::{Store, StoredRun};
 use scenarios::{ScenarioError, library, plan_file};
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -84,6 +85,32 @@ pub(crate) fn select(stack: &dyn Stack, wanted: &[String], excluded: &[String]) 
     }
     crate::needs::require(&selection.scenarios)?;
     Ok(selection)
+}
+
+/// The plan files and stored runs that `wanted` names, with the plans in its folders.
+pub(crate) fn plans(wanted: &[String]) -> Result<Vec<String>> {
+    let mut plans = Vec::new();
+    for word in wanted {
+        if is_scenario(word) {
+            bail!(
+                "`{word}` is a scenario, and `--around` needs the plan of a failure: `run` or `shrink` its seed, and give `latest`"
+            );
+        }
+        let mut files = toml_files(Path::new(word))?;
+        files.retain(|path| matches!(sort(path), Ok(Sort::Plan)));
+        plans.extend(files.is_empty().then(|| word.clone()));
+        plans.extend(files.iter().map(|path| path.display().to_string()));
+    }
+    Ok(plans)
+}
+
+/// `word`, or the plan of the stored run that it names if it names nothing else.
+pub(crate) fn or_stored(word: &str, store: &Store) -> String {
+    let is_unknown = library::file(word).is_none() && found(word).is_ok_and(|(names, _)| names == [word]);
+    // The start of a run's name may be a misspelled scenario.
+    let is_meant = |run: &StoredRun| word.contains("-seed") || !run.name().starts_with(word);
+    let run = is_unknown.then(|| store.find(word).ok()).flatten().filter(is_meant);
+    run.map_or_else(|| word.to_owned(), |run| run.plan_path().display().to_string())
 }
 
 impl Selection {

@@ -1,6 +1,8 @@
 //! `hogwash fuzz`: runs scenarios with many seeds on all cores, and groups violations.
 #![expect(clippy::disallowed_methods, reason = "reports are written to the machine's disk")]
 
+mod around;
+
 use crate::batch::exercised;
 use crate::batch::progress::Progress;
 use crate::batch::remote;
@@ -36,23 +38,21 @@ use std::thread::ThreadId;
 use std::time::Duration;
 
 pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
-    let selection = selection::select(program.stack.as_ref(), &arguments.scenarios, &arguments.exclude)?;
-    if arguments.scenarios.is_empty() && !selection.scenarios.is_empty() && !program.common.quiet {
-        eprintln!("these are hogwash's own scenarios: name your files or their folder to test your system");
+    if arguments.around {
+        return around::around(program, arguments);
     }
-    if arguments.guide {
-        eprintln!(
-            "warning: `--guide` is deprecated and has no effect: guided search found no more bugs than plain search"
-        );
-    }
+    let selection = select(program, arguments)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
     if let Some(url) = &arguments.publish {
         remote::fetch(url, &program.common.store)?;
     }
-    // A sweep has no journal, and so no name.
-    let name = (!arguments.sweep).then(|| batch.name(program.stack.as_ref()));
-    name.iter().for_each(|name| started.keep(&program.store(), name));
+    let name = if arguments.sweep {
+        sweep::name(&batch, program.stack.as_ref())
+    } else {
+        batch.name(program.stack.as_ref())
+    };
+    started.keep(&program.store(), &name);
     let stop = interrupt::flag("current runs will be finished")?;
     let lines = Lines {
         program,
@@ -71,9 +71,10 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let (mut summary, sweeps) = ended?;
     let failed_fast = lines.enough.is_some_and(|(_, failed)| failed.into_inner());
     summary.interrupted &= !failed_fast;
-    if let Some(name) = name.as_ref().filter(|_| failed_fast) {
+    if failed_fast {
         // The next one tries the mended system from the beginning.
-        fuzz::close(&program.store(), name);
+        fuzz::close(&program.store(), &name);
+        sweep::close(&program.store(), &name, batch.shard);
     }
     let left = if arguments.sweep {
         sweeps.iter().map(Swept::untried).sum()
@@ -82,7 +83,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     };
     let how = Finish {
         stores: &[program.store()],
-        name: name.as_deref(),
+        name: Some(&name),
         junit: arguments.junit.as_deref(),
         started: &started,
         left,
@@ -99,6 +100,26 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         Exit::Success if arguments.strict && finished.is_weak => Exit::Undecided,
         exit => exit,
     })
+}
+
+fn select(program: &Program, arguments: &FuzzArgs) -> Result<Selection> {
+    let wanted =
+        Vec::from_iter(arguments.scenarios.iter().map(|word| selection::or_stored(word, &program.store())));
+    let selection = selection::select(program.stack.as_ref(), &wanted, &arguments.exclude)?;
+    if !wanted.is_empty() && selection.scenarios.is_empty() && !program.common.quiet {
+        eprintln!(
+            "note: a plan runs once, as it is; with `--around`, it is varied, and `--seeds` and `--set` apply"
+        );
+    }
+    if arguments.scenarios.is_empty() && !selection.scenarios.is_empty() && !program.common.quiet {
+        eprintln!("these are hogwash's own scenarios: name your files or their folder to test your system");
+    }
+    if arguments.guide {
+        eprintln!(
+            "warning: `--guide` is deprecated and has no effect: guided search found no more bugs than plain search"
+        );
+    }
+    Ok(selection)
 }
 
 fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
@@ -128,7 +149,7 @@ fn batch(
         planner::plan(scenario, stack, variant.as_deref(), 0, &arguments.set).map(|plan| plan.stack)
     };
     let stacks = scenarios.iter().map(stack_of).collect::<Result<BTreeSet<String>, _>>()?;
-    regressions.retain(|(_, plan)| stacks.is_empty() || stacks.contains(&plan.stack));
+    regressions.retain(|(_, plan)| !arguments.sweep && (stacks.is_empty() || stacks.contains(&plan.stack)));
     let target = |scenario| Target { scenario, variant: variant.clone() };
     Ok(Batch {
         targets: scenarios.into_iter().map(target).collect(),
@@ -289,7 +310,7 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
             added = report.add(run, result, is_missed);
         }
     };
-    // A sweep has no journal.
+    // The summary of a sweep has all its runs.
     let results = if how.sweeps.is_empty() {
         fuzz::outcomes(how.stores, how.name, &mut add)
     } else {
@@ -422,6 +443,7 @@ fn finished(
         "without-effect": results.without_effect, "untested": summary.untested,
         "nothing-served": summary.nothing_served, "undecided": summary.undecided,
         "without-fault": summary.without_fault, "sweeps": how.sweeps,
+        "partitions": summary.partitions, "minorities-asked": summary.minorities_asked,
         "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
         "wall-ns": summary.wall_ns, "guided": summary.guided, "situations": summary.situations,
         "timed-out": summary.timed_out, "not-tried": how.left, "lost": summary.lost, "interrupted": summary.interrupted})
@@ -461,6 +483,13 @@ fn show(
         };
         swept::lines(one, replay).iter().for_each(|line| println!("{line}"));
     }
+    if summary.partitions > 0 {
+        println!(
+            "clients stayed with the minority in {} of {}",
+            summary.minorities_asked,
+            counted(summary.partitions, "partition")
+        );
+    }
     show_expected(summary, program.common.verbose > 0);
     report.lines().iter().for_each(|line| println!("{line}"));
     println!("{}", report.outcome());
@@ -469,12 +498,7 @@ fn show(
         println!("stopped at the first failure: {left} not tried");
     } else if how.left > 0 && (summary.interrupted || summary.timed_out) {
         let why = if summary.interrupted { "interrupted" } else { "time limit reached" };
-        let more = if how.sweeps.is_empty() {
-            "the same command continues"
-        } else {
-            "another `--base` begins elsewhere"
-        };
-        println!("{why}: {left} not tried; {more}");
+        println!("{why}: {left} not tried; the same command continues");
     }
     if summary.lost > 0 {
         let (folder, lost) = (program.common.store.display(), counted(summary.lost, "result"));

@@ -33,6 +33,8 @@ struct Look {
     is_quiet: bool,
     witness: Witness,
     loss: Arc<Mutex<Loss>>,
+    /// The debugger, if it has let the run go on.
+    session: Arc<Mutex<Option<debugger::Session>>>,
     /// The exit code, once there is one.
     result: Arc<Mutex<Result<i32>>>,
 }
@@ -48,7 +50,9 @@ pub(crate) fn inspect(program: &Program, arguments: &InspectArgs) -> Result<Exit
     }
     let (witness, loss) = (Witness::of(&run), Arc::<Mutex<Loss>>::default());
     let result = Arc::new(Mutex::new(Err(anyhow!("the run ends before that time: {DIFFERS}"))));
+    let (session, whole) = (Arc::new(Mutex::new(None)), Witness::of(&run));
     let look = Look {
+        session: session.clone(),
         run: run.clone(),
         arguments: arguments.clone(),
         node,
@@ -72,13 +76,34 @@ pub(crate) fn inspect(program: &Program, arguments: &InspectArgs) -> Result<Exit
         losses: Some((node, Box::new(keep))),
         ..Inspection::default()
     };
-    witness::repeat(&run, &program.stack, vec![Box::new(witness)], inspection)?;
-    let code = std::mem::replace(&mut *lock(&result), Ok(0))?;
+    witness::repeat(&run, &program.stack, vec![Box::new(witness), Box::new(whole.clone())], inspection)?;
+    let mut code = std::mem::replace(&mut *lock(&result), Ok(0))?;
+    if let Some(session) = lock(&session).take() {
+        let is_same = ended(&run, &whole);
+        code = match session.end() {
+            0 if !is_same => Exit::NotDeterministic as i32,
+            own => own,
+        };
+    }
     if code != 0 {
         // A command's own code, which may be any.
         std::process::exit(code);
     }
     Ok(Exit::Success)
+}
+
+/// Says how a run under a debugger has ended. Returns whether it was the stored one.
+fn ended(run: &PastRun, witness: &Witness) -> bool {
+    let is_same = witness.finish(run, u64::MAX).is_same;
+    if is_same {
+        eprintln!("the run has ended, with the same history");
+        for broken in &run.capsule.violations {
+            eprintln!("  {}: {}", broken.invariant, harmless(&crate::run::words::brief(&broken.message)));
+        }
+    } else {
+        eprintln!("warning: the run has ended with another history than the stored one");
+    }
+    is_same
 }
 
 fn is_power_loss(event: &Event) -> bool {
@@ -139,11 +164,7 @@ impl Look {
     fn visit(self) -> Then {
         let printer = Printer { is_json: self.is_json, mask: sim::node::with_mask(|mask| mask.clone()) };
         let is_same = self.introduce(&printer);
-        let result = if self.arguments.runs() {
-            self.start_command()
-        } else {
-            self.look(&printer).map(|code| (code, Then::Stop))
-        };
+        let result = if self.arguments.runs() { self.start_command() } else { self.look(&printer) };
         let (result, then) = match result {
             Ok((0, then)) if !is_same => (Ok(Exit::NotDeterministic as i32), then),
             Ok((code, then)) => (Ok(code), then),
@@ -185,7 +206,7 @@ impl Look {
     }
 
     /// All but commands. Returns the exit code.
-    fn look(&self, printer: &Printer) -> Result<i32> {
+    fn look(&self, printer: &Printer) -> Result<(i32, Then)> {
         let InspectArgs { action, export, power_loss, process, command, .. } = &self.arguments;
         let files = || {
             let mut files = sim::inspect::files(self.node);
@@ -201,14 +222,26 @@ impl Look {
             _ if *power_loss => self.power_loss(printer)?,
             Some(folder) => self.export(printer, folder, &files())?,
             None if action.files => files::list(printer, &files()),
-            None if action.gdb => return debugger::gdb(&processes, process.as_deref(), command),
-            None if action.hold => debugger::hold(printer, &processes, process.as_deref())?,
+            None if action.gdb => {
+                return Ok(self.debug(debugger::gdb(&processes, process.as_deref(), command)?));
+            }
+            None if action.hold => {
+                return Ok(self.debug(debugger::hold(printer, &processes, process.as_deref())?));
+            }
             None if !self.is_up() => self.down(printer)?,
             None if processes.is_empty() && !self.runs_program() => threads::tasks(printer, self.node),
             None if processes.is_empty() => printer.text("its program hasn't started yet, or has ended"),
             None => threads::list(printer, &processes),
         }
-        Ok(0)
+        Ok((0, Then::Stop))
+    }
+
+    fn debug(&self, session: debugger::Session) -> (i32, Then) {
+        if !session.resumes() {
+            return (session.end(), Then::Stop);
+        }
+        *lock(&self.session) = Some(session);
+        (0, Then::GoOn)
     }
 
     fn runs_program(&self) -> bool {

@@ -1,4 +1,4 @@
-//! `hogwash merge`: merges the shards of a batch or a survey.
+//! `hogwash merge`: merges the shards of a batch, a sweep or a survey.
 
 use super::fuzz;
 use crate::batch::remote;
@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::program::Program;
 use crate::run::reproduce::Started;
 use anyhow::{Context as _, Result, ensure};
-use scenarios::fuzz::merge as shards;
+use scenarios::fuzz::{MergeError, merge as shards, sweep};
 use scenarios::store::Store;
 use sim::text::counted;
 use survive::shards::Found;
@@ -26,7 +26,22 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         arguments.sarif.is_none() && arguments.code_quality.is_none(),
         "`--sarif` and `--code-quality` are for the shards of a survey, and these stores have none"
     );
-    let merged = shards(&stores, arguments.batch.as_deref(), arguments.partial)?;
+    let sweep = arguments.batch.as_deref().unwrap_or_default();
+    let has_sweep = sweep::is_kept(&stores, sweep);
+    let (merged, sweeps) = match shards(&stores, arguments.batch.as_deref(), arguments.partial) {
+        Err(MergeError::Nothing(_) | MergeError::Unknown { .. }) if has_sweep => {
+            sweep::merge(&stores, sweep, arguments.partial)?
+        }
+        merged => {
+            if has_sweep {
+                eprintln!("note: these stores have a sweep too, which `--batch sweep` merges");
+            }
+            (merged?, Vec::new())
+        }
+    };
+    if merged.summary.timed_out {
+        eprintln!("note: some shards are missing or unfinished");
+    }
     if merged.builds_differ {
         eprintln!("note: different builds of this version ran these shards");
     }
@@ -45,7 +60,7 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         left: merged.missing,
         failed_fast: false,
         all_marks: arguments.require_coverage,
-        sweeps: &[],
+        sweeps: &sweeps,
     };
     let finished = fuzz::finish(program, &merged.summary, &how)?;
     let exit = fuzz::exit(program, &merged.summary, &how, &finished);

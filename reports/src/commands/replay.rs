@@ -29,25 +29,16 @@ use std::sync::{Arc, PoisonError};
 const IN_A_USED_PROCESS: &str = "HOGWASH_IN_A_USED_PROCESS";
 
 pub(crate) fn replay(program: &Program, arguments: &ReplayArgs) -> Result<Exit> {
-    let store = program.store();
+    let is_changed = !arguments.set.is_empty();
+    let store = if is_changed { program.store().keeping_plans() } else { program.store() };
     let path = arguments.run.to_str().context("the path is not UTF-8")?;
-    let recorded = replay::find(path, &store, program.stack.as_ref())?;
+    let mut recorded = replay::find(path, &store, program.stack.as_ref())?;
+    recorded.plan = scenarios::planner::overridden(&recorded.plan, program.stack.as_ref(), &arguments.set)?;
     if let Some(until_ns) = arguments.until {
         return stand(program, &recorded.plan, until_ns);
     }
     if let Some(window) = &arguments.log {
-        if recorded.plan.nodes.iter().all(|node| node.name != window.node) {
-            let names: Vec<&str> = recorded.plan.nodes.iter().map(|node| node.name.as_str()).collect();
-            bail!("this run has no node `{}`; it has {}", window.node, names.join(", "))
-        }
-        let listener = Listener { plan: recorded.plan.clone(), window: window.clone() };
-        let stop = Arc::new(AtomicBool::new(false));
-        let (stopper, _) = Stopper::new(window.to_ns, stop.clone());
-        let limits = Limits { stop: Some(stop), ..Limits::default() };
-        let options =
-            Options { observers: vec![Box::new(listener), Box::new(stopper)], limits, ..Options::default() };
-        runner::run(&recorded.plan, &program.stack, options)?;
-        return Ok(Exit::Success);
+        return listen(program, &recorded.plan, window);
     }
     if std::env::var_os(IN_A_USED_PROCESS).is_some() {
         replay::use_process(&recorded.plan, &program.stack)?;
@@ -66,8 +57,10 @@ pub(crate) fn replay(program: &Program, arguments: &ReplayArgs) -> Result<Exit> 
     let reproduce =
         Reproduce::of(program, &report.plan, origin.as_deref(), report.stored.as_ref().or(before))
             .or_replay(program, path);
+    let mut words = words(&recorded, &replayed, is_changed);
+    words.extend(search(program, arguments, &recorded, report));
     if program.json() {
-        println!("{}", line(&recorded, &replayed));
+        println!("{}", line(&replayed, &words));
     }
     show::run(
         program,
@@ -81,17 +74,33 @@ pub(crate) fn replay(program: &Program, arguments: &ReplayArgs) -> Result<Exit> 
         },
     );
     if !program.json() {
-        words(&recorded, &replayed).iter().for_each(|line| println!("  {line}"));
+        words.iter().for_each(|line| println!("  {line}"));
     }
-    if let Comparison::Different { .. } = replayed.comparison {
+    if matches!(replayed.comparison, Comparison::Different { .. }) && !is_changed {
         return Ok(Exit::NotDeterministic);
     }
-    if let Some(divergence) = &replayed.parting {
+    if let Some(divergence) = replayed.parting.as_ref().filter(|_| !is_changed) {
         eprintln!("  nondeterminism that hasn't reached the history yet:");
         divergence_lines(divergence, &recorded.plan).iter().for_each(|line| eprintln!("  {line}"));
     }
     show::ways_out(program, report, &reproduce);
     Ok(show::exit(report, &happened, arguments.strict))
+}
+
+/// Runs `plan`, and shows what one node logs in `window`.
+fn listen(program: &Program, plan: &Plan, window: &crate::log::Window) -> Result<Exit> {
+    if plan.nodes.iter().all(|node| node.name != window.node) {
+        let names: Vec<&str> = plan.nodes.iter().map(|node| node.name.as_str()).collect();
+        bail!("this run has no node `{}`; it has {}", window.node, names.join(", "))
+    }
+    let listener = Listener { plan: plan.clone(), window: window.clone() };
+    let stop = Arc::new(AtomicBool::new(false));
+    let (stopper, _) = Stopper::new(window.to_ns, stop.clone());
+    let limits = Limits { stop: Some(stop), ..Limits::default() };
+    let options =
+        Options { observers: vec![Box::new(listener), Box::new(stopper)], limits, ..Options::default() };
+    runner::run(plan, &program.stack, options)?;
+    Ok(Exit::Success)
 }
 
 /// Runs `plan` up to a given time, and shows the state then.
@@ -108,7 +117,7 @@ fn stand(program: &Program, plan: &Plan, until_ns: u64) -> Result<Exit> {
 }
 
 /// The comparison with the stored run, and what changed in the build.
-fn words(recorded: &Recorded, replayed: &Replay) -> Vec<String> {
+fn words(recorded: &Recorded, replayed: &Replay, is_changed: bool) -> Vec<String> {
     let mut words = Vec::new();
     for (what, now, then) in &replayed.changed {
         words.push(format!("note: {what}: {now} now, {then} when it was recorded"));
@@ -119,6 +128,10 @@ fn words(recorded: &Recorded, replayed: &Replay) -> Vec<String> {
             words.extend(other_clients(recorded));
         }
         Comparison::Same => words.push(format!("same history: digest {}", &replayed.report.digest[..16])),
+        Comparison::Different { .. } if is_changed => {
+            words.push("the changed settings give another history".to_owned());
+            words.extend(again(recorded, &replayed.report));
+        }
         Comparison::Different { recorded: digest, first } => {
             let now = &replayed.report.digest;
             words.push(format!("DIFFERENT history: recorded digest {digest}, now {now}"));
@@ -183,14 +196,43 @@ fn again(recorded: &Recorded, report: &RunReport) -> Vec<String> {
     let is_again = |then: &Broken| broken.iter().any(|now| now.fingerprint == then.fingerprint);
     let then = recorded.run.iter().flat_map(|(_, summary)| &summary.violations);
     then.map(|then| {
-        let outcome = if is_again(then) { "occurs again" } else { "no longer occurs" };
+        let outcome = if is_again(then) { "occurs again" } else { "isn't in this run" };
         format!("the recorded violation {outcome}: {}", then.fingerprint)
     })
     .collect()
 }
 
+/// The command that tells a fix from luck, if the run lacks a violation that its plan had or may have had.
+fn search(
+    program: &Program,
+    arguments: &ReplayArgs,
+    recorded: &Recorded,
+    report: &RunReport,
+) -> Option<String> {
+    let (broken, run) = (report.broken(), recorded.run.as_ref());
+    let is_gone = |then: &Broken| broken.iter().all(|now| now.fingerprint != then.fingerprint);
+    let looks_fixed = run.map_or(broken.is_empty(), |(_, summary)| summary.violations.iter().any(is_gone));
+    let is_experiment = recorded
+        .plan
+        .settings
+        .get(programs::clients::PROTOCOL)
+        .is_some_and(|client| client == effects::CLIENT);
+    let path = reproduce::quoted(&run.map_or(&arguments.run, |(run, _)| &run.folder).display().to_string());
+    let set = arguments
+        .set
+        .iter()
+        .map(|(name, value)| format!(" --set {}", reproduce::quoted(&format!("{name}={value}"))));
+    (looks_fixed && !is_experiment).then(|| {
+        format!(
+            "one run shows no fix; this does: {} fuzz {path} --around{}",
+            program.call(),
+            String::from_iter(set)
+        )
+    })
+}
+
 /// The comparison as a JSON line.
-fn line(recorded: &Recorded, replayed: &Replay) -> Value {
+fn line(replayed: &Replay, words: &[String]) -> Value {
     let changed = replayed.changed.iter();
     let changed = changed.map(|(what, now, then)| json!({"what": what, "now": now, "then": then}));
     let (result, digest) = match &replayed.comparison {
@@ -199,7 +241,7 @@ fn line(recorded: &Recorded, replayed: &Replay) -> Value {
         Comparison::Different { recorded, .. } => ("different", Some(recorded)),
     };
     json!({"v": 1, "type": "replay-compared", "result": result, "recorded": digest, "now": replayed.report.digest,
-        "changed": changed.collect::<Vec<_>>(), "words": words(recorded, replayed)})
+        "changed": changed.collect::<Vec<_>>(), "words": words})
 }
 
 /// Where two traced runs differ.

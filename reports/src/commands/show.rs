@@ -59,6 +59,13 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
         line["unmodelled"] = json!(happened.unmodelled(&report.plan));
         line["versions"] = json!(happened.versions(&report.plan));
         line["run-error"] = json!(report.nothing_served.as_ref().filter(|_| report.is_error));
+        line["minorities"] = json!(happened.minorities.all(&report.plan));
+        if let Some(damage) = happened.damage(report) {
+            let names = Vec::from_iter(
+                damage.faults.iter().filter_map(|index| Some(&report.plan.faults.get(*index)?.name)),
+            );
+            line["damage"] = json!({"from-ns": damage.from_ns, "to-ns": damage.to_ns, "faults": names});
+        }
         clues::add_to(&mut line, report, happened);
         if *is_measured {
             line["measured-costs"] = json!(true);

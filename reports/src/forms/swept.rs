@@ -28,6 +28,11 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
     };
     let width = swept.strikes.keys().map(|family| family.words().len()).max().unwrap_or(0);
     let mut lines = vec![format!("{title}: {what}")];
+    if let Some(what) = &swept.changed {
+        lines.push(format!("  it began anew, since {} has changed", harmless(what)));
+    } else if swept.continued > 0 && swept.state != State::NotCounted {
+        lines.push(format!("  it continued after {}", counted(swept.continued, "run")));
+    }
     if swept.is_undecided {
         lines
             .push("  `recovers` is undecided even without an added fault: `hogwash run` says why".to_owned());

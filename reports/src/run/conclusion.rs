@@ -8,10 +8,13 @@ use crate::run::words::brief;
 use invariants::{Verdict, Violation, processes};
 use render::figures::rough;
 use render::terminal::Paint;
+use scenarios::damage::Damage;
 use scenarios::expectation::Judgement;
+use scenarios::minority::Minority;
 use scenarios::runner::{LawReport, RunReport};
 use scenarios::usual;
 use sim::duration_text::readable;
+use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::text::counted;
 
@@ -121,9 +124,38 @@ pub(crate) fn lines(
     if report.nothing_served.is_none() {
         lines.extend(names("held", &report.laws, |law| law.finding.verdict == Verdict::Held));
         lines.extend(remarks(&report.laws));
+        if report.broken().is_empty() {
+            lines.extend(minorities(&happened.minorities.all(&report.plan)));
+        }
         lines.extend(open(&report.laws));
     }
     lines
+}
+
+/// Whether the nodes that partitions cut off were asked.
+fn minorities(all: &[Minority]) -> Vec<String> {
+    let (asked, others): (Vec<&Minority>, Vec<&Minority>) = all.iter().partition(|one| one.asked > 0);
+    let nodes = |some: &[&Minority]| {
+        let names =
+            std::collections::BTreeSet::from_iter(some.iter().flat_map(|one| &one.nodes).map(String::as_str));
+        (!names.is_empty()).then(|| Vec::from_iter(names).join(", "))
+    };
+    let (requests, served) = asked.iter().fold((0, 0), |sums, one| (sums.0 + one.asked, sums.1 + one.served));
+    let asked = nodes(&asked).map(|nodes| {
+        format!("{nodes} got {} while cut off, and served {served}", counted(requests, "request"))
+    });
+    let others = nodes(&others).map(|nodes| {
+        format!("no built-in client stayed with {nodes} in a partition: stale answers may be missed")
+    });
+    asked.iter().chain(&others).flat_map(|text| lines_of("minority", text)).collect()
+}
+
+/// When `damage` was done, and in which faults of `plan`.
+fn dated(damage: &Damage, plan: &Plan) -> String {
+    let [from, to] = [damage.from_ns, damage.to_ns].map(readable);
+    let when = if from == to { format!("shows at {to}") } else { format!("done between {from} and {to}") };
+    let names = damage.faults.iter().filter_map(|index| Some(format!("`{}`", plan.faults.get(*index)?.name)));
+    format!("{when}, in or after the fault {}:", Vec::from_iter(names).join(" or "))
 }
 
 /// What else the laws that hold have seen.
@@ -224,7 +256,8 @@ fn broken(laws: &[LawReport], programs: bool) -> Vec<String> {
 /// Faults, pushed versions and changed settings.
 fn done(report: &RunReport, happened: &Happened, stack: &dyn Stack) -> Vec<String> {
     let plan = &report.plan;
-    let faults = happened.faults(plan);
+    let damage = happened.damage(report);
+    let faults = happened.faults_after(plan, damage.as_ref().map_or(&[], |damage| &damage.faults));
     let mut lines: Vec<String> = Vec::new();
     for (index, fault) in faults.iter().enumerate() {
         let fault = lines_of("fault", fault);
@@ -235,6 +268,7 @@ fn done(report: &RunReport, happened: &Happened, stack: &dyn Stack) -> Vec<Strin
         }
         lines.extend(fault);
     }
+    lines.splice(0..0, damage.iter().flat_map(|damage| lines_of("damage", &dated(damage, plan))));
     lines.extend(happened.poison().map(|text| line("poison", &sim::text::harmless(&text))));
     let never: Vec<&str> = happened.never(plan).iter().map(|fault| fault.name.as_str()).collect();
     if !never.is_empty() {

@@ -2,7 +2,12 @@
 
 use crate::run::unmodelled::Unmodelled;
 use review::harm;
+use scenarios::damage::{Damage, Timeline};
 use scenarios::describe;
+use scenarios::expectation::Judgement;
+use scenarios::minority::Minorities;
+use scenarios::runner::RunReport;
+use scenarios::store::Broken;
 use sim::fault::{Fault, Inject, Leaders, Member, WHERE_IT_HAPPENED};
 use sim::history::{Down, Event, Fact, Id, NodeIndex, Observer};
 use sim::plan::Plan;
@@ -42,6 +47,8 @@ pub(crate) struct Happened {
     /// When poisonous requests were sent, and which.
     poison: Vec<(u64, String)>,
     leaders: Leaders,
+    timeline: Timeline,
+    pub(crate) minorities: Minorities,
     /// Whether web clients have looked for a way to write, and found none.
     pub(crate) only_reads: bool,
     /// What the nodes have logged.
@@ -78,6 +85,8 @@ impl Happened {
 
     fn note(&mut self, event: &Event) {
         self.leaders.observe(event);
+        self.timeline.observe(event);
+        self.minorities.observe(event);
         match &event.fact {
             Fact::Poison { request } => self.poison.push((event.at_ns, request.clone())),
             Fact::FaultStart { fault, nodes } if !nodes.is_empty() => {
@@ -147,6 +156,18 @@ impl Happened {
         self.faults.values().map(|began| began.at_ns).min().zip(ends.max())
     }
 
+    /// When the first damage was done, if programs had several faults.
+    pub(crate) fn damage(&self, report: &RunReport) -> Option<Damage> {
+        let is_unexpected = report.has(Judgement::Unexpected);
+        let laws = report.laws.iter().filter(|law| !is_unexpected || law.judgement == Judgement::Unexpected);
+        let broken = laws
+            .flat_map(|law| law.finding.violations.iter().map(|one| Broken::of(law.law.name, one.clone())));
+        let damages = broken.filter_map(|one| self.timeline.damage(&one, report.outage));
+        damages
+            .min_by_key(|damage| damage.to_ns)
+            .filter(|_| report.plan.is_programs() && self.faults.len() > 1)
+    }
+
     /// Accepted requests that were never done.
     pub(crate) fn lost(&self) -> usize {
         self.open.len()
@@ -154,8 +175,13 @@ impl Happened {
 
     /// A sentence for each fault that took effect, in order of time.
     pub(crate) fn faults(&self, plan: &Plan) -> Vec<String> {
+        self.faults_after(plan, &[])
+    }
+
+    /// The same, but those with these indexes come `first`.
+    pub(crate) fn faults_after(&self, plan: &Plan, first: &[usize]) -> Vec<String> {
         let mut begun: Vec<_> = self.faults.iter().collect();
-        begun.sort_by_key(|(_, began)| began.at_ns);
+        begun.sort_by_key(|(index, began)| (!first.contains(&(**index as usize)), began.at_ns));
         begun
             .into_iter()
             .filter_map(|(index, began)| {

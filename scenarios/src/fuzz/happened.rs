@@ -1,5 +1,6 @@
 //! Which faults of a plan happened, so that a batch can name those that never did.
 
+use crate::minority::Minorities;
 use serde::{Deserialize, Serialize};
 use sim::history::{Event, Fact, Observer};
 use sim::plan::Plan;
@@ -18,6 +19,9 @@ pub(super) struct Faults {
     /// Those of `happened` that affected nothing, such as a full disk that refused no write.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) without_effect: BTreeSet<String>,
+    /// For each partition among replicas, whether clients asked its smaller side.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) minorities: Vec<bool>,
 }
 
 impl Faults {
@@ -33,12 +37,12 @@ impl Faults {
 
 /// Notes the faults that hit something, and whether each had an effect.
 #[derive(Clone, Default)]
-pub(super) struct FaultsObserver(Arc<Mutex<BTreeMap<u32, bool>>>);
+pub(super) struct FaultsObserver(Arc<Mutex<(BTreeMap<u32, bool>, Minorities)>>);
 
 impl FaultsObserver {
     /// The faults of `plan`, whose run has ended.
     pub(super) fn faults(&self, plan: &Plan) -> Faults {
-        let hit = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (hit, minorities) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut faults, mut with_effect) = (Faults::default(), BTreeSet::new());
         for (index, fault) in (0..).zip(&plan.faults) {
             let names = if hit.contains_key(&index) { &mut faults.happened } else { &mut faults.idle };
@@ -47,6 +51,7 @@ impl FaultsObserver {
                 with_effect.insert(block(&fault.name).to_owned());
             }
         }
+        faults.minorities = minorities.all(plan).iter().map(|minority| minority.asked > 0).collect();
         faults.without_effect = &faults.happened - &with_effect;
         faults.idle.retain(|name| !faults.happened.contains(name));
         faults
@@ -55,13 +60,20 @@ impl FaultsObserver {
 
 impl Observer for FaultsObserver {
     fn observe(&mut self, event: &Event) {
-        let hit = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match &event.fact {
-            Fact::FaultStart { fault, nodes } if !nodes.is_empty() => drop(hit().insert(*fault, true)),
-            Fact::FaultEffect { fault, effect, .. } if effect.is_empty() => {
-                hit().entry(*fault).and_modify(|has_effect| *has_effect = false);
+        self.observe_all(std::slice::from_ref(event));
+    }
+
+    fn observe_all(&mut self, events: &[Event]) {
+        let (hit, minorities) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for event in events {
+            minorities.observe(event);
+            match &event.fact {
+                Fact::FaultStart { fault, nodes } if !nodes.is_empty() => drop(hit.insert(*fault, true)),
+                Fact::FaultEffect { fault, effect, .. } if effect.is_empty() => {
+                    hit.entry(*fault).and_modify(|has_effect| *has_effect = false);
+                }
+                _ => {}
             }
-            _ => {}
         }
     }
 

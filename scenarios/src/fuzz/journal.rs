@@ -16,9 +16,6 @@ use std::path::PathBuf;
 /// Format version of journals.
 const JOURNAL_VERSION: u32 = 3;
 
-/// More shards mean that the file is damaged.
-const SHARDS_MAX: u64 = 1_000_000;
-
 /// The folder of journals in a store.
 const FOLDER: &str = ".fuzz";
 /// File extensions of unfinished and finished journals.
@@ -57,8 +54,7 @@ impl Header {
     }
 
     fn is_sound(&self) -> bool {
-        let Shard { part, of } = self.shard;
-        self.v == JOURNAL_VERSION && (1..=of).contains(&part) && of <= SHARDS_MAX
+        self.v == JOURNAL_VERSION && self.shard.is_sound()
     }
 
     /// Run number `batch_index`. `None` for a regression in a journal that doesn't name them.
@@ -269,7 +265,7 @@ pub(super) fn all(store: &Store, asked: Option<&str>) -> Result<Vec<Left>, Scena
 }
 
 /// Calls `each` for the lines of `file`, except an incomplete last one. Returns their length in bytes.
-fn lines(file: &File, each: &mut dyn FnMut(&[u8])) -> std::io::Result<u64> {
+pub(super) fn lines(file: &File, each: &mut dyn FnMut(&[u8])) -> std::io::Result<u64> {
     let (mut reader, mut line, mut length) = (BufReader::new(file), Vec::new(), 0);
     loop {
         line.clear();

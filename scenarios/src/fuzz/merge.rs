@@ -71,6 +71,17 @@ pub enum MergeError {
         /// Their shards.
         shards: Vec<String>,
     },
+    /// Two shards have swept different systems.
+    #[error("shards {} and {} are of different sweeps: {what} differs; give all the same programs and the same `PATH`", .shards[0], .shards[1])]
+    Differ {
+        /// The shards.
+        shards: [Shard; 2],
+        /// What differs.
+        what: String,
+    },
+    /// These shards of a sweep are missing or unfinished.
+    #[error("shards are missing or unfinished: {}; add or finish them, or give `--partial`", Vec::from_iter(.0.iter().map(Shard::to_string)).join(", "))]
+    Unfinished(Vec<Shard>),
     /// A store can't be read.
     #[error(transparent)]
     Scenario(#[from] ScenarioError),

@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
+/// More shards mean that a file is damaged.
+const SHARDS_MAX: u64 = 1_000_000;
+
 /// Part `k` of `n` of a batch that several machines share, counting from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Shard {
@@ -27,6 +30,10 @@ impl Shard {
     /// Its number, and the number of all shards.
     pub fn numbers(self) -> (u64, u64) {
         (self.part, self.of)
+    }
+
+    pub(super) fn is_sound(self) -> bool {
+        (1..=self.of).contains(&self.part) && self.of <= SHARDS_MAX
     }
 
     /// Its number of runs.

@@ -12,29 +12,38 @@ mod churn;
 mod clocks;
 mod clusters;
 mod files;
+mod hurry;
+mod journal;
 mod mixes;
 mod pairs;
 mod points;
 mod queue;
 mod series;
+mod shards;
 mod strike;
 mod system;
 mod timed;
 
+pub use journal::close;
+pub use shards::{is_kept, merge};
 pub use strike::Family;
 
 use super::done::Done;
-use super::journal::{Entry, Journal};
+use super::journal::Entry;
 use super::tally::Tally;
 use super::work::{Made, Work, lock};
 use super::{Batch, Events, Run, RunResult, Struck, Summary, Target};
 use crate::error::ScenarioError;
+use crate::partitions::Cluster;
 use crate::{describe, plan_file, planner, store};
 use blame::Blamed;
 use census::{Census, Counter, Until};
-use pairs::Pairs;
+use journal::{Header, Journal, Line};
+use pairs::{Pairs, Seconds};
+use points::Point;
 use queue::{Job, Queue};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use shards::Dealer;
 use sim::fault::Fault;
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -49,11 +58,11 @@ use system::System;
 /// does the order of strikes.
 const ROUND: (usize, usize) = (4, 512);
 
-/// The folder of a store for the plans of failed strikes.
+/// The folder of a store for journals, and the plans of failed strikes.
 const FOLDER: &str = ".sweep";
 
 /// What the sweep of one scenario and seed covered.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct Swept {
@@ -75,10 +84,14 @@ pub struct Swept {
     pub strikes: BTreeMap<Family, Count>,
     /// The first strike of each family for each way to fail. Different bugs may break a law in the same way.
     pub finds: Vec<Find>,
+    /// Number of runs that an earlier command has made.
+    pub continued: u64,
+    /// What has changed since that command, so that its runs no longer count.
+    pub changed: Option<String>,
 }
 
 /// A strike whose run failed, or didn't show that the system recovers even with a longer load.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Find {
     /// Its family.
@@ -92,7 +105,7 @@ pub struct Find {
 }
 
 /// How far a sweep got.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum State {
@@ -109,7 +122,7 @@ pub enum State {
 }
 
 /// Numbers of strikes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Count {
     /// All that are known.
@@ -121,7 +134,7 @@ pub struct Count {
     /// Those whose run never came to their moment, or had nothing to hit.
     pub missed: u64,
     /// Those whose run reached a limit.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub errors: u64,
 }
 
@@ -130,14 +143,40 @@ fn is_zero(count: &u64) -> bool {
 }
 
 impl Swept {
+    fn new(plan: &Plan) -> Self {
+        Self {
+            run: Run::of(&plan.scenario, plan),
+            state: State::NotCounted,
+            warm_ns: 0,
+            moments: 0,
+            counted_until_ns: None,
+            is_undecided: false,
+            roles: Vec::new(),
+            strikes: BTreeMap::new(),
+            finds: Vec::new(),
+            continued: 0,
+            changed: None,
+        }
+    }
+
+    fn is_cut(&self) -> bool {
+        matches!(self.state, State::NotCounted | State::Stopped)
+    }
+
     /// Number of known strikes without a run.
     pub fn untried(&self) -> u64 {
         self.strikes.values().map(|count| count.planned - count.struck - count.missed - count.errors).sum()
     }
 }
 
+/// The name of the sweep of `batch`, which is the same for all its shards.
+pub fn name(batch: &Batch, stack: &dyn Stack) -> String {
+    format!("sweep-{}", super::journal::header(batch, stack).batch)
+}
+
 /// Sweeps each target of `batch` with each of its seeds. Targets share the time limit evenly. Setting `stop` ends it after the
-/// current runs. It has no journal, regressions or shards: all its runs are in [`Summary::unwritten`].
+/// current runs. With a store, it continues where it has stopped. It has no regressions, and all
+/// its runs are in [`Summary::unwritten`].
 ///
 /// # Errors
 /// If a target doesn't have its variant, or can't run.
@@ -150,7 +189,9 @@ pub fn sweep(
     let begun = Instant::now();
     let end = batch.time_limit.and_then(|limit| begun.checked_add(limit));
     batch.store.iter().for_each(store::Store::sweep);
-    let work = Work::new(batch, stack, events, Done::default(), (Tally::default(), Journal::none()));
+    let work =
+        Work::new(batch, stack, events, Done::default(), (Tally::default(), super::journal::Journal::none()));
+    let name = name(batch, stack.as_ref());
     let (mut all, mut runs, mut is_cut) = (Vec::new(), 0, false);
     for seed in (0..batch.seeds).map(|round| batch.base.wrapping_add(round)) {
         if !all.is_empty() && (stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end)) {
@@ -163,28 +204,71 @@ pub fn sweep(
                 (Instant::now(), u32::try_from(batch.targets.len() - index).unwrap_or(u32::MAX));
             let end = end.map(|end| now + end.saturating_duration_since(now) / sharers);
             let is_over = || stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end);
-            all.push(Sweep { work: &work, plan, is_over: &is_over }.run(&mut runs)?);
+            let (index, journal) = (all.len() as u64, Mutex::default());
+            let sweep = Sweep { work: &work, name: &name, index, plan, is_over: &is_over, journal };
+            let swept = sweep.run(&mut runs)?;
+            if swept.state != State::NotCounted {
+                sweep.note(&Line::Swept(swept.clone()));
+            }
+            all.push(swept);
         }
     }
-    is_cut |= all.iter().any(|swept| matches!(swept.state, State::NotCounted | State::Stopped));
+    is_cut |= all.iter().any(Swept::is_cut);
+    if let Some(store) = batch.store.as_ref().filter(|_| !is_cut && work.lost.load(Ordering::Relaxed) == 0) {
+        close(store, &name, batch.shard);
+    }
     let interrupted = is_cut && stop.load(Ordering::Relaxed);
     let (tally, _) = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
     let summary = tally.summary(begun.elapsed(), interrupted, is_cut && !interrupted);
     Ok((Summary { lost: work.lost.into_inner(), ..summary }, all))
 }
 
+/// The jobs that need no earlier result. `cold` are the strikes of the first start.
+fn first_jobs(
+    system: &System,
+    clusters: &[Cluster],
+    points: &[Point<'_>],
+    cold: Vec<Strike>,
+    pace_ns: Option<u64>,
+) -> Queue {
+    let (mut queue, hurried) =
+        (Queue::new(system.is_cluster), |strikes| hurry::all(system, strikes, pace_ns));
+    let at_points = [cold, points::steady(system, points)];
+    let at_times = [hurried(timed::all(system)), clocks::all(system, points), hurried(mixes::all(system))];
+    let mut of_clusters = hurried(clusters::all(system, clusters));
+    let second = of_clusters.len().min(1);
+    of_clusters.splice(second..second, timed::blackouts(system));
+    // Runs of a service in Rust are cheap, so no family needs a head start.
+    let opens = |strike: &Strike| strike.rank == 0 && system.is_cluster;
+    let (opening, later): (Vec<Strike>, Vec<Strike>) = of_clusters.into_iter().partition(opens);
+    opening.into_iter().for_each(|strike| queue.open_with(strike));
+    for strike in [later].into_iter().chain(at_times).chain(at_points).flatten() {
+        queue.add(Job::Strike(strike));
+    }
+    for cluster in clusters.iter().filter(|_| system.is_cluster) {
+        clusters::failover(system, cluster).into_iter().for_each(|cut| queue.add(Job::Count(cut)));
+    }
+    queue
+}
+
 /// The sweep of one plan.
 struct Sweep<'a> {
     work: &'a Work<'a>,
+    /// The name of the batch, and which of its sweeps this is.
+    name: &'a str,
+    index: u64,
+    journal: Mutex<Journal>,
     plan: Plan,
     is_over: &'a (dyn Fn() -> bool + Sync),
 }
 
 /// What a job found out.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 enum Outcome {
     /// The run of a strike, and the faults that it needs.
     Struck(Box<Entry>, Blamed),
-    Counted(Census),
+    Counted(Seconds),
     /// Time was up, or it couldn't run.
     Nothing,
 }
@@ -192,19 +276,12 @@ enum Outcome {
 impl Sweep<'_> {
     /// `runs` is the number of the batch's runs so far.
     fn run(&self, runs: &mut u64) -> Result<Swept, ScenarioError> {
-        let mut swept = Swept {
-            run: Run::of(&self.plan.scenario, &self.plan),
-            state: State::NotCounted,
-            warm_ns: 0,
-            moments: 0,
-            counted_until_ns: None,
-            is_undecided: false,
-            roles: Vec::new(),
-            strikes: BTreeMap::new(),
-            finds: Vec::new(),
-        };
+        let mut swept = Swept::new(&self.plan);
         let counter = self.counter();
         let Some(start) = counter.first_start(&self.plan)? else { return Ok(swept) };
+        if start.error.is_some() {
+            self.open_journal(&start, &mut swept)?;
+        }
         if self.has_error(&start, runs) {
             return Ok(Swept { state: State::Error, ..swept });
         }
@@ -214,6 +291,7 @@ impl Sweep<'_> {
         }
         let listening = census::listening(&warm, warm.disk.warm_ns);
         let Some(census) = counter.count(&listening, Until::Ended)? else { return Ok(swept) };
+        self.open_journal(&census, &mut swept)?;
         if self.has_error(&census, runs) {
             return Ok(Swept { state: State::Error, ..swept });
         }
@@ -228,32 +306,53 @@ impl Sweep<'_> {
         let mut system = System::of(warm, &start, &census);
         let clusters = clusters::find(&system, &counter)?;
         system.is_cluster = !clusters.is_empty() && system.plan.is_programs();
+        let pace_ns = hurry::pace_ns(&system, &clusters, &counter)?;
+        // Those runs may have been cut short, which would give other strikes.
+        if (self.is_over)() {
+            return Ok(swept);
+        }
         swept.warm_ns = system.plan.disk.warm_ns;
         swept.moments = points::count(&system, &census);
         swept.roles = system.roles.iter().map(|role| role.name.clone()).collect();
-        let mut queue = Queue::new(system.is_cluster);
         let points = points::merge(&system, &census.moments, swept.warm_ns, &|_| true);
         // A scenario with its own warm start is about a system that is set up already.
         let cold =
             if self.plan.disk.warm_ns == 0 { points::first_start(&system, &start) } else { Vec::new() };
-        let at_points = [cold, points::steady(&system, &points)];
-        let at_times = [timed::all(&system), clocks::all(&system, &points), mixes::all(&system)];
-        let mut of_clusters = clusters::all(&system, &clusters);
-        let second = of_clusters.len().min(1);
-        of_clusters.splice(second..second, timed::blackouts(&system));
-        // Runs of a service in Rust are cheap, so no family needs a head start.
-        let opens = |strike: &Strike| strike.rank == 0 && system.is_cluster;
-        let (opening, later): (Vec<Strike>, Vec<Strike>) = of_clusters.into_iter().partition(opens);
-        opening.into_iter().for_each(|strike| queue.open_with(strike));
-        for strike in [later].into_iter().chain(at_times).chain(at_points).flatten() {
-            queue.add(Job::Strike(strike));
-        }
-        for cluster in clusters.iter().filter(|_| system.is_cluster) {
-            clusters::failover(&system, cluster).into_iter().for_each(|cut| queue.add(Job::Count(cut)));
-        }
-        swept.state = self.strike_all(&system, &mut Pairs::new(&census, &points), &mut queue, runs);
-        (swept.strikes, swept.finds) = (queue.counts, queue.finds);
+        let mut dealer = Dealer::new(self.work.batch.shard);
+        let queue = first_jobs(&system, &clusters, &points, cold, pace_ns).part(|job| dealer.deals(job));
+        self.strike_all(&system, Pairs::new(&census, &points, dealer), queue, &mut swept, runs);
         Ok(swept)
+    }
+
+    /// Opens the journal for the system whose run without strikes has counted `census`.
+    fn open_journal(&self, census: &Census, swept: &mut Swept) -> Result<(), ScenarioError> {
+        let Batch { store: Some(store), shard, seeds, targets, .. } = self.work.batch else { return Ok(()) };
+        let header = Header {
+            v: 1,
+            batch: self.name.to_owned(),
+            index: self.index,
+            sweeps: seeds.saturating_mul(targets.len() as u64),
+            run: swept.run.clone(),
+            shard: *shard,
+            build: store::program_digest(),
+            files: census.files.clone(),
+            history: census.digest.clone(),
+        };
+        match Journal::open(store, header) {
+            Ok((journal, changed)) => {
+                (swept.continued, swept.changed, *lock(&self.journal)) = (journal.runs(), changed, journal)
+            }
+            // A full disk is no reason not to test.
+            Err(error @ ScenarioError::File { what: "write", .. }) => self.work.lose(&swept.run, &error),
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    fn note(&self, line: &Line<&Outcome>) {
+        if let Err(error) = lock(&self.journal).add(line) {
+            self.work.lose(&Run::of(&self.plan.scenario, &self.plan), &error);
+        }
     }
 
     fn counter(&self) -> Counter<'_> {
@@ -265,7 +364,7 @@ impl Sweep<'_> {
         let Some(cut) = census.error else { return false };
         let (Made { result, faults }, run) =
             (RunResult::CutOff(cut).into(), Run::of(&self.plan.scenario, &self.plan));
-        self.report(&self.plan, Entry { batch_index: *runs, run, result, stored: None, faults });
+        self.report_alone(&self.plan, Entry { batch_index: *runs, run, result, stored: None, faults });
         *runs += 1;
         true
     }
@@ -280,20 +379,28 @@ impl Sweep<'_> {
         if *plan != self.plan {
             run.strike = Some(Struck { faults: Vec::new(), missed: false, plan: self.write(plan, &run) });
         }
-        self.report(plan, Entry { batch_index: *runs, run, result, stored: None, faults });
+        self.report_alone(plan, Entry { batch_index: *runs, run, result, stored: None, faults });
         *runs += 1;
         Ok(true)
     }
 
-    fn strike_all(&self, system: &System, pairs: &mut Pairs, queue: &mut Queue, runs: &mut u64) -> State {
+    fn strike_all(
+        &self,
+        system: &System,
+        mut pairs: Pairs,
+        mut queue: Queue,
+        swept: &mut Swept,
+        runs: &mut u64,
+    ) {
         let (mut done, mut known) = (0, Vec::new());
         loop {
             let jobs: Vec<Job> =
                 std::iter::from_fn(|| queue.next()).take((done / 2).clamp(ROUND.0, ROUND.1)).collect();
             if jobs.is_empty() {
-                return State::Complete;
+                swept.state = State::Complete;
+                return;
             }
-            let outcomes = self.round(system, &jobs, &known, *runs);
+            let outcomes = self.round(system, &pairs, &jobs, &known, *runs);
             done += jobs.len();
             *runs += jobs.len() as u64;
             let is_whole = !outcomes.iter().any(|outcome| matches!(outcome, Outcome::Nothing));
@@ -304,41 +411,43 @@ impl Sweep<'_> {
                         known.extend((system.is_cluster && entry.result.has_failed()).then_some(blamed));
                         pairs.after(system, strike, &entry).into_iter().for_each(|job| queue.add(job));
                     }
-                    (Job::Count(first), Outcome::Counted(census))
-                        if !census.has_failed || first.family == Family::Partition =>
-                    {
+                    (Job::Count(first), Outcome::Counted(seconds)) => {
                         pairs
-                            .seconds(system, &first, &census)
+                            .untried(&first, seconds)
                             .into_iter()
                             .for_each(|second| queue.add(Job::Strike(second)));
                     }
                     _ => {}
                 }
             }
+            (swept.state, swept.strikes, swept.finds) =
+                (State::Stopped, queue.counts.clone(), queue.finds.clone());
             if !is_whole && (self.is_over)() {
-                return State::Stopped;
+                return;
+            }
+            // For a merge, if this process is killed.
+            if lock(&self.journal).runs() == 0 {
+                self.note(&Line::Swept(swept.clone()));
             }
         }
     }
 
     /// Does `jobs` on all threads. The first has the index `first` in the batch.
-    fn round(&self, system: &System, jobs: &[Job], known: &[Blamed], first: u64) -> Vec<Outcome> {
+    fn round(
+        &self,
+        system: &System,
+        pairs: &Pairs,
+        jobs: &[Job],
+        known: &[Blamed],
+        first: u64,
+    ) -> Vec<Outcome> {
         let next = AtomicUsize::new(0);
         let outcomes = Mutex::new(Vec::from_iter(jobs.iter().map(|_| Outcome::Nothing)));
         let take_jobs = || {
             loop {
                 let index = next.fetch_add(1, Ordering::Relaxed);
-                let Some(job) = jobs.get(index).filter(|_| !(self.is_over)()) else { return };
-                let outcome = match job {
-                    Job::Strike(strike) => self.strike(system, strike, known, first + index as u64),
-                    Job::Count(strike) => {
-                        let plan = census::listening(&strike.plan(system), strike.at_ns + 1);
-                        let census =
-                            self.counter().count(&plan, Until::Time(strike.over_ns + pairs::SOON_NS));
-                        census.map(|census| census.map_or(Outcome::Nothing, Outcome::Counted))
-                    }
-                };
-                match outcome {
+                let Some(job) = jobs.get(index) else { return };
+                match self.outcome(system, pairs, job, known, first + index as u64) {
                     Ok(outcome) => lock(&outcomes)[index] = outcome,
                     Err(error) => self.work.lose(&Run::of(&self.plan.scenario, &self.plan), &error),
                 }
@@ -350,6 +459,43 @@ impl Sweep<'_> {
             }
         });
         outcomes.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The outcome of `job`: from the journal, or else from its run if there is time.
+    fn outcome(
+        &self,
+        system: &System,
+        pairs: &Pairs,
+        job: &Job,
+        known: &[Blamed],
+        batch_index: u64,
+    ) -> Result<Outcome, ScenarioError> {
+        let plan = match job {
+            Job::Strike(strike) => strike.plan(system),
+            Job::Count(strike) => census::listening(&strike.plan(system), strike.at_ns + 1),
+        };
+        let key = store::plan_digest(&plan);
+        if let Some(mut outcome) = lock(&self.journal).take(&key) {
+            if let Outcome::Struck(entry, _) = &mut outcome {
+                entry.batch_index = batch_index;
+                let (tally, _) = &mut *lock(&self.work.state);
+                tally.add(entry);
+                tally.keep_unwritten(entry);
+            }
+            return Ok(outcome);
+        }
+        let outcome = match job {
+            _ if (self.is_over)() => return Ok(Outcome::Nothing),
+            Job::Strike(strike) => self.strike(system, strike, known, batch_index)?,
+            Job::Count(strike) => {
+                match self.counter().count(&plan, Until::Time(strike.over_ns + pairs::SOON_NS))? {
+                    Some(census) => Outcome::Counted(pairs.seconds(system, strike, &census)),
+                    None => return Ok(Outcome::Nothing),
+                }
+            }
+        };
+        self.note(&Line::Job(key, &outcome));
+        Ok(outcome)
     }
 
     fn strike(
@@ -402,6 +548,15 @@ impl Sweep<'_> {
         let blamed = Blamed::new(&result, &plan.faults[first..], family);
         let entry = Entry { batch_index, run, result, stored: None, faults };
         Ok(Outcome::Struck(Box::new(self.report(&plan, entry)), blamed))
+    }
+
+    /// Reports a run without a strike, which ends the sweep.
+    fn report_alone(&self, plan: &Plan, entry: Entry) {
+        let (key, blamed) = (store::plan_digest(plan), Blamed::new(&entry.result, &[], Family::Outage));
+        let outcome = Outcome::Struck(Box::new(self.report(plan, entry)), blamed);
+        if lock(&self.journal).take(&key).is_none() {
+            self.note(&Line::Job(key, &outcome));
+        }
     }
 
     fn report(&self, plan: &Plan, mut entry: Entry) -> Entry {

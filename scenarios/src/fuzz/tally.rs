@@ -76,6 +76,10 @@ pub struct Summary {
     pub faults: BTreeMap<String, Hits>,
     /// Names of the [cases](sim::coverage::Case) that any run tried.
     pub cases: BTreeSet<String>,
+    /// Partitions among the replicas of a program.
+    pub partitions: u64,
+    /// Those whose smaller side clients asked.
+    pub minorities_asked: u64,
     /// Simulated time of all runs.
     pub sim_ns: u64,
     /// Events of all runs.
@@ -169,6 +173,8 @@ impl Tally {
         let (batch_index, stored) = (*batch_index, stored.as_ref());
         let summary = &mut self.summary;
         summary.runs += 1;
+        summary.partitions += faults.minorities.len() as u64;
+        summary.minorities_asked += faults.minorities.iter().filter(|is_asked| **is_asked).count() as u64;
         summary.guided += u64::from(run.guided);
         let trouble = match result {
             RunResult::Ended(run_summary) => {

@@ -106,6 +106,10 @@ pub(super) fn round(
         shrinking.ordinary();
         return shrinking.plan;
     }
+    if plan.is_programs() && plan.faults.len() > 1 {
+        // Time may be up after a few runs of programs, and their faults explain most.
+        shrinking.faults();
+    }
     // Few requests, little time and few nodes make every later run a fast one, so they come first.
     shrinking.guess_operations(&broken.ids);
     shrinking.length();

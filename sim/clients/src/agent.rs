@@ -3,8 +3,8 @@
 use super::lines::is_nobody_served;
 use super::operations::{Caller, LAST_CLIENT};
 use super::settings::{Endpoint, LAST_KEY, Settings};
-use super::{Connection, Protocol, Trouble, Why, leader, messages, transactions, value};
-use sim::history::{Digest, Fact, Id};
+use super::{Connection, Protocol, Trouble, Why, leader, messages, staying, transactions, value};
+use sim::history::{Digest, Fact, FailureKind, Id};
 use sim::node::record;
 use sim::stack::{Deployment, Process, Task};
 use sim::time::{Instant, sleep, timeout};
@@ -19,6 +19,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a key is asked for.
 const ATTEMPTS: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(250);
+
+/// How an agent's answer begins if its program refuses to be read, as a follower may.
+const REFUSES: &str = "refuses: ";
 
 /// Runs beside the program on its node, until that ends.
 pub async fn attend(process: Process) {
@@ -66,6 +69,12 @@ async fn admit(settings: Arc<Settings>, endpoint: Endpoint) {
 async fn answer(settings: &Settings, endpoint: &Endpoint, question: &[u8]) -> String {
     let held = match timeout(TIMEOUT, hold(settings, endpoint)).await {
         Ok(Ok(held)) => held,
+        Ok(Err(trouble))
+            if matches!(trouble.cause().0, FailureKind::Status(_))
+                && staying::serves_only_leader(settings) =>
+        {
+            return format!("{REFUSES}{}", trouble.why());
+        }
         Ok(Err(trouble)) => return format!("no: {}", trouble.why()),
         Err(_) => return "no: it doesn't answer in time".to_owned(),
     };
@@ -173,16 +182,25 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
 
 /// Whether all replicas have recorded their data, because they agree or the time is over.
 async fn agree(replicas: &[Endpoint], is_late: bool) -> Result<bool, String> {
-    let mut first = None;
+    let (mut first, mut serving, mut refusal) = (None, Vec::new(), None);
     for Endpoint { node, .. } in replicas {
         let holds = ask(node, "").await?;
+        if let Some(why) = holds.strip_prefix(REFUSES) {
+            refusal = Some(format!("{node} doesn't say what it holds: {why}"));
+            continue;
+        }
+        serving.push(node);
         if *first.get_or_insert_with(|| holds.clone()) != holds && !is_late {
             return Ok(false);
         }
     }
+    // If a follower serves, all must.
+    if let Some(why) = refusal.filter(|_| serving.len() != 1) {
+        return Err(why);
+    }
     let Some(first) = first else { return Ok(true) };
     let question = if is_late { "any" } else { &first };
-    for Endpoint { node, .. } in replicas {
+    for node in serving {
         // The data may have changed meanwhile.
         if ask(node, question).await? != first && !is_late {
             return Ok(false);

@@ -16,7 +16,8 @@ const ONLY_OF: [(&str, &[Protocol]); 6] = [
     (BUCKET, &[Protocol::S3]),
 ];
 /// Settings for reads and writes of keys, which neither messages nor transactions have.
-const OF_KEYS: [&str; 4] = ["workload.beside", "workload.replicas", "workload.read-from", "workload.order"];
+const OF_KEYS: [&str; 5] =
+    [super::settings::STAY, "workload.beside", "workload.replicas", "workload.read-from", "workload.order"];
 
 /// Checks that the clients use each of the `changed` settings that only some clients have.
 ///

@@ -47,6 +47,8 @@ pub(super) struct Connection {
     answered: Option<Instant>,
     pub(super) settings: Http,
     value_bytes: usize,
+    /// Whether it may be a follower, which sends clients to its leader.
+    has_peers: bool,
 }
 
 /// A response with any status.
@@ -76,6 +78,7 @@ impl Speak for Connection {
             answered: None,
             settings: http,
             value_bytes,
+            has_peers: settings.is_spread,
         })
     }
 
@@ -272,6 +275,15 @@ impl Connection {
             let has_value = value::named(&answer.location, self.value_bytes).is_some();
             let from = answer.redirected_to.as_deref().or(question.split(' ').nth(1)).unwrap_or("/");
             let path = self.path_of(&answer.location).or_else(|| relative_to(from, &answer.location));
+            let elsewhere =
+                answer.location.split_once("://").and_then(|(_, rest)| Some(&rest[rest.find('/')?..]));
+            if self.has_peers
+                && path.is_none()
+                && elsewhere == Some(from)
+                && matches!(answer.status, 301 | 302 | 307 | 308)
+            {
+                return Err(Trouble::Unavailable(Why::status(answer.status, "to another node")));
+            }
             let Some(path) = path.filter(|_| is_same && !has_value) else { break };
             if followed == REDIRECTIONS_MOST {
                 return Ok(Answer { is_loop: true, ..answer });

@@ -34,6 +34,7 @@ mod rsa;
 mod s3;
 mod session;
 mod settings;
+mod staying;
 mod transactions;
 mod trouble;
 mod value;
@@ -45,7 +46,8 @@ pub use agent::{attend, drained};
 pub use fit::check_settings;
 pub use lines::{fact, notice};
 pub use operations::client;
-pub use settings::{PROTOCOL, SETTINGS};
+pub use settings::{PROTOCOL, SETTINGS, is_revised};
+pub use staying::stay;
 pub use web::{FAILING_PAGES, HOME_ANSWER, LANDING_PAGE, LOOPING_PAGES, NO_DESCRIPTION};
 
 /// The start of the message of a [`Fact::Unanswered`](sim::history::Fact::Unanswered).

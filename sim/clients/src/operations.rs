@@ -3,7 +3,7 @@
 use super::pool::Pool;
 use super::restraint::{Restraint, SHED};
 use super::settings::{self, Endpoint, Settings};
-use super::{Trouble, Why, messages, poison, transactions, value, watched};
+use super::{Trouble, Why, messages, poison, staying, transactions, value, watched};
 use sim::history::{Digest, Fact, Id, Then};
 use sim::node::record;
 use sim::rng::Stream;
@@ -204,6 +204,11 @@ impl Caller {
                     record(Fact::Receive { id, output });
                     return true;
                 }
+                // A follower may refuse with any status.
+                Err(Trouble::Refused { .. })
+                    if attempt <= retries
+                        && (attempt as usize) < self.settings.targets.len()
+                        && staying::serves_only_leader(&self.settings) => {}
                 Err(trouble @ Trouble::Refused { status, .. }) if !in_doubt => {
                     record(trouble.fact(id, Then::Refuse));
                     record(Fact::Refuse { id, status });
@@ -251,10 +256,11 @@ impl Caller {
         };
         let deadline = Instant::now() + settings.timeout;
         let answer = self.exchange(id, ask, &settings.targets[index], deadline, is_recorded).await;
-        if let Err(Trouble::Unavailable(_) | Trouble::Unknown(_)) = answer
-            && !anywhere
-        {
-            self.pool.avoid(index, count);
+        match (&answer, ask) {
+            (Ok(_), Ask::Write { key, .. }) => staying::confirm(settings, &settings.targets[index].node, key),
+            (Err(Trouble::Refused { .. }), _) if !staying::serves_only_leader(settings) => {}
+            (Err(_), _) if !anywhere => self.pool.avoid(index, count),
+            _ => {}
         }
         answer
     }

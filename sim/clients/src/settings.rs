@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// The setting that names the clients' protocol.
 pub const PROTOCOL: &str = "workload.client";
+pub(super) const STAY: &str = "workload.stay";
+const REVISION: &str = "workload.revision";
 pub(super) const BUCKET: &str = "workload.bucket";
 pub(super) const STORAGE: &str = "workload.storage";
 pub(super) const ACKNOWLEDGE: &str = "workload.acknowledge";
@@ -59,6 +61,19 @@ pub const SETTINGS: &[Setting] = &[
         "workload.order",
         "whether clients use keys at `random`, or `in-turn`: each is read before it is written again, so no lost write stays unseen",
         &["random", "in-turn"],
+    ),
+    Setting {
+        name: STAY,
+        why: "whether a further client stays with each target during a partition, and keeps asking it",
+        default: "true",
+        kind: SettingKind::Flag,
+    },
+    number(
+        REVISION,
+        "1",
+        1,
+        2,
+        "set by hogwash in the plans of clusters, so that older plans replay with the clients that they had",
     ),
     duration("workload.timeout", "1s", "the timeout for a connection and an answer"),
     number("workload.retries", "3", 0, 1_000, "the number of retries"),
@@ -214,6 +229,11 @@ pub const SETTINGS: &[Setting] = &[
     ),
 ];
 
+/// Whether the plan was drawn for the clients that know clusters: they stay with nodes, and accept followers that refuse.
+pub fn is_revised(deployment: &Deployment) -> bool {
+    deployment.number(REVISION) > 1
+}
+
 const fn text(name: &'static str, default: &'static str, why: &'static str) -> Setting {
     Setting { name, why, default, kind: SettingKind::Text }
 }
@@ -244,6 +264,9 @@ pub(super) struct Settings {
     pub(super) targets: Vec<Endpoint>,
     /// The nodes that hold the data.
     pub(super) replicas: Vec<Endpoint>,
+    /// Whether [such clients](is_revised) read and write keys on several targets, and whether those may elect a leader.
+    pub(super) is_spread: bool,
+    pub(super) may_have_leader: bool,
     pub(super) keys: u64,
     pub(super) reads_percent: u64,
     pub(super) read_anywhere: bool,
@@ -308,6 +331,30 @@ pub(super) struct Http {
 }
 
 impl Http {
+    fn of(deployment: &Deployment, login: &Login) -> Self {
+        let text = |name: &str| deployment.setting(name).to_owned();
+        let http = |name: &str| {
+            let text = deployment.setting(&format!("workload.http-{name}"));
+            text.replace("{user}", &login.user).replace("{password}", &login.password)
+        };
+        Self {
+            read: text("workload.http-read"),
+            write: Some(text("workload.http-write"))
+                .filter(|write| write != WRITE || !text("workload.http-read").contains("{id}"))
+                .unwrap_or_default(),
+            create: text("workload.http-create"),
+            body: text("workload.http-body"),
+            create_body: Some(text("workload.http-create-body")).filter(|body| !body.is_empty()),
+            delete: text("workload.http-delete"),
+            read_body: text("workload.http-read-body"),
+            headers: headers(deployment.setting("workload.http-headers")),
+            id: text("workload.http-id"),
+            login: (http("login"), http("login-body")),
+            register: (http("register"), or(http("register-body"), http("login-body"))),
+            token: text("workload.http-token"),
+        }
+    }
+
     /// Whether the service gives ids to what it keeps.
     pub(super) fn gives_ids(&self) -> bool {
         [&self.read, &self.write].iter().any(|request| request.contains("{id}"))
@@ -387,7 +434,16 @@ impl Settings {
     /// The settings of all stores that clients use, the main one first; empty without a built-in client.
     pub(super) fn all(deployment: &Deployment) -> Vec<Self> {
         let Some(protocol) = Protocol::of(deployment.setting(PROTOCOL)) else { return Vec::new() };
-        let main = Self::as_of(deployment, protocol);
+        let mut main = Self::as_of(deployment, protocol);
+        let has_keys = !protocol.is_broker() && protocol != Protocol::Web && main.levels.is_none();
+        main.is_spread = is_revised(deployment) && has_keys && main.targets.len() > 1;
+        let is_led = |node: &NodePlan| {
+            deployment.program(&node.role, "leader").is_some()
+                && main.targets.iter().any(|one| one.node == node.name)
+        };
+        main.may_have_leader = main.is_spread
+            && protocol == Protocol::Http
+            && (main.targets.len() > 2 || deployment.nodes.iter().any(is_led));
         let beside = main.all_beside(deployment);
         std::iter::once(main).chain(beside).filter(|settings| !settings.targets.is_empty()).collect()
     }
@@ -421,6 +477,8 @@ impl Settings {
             protocol,
             store: format!("{role}/"),
             is_beside: true,
+            is_spread: false,
+            may_have_leader: false,
             restraint: self.restraint.without_limits(),
             replicas: targets.clone(),
             targets,
@@ -456,14 +514,12 @@ impl Settings {
             password: text("workload.password"),
             database: text("workload.database"),
         };
-        let http = |name: &str| {
-            let text = deployment.setting(&format!("workload.http-{name}"));
-            text.replace("{user}", &login.user).replace("{password}", &login.password)
-        };
         Self {
             protocol,
             store: String::new(),
             is_beside: false,
+            is_spread: false,
+            may_have_leader: false,
             is_in_turn: deployment.setting("workload.order") == "in-turn",
             openapi: text("workload.openapi"),
             fields: words("workload.fields"),
@@ -480,22 +536,7 @@ impl Settings {
             pool: usize::try_from(whole("workload.pool")).unwrap_or(usize::MAX),
             value_bytes: usize::try_from(whole("workload.value-bytes")).unwrap_or(usize::MAX),
             converge: deployment.duration("workload.converge"),
-            http: Http {
-                read: text("workload.http-read"),
-                write: Some(text("workload.http-write"))
-                    .filter(|write| write != WRITE || !text("workload.http-read").contains("{id}"))
-                    .unwrap_or_default(),
-                create: text("workload.http-create"),
-                body: text("workload.http-body"),
-                create_body: Some(text("workload.http-create-body")).filter(|body| !body.is_empty()),
-                delete: text("workload.http-delete"),
-                read_body: text("workload.http-read-body"),
-                headers: headers(deployment.setting("workload.http-headers")),
-                id: text("workload.http-id"),
-                login: (http("login"), http("login-body")),
-                register: (http("register"), or(http("register-body"), http("login-body"))),
-                token: text("workload.http-token"),
-            },
+            http: Http::of(deployment, &login),
             login,
             bucket: text(BUCKET),
             queue: Queue::of(deployment),
@@ -510,7 +551,7 @@ impl Settings {
 
     /// All keys, including the one that is written after the faults.
     pub(super) fn all_keys(&self) -> impl Iterator<Item = String> {
-        (0..self.keys).map(key).chain([LAST_KEY.to_owned()])
+        (0..self.keys).map(key).chain(super::staying::keys(self)).chain([LAST_KEY.to_owned()])
     }
 }
 

@@ -7,6 +7,7 @@ mod answer;
 mod cost;
 mod disk;
 mod errno;
+mod gaps;
 mod here;
 mod host;
 mod image;

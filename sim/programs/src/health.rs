@@ -70,8 +70,8 @@ pub(crate) fn watched(words: Vec<String>, deployment: &Deployment, role: &str, n
             .chain(words)
             .collect()
     };
-    let words =
-        if option("leader").trim().is_empty() { words } else { beside(words, LEADER, &[option("leader")]) };
+    let is_repeated = !option("leader").trim().is_empty() && !crate::leader::is_on_demand(deployment);
+    let words = if is_repeated { beside(words, LEADER, &[option("leader")]) } else { words };
     let Some(check) = check(deployment, role, node) else { return words };
     let [timeout, within] = ["health-timeout", "health-within"]
         .map(|key| sim::duration_text::parse(option(key)).unwrap_or(0).div_ceil(1_000_000_000));

@@ -203,7 +203,7 @@ pub(crate) const PROGRAM: &[Setting] = &[
     },
     text(
         "leader",
-        "a line for a shell that succeeds only on the role's leader; it runs on each node every second; known products need none",
+        "a line for a shell that succeeds only on the role's leader; it runs on each node before a fault that needs to know; known products need none",
     ),
     text("texts", "small files on its disk, such as secrets: a table of their content by path"),
     text(

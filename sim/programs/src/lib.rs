@@ -21,6 +21,8 @@ pub mod known_products;
 #[cfg(not(live))]
 mod kube;
 #[cfg(not(live))]
+mod leader;
+#[cfg(not(live))]
 mod lessons;
 #[cfg(not(live))]
 mod operator;

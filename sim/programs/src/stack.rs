@@ -169,6 +169,7 @@ impl<S: Stack> Stack for Hosting<S> {
             Some(Arc::new(Preparation {
                 starts: Starts::of(plan, deployment, program, self.starts.as_ref(), stop),
                 lesson,
+                plan: plan.clone(),
             }))
         })
     }
@@ -233,7 +234,13 @@ impl<S: Stack> Stack for Hosting<S> {
         }
         Box::pin(async move {
             life::all_ready(&client.deployment).await;
-            clients::client(client).await;
+            let deployment = client.deployment.clone();
+            match deployment.prepared::<Preparation>().filter(|_| client.index == 0) {
+                Some(Preparation { plan, .. }) => {
+                    clients::stay(&deployment, plan, clients::client(client)).await
+                }
+                None => clients::client(client).await,
+            }
         })
     }
 

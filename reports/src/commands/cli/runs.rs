@@ -46,6 +46,9 @@ pub struct RunArgs {
 pub struct ReplayArgs {
     /// A plan file, or a stored run: its folder, name, the start of its name, or `latest`
     pub run: PathBuf,
+    /// Change a setting of the plan, such as a log level; another history is then no error
+    #[arg(long, value_name = "KEY=VALUE", value_parser = setting)]
+    pub set: Vec<(String, String)>,
     /// Stop at this simulated time, and show the state of all nodes
     #[arg(long, value_name = "TIME", value_parser = duration, conflicts_with = "log")]
     pub until: Option<u64>,
@@ -62,7 +65,7 @@ pub struct ReplayArgs {
 #[cfg(not(live))]
 #[derive(Debug, Args)]
 pub struct FuzzArgs {
-    /// Scenario files, folders with such files, built-in scenarios, or patterns such as 'swarm/*' [default: all built-in ones]
+    /// Scenario or plan files, folders with such files, stored runs, built-in scenarios, or patterns such as 'swarm/*' [default: all built-in ones]
     pub scenarios: Vec<String>,
     /// Leave out these scenarios, files, folders or patterns
     #[arg(long, value_name = "PATTERN")]
@@ -71,10 +74,18 @@ pub struct FuzzArgs {
     #[arg(long)]
     pub variant: Option<String>,
     /// Inject faults at one moment after another: crashes and power losses at its system calls, also during recovery, clock steps and damaged files
-    #[arg(long, requires = "scenarios", conflicts_with_all = ["shard", "publish"])]
+    #[arg(long, requires = "scenarios", conflicts_with = "publish")]
     pub sweep: bool,
-    /// Seeds per scenario; with --sweep, each is a whole sweep, and the default is 1
-    #[arg(long, default_value_t = 20, default_value_if("sweep", "true", "1"))]
+    /// Run each plan or stored run, then vary its seed and its faults, and compare the rate of its failure with that before your change
+    #[arg(long, requires = "scenarios", conflicts_with_all = ["sweep", "shard", "publish", "variant", "exclude", "errors_for", "check_determinism", "require_coverage", "junit"])]
+    pub around: bool,
+    /// Seeds per scenario; with --sweep, each is a whole sweep, and the default is 1; with --around, the most variations, by default 36
+    #[arg(
+        long,
+        default_value_t = 20,
+        default_value_if("around", "true", "36"),
+        default_value_if("sweep", "true", "1")
+    )]
     pub seeds: u64,
     /// The first seed
     #[arg(long, default_value_t = 0)]
@@ -82,7 +93,7 @@ pub struct FuzzArgs {
     /// Take the first seed from a commit's hash: new for each commit, and the same on every machine
     #[arg(long, value_name = "HASH", conflicts_with = "base")]
     pub seed_from_commit: Option<String>,
-    /// Run only the k-th of n parts of the batch
+    /// Run only the k-th of n parts of the batch or sweep
     #[arg(long, value_name = "K/N", default_value = "1/1")]
     pub shard: scenarios::fuzz::Shard,
     /// Deprecated: has no effect

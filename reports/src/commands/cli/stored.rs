@@ -73,7 +73,7 @@ pub struct InspectAction {
     /// Run a shell on it
     #[arg(long)]
     pub shell: bool,
-    /// Attach gdb to one of its processes
+    /// Attach gdb to one of its processes; the run goes on when gdb steps or continues
     #[arg(long, group = "debugger")]
     pub gdb: bool,
     /// Print how to attach a debugger to its processes, and wait for Enter

@@ -20,8 +20,8 @@ fn family_of(fault: &Fault) -> Family {
     }
 }
 
-fn kinds(faults: &[Fault]) -> BTreeSet<&'static str> {
-    faults.iter().map(|fault| fault.inject.word()).collect()
+fn kinds(faults: &[Fault]) -> BTreeSet<String> {
+    faults.iter().map(|fault| fault.inject.word().to_owned()).collect()
 }
 
 /// The names of the faults that a strike of `family` is tried without, one set after another.
@@ -55,9 +55,10 @@ pub(super) fn family(family: Family, needed: &[Fault]) -> Family {
 }
 
 /// A failure, and the kinds of faults that it needs.
+#[derive(serde::Serialize, serde::Deserialize)]
 pub(super) struct Blamed {
     ways: BTreeSet<String>,
-    kinds: BTreeSet<&'static str>,
+    kinds: BTreeSet<String>,
     pub(super) family: Family,
 }
 

@@ -33,6 +33,11 @@ pub(super) struct Census {
     pub(super) effective: BTreeSet<usize>,
     /// Just after the first change was confirmed, or else the first read or check. If the load ends before, when programs were ready.
     pub(super) served_ns: Option<u64>,
+    /// When a node began to lead, in the span of [`Until::Led`].
+    pub(super) led_ns: Option<u64>,
+    /// The digests of the files that it used, and of its history.
+    pub(super) files: BTreeSet<(String, String)>,
+    pub(super) digest: String,
     pub(super) has_failed: bool,
     pub(super) is_undecided: bool,
     /// Whether the run exceeded its budget or hit a bug, and so has counted nothing.
@@ -88,6 +93,8 @@ pub(super) enum Until {
     /// When its first change is confirmed.
     Changed,
     Time(u64),
+    /// When a node begins to lead in this span, or at its end.
+    Led([u64; 2]),
 }
 
 /// Makes runs that count. They return `None` if time was up.
@@ -128,14 +135,18 @@ impl Counter<'_> {
                 ..Census::default()
             }));
         };
-        let Seen { askers, leaders, effective, changed_ns, read_ns, ready_ns } =
+        let Seen { askers, leaders, effective, changed_ns, read_ns, ready_ns, led_ns } =
             std::mem::take(&mut *lock(&seen));
         let times_ns = [changed_ns, read_ns, ready_ns].into_iter().flatten();
         let mut times_ns = times_ns.map(|at_ns| (at_ns / MILLISECOND + 1) * MILLISECOND);
         let serves_nobody = report.nothing_served.is_some() && report.broken().is_empty();
+        let summary = report.summary();
         Ok(Some(Census {
             has_failed: serves_nobody || report.has(Judgement::Unexpected),
-            is_undecided: is_undecided(&report.summary()),
+            is_undecided: is_undecided(&summary),
+            files: crate::store::by_name(&summary.programs),
+            digest: summary.digest,
+            led_ns,
             marks: report.coverage.marks.keys().map(|mark| (*mark).to_owned()).collect(),
             moments: report.coverage.moments,
             askers,
@@ -155,6 +166,7 @@ struct Seen {
     effective: BTreeSet<usize>,
     changed_ns: Option<u64>,
     read_ns: Option<u64>,
+    led_ns: Option<u64>,
     /// When the last program that others wait for got ready.
     ready_ns: Option<u64>,
 }
@@ -168,7 +180,7 @@ struct Requests {
 
 impl Observer for Requests {
     fn observe(&mut self, event: &Event) {
-        if matches!(self.until, Until::Time(until_ns) if event.at_ns > until_ns) {
+        if matches!(self.until, Until::Time(until_ns) | Until::Led([_, until_ns]) if event.at_ns > until_ns) {
             self.stop.store(true, Ordering::Relaxed);
         }
         match event.fact {
@@ -190,6 +202,11 @@ impl Observer for Requests {
             }
             Fact::Found { .. } | Fact::Sum { .. } | Fact::Check { .. } | Fact::Done { .. } => {
                 lock(&self.seen).read_ns.get_or_insert(event.at_ns);
+            }
+            Fact::Lead { .. } if matches!(self.until, Until::Led([from_ns, to_ns]) if (from_ns..to_ns).contains(&event.at_ns)) =>
+            {
+                lock(&self.seen).led_ns.get_or_insert(event.at_ns);
+                self.stop.store(true, Ordering::Relaxed);
             }
             Fact::Lead { .. } => drop(lock(&self.seen).leaders.insert(event.node)),
             Fact::FaultEffect { fault, times: 1.., .. } => {

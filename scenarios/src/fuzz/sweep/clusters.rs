@@ -21,7 +21,7 @@ const ELECTED_NS: u64 = 3 * SECOND;
 const PARTIAL: [Shape; 5] = [Shape::Minority, Shape::Bridge, Shape::Deaf, Shape::Mute, Shape::Flapping];
 
 /// When the first fault begins.
-fn start_ns(system: &System) -> u64 {
+pub(super) fn start_ns(system: &System) -> u64 {
     system.at(30).max(system.plan.disk.warm_ns + ELECTED_NS)
 }
 

@@ -4,6 +4,7 @@ use super::census::{self, Census};
 use super::points::{self, Harm, Point};
 use super::queue::Job;
 use super::series;
+use super::shards::Dealer;
 use super::strike::{Family, SECOND, Strike};
 use super::system::System;
 use crate::fuzz::RunResult;
@@ -13,7 +14,7 @@ use sim::history::NodeIndex;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// For how many strikes of one kind on one role the calls are counted again. Recoveries differ with what they find.
-const COUNTS_MAX: u32 = 3;
+pub(super) const COUNTS_MAX: u32 = 3;
 /// A second strike comes within this time after the first is over.
 pub(super) const SOON_NS: u64 = 10 * SECOND;
 /// A node that doesn't answer anybody counts as recovering for this time.
@@ -21,7 +22,14 @@ const RECOVERY_NS: u64 = 3 * SECOND;
 /// Pairs are many, so only points up to this rank are second ones, unless their node recovers.
 const PAIR_RANK_MAX: u32 = 1;
 
+/// What makes second strikes equal: the role, whether it recovers, and the point.
+type Key = (String, bool, u64);
+
+/// Second strikes. Those with a key are tried once for each kind of first strike.
+pub(super) type Seconds = Vec<(Option<Key>, Vec<Strike>)>;
+
 pub(super) struct Pairs {
+    dealer: Dealer,
     /// Whether the run without strikes shows that the system works.
     is_decidable: bool,
     /// The kinds of points of the run without strikes.
@@ -31,12 +39,13 @@ pub(super) struct Pairs {
     /// By kind and role of a strike, how often calls were counted after one.
     counts: BTreeMap<(&'static str, String), u32>,
     /// The same with the keys of second points.
-    tried: BTreeSet<(&'static str, String, bool, u64)>,
+    tried: BTreeSet<(&'static str, Key)>,
 }
 
 impl Pairs {
-    pub(super) fn new(census: &Census, points: &[Point<'_>]) -> Self {
+    pub(super) fn new(census: &Census, points: &[Point<'_>], dealer: Dealer) -> Self {
         Self {
+            dealer,
             usual: points.iter().map(|point| point.kind).collect(),
             is_decidable: !census.is_undecided,
             marks: census.marks.clone(),
@@ -56,17 +65,14 @@ impl Pairs {
         }
         let known = self.marks.len();
         self.marks.extend(summary.marks.keys().cloned());
-        let rank = match strike.family {
-            _ if self.marks.len() > known => 0,
-            Family::Recovery | Family::Pair | Family::Clock | Family::FirstStart | Family::Partition => {
-                return None;
-            }
-            _ if strike.is_lasting => return None,
-            _ => {
-                let count = self.counts.entry((strike.kind(), strike.role.clone())).or_default();
-                *count += 1;
-                (*count <= COUNTS_MAX).then(|| *count - 1)?
-            }
+        let rank = if self.marks.len() > known {
+            0
+        } else if strike.has_seconds() && self.dealer.owns(strike.kind()) {
+            let count = self.counts.entry((strike.kind(), strike.role.clone())).or_default();
+            *count += 1;
+            (*count <= COUNTS_MAX).then(|| *count - 1)?
+        } else {
+            return None;
         };
         Some(Job::Count(strike.then(strike.family, rank, &strike.role)))
     }
@@ -94,10 +100,21 @@ impl Pairs {
         strikes
     }
 
-    /// The new strikes that follow `first`, whose run counted `census`.
-    pub(super) fn seconds(&mut self, system: &System, first: &Strike, census: &Census) -> Vec<Strike> {
+    /// Those of the `seconds` after `first` that are new.
+    pub(super) fn untried(&mut self, first: &Strike, seconds: Seconds) -> Vec<Strike> {
+        let new = seconds
+            .into_iter()
+            .filter(|(key, _)| key.clone().is_none_or(|key| self.tried.insert((first.kind(), key))));
+        new.flat_map(|(_, strikes)| strikes).collect()
+    }
+
+    /// The strikes that follow `first`, whose run counted `census`.
+    pub(super) fn seconds(&self, system: &System, first: &Strike, census: &Census) -> Seconds {
+        if census.has_failed && first.family != Family::Partition {
+            return Vec::new();
+        }
         if system.is_cluster && first.family == Family::Partition {
-            return self.in_failover(system, first, census);
+            return vec![(None, self.in_failover(system, first, census))];
         }
         let answers = census.moments.iter().rev().filter(|moment| {
             moment.at_ns >= first.over_ns && matches!(moment.step, Step::Call { name: "answer", .. })
@@ -110,7 +127,7 @@ impl Pairs {
             moment.at_ns < until_ns && system.plan.nodes.get(moment.node.0 as usize).is_some_and(is_down)
         };
         let is_soon = |moment: &Moment| moment.at_ns < first.over_ns + SOON_NS && !is_recovering(moment);
-        let (from_ns, mut strikes) = (first.at_ns + 1, Vec::new());
+        let (from_ns, mut seconds) = (first.at_ns + 1, Vec::new());
         for (family, wanted) in
             [(Family::Recovery, &is_recovering as &dyn Fn(&Moment) -> bool), (Family::Pair, &is_soon)]
         {
@@ -123,13 +140,9 @@ impl Pairs {
             points
                 .retain(|point| is_likely(point) && !matches!(point.harm, Harm::FullDisk | Harm::FailedSync));
             let is_recovery = family == Family::Recovery;
-            if is_recovery && self.tried.insert((first.kind(), first.role.clone(), true, 0)) {
-                strikes.extend(series::of_start(
-                    system,
-                    &first.then(family, 0, &first.role),
-                    &points,
-                    from_ns,
-                ));
+            if is_recovery {
+                let series = series::of_start(system, &first.then(family, 0, &first.role), &points, from_ns);
+                seconds.push((Some((first.role.clone(), true, 0)), series));
             }
             for mut point in points {
                 // What other roles do after a fault seldom depends on it, unless that is rare enough for a mark.
@@ -137,19 +150,17 @@ impl Pairs {
                     || first.role == point.role.name
                     || matches!(point.moment.step, Step::Mark(_));
                 let role = if is_related { first.role.clone() } else { String::new() };
-                if !self.tried.insert((first.kind(), role, is_recovery, point.key)) {
-                    continue;
-                }
                 let second = first.then(family, point.rank + u32::from(!is_related), &point.role.name);
-                strikes.push(point.add_to(second.clone(), from_ns, system));
+                let mut strikes = vec![point.add_to(second.clone(), from_ns, system)];
                 // A replica that copies from the others may take a part for all.
                 if is_recovery && point.harm == Harm::Crash && point.has_file() && point.role.nodes.len() > 1
                 {
                     point.harm = Harm::Cut;
                     strikes.push(point.add_to(second, from_ns, system));
                 }
+                seconds.push((Some((role, is_recovery, point.key)), strikes));
             }
         }
-        strikes
+        seconds
     }
 }

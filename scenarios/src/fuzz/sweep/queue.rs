@@ -119,6 +119,18 @@ impl Queue {
         self.opening.push_back(strike);
     }
 
+    /// Only the jobs that `is_own` chooses, which sees them in their order.
+    pub(super) fn part(mut self, mut is_own: impl FnMut(&Job) -> bool) -> Self {
+        let (mut part, opening) = (Self::new(self.is_cluster), self.opening.len());
+        for (index, job) in std::iter::from_fn(|| self.next()).enumerate().filter(|(_, job)| is_own(job)) {
+            match job {
+                Job::Strike(strike) if index < opening => part.open_with(strike),
+                job => part.add(job),
+            }
+        }
+        part
+    }
+
     pub(super) fn next(&mut self) -> Option<Job> {
         if let Some(strike) = self.opening.pop_front() {
             return Some(Job::Strike(strike));

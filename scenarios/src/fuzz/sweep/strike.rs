@@ -4,9 +4,10 @@ use super::census;
 use super::system::System;
 use super::timed::REPLICAS_MIN;
 use crate::fuzz::RunResult;
+use crate::retime::{retime, span};
 use invariants::tolerances::{FAILOVER_OUTAGE_NS, SERVED_WITHIN_NS};
 use invariants::{errors, outages, processes, recovers, service};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use sim::fault::{After, Fault, Inject};
 use sim::plan::Plan;
 use sim::stack::PROGRAMS;
@@ -30,7 +31,7 @@ const PROLONGED_NS: u64 = 20 * SECOND;
 const CLUSTER_PROLONGED_NS: u64 = FAILOVER_OUTAGE_NS + SERVED_WITHIN_NS;
 
 /// A family of strikes. Families take turns, so that each has had its likeliest strikes when time is up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Family {
@@ -86,7 +87,7 @@ impl Family {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Strike {
     pub(super) family: Family,
     /// Strikes of a lower rank are likelier to find a bug.
@@ -107,6 +108,8 @@ pub(super) struct Strike {
     pub(super) series: Vec<Range<usize>>,
     /// How long the load goes on after it.
     after_ns: u64,
+    /// How much longer the drain may take, since that load was cut short.
+    owed_ns: u64,
 }
 
 impl Strike {
@@ -127,6 +130,7 @@ impl Strike {
             is_lasting: false,
             series: Vec::new(),
             after_ns,
+            owed_ns: 0,
         }
     }
 
@@ -160,6 +164,39 @@ impl Strike {
     pub(super) fn prolonged(&self, system: &System) -> Option<Self> {
         let after_ns = if system.is_cluster { CLUSTER_PROLONGED_NS } else { PROLONGED_NS };
         (self.after_ns < after_ns).then(|| Self { rank: 0, after_ns, is_prolonged: true, ..self.clone() })
+    }
+
+    /// The same with at most `pace_ns` from each start or end of a fault to the next, if that saves much. Only strikes without a
+    /// limit for their outages have one.
+    pub(super) fn hurried(&self, system: &System, pace_ns: u64) -> Option<Self> {
+        let (first_ns, _) = span(&self.faults).filter(|_| self.is_lasting && self.faults.len() > 1)?;
+        let mut faults = self.faults.clone();
+        retime(&mut faults, first_ns, |length_ns, active| {
+            let most_ns = |fault: &&Fault| match &fault.inject {
+                Inject::Flap(flap) => pace_ns.max(2 * flap.down_ns + flap.up_ns),
+                _ => pace_ns,
+            };
+            length_ns.min(active.iter().map(most_ns).max().unwrap_or(system.recovery_ns()))
+        });
+        let (at_ns, (_, over_ns), after_ns) =
+            (faults.last()?.start_ns, span(&faults)?, self.after_ns.min(pace_ns));
+        let [short_ns, long_ns] = [over_ns + after_ns, self.over_ns + self.after_ns]
+            .map(|end_ns| end_ns.max(system.plan.duration_ns));
+        (3 * short_ns <= 2 * long_ns).then(|| Self {
+            faults,
+            at_ns,
+            over_ns,
+            after_ns,
+            owed_ns: self.after_ns - after_ns,
+            ..self.clone()
+        })
+    }
+
+    /// Whether it is of a kind after which the calls are counted again, for second strikes.
+    pub(super) fn has_seconds(&self) -> bool {
+        use Family as F;
+        !self.is_lasting
+            && !matches!(self.family, F::Recovery | F::Pair | F::Clock | F::FirstStart | F::Partition)
     }
 
     /// Whether its run shows no recovery, although it is prolonged.
@@ -253,6 +290,7 @@ impl Strike {
         if from_ns + self.after_ns > plan.duration_ns {
             plan.duration_ns = (from_ns + self.after_ns).next_multiple_of(SECOND);
         }
+        plan.drain_ns += self.owed_ns;
         if self.is_cold {
             plan.disk.warm_ns = 0;
         }

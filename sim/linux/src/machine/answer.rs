@@ -8,23 +8,16 @@ use super::page::{call, notice};
 use super::process::thread::{Call, Reply, Thread};
 use std::rc::Rc;
 
-/// Optional calls, without which programs work as well, as on an older kernel.
-const TRIED: [i64; 8] = [
-    call::get_mempolicy,
-    call::pkey_alloc,
-    call::clone3,
-    call::rseq,
-    call::perf_event_open,
-    call::landlock_create_ruleset,
-    call::userfaultfd,
-    call::keyctl,
-];
+/// Calls that libraries try at each start, and never need.
+const PROBED: [i64; 4] = [call::get_mempolicy, call::pkey_alloc, call::clone3, call::rseq];
+/// Optional calls, without which most programs work as well, as on an older kernel.
+const TRIED: [i64; 4] =
+    [call::perf_event_open, call::landlock_create_ruleset, call::userfaultfd, call::keyctl];
 /// The last call of the kernel that programs see. Later ones fail as they do there.
 const LAST: i64 = call::set_mempolicy_home_node;
 
 /// What the lack of other calls means for a program.
-const EFFECTS: [(i64, &str); 3] = [
-    (call::io_setup, "it has to use ordinary calls instead"),
+const EFFECTS: [(i64, &str); 2] = [
     (call::io_uring_setup, "it has to use ordinary calls instead"),
     (call::seccomp, "its own system calls aren't filtered"),
 ];
@@ -37,6 +30,7 @@ impl Thread {
         self.is_waiting.set(!matches!(number, call::sched_yield | notice::LOOKED | notice::SPINS));
         let answer = self.dispatch(number, args).await;
         self.is_waiting.set(false);
+        self.process.host.gap.note(self, number, &answer);
         self.check_addresses()?;
         if is_local && answer.is_ok() {
             sim::time::sleep(super::net::sockets::LOCAL_ROUND).await;
@@ -51,6 +45,7 @@ impl Thread {
 
     /// Reports that the world doesn't model what the program asks for, and the `effect` of that.
     pub(crate) fn lacks(&self, number: i64, effect: &str) {
+        self.process.host.gap.is_met.set(true);
         self.process.host.report_gap(
             &self.process.name(None),
             call::name(number).unwrap_or_default(),
@@ -106,7 +101,7 @@ impl Thread {
         value(self.answer_others(number, args).await)
     }
 
-    async fn answer_others(&self, number: i64, args: [u64; 6]) -> Answer {
+    async fn answer_others(self: &Rc<Self>, number: i64, args: [u64; 6]) -> Answer {
         let answer = self
             .answer_identity(number, args)
             .or_else(|| self.answer_events(number, args))
@@ -120,7 +115,12 @@ impl Thread {
         if let Some(answer) = self.answer_ipc(number, args).await {
             return answer;
         }
-        if !TRIED.contains(&number) && call::name(number).is_some() && number <= LAST {
+        if let Some(answer) = self.answer_aio(number, args).await {
+            return answer;
+        }
+        if TRIED.contains(&number) {
+            self.process.host.gap.is_met.set(true);
+        } else if !PROBED.contains(&number) && call::name(number).is_some() && number <= LAST {
             let effect = EFFECTS.iter().find(|(known, _)| *known == number).map(|(_, effect)| *effect);
             self.lacks(number, effect.unwrap_or("it fails with ENOSYS"));
         }

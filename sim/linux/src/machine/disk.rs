@@ -6,6 +6,7 @@
 
 pub(crate) mod access;
 mod accounts;
+pub(crate) mod aio;
 pub(crate) mod attributes;
 mod beneath;
 mod bytecode;

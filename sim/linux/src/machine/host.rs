@@ -74,6 +74,9 @@ pub(crate) struct Host {
     pub(crate) has_hidden_program: Cell<bool>,
     pub(crate) figures: super::process::usage::Figures,
     pub(crate) terminals: super::io::terminals::Terminals,
+    pub(crate) gap: super::gaps::Gap,
+    /// Whether a debugger may stop its processes, for any time.
+    pub(crate) is_debugged: Cell<bool>,
     over: Cell<bool>,
     say: Say,
     threads: RefCell<Vec<JoinHandle<()>>>,
@@ -135,6 +138,8 @@ impl Host {
             processes_max: program.processes.unwrap_or(crate::PROCESSES),
             figures: super::process::usage::Figures::new(),
             terminals: super::io::terminals::Terminals::default(),
+            gap: super::gaps::Gap::default(),
+            is_debugged: Cell::new(false),
             over: Cell::new(false),
             say,
             threads: RefCell::default(),
@@ -233,15 +238,15 @@ impl Host {
     }
 
     pub(crate) fn begin_thread(self: &Rc<Self>, thread: Rc<Thread>) {
-        let handle = task::spawn(Here::new(thread::live(thread)));
-        let mut threads = self.threads.borrow_mut();
-        threads.retain(|thread| !thread.is_finished());
-        threads.push(handle);
+        self.run_beside(thread::live(thread));
     }
 
     /// Runs `task` until this host ends.
     pub(crate) fn run_beside(&self, task: impl Future<Output = ()> + 'static) {
-        self.threads.borrow_mut().push(task::spawn(Here::new(task)));
+        let handle = task::spawn(Here::new(task));
+        let mut threads = self.threads.borrow_mut();
+        threads.retain(|thread| !thread.is_finished());
+        threads.push(handle);
     }
 
     pub(crate) fn process(&self, number: i32) -> Option<Rc<Process>> {

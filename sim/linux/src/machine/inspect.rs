@@ -100,7 +100,13 @@ pub fn execute(command: Vec<String>) -> impl Future<Output = Result<End, Refusal
     })
 }
 
-/// Lets any debugger of this user attach to the process `number` of the current node. The run must not go on afterwards.
+/// Whether a debugger is attached to the host's process `pid`.
+pub(super) fn is_traced(pid: i32) -> bool {
+    std::fs::read_to_string(format!("/proc/{pid}/status"))
+        .is_ok_and(|status| !status.contains("TracerPid:\t0\n"))
+}
+
+/// Lets any debugger of this user attach to the process `number` of the current node. While it stops the process, the run stands still.
 ///
 /// # Errors
 /// If there is no such process, or this host forbids that.
@@ -120,8 +126,13 @@ pub fn debuggee(number: i32) -> Result<Debuggee, Refusal> {
     let takes_orders = |last| !matches!(last, notice::ATTACHED | call::execve | call::execveat);
     let threads = process.threads.borrow().clone();
     if let Some(thread) = threads.values().find(|thread| takes_orders(thread.last_call.get().number)) {
+        // The run goes on as without this turn.
+        let shared = &process.host.shared;
+        let clocks = shared.with(|page| (page.ahead_ns, page.monotonic_ns, page.wall_ns));
         thread.perform(call::prctl, [libc::PR_SET_PTRACER as u64, libc::PR_SET_PTRACER_ANY, 0, 0, 0, 0]);
+        shared.with(|page| (page.ahead_ns, page.monotonic_ns, page.wall_ns) = clocks);
     }
+    process.host.is_debugged.set(true);
     let maps = process.machines("maps");
     let library = [("hogwash-inside", shim::LIBRARY), ("hogwash-bare", shim::BARE)].into_iter().find_map(
         |(name, content)| {

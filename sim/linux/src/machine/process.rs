@@ -88,6 +88,8 @@ pub(crate) struct Process {
     /// The most recently used streams, which the page holds.
     pub(crate) streams: RefCell<Vec<i32>>,
     pub(crate) segments: RefCell<Vec<Attached>>,
+    /// Its contexts of asynchronous I/O, by id.
+    pub(crate) aio: RefCell<BTreeMap<u64, Rc<super::disk::aio::Context>>>,
     /// Number of calls.
     pub(crate) calls: Cell<u64>,
     pub(crate) footprint: footprint::Footprint,
@@ -142,6 +144,7 @@ impl Process {
             timers: RefCell::default(),
             streams: RefCell::default(),
             segments: RefCell::default(),
+            aio: RefCell::default(),
             calls: Cell::new(0),
             footprint: footprint::Footprint::default(),
             children_ns: Cell::new(0),
@@ -186,6 +189,7 @@ impl Process {
             timers: RefCell::default(),
             streams: RefCell::default(),
             segments: self.segments.clone(),
+            aio: RefCell::default(),
             calls: Cell::new(0),
             footprint: footprint::Footprint::default(),
             children_ns: Cell::new(0),
@@ -260,6 +264,7 @@ impl Process {
         self.host.costs.forget_program(self.number);
         self.leave_children();
         if self.number == FIRST {
+            self.host.gap.judge(end);
             self.host.finish(Ok(end));
             return;
         }

@@ -106,7 +106,7 @@ async fn supervise(
         if let Some(server) = &launch.stand_in {
             return Ok(server.run(async { drop(signalled.await) }).await);
         }
-        let _commands = crate::operator::attend();
+        let _commands = (crate::operator::attend(), crate::leader::watch(process));
         linux::run_until(program, names, node.0 as usize, say, async { drop(signalled.await) }).await
     });
     let (start, launched) = (start_time(process), Instant::now());

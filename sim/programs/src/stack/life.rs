@@ -61,7 +61,7 @@ pub(super) async fn run(program: Program, process: Process) {
         facts::record(text);
     });
     let at_work = (option("once") == "true").then(facts::AtWork::new);
-    let commands = crate::operator::attend();
+    let commands = (crate::operator::attend(), crate::leader::watch(&process));
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
     drop((running, commands));
     if end == Ok(End::Exited(0)) && option(RESTART) == container::ON_FAILURE {

@@ -166,3 +166,9 @@ fn random_numbers_that_stay_real_are_reported() {
     let output = simulate(&program, &[], 1);
     assert!(output[0].contains("`rdrand` in random") && output[0].ends_with("may not replay"), "{output:?}");
 }
+
+#[test]
+fn asynchronous_io_is_as_on_linux() {
+    needs_programs!();
+    assert_eq!(output("aio", &[]), ["= exited 0"]);
+}

@@ -13,13 +13,16 @@ use std::io::{Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 
 /// Linux's maximum length of one write.
-const WRITE_MAX: u64 = 0x7FFF_F000;
+pub(super) const WRITE_MAX: u64 = 0x7FFF_F000;
 
 /// The `RWF_` flags of a call.
 fn options(number: i64, args: [u64; 6]) -> Answer<i32> {
+    known_options(if matches!(number, call::preadv2 | call::pwritev2) { args[5] as i32 } else { 0 })
+}
+
+pub(super) fn known_options(flags: i32) -> Answer<i32> {
     const KNOWN: i32 =
         libc::RWF_HIPRI | libc::RWF_DSYNC | libc::RWF_SYNC | libc::RWF_NOWAIT | libc::RWF_APPEND;
-    let flags = if matches!(number, call::preadv2 | call::pwritev2) { args[5] as i32 } else { 0 };
     if flags & !KNOWN == 0 { Ok(flags) } else { Err(Errno(libc::EOPNOTSUPP)) }
 }
 
@@ -123,7 +126,7 @@ impl Thread {
 
 impl File {
     /// Writes `bytes`, which are `pieces` of the program's memory, at the offset `given` or at its own.
-    async fn write_as_asked(
+    pub(super) async fn write_as_asked(
         &self,
         bytes: Vec<u8>,
         pieces: &[(u64, usize)],

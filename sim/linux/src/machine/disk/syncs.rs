@@ -1,5 +1,6 @@
 //! Makes files and names durable.
 
+use super::files::File;
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::io::open::FileKind;
 use crate::machine::process::thread::Thread;
@@ -19,12 +20,7 @@ impl Thread {
         };
         match &open.kind {
             FileKind::File(file) if file.flags.get() & libc::O_PATH != 0 => return Err(Errno(libc::EBADF)),
-            FileKind::File(file) => {
-                file.catch_up();
-                self.process.host.report_maps(Some(file.inode));
-                volume::sync_file(&file.handle, data_only).await?;
-                file.shared.iter().for_each(|shared| shared.0.take_over(file.inode));
-            }
+            FileKind::File(file) => self.sync_file(file, data_only).await?,
             FileKind::Folder(folder) => {
                 let path = folder.path.borrow().clone();
                 if volume::status(&path).is_ok() {
@@ -34,6 +30,14 @@ impl Thread {
             _ => return Err(Errno(libc::EINVAL)),
         }
         Ok(0)
+    }
+
+    pub(super) async fn sync_file(&self, file: &File, data_only: bool) -> Answer<()> {
+        file.catch_up();
+        self.process.host.report_maps(Some(file.inode));
+        volume::sync_file(&file.handle, data_only).await?;
+        file.shared.iter().for_each(|shared| shared.0.take_over(file.inode));
+        Ok(())
     }
 
     /// `sync` and `syncfs`.

@@ -19,7 +19,7 @@ const BY_COUNT: [&str; 7] = [
      sched_setparam set_robust_list setgroups sethostname setns setpgid setregid setreuid setrlimit shutdown \
      sigaltstack stat statfs symlink timer_gettime timerfd_create timerfd_gettime tkill truncate umount2 utime utimes",
     "accept bind chown close_range connect dup3 execve faccessat fchmodat fchown flistxattr futimesat getdents \
-     getdents64 getpeername getrandom getresgid getresuid getsockname inotify_add_watch io_submit ioprio_set lchown \
+     getdents64 getpeername getrandom getresgid getresuid getsockname inotify_add_watch io_cancel io_submit ioprio_set lchown \
      listxattr llistxattr lseek madvise mincore mkdirat mknodat mlock2 mprotect mq_getsetattr msync openat poll read \
      readahead readlink readv recvmsg rt_sigqueueinfo sched_getaffinity sched_setaffinity sched_setattr \
      sched_setscheduler seccomp semctl semget semop sendmsg setitimer setpriority setresgid setresuid shmat shmctl \

@@ -149,6 +149,7 @@ impl Thread {
         process.host.costs.forget_program(process.number);
         self.robust_list.set(0);
         process.segments.take();
+        process.aio.take();
         process.borrowed.take();
         process.timers.borrow_mut().retain(|number, _| *number < 0);
 

@@ -165,6 +165,9 @@ impl Thread {
                 }
                 return false;
             }
+            if host.is_debugged.get() && super::super::inspect::is_traced(pid) {
+                continue;
+            }
             let now = computed(pid);
             let used = first + now.saturating_sub(*begun.get_or_insert(now));
             stops = stops || check(used);

@@ -1,0 +1,155 @@
+//! `hogwash fuzz --around`: searches around failures, and says whether a change has fixed them.
+
+use crate::batch::progress::Steps;
+use crate::batch::selection;
+use crate::cli::FuzzArgs;
+use crate::exit::Exit;
+use crate::interrupt;
+use crate::program::Program;
+use crate::run::conclusion::{lines_of, listed};
+use crate::run::reproduce::quoted;
+use crate::run::words::brief;
+use anyhow::Result;
+use review::models::intervals::clopper_pearson;
+use scenarios::fuzz::around::{Around, Conclusion, Example, RUNS_LEAST, Rate, Search};
+use scenarios::{fuzz, replay};
+use serde_json::{Value, json};
+use sim::text::{counted, harmless};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+pub(super) fn around(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
+    let (store, names) = (program.store(), selection::plans(&arguments.scenarios)?);
+    let find = |name: &String| replay::find(name, &store, program.stack.as_ref());
+    let plans = names.iter().map(find).collect::<Result<Vec<_>, _>>()?;
+    let of_commit = arguments.seed_from_commit.as_deref().map(fuzz::seed_of_commit);
+    let (stop, steps) = (interrupt::flag("current runs will be finished")?, Steps::new(program.common.quiet));
+    let search = Search {
+        stack: &program.stack,
+        store: &store,
+        base: of_commit.transpose().map_err(anyhow::Error::msg)?.unwrap_or(arguments.base),
+        runs: arguments.seeds,
+        fail_fast: arguments.fail_fast,
+        jobs: program.jobs(arguments.jobs),
+        time_limit: arguments.time_limit.map(|limit_ns| Duration::from_nanos(limit_ns / plans.len() as u64)),
+        budget: program.budget(),
+        stop: &stop,
+        progress: &|rate| {
+            steps.step(&format!("{} of {} fail so far", rate.failed, counted(rate.runs, "variation")));
+        },
+    };
+    let mut exits = Vec::new();
+    for (name, recorded) in names.iter().zip(&plans).take_while(|_| !stop.load(Ordering::Relaxed)) {
+        let around = search.around(recorded, &arguments.set);
+        steps.clear();
+        let around = around?;
+        if program.json() {
+            println!("{}", line(name, &around));
+        } else {
+            lines(&program.call(), name, &around).iter().for_each(|line| println!("{}", harmless(line)));
+        }
+        exits.extend(match around.conclusion() {
+            Conclusion::Fails | Conclusion::Hidden | Conclusion::FailsOtherwise => Some(Exit::Violation),
+            Conclusion::NoVerdict => Some(Exit::NothingRan),
+            Conclusion::Unproven => arguments.strict.then_some(Exit::Undecided),
+            Conclusion::Fixed => (arguments.strict && around.now.is_cut).then_some(Exit::Undecided),
+        });
+    }
+    Ok(if stop.load(Ordering::Relaxed) {
+        Exit::Interrupted
+    } else {
+        exits.into_iter().min().unwrap_or(Exit::Success)
+    })
+}
+
+/// The 95 % interval of a rate.
+fn interval(rate: &Rate) -> Option<[f64; 2]> {
+    clopper_pearson(rate.failed, rate.runs, 0.95)
+        .ok()
+        .filter(|_| rate.runs > 0)
+        .map(|interval| [interval.low, interval.high])
+}
+
+fn line(name: &str, around: &Around) -> Value {
+    let rate = |rate: &Rate| {
+        let mut fields = json!(rate);
+        fields["interval"] = json!(interval(rate));
+        fields
+    };
+    json!({"v": 1, "type": "around-finished", "plan": name, "conclusion": around.conclusion(), "now": rate(&around.now),
+        "before": around.before.as_ref().map(rate), "changed": around.changed})
+}
+
+fn rate(rate: &Rate) -> String {
+    let plan = rate.plan_fails.map_or("has no verdict", |fails| if fails { "fails" } else { "holds" });
+    let Some([low, high]) = interval(rate) else {
+        return format!("the plan {plan}; no variation has a verdict");
+    };
+    let (low, high) = ((100.0 * low).floor(), (100.0 * high).ceil());
+    format!(
+        "the plan {plan}; {} of {} fail ({low} to {high} %, at 95 % confidence)",
+        rate.failed,
+        counted(rate.runs, "variation")
+    )
+}
+
+fn lines(call: &str, name: &str, around: &Around) -> Vec<String> {
+    let (Around { now, before, changed, .. }, conclusion) = (around, around.conclusion());
+    let title = match conclusion {
+        Conclusion::Fails if before.is_some() => "STILL FAILS",
+        Conclusion::Fails => "FAILS",
+        Conclusion::Hidden => "HIDDEN, not fixed",
+        Conclusion::FailsOtherwise => "FAILS in another way",
+        Conclusion::Fixed => "FIXED",
+        Conclusion::Unproven => "HELD, but no fix is shown",
+        Conclusion::NoVerdict => "ERROR, no verdict",
+    };
+    let mut rows = Vec::new();
+    if let Some(before) = before {
+        rows.extend([
+            ("before", rate(before)),
+            ("changed", listed(&Vec::from_iter(changed.iter().map(String::as_str)))),
+        ]);
+    }
+    rows.push(("now", rate(now)));
+    rows.extend(
+        now.unjudged
+            .iter()
+            .map(|(why, runs)| ("left out", format!("{}: {}", counted(*runs, "variation"), brief(why)))),
+    );
+    rows.extend(now.is_cut.then(|| ("left out", "the other variations, for lack of time".to_owned())));
+    let next = match (conclusion, before) {
+        (Conclusion::Fails, None) => {
+            Some("change the program and repeat this command, or try a setting with `--set`".to_owned())
+        }
+        (Conclusion::Unproven, None) => Some(
+            "the rate before the change is unknown: run this command on the old version first".to_owned(),
+        ),
+        (Conclusion::Unproven, _) if now.runs < RUNS_LEAST => {
+            Some(format!("a fix needs {RUNS_LEAST} variations or more"))
+        }
+        (Conclusion::Unproven, _) => {
+            Some("the failure was too rare to tell: search both versions with more `--seeds`".to_owned())
+        }
+        _ => None,
+    };
+    rows.extend(next.map(|next| ("next", next)));
+    let mut lines = vec![format!("{title}: {name}")];
+    lines.extend(rows.into_iter().flat_map(|(label, text)| lines_of(label, &text)));
+    lines.extend(now.example.iter().flat_map(|one| example(call, one)));
+    if let Some(other) = &now.other {
+        lines.extend(lines_of(
+            "besides",
+            &format!("other failures in {}, such as:", counted(now.others, "run")),
+        ));
+        lines.extend(example(call, other));
+    }
+    lines
+}
+
+fn example(call: &str, Example { law, message, faults, plan, .. }: &Example) -> Vec<String> {
+    let mut lines = lines_of(law, &brief(message));
+    lines.extend(faults.iter().flat_map(|fault| lines_of("fault", fault)));
+    lines.push(format!("Reproduce with: {call} replay {}", quoted(plan)));
+    lines
+}

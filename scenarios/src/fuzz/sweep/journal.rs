@@ -1,0 +1,176 @@
+//! What the jobs of a sweep have found out, one line each.
+//!
+//! The order of jobs depends only on earlier results. So a sweep continues by beginning again, and taking the known results from here.
+#![expect(clippy::disallowed_methods, reason = "the journal is a file of the machine")]
+
+use super::{FOLDER, Outcome, Swept};
+use crate::error::ScenarioError;
+use crate::fuzz::journal::lines;
+use crate::fuzz::{Run, Shard, Struck};
+use crate::store::{Store, cannot};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{File, OpenOptions, TryLockError};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+/// File extensions of unfinished and finished journals.
+const OPEN: &str = "jsonl";
+const DONE: &str = "done.jsonl";
+
+/// The first line.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) struct Header {
+    pub(super) v: u32,
+    /// The [name](super::name) of the batch.
+    pub(super) batch: String,
+    /// Which of the batch's sweeps this is, and their number.
+    pub(super) index: u64,
+    pub(super) sweeps: u64,
+    pub(super) run: Run,
+    pub(super) shard: Shard,
+    /// The digests of hogwash, of the files that the run without strikes has used, and of its history.
+    pub(super) build: String,
+    pub(super) files: BTreeSet<(String, String)>,
+    pub(super) history: String,
+}
+
+impl Header {
+    /// What differs in the system that `other` has swept.
+    pub(super) fn difference(&self, other: &Self) -> Option<String> {
+        let file = self.files.symmetric_difference(&other.files).next().map(|(name, _)| format!("`{name}`"));
+        file.or_else(|| (self.history != other.history).then(|| "the run without faults".to_owned()))
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Line<O = Outcome> {
+    Header(Header),
+    /// The digest of a job's plan, and its outcome.
+    Job(String, O),
+    /// The state after a round.
+    Swept(Swept),
+}
+
+/// What a journal has.
+#[derive(Default)]
+pub(super) struct Content {
+    pub(super) header: Option<Header>,
+    pub(super) jobs: Vec<(String, Outcome)>,
+    pub(super) swept: Option<Swept>,
+    /// The length of its whole lines.
+    bytes: u64,
+}
+
+impl Content {
+    /// Reads a journal of `store`, which may have moved from another machine.
+    pub(super) fn read(path: &Path, store: &Store) -> Result<Self, ScenarioError> {
+        let relocate = |struck: &mut Struck| {
+            let name = struck.plan.as_ref().and_then(|plan| Path::new(plan).file_name());
+            struck.plan = name.map(|name| store.folder().join(FOLDER).join(name).display().to_string());
+        };
+        let mut content = Self::default();
+        let mut add = |line: &[u8]| match serde_json::from_slice::<Line>(line) {
+            Ok(Line::Header(header)) => content.header = Some(header),
+            Ok(Line::Job(key, mut outcome)) => {
+                if let Outcome::Struck(entry, _) = &mut outcome {
+                    entry.run.strike.iter_mut().for_each(relocate);
+                    entry.stored.iter_mut().for_each(|run| run.folder = store.folder().join(run.name()));
+                }
+                content.jobs.push((key, outcome));
+            }
+            Ok(Line::Swept(mut swept)) => {
+                swept.finds.iter_mut().for_each(|find| relocate(&mut find.strike));
+                content.swept = Some(swept);
+            }
+            // Without one of its results, the rest can't be trusted.
+            Err(_) => content.header = None,
+        };
+        let bytes = File::open(path).and_then(|file| lines(&file, &mut add));
+        Ok(Self { bytes: bytes.map_err(|error| cannot("read", path, &error))?, ..content })
+    }
+}
+
+/// The journal of one scenario, seed and shard.
+#[derive(Default)]
+pub(super) struct Journal {
+    file: Option<(PathBuf, File)>,
+    known: BTreeMap<String, Vec<Outcome>>,
+}
+
+impl Journal {
+    /// Opens it. Returns what has changed, if that makes it begin anew.
+    pub(super) fn open(store: &Store, header: Header) -> Result<(Self, Option<String>), ScenarioError> {
+        let folder = store.folder().join(FOLDER);
+        let path = folder.join(format!("{}{}.{OPEN}", prefix(&header.batch, header.shard), header.index));
+        let open = |()| OpenOptions::new().append(true).create(true).open(&path);
+        let file = std::fs::create_dir_all(&folder)
+            .and_then(open)
+            .map_err(|error| cannot("write", &path, &error))?;
+        if let Err(TryLockError::WouldBlock) = file.try_lock() {
+            let reason = "another hogwash is at work on this sweep in this store".to_owned();
+            return Err(ScenarioError::File { what: "use", path: path.display().to_string(), reason });
+        }
+        let content = Content::read(&path, store)?;
+        let is_same = content.header.as_ref() == Some(&header);
+        file.set_len(if is_same { content.bytes } else { 0 })
+            .map_err(|error| cannot("write", &path, &error))?;
+        // The results of a finished sweep must not be merged for those of this one.
+        let _ = std::fs::remove_file(path.with_extension(DONE));
+        let mut journal = Self { file: Some((path, file)), known: BTreeMap::new() };
+        if is_same {
+            content
+                .jobs
+                .into_iter()
+                .for_each(|(key, outcome)| journal.known.entry(key).or_default().push(outcome));
+            return Ok((journal, None));
+        }
+        let changed = content
+            .header
+            .map(|old| old.difference(&header).unwrap_or_else(|| "the build of hogwash".to_owned()));
+        journal.add(&Line::Header(header))?;
+        Ok((journal, changed))
+    }
+
+    /// The number of runs whose results it has, and nobody has taken.
+    pub(super) fn runs(&self) -> u64 {
+        self.known.values().flatten().filter(|outcome| matches!(outcome, Outcome::Struck(..))).count() as u64
+    }
+
+    pub(super) fn take(&mut self, key: &str) -> Option<Outcome> {
+        self.known.get_mut(key)?.pop()
+    }
+
+    /// After an error it writes no more, since the last line may be incomplete.
+    pub(super) fn add(&mut self, line: &Line<&Outcome>) -> Result<(), ScenarioError> {
+        let Some((path, file)) = &mut self.file else { return Ok(()) };
+        let line = serde_json::to_string(line).expect("a journal is JSON") + "\n";
+        let written = file.write_all(line.as_bytes()).map_err(|error| cannot("write", path, &error));
+        written.inspect_err(|_| self.file = None)
+    }
+}
+
+fn prefix(batch: &str, Shard { part, of }: Shard) -> String {
+    format!("{batch}-{part}-{of}-")
+}
+
+/// The journals in `store` whose names begin with `prefix`.
+pub(super) fn all(store: &Store, prefix: &str) -> Vec<PathBuf> {
+    let files = std::fs::read_dir(store.folder().join(FOLDER)).into_iter().flatten().flatten();
+    let named = files.filter(|file| {
+        file.file_name().to_str().is_some_and(|name| name.starts_with(prefix) && name.ends_with(OPEN))
+    });
+    Vec::from_iter(BTreeSet::from_iter(named.map(|file| file.path())))
+}
+
+/// Ends a shard of the sweep called `name`: it can be merged, and the next identical one starts from the beginning.
+pub fn close(store: &Store, name: &str, shard: Shard) {
+    for path in
+        all(store, &prefix(name, shard)).into_iter().filter(|path| !path.to_string_lossy().ends_with(DONE))
+    {
+        // Otherwise the next one repeats these results, which is no less correct.
+        let _ = std::fs::rename(&path, path.with_extension(DONE));
+    }
+}

@@ -1,0 +1,87 @@
+//! Runs a role's `leader` command when its answer is needed. Starting it often costs more than a second of the program.
+
+use crate::End;
+use crate::starts::Preparation;
+use sim::fault::{Cause, Fault, Member};
+use sim::history::Fact;
+use sim::plan::Plan;
+use sim::stack::{Deployment, Process};
+use sim::task::JoinSet;
+use sim::{control, node, time};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+const POLL: Duration = Duration::from_secs(1);
+/// The answer is due this long before a fault.
+const MARGIN: Duration = Duration::from_millis(50);
+
+thread_local! {
+    /// The roles that have had a leader, and the last ballot. Each world has its own thread.
+    static LED: RefCell<(BTreeSet<String>, u64)> = const { RefCell::new((BTreeSet::new(), 0)) };
+}
+
+/// Whether [`watch`] runs the command. In older plans, a script beside the program repeats it.
+pub(crate) fn is_on_demand(deployment: &Deployment) -> bool {
+    clients::is_revised(deployment)
+}
+
+/// Records when the current node leads or follows, until the result is dropped.
+pub(crate) fn watch(Process { deployment, node, .. }: &Process) -> JoinSet<()> {
+    let mut watching = JoinSet::new();
+    let command = deployment.program(&node.role, "leader").filter(|line| !line.trim().is_empty());
+    if let Some(command) = command.filter(|_| is_on_demand(deployment)) {
+        let plan = deployment.prepared::<Preparation>().map(|prepared| &prepared.plan);
+        watching.spawn(poll(command.to_owned(), node.role.clone(), windows(plan, &node.role)));
+    }
+    watching
+}
+
+/// From when to when the leader of `role` must be known.
+fn windows(plan: Option<&Plan>, role: &str) -> Vec<[Duration; 2]> {
+    let Some(plan) = plan.filter(|plan| !plan.expect.contains_key("leaders")) else {
+        return vec![[Duration::ZERO, Duration::MAX]];
+    };
+    let needs_it = |fault: &&Fault| {
+        let mut causes = fault.after.iter().flat_map(|after| after.event.parts());
+        fault.inject.targets().into_iter().filter_map(Member::of).any(|member| member.role == role)
+            || causes.any(|cause| {
+                matches!(cause, Cause::Lead(of) if of == role) || *cause == Cause::Fact("lead".into())
+            })
+    };
+    let window =
+        |fault: &Fault| [fault.start_ns, if fault.after.is_some() { fault.end_ns } else { fault.start_ns }];
+    plan.faults.iter().filter(needs_it).map(|fault| window(fault).map(Duration::from_nanos)).collect()
+}
+
+async fn poll(command: String, role: String, windows: Vec<[Duration; 2]>) {
+    let (mut leads, mut took) = (false, Duration::ZERO);
+    loop {
+        let (now, early) = (control::now(), MARGIN + 2 * took);
+        let due = |[from, to]: &[Duration; 2]| {
+            from.checked_sub(now + early).or_else(|| (now + POLL < *to).then_some(POLL))
+        };
+        let is_known = LED.with_borrow(|(roles, _)| roles.contains(&role));
+        let Some(pause) = windows.iter().filter_map(due).chain((!is_known).then_some(POLL)).min() else {
+            return;
+        };
+        time::sleep(pause).await;
+        let begun = control::now();
+        let words = ["sh", "-c", &format!("exec >/dev/null 2>&1\n{command}")].map(str::to_owned);
+        let succeeds = linux::inside::execute_aloud(words.into()).await == Ok(End::Exited(0));
+        took = control::now() - begun;
+        if std::mem::replace(&mut leads, succeeds) != succeeds {
+            node::record(if leads { lead(&role) } else { Fact::Follow {} });
+        }
+        time::sleep(MARGIN).await;
+    }
+}
+
+fn lead(role: &str) -> Fact {
+    LED.with_borrow_mut(|(roles, ballot)| {
+        roles.insert(role.to_owned());
+        // Far above the ballots that are counted for known products.
+        *ballot = u64::try_from(control::now().as_nanos()).unwrap_or(0).max(*ballot + 1);
+        Fact::Lead { group: 0, ballot: *ballot }
+    })
+}
