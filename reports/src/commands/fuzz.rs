@@ -485,7 +485,7 @@ fn show(
     }
     if summary.partitions > 0 {
         println!(
-            "clients stayed with the minority in {} of {}",
+            "built-in clients stayed with the minority in {} of {}",
             summary.minorities_asked,
             counted(summary.partitions, "partition")
         );

@@ -26,6 +26,8 @@ mod evidence_logs;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod experiments;
 mod failing_runs;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod fixes;
 mod forms;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod gallery;

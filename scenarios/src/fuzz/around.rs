@@ -67,7 +67,7 @@ pub struct Rate {
     pub runs: u64,
     /// Those in which it does.
     pub failed: u64,
-    /// The shortest of these, or else the plan.
+    /// The shortest run with the failure.
     pub example: Option<Example>,
     /// Runs that fail only in other ways.
     pub others: u64,
@@ -143,6 +143,7 @@ impl Around {
             _ if now.failed > 0 || now.plan_fails == Some(true) => Conclusion::Fails,
             _ if now.others > 0 => Conclusion::FailsOtherwise,
             _ if now.runs == 0 => Conclusion::NoVerdict,
+            _ if now.unjudged.values().sum::<u64>() > now.runs => Conclusion::Unproven,
             _ if now.runs >= RUNS_LEAST && self.before.as_ref().is_some_and(is_significant) => {
                 Conclusion::Fixed
             }
@@ -223,9 +224,9 @@ impl Search<'_> {
             return Err(ScenarioError::File { what: "vary", path: old.scenario.clone(), reason });
         }
         let new = planner::overridden(old, self.stack.as_ref(), overrides)?;
-        let (settings_of_none, usual, expect, secrets) = Default::default();
-        let path =
-            self.path(&Plan { settings: settings_of_none, usual, expect, secrets, ..old.clone() }, "json")?;
+        // A plan has one rate, whatever its settings are.
+        let (none, usual, expect, secrets) = Default::default();
+        let path = self.path(&Plan { settings: none, usual, expect, secrets, ..old.clone() }, "json")?;
         let keep = |searched: &Searched| {
             store::write_file(&path, &serde_json::to_vec(searched).expect("a rate is JSON"))
         };
@@ -244,6 +245,7 @@ impl Search<'_> {
         }
         let now = self.measure(&new, failure, if self.fail_fast { 1 } else { FAILURES_ENOUGH }, end(1))?;
         let changed = before.as_ref().map(|before| now.changes(before)).unwrap_or_default();
+        // The version whose plan fails is the one before the change. A longer search of it gives a better rate.
         let worth = |rate: &Rate| (rate.plan_fails, if changed.is_empty() { rate.failed } else { 0 });
         if new == *old
             && now.rate.example.is_some()

@@ -69,7 +69,8 @@ fn suspects(plan: &Plan, damage: &Damage, needs_time: bool) -> Vec<Plan> {
             (first_ns + to_ns - from_ns + rest_ns).next_multiple_of(SECOND),
         ))
     };
-    let plans = Vec::from_iter(sets.iter().filter_map(only));
+    let mut plans = Vec::from_iter(sets.iter().filter_map(only));
+    plans.iter_mut().for_each(|plan| crate::planner::revise(&mut plan.settings, &plan.nodes));
     // Without the other faults it is another run, in which another node leads. So a failure may need a few seeds to return.
     let seeds =
         (0..if plan.workload.only.is_some() { 1 } else { SEEDS }).map(|more| plan.seed.wrapping_add(more));

@@ -30,6 +30,20 @@ struct Known {
     gone: BTreeSet<String>,
     /// Nodes that close each connection after its answer, without saying so.
     closers: BTreeSet<String>,
+    /// The keys that were ever sent, and what a cluster first said of another, if that had a status of success.
+    sent: BTreeSet<String>,
+    nothing: Option<String>,
+}
+
+impl Known {
+    /// Whether `text` is the service's way to say that it doesn't have `key`.
+    fn is_nothing(&mut self, key: &str, text: &str) -> bool {
+        let text = text.replace(key, "");
+        if !self.sent.contains(key) && sim::fault::ended() == 0 {
+            self.nothing.get_or_insert_with(|| text.clone());
+        }
+        self.nothing == Some(text)
+    }
 }
 
 thread_local! {
@@ -104,7 +118,10 @@ impl Speak for Connection {
             _ if !self.settings.read_body.is_empty() => {
                 value::named(&answer.done()?, self.value_bytes).map(str::to_owned)
             }
-            _ => value::find(&answer.done()?, self.value_bytes),
+            _ => value::find(&answer.done()?, self.value_bytes).filter(|text| {
+                let is_foreign = self.has_peers && value::named(text, self.value_bytes).is_none();
+                !(is_foreign && KNOWN.with_borrow_mut(|known| known.is_nothing(key, text)))
+            }),
         };
         if self.settings.gives_ids() && found.as_ref().is_none_or(|found| found.len() != self.value_bytes) {
             KNOWN.with_borrow_mut(|known| known.gone.insert(key.to_owned()));
@@ -130,6 +147,7 @@ impl Speak for Connection {
     }
 
     async fn set(&mut self, key: &str, value: &str) -> Result<(), Trouble> {
+        KNOWN.with_borrow_mut(|known| known.sent.insert(key.to_owned()));
         let id = self.id(key);
         let fill = |template: &str| {
             let text = template.replace("{key}", key).replace("{value}", value);
