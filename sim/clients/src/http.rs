@@ -30,6 +30,20 @@ struct Known {
     gone: BTreeSet<String>,
     /// Nodes that close each connection after its answer, without saying so.
     closers: BTreeSet<String>,
+    /// The keys that were ever sent, and what a cluster first said of another, if that had a status of success.
+    sent: BTreeSet<String>,
+    nothing: Option<String>,
+}
+
+impl Known {
+    /// Whether `text` is the service's way to say that it doesn't have `key`.
+    fn is_nothing(&mut self, key: &str, text: &str) -> bool {
+        let text = text.replace(key, "");
+        if !self.sent.contains(key) && sim::fault::ended() == 0 {
+            self.nothing.get_or_insert_with(|| text.clone());
+        }
+        self.nothing == Some(text)
+    }
 }
 
 thread_local! {
@@ -47,6 +61,8 @@ pub(super) struct Connection {
     answered: Option<Instant>,
     pub(super) settings: Http,
     value_bytes: usize,
+    /// Whether it may be a follower, which sends clients to its leader.
+    has_peers: bool,
 }
 
 /// A response with any status.
@@ -76,6 +92,7 @@ impl Speak for Connection {
             answered: None,
             settings: http,
             value_bytes,
+            has_peers: settings.is_spread,
         })
     }
 
@@ -101,7 +118,10 @@ impl Speak for Connection {
             _ if !self.settings.read_body.is_empty() => {
                 value::named(&answer.done()?, self.value_bytes).map(str::to_owned)
             }
-            _ => value::find(&answer.done()?, self.value_bytes),
+            _ => value::find(&answer.done()?, self.value_bytes).filter(|text| {
+                let is_foreign = self.has_peers && value::named(text, self.value_bytes).is_none();
+                !(is_foreign && KNOWN.with_borrow_mut(|known| known.is_nothing(key, text)))
+            }),
         };
         if self.settings.gives_ids() && found.as_ref().is_none_or(|found| found.len() != self.value_bytes) {
             KNOWN.with_borrow_mut(|known| known.gone.insert(key.to_owned()));
@@ -127,6 +147,7 @@ impl Speak for Connection {
     }
 
     async fn set(&mut self, key: &str, value: &str) -> Result<(), Trouble> {
+        KNOWN.with_borrow_mut(|known| known.sent.insert(key.to_owned()));
         let id = self.id(key);
         let fill = |template: &str| {
             let text = template.replace("{key}", key).replace("{value}", value);
@@ -272,6 +293,15 @@ impl Connection {
             let has_value = value::named(&answer.location, self.value_bytes).is_some();
             let from = answer.redirected_to.as_deref().or(question.split(' ').nth(1)).unwrap_or("/");
             let path = self.path_of(&answer.location).or_else(|| relative_to(from, &answer.location));
+            let elsewhere =
+                answer.location.split_once("://").and_then(|(_, rest)| Some(&rest[rest.find('/')?..]));
+            if self.has_peers
+                && path.is_none()
+                && elsewhere == Some(from)
+                && matches!(answer.status, 301 | 302 | 307 | 308)
+            {
+                return Err(Trouble::Unavailable(Why::status(answer.status, "to another node")));
+            }
             let Some(path) = path.filter(|_| is_same && !has_value) else { break };
             if followed == REDIRECTIONS_MOST {
                 return Ok(Answer { is_loop: true, ..answer });
