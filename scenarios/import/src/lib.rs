@@ -146,9 +146,7 @@ impl Project {
             .iter()
             .filter(|service| select::catches_mail(service) && !arguments.without.contains(&service.name));
         let mail_hosts = catchers.flat_map(|service| service.aliases.clone()).collect();
-        let mut without = arguments.without.clone();
-        without.retain(|name| arguments.successor.is_none() || services.iter().any(|one| one.name == *name));
-        let (mut services, absent) = select::select(services, profiles, &without, &mut notes)?;
+        let (mut services, absent) = select::select(services, profiles, arguments, &mut notes)?;
         let target = workload.iter().find(|(key, _)| key == "target").map(|(_, name)| name.trim_matches('"'));
         let is_lacking = cluster.is_none() && services.iter().all(|service| Some(&*service.role()) != target);
         let is_target = |names: &[String]| names.iter().any(|name| Some(&**name) == target);

@@ -49,10 +49,13 @@ type Absent = (Vec<String>, String);
 pub(super) fn select(
     all: Vec<Service>,
     profiles: &[String],
-    without: &[String],
+    crate::Selection { without, successor, .. }: &crate::Selection,
     notes: &mut Vec<String>,
 ) -> Result<(Vec<Service>, Vec<Absent>)> {
-    if let Some(name) = without.iter().find(|name| all.iter().all(|service| service.name != **name)) {
+    // The old version of a change may lack it.
+    if successor.is_none()
+        && let Some(name) = without.iter().find(|name| all.iter().all(|service| service.name != **name))
+    {
         let names: Vec<&str> = all.iter().map(|service| service.name.as_str()).collect();
         bail!("there is no service `{name}`, only {}", names.join(", "));
     }

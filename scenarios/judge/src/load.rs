@@ -172,7 +172,10 @@ impl Load {
 
     fn tell(&self, fact: Fact) {
         self.judge.borrow_mut().hear(&fact);
-        sim::node::record(fact);
+        match fact {
+            Fact::Compare { .. } => crate::secrets::record_as::<invariants::outcomes::Comparison>(fact),
+            other => sim::node::record(other),
+        }
     }
 
     async fn request(&self, id: Id) {

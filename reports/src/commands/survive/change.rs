@@ -120,6 +120,16 @@ fn outline(Comparison { differences, unapplied, steps, .. }: &Comparison) -> Vec
     changed.chain(unapplied).chain(steps).map(|line| harmless(&line)).collect()
 }
 
+fn say_unusable(why: &str, new: &Described) {
+    eprintln!("error: the old version doesn't work, even without the change\n  {}", harmless(why));
+    let next = if new.unbuilt.is_empty() {
+        "get `record` to work with it, or name another in `--from`"
+    } else {
+        "add `--build`"
+    };
+    eprintln!("next: {next}");
+}
+
 pub(super) fn rehearse(
     program: &Program,
     arguments: &SurviveArgs,
@@ -131,10 +141,9 @@ pub(super) fn rehearse(
     let (outline, change) = (outline(&comparison), &comparison.change);
     if arguments.list {
         super::say_notes(program, &new.notes);
-        println!(
-            "{}",
-            if outline.is_empty() { format!("nothing differs from {from}") } else { outline.join("\n") }
-        );
+        let text =
+            if outline.is_empty() { format!("nothing differs from {from}") } else { outline.join("\n") };
+        println!("{text}");
         return Ok(Exit::Success);
     }
     outline.iter().for_each(|line| say(program, line));
@@ -145,21 +154,11 @@ pub(super) fn rehearse(
     opened.system.budget.cpu = program.common.cpu_limit.unwrap_or(CPU_MAX);
     let tell = |what: &str| say(program, &format!("{} …", harmless(what)));
     let mut rehearsal = if is_changed { opened.system.rehearse(change, &tell)? } else { Default::default() };
-    notes.extend(
-        rehearsal
-            .run
-            .iter()
-            .map(|run| format!("all that the programs say: {} events {run} --kind note", call(program))),
-    );
+    let logs = |run| format!("all that the programs say: {} events {run} --kind note", call(program));
+    notes.extend(rehearsal.run.clone().map(logs));
     if let Some(why) = &rehearsal.unusable {
         super::say_notes(program, &notes);
-        eprintln!("error: the old version doesn't work, even without the change\n  {}", harmless(why));
-        let next = if opened.described.unbuilt.is_empty() {
-            "get `record` to work with it, or name another in `--from`"
-        } else {
-            "add `--build`"
-        };
-        eprintln!("next: {next}");
+        say_unusable(why, &opened.described);
         return Ok(Exit::NothingRan);
     }
     rehearsal.add_gaps(&comparison.unapplied);

@@ -1,5 +1,4 @@
 //! The lines behind a finding: that of the change, and that of the code which fails. No verdict depends on them.
-#![expect(clippy::disallowed_methods, reason = "sources are files of the host")]
 
 use crate::logs::short;
 use crate::story::{Kind, Location, Step, Weight};

@@ -36,12 +36,7 @@ pub(super) async fn run(program: Program, process: Process) {
         }
     }
     if process.incarnation == 1 {
-        let after = awaited(deployment, role);
-        let port =
-            |role: &str| if after.contains(&role) { health::awaited_port(deployment, role) } else { 0 };
-        all_answer(deployment, port).await;
-        all_finished(deployment, |role| after.contains(&role)).await;
-        health::all_passed(deployment, &after).await;
+        await_others(deployment, role).await;
     }
     linux::aliases::publish(deployment);
     let probe = Probe::of(deployment, role, LIVENESS).ok().flatten().filter(|_| option("once") != "true");
@@ -92,6 +87,14 @@ pub(super) async fn run(program: Program, process: Process) {
         });
     }
     node::record(end.into());
+}
+
+async fn await_others(deployment: &std::sync::Arc<Deployment>, role: &str) {
+    let after = awaited(deployment, role);
+    let port = |role: &str| if after.contains(&role) { health::awaited_port(deployment, role) } else { 0 };
+    all_answer(deployment, port).await;
+    all_finished(deployment, |role| after.contains(&role)).await;
+    health::all_passed(deployment, &after).await;
 }
 
 /// The roles in the `after` of `role`. One that shows nothing but its start stands for those that it waits for itself.
