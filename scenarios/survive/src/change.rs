@@ -159,7 +159,7 @@ impl Rehearsal {
             question: question.text.clone(),
             steps,
             wrong: finding.wrong.clone(),
-            fix: words::safe_way(finding).to_owned(),
+            fix: words::safe_way(finding, change).to_owned(),
             told: finding.wrong.len(),
             ..Story::default()
         };

@@ -103,13 +103,18 @@ impl Examiner {
             let control = origin.book.mismatches(&control, &self.rig.change);
             for one in all.extract_if(.., |one| control.iter().any(|other| one.is_explained_by(other))) {
                 let Finding { subject, stage, wrong, .. } = &one.finding;
-                let why = || format!("{subject} fails {} without the change too: {}", stage.when, wrong[0]);
                 if !one.place.is_empty() {
                     self.noise.push(key(&one));
                 } else if stage.is_reached {
-                    unjudged.get_or_insert_with(why);
+                    unjudged.get_or_insert(format!(
+                        "{subject} fails {} without the change too: {}",
+                        stage.when, wrong[0]
+                    ));
                 } else {
-                    tell(&News::Warning(why()));
+                    tell(&News::Warning(format!(
+                        "even without the change, the system fails {}; this rollout doesn't get there",
+                        stage.when
+                    )));
                 }
             }
             self.confirmed.extend(self.firsts(origin.book, &all).iter().map(Finding::cause));

@@ -144,6 +144,11 @@ pub struct Change {
 }
 
 impl Change {
+    /// Whether it only changes configuration, and restarts nothing.
+    pub fn is_push(&self) -> bool {
+        self.units.iter().filter(|unit| unit.is_changed()).all(|unit| unit.update == Update::Push)
+    }
+
     /// The value of [`SETTING`]. References to secrets are escaped, since their values could break the JSON.
     pub fn to_setting(&self) -> String {
         serde_json::to_string(self).expect("its keys are texts").replace("{secret:", "\\u007bsecret:")

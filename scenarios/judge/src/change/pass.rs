@@ -63,7 +63,10 @@ pub(super) struct Pass {
 
 pub(super) fn places(response: Option<&HttpResponse>, calls: &[Entry]) -> Places {
     let mut places = Places::default();
-    places.add("", response.map(requests::values).unwrap_or_default());
+    // A mismatch without a place is a failed request.
+    let named =
+        |(path, value): (String, _)| (if path.is_empty() { "the answer".to_owned() } else { path }, value);
+    places.add("", response.into_iter().flat_map(requests::values).map(named).collect());
     for Entry { part, fields, .. } in calls {
         places.add("calls", vec![(String::new(), Some(part.name().to_owned()))]);
         places.add(&format!("{}: ", part.name()), fields.clone());

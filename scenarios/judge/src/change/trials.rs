@@ -135,9 +135,7 @@ impl Trials<'_> {
     }
 
     fn finish(&self, is_whole: bool) -> Vec<Act> {
-        let mut changed = self.change.units.iter().filter(|unit| unit.is_changed());
-        let is_push = changed.all(|unit| unit.update == Update::Push);
-        let when = if is_push { "at the next restart" } else { FINISHED };
+        let when = if self.change.is_push() { "at the next restart" } else { FINISHED };
         [vec![hold(StageKind::Finished, when, true)], self.rollout([Old, New], is_whole)].concat()
     }
 

@@ -1,6 +1,6 @@
 //! What a rehearsal says about a finding.
 
-use judge::change::{Finding, Harm, StageKind};
+use judge::change::{Change, Finding, Harm, StageKind};
 
 pub(super) fn headline(Finding { harm, subject, stage, .. }: &Finding) -> String {
     let when = &stage.when;
@@ -31,8 +31,8 @@ pub(super) fn unreached(finding: &Finding) -> &'static str {
     }
 }
 
-pub(super) fn safe_way(finding: &Finding) -> &'static str {
-    match (finding.harm, finding.stage.kind) {
+pub(super) fn safe_way(finding: &Finding, change: &Change) -> &'static str {
+    match (finding.harm, if change.is_push() { StageKind::Pushed } else { finding.stage.kind }) {
         (Harm::Blocks, _) => {
             "build indexes concurrently, validate constraints later, and fill a new column in transactions of its own"
         }

@@ -89,7 +89,7 @@ pub(super) async fn run(program: Program, process: Process) {
     node::record(end.into());
 }
 
-async fn await_others(deployment: &std::sync::Arc<Deployment>, role: &str) {
+async fn await_others(deployment: &Deployment, role: &str) {
     let after = awaited(deployment, role);
     let port = |role: &str| if after.contains(&role) { health::awaited_port(deployment, role) } else { 0 };
     all_answer(deployment, port).await;
