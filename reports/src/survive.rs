@@ -30,6 +30,12 @@ pub(crate) const UNMATCHED: &str = "matches no question";
 /// The most findings that a terminal tells in full.
 const STORIES_MOST: usize = 5;
 
+/// Reads the value of `--fail-on`.
+pub(crate) fn severity(word: &str) -> Result<Severity, &'static str> {
+    let mut all = [Severity::High, Severity::Medium, Severity::Low].into_iter();
+    all.find(|severity| severity.word() == word).ok_or("write high, medium or low")
+}
+
 /// A survey to show.
 pub(crate) struct Survey<'a> {
     pub(crate) plan: &'a Plan,

@@ -68,7 +68,7 @@ pub struct SurviveArgs {
     #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
     pub time_limit: Option<u64>,
     /// The mildest severity that fails the survey: high, medium or low [default: medium]
-    #[arg(long, value_name = "SEVERITY", value_parser = severity)]
+    #[arg(long, value_name = "SEVERITY", value_parser = crate::survive::severity)]
     pub fail_on: Option<Severity>,
     /// Record today's findings as known: write this file for `--baseline`, and don't fail for them
     #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "check", "shard", "list"])]
@@ -133,11 +133,6 @@ pub struct SurviveArgs {
     /// Flags for compose files.
     #[command(flatten)]
     pub compose: ComposeArgs,
-}
-
-fn severity(word: &str) -> Result<Severity, &'static str> {
-    let mut all = [Severity::High, Severity::Medium, Severity::Low].into_iter();
-    all.find(|severity| severity.word() == word).ok_or("write high, medium or low")
 }
 
 pub(super) fn say(program: &Program, text: &str) {

@@ -219,11 +219,11 @@ impl Lab {
 
     /// Makes one experiment. If it `is_first` in its run, a fresh run wouldn't help it.
     async fn attempt(&self, listed: &Listed, is_first: bool) -> Result<Comparison, Skip> {
-        if !is_first
-            && self.is_screening
-            && self.has_aged(self.operations.all[listed.operation].exchanges[0]).await
-        {
-            return Err(Skip::NeedsFreshRun("older timers have become due in its state".to_owned()));
+        let recorded = self.exchange(self.operations.all[listed.operation].exchanges[0]);
+        if !is_first && recorded.has_job() {
+            // Workers that an earlier experiment has released together poll in step, and would race in the references.
+            let timer = recorded.label.timer.min(settings::longest_timer(&self.application.deployment));
+            self.application.stagger_polls(timer).await;
         }
         let make = async || self.retry_if_rate_limited(async || self.make(listed).await).await;
         let result = match self.check_operations(listed).await {

@@ -1,7 +1,30 @@
 //! Severities decide rank and exit code, and findings are data.
 
-use super::{run, survive, system};
+use super::{edit, run, survive, system};
 use serde_json::{Value, json};
+
+#[test]
+fn what_cannot_be_seen_is_not_judged_in_each_form_and_fails_strictly() {
+    needs_programs!();
+    let counters = system("counters");
+    edit(
+        &counters,
+        "counting/schema.sql",
+        "create table plain",
+        "pragma encoding = 'UTF-16'; create table plain",
+    );
+    let flags = ["--strict", "--json=a.json", "--junit=a.xml", "--sarif=a.sarif"];
+    let arguments = [&survive(&["POST /plain:at-once"])[..], &flags].concat();
+    run(&counters, &[], &arguments, 5, &["no finding; 1 question not judged\n"]);
+    for (name, words) in [
+        ("a.json", r#""outcome":"not-judged""#),
+        ("a.xml", "not judged"),
+        ("a.sarif", "1 question not judged"),
+    ] {
+        let text = std::fs::read_to_string(counters.path().join(name)).unwrap();
+        assert!(text.contains(words), "{text}");
+    }
+}
 
 #[test]
 fn a_lost_write_fails_until_it_is_adopted_and_a_repaired_total_comes_last() {

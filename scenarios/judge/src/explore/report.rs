@@ -9,7 +9,11 @@ impl Lab {
         let mut study = self.study(self.overview().await?, false).await;
         // Each request has its own line.
         study.notes.retain(|note| !self.operations.failures.contains(note));
-        let experiments = study.experiments.iter().filter(|experiment| !experiment.is_rare).count();
+        let exchanges = || self.operations.exchanges.iter();
+        let is_blind =
+            exchanges().all(|one| !one.has_effect()) && exchanges().any(|one| !one.unseen.is_empty());
+        let experiments =
+            study.experiments.iter().filter(|experiment| !experiment.is_rare && !is_blind).count();
         Ok(Report { notes: study.notes, experiments, ..report })
     }
 }

@@ -1,13 +1,12 @@
 //! What a run may spare if its failures are confirmed by another: reads that show only the stores, and restarts.
 
 use super::Lab;
-use super::scene::{Actor, Order, Scene};
+use super::scene::Scene;
 use super::strikes::AWAY;
 use crate::observe::now;
 use crate::observe::operations::Operations;
 use crate::observe::step::Step;
 use crate::observe::wire::{Held, Moment};
-use invariants::outcomes::{Change, Entry};
 use sim::control;
 use sim::history::NodeIndex;
 use sim::net::tap;
@@ -37,21 +36,6 @@ impl Lab {
         }
         self.read_tables.borrow_mut().insert(read, tables.clone());
         tables
-    }
-
-    /// Whether a request with a timer now changes old rows that it didn't in the recording. A restore doesn't set the clock back,
-    /// so those have become due meanwhile, and an experiment would hit their work.
-    pub(super) async fn has_aged(&self, exchange: usize) -> bool {
-        let recorded = self.exchange(exchange);
-        let is_other = |entry: &Entry| {
-            entry.part.is_lasting()
-                && entry.change != Change::Added
-                && recorded.entries.iter().all(|own| (&own.part, &own.change) != (&entry.part, &entry.change))
-        };
-        let mut scene =
-            Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]).without_reads();
-        !recorded.label.timer.is_zero()
-            && scene.serial(&Order::of(&[0])).await.is_ok_and(|outcome| outcome.entries.iter().any(is_other))
     }
 
     /// Whether only the user would notice a crash at `step`. A proxy in between might try another replica.

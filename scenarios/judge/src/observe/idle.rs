@@ -117,7 +117,7 @@ impl Application {
 
     /// Shifts the polls of replicas against each other. Those that start together look for jobs at the same moment, and what
     /// both then do with one job would be taken for a reference.
-    pub(super) async fn stagger_polls(&self, timer: Duration) {
+    pub(crate) async fn stagger_polls(&self, timer: Duration) {
         self.stagger(timer, |times| times.windows(2).any(|pair| pair[1] - pair[0] > POLL_MAX_NS)).await;
         self.stagger(self.poll, |_| true).await;
     }
