@@ -174,6 +174,14 @@ impl<'a> Survey<'a> {
         findings.into_iter().enumerate().map(|(at, finding)| (finding, order.contains(&at))).collect()
     }
 
+    /// A failure of a screening that there was no time to confirm, and that the baseline doesn't have.
+    pub(crate) fn unconfirmed(&self) -> Option<&Answer> {
+        let earlier = |answer: &Answer| baseline::find(self.before?, &answer.id, &answer.question);
+        let is_new =
+            |answer: &&Answer| !answer.has_failed() && !earlier(answer).is_some_and(Answer::has_failed);
+        self.answers.iter().filter(|answer| answer.is_unconfirmed).find(is_new)
+    }
+
     /// The number of answers of which a part couldn't be seen.
     fn not_judged(&self) -> usize {
         self.answers.iter().filter(|answer| !answer.unseen.is_empty()).count()

@@ -4,6 +4,9 @@ use super::difference::number;
 use super::mask::{Mask, Parts, VOLATILE, entries, values_at};
 use super::{Change, Circumstance, Comparison, Disturbance, Entry, Part, Trial};
 
+/// The longest name of a state that has a digit. A digest is longer.
+const STATE_MAX: usize = 24;
+
 pub(super) struct Evidence<'a> {
     pub(super) comparison: &'a Comparison,
     pub(super) trial: &'a Trial,
@@ -116,7 +119,15 @@ impl<'a> Evidence<'a> {
             let is_new = |word: &str| !then.is_empty() && then.iter().all(|old| are_other_words(old, word));
             // A list or a text that grows is no state.
             let grows = |end: &&str| then.iter().any(|old| end.starts_with(old)) && value.starts_with(end);
-            let is_state = !path.contains("[]") && is_new(value) && usual.iter().any(|end| is_new(end));
+            // Neither is the content of a file, nor a text with figures.
+            let is_name = !value.contains(|sign: char| sign.is_ascii_digit())
+                || value.len() <= STATE_MAX
+                    && value.chars().all(|sign| sign.is_alphanumeric() || "_-".contains(sign));
+            let is_state = is_name
+                && !row.part.has_files()
+                && !path.contains("[]")
+                && is_new(value)
+                && usual.iter().any(|end| is_new(end));
             let found = values_at(&self.observed, &row.part, path);
             let is_reached = |end: &&str| grows(end) || found.iter().any(|own| !are_other_words(own, end));
             is_state.then(|| usual.iter().any(is_reached))

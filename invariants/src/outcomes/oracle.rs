@@ -234,7 +234,7 @@ impl Comparison {
             for delta in difference::between(found, entries(&expected[0], part)) {
                 let case = Case { evidence, expected, delta: &delta, value: None };
                 let mut columns = BTreeMap::<Reason, Vec<Value>>::new();
-                if is_read && all.iter().any(|(_, stored)| self.shows(&delta, stored)) {
+                if is_read && all.iter().any(|stored| self.shows(&delta, stored)) {
                     columns.insert(Reason::Trace, delta.values.clone());
                 } else if delta.kind != Mismatch::Changed {
                     columns.insert(case.reason(), Vec::new());
@@ -255,12 +255,16 @@ impl Comparison {
     }
 
     /// Whether a `read` shows a `stored` difference, which has its own grade.
-    fn shows(&self, read: &Delta, stored: &Delta) -> bool {
+    fn shows(&self, read: &Delta, (reason, stored): &(Reason, Delta)) -> bool {
         let Part::Table(table) = &stored.entry.part else { return false };
         let is_stored = |value: &Value| {
             stored.values.iter().any(|own| (&own.found, &own.expected) == (&value.found, &value.expected))
         };
-        self.context.sources.get(read.entry.part.name()).is_some_and(|tables| tables.contains(table))
+        // A count of attempts explains no other value.
+        let is_note =
+            stored.kind == Mismatch::Changed && matches!(reason, Reason::Trace | Reason::Bookkeeping);
+        !is_note
+            && self.context.sources.get(read.entry.part.name()).is_some_and(|tables| tables.contains(table))
             || read.values.iter().any(is_stored)
     }
 

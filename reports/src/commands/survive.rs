@@ -576,6 +576,9 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
     } else if let Some(limit) = survey.answers.iter().find_map(|answer| answer.limit) {
         eprintln!("error: not all questions have an answer: {limit}");
         Exit::NothingRan
+    } else if let Some(answer) = survey.unconfirmed() {
+        eprintln!("error: a failure isn't confirmed yet: {}", answer.question);
+        Exit::NothingRan
     } else if is_whole && survey.lacks_application() {
         eprintln!("error: the application wasn't tested: that takes its images");
         Exit::NothingRan

@@ -57,13 +57,23 @@ fn is_regraded(before: &[Answer], answer: &Answer) -> bool {
     let earlier = baseline::find(before, &answer.id, &answer.question);
     let was_seen = earlier.is_some_and(|earlier| {
         let has_remark = !earlier.causes.is_empty() && !earlier.outcome.is_untested();
-        answer.is_aimed && earlier.steps == answer.steps && (earlier.outcome == Outcome::Failed || has_remark)
+        // What was tolerated may have hidden the worse difference.
+        let is_known = |now: &Broken| {
+            earlier
+                .broken
+                .iter()
+                .any(|old| old.is_tolerated || old.cause == now.cause || has_same_harm(old, now))
+        };
+        let has_it =
+            if earlier.outcome == Outcome::Failed { answer.broken.iter().all(is_known) } else { has_remark };
+        answer.is_aimed && earlier.steps == answer.steps && has_it
     });
     let was_blind = |note: &String| {
         let operation = Vec::from_iter(note.split(' ').take(2)).join(" ");
         let is_about =
             |broken: &Broken| broken.damage.as_ref().is_some_and(|(_, name)| name.contains(&operation));
-        answer.is_aimed && note.contains(UNDECODED) || answer.broken.iter().any(is_about)
+        let is_decoded_now = answer.unseen.is_empty() && earlier.is_none_or(|one| one.steps != answer.steps);
+        answer.is_aimed && is_decoded_now && note.contains(UNDECODED) || answer.broken.iter().any(is_about)
     };
     let mut rest = answer.clone();
     rest.broken.retain(|broken| !broken.is_new_check);
@@ -143,22 +153,35 @@ fn is_undone_commit(id: &str) -> bool {
 
 /// Whether the rules file accepts what the experiment `id` shows by the word that 0.7.0 had for it.
 pub(crate) fn was_accepted(id: &str, comparison: &Comparison) -> bool {
-    // That release took any unusual word for a stored failure.
-    let given_up = [Damage::HalfDone, Damage::OtherValues].map(|new| (Damage::GivenUp, new));
-    let has_other_word =
-        |one: &Difference| one.kind == Mismatch::Changed && one.reason == Reason::Unexplained;
-    let had_given_up =
-        comparison.verdict().is_some_and(|verdict| verdict.differences.iter().any(has_other_word));
-    let undone = UNDONE.map(|old| (old, Damage::Lost)).into_iter().filter(|_| is_undone_commit(id));
+    let differences = |one: &Comparison| one.verdict().map(|verdict| verdict.differences).unwrap_or_default();
+    let all = differences(&Comparison { accepted: Default::default(), ..comparison.clone() });
+    let has = |kind, reason| all.iter().any(|one: &Difference| (one.kind, one.reason) == (kind, reason));
+    // That release took any unusual word for a stored failure, and had one word for all differences.
+    let has_other_word = has(Mismatch::Changed, Reason::Unexplained);
+    let has_doubled_row = all.iter().any(|one| one.kind == Mismatch::Doubled);
+    let has_new_counter = all.iter().any(|one| one.reason == Reason::DoneTwice && one.row.is_none());
+    let renamed = [
+        (UNDONE[0], Damage::Lost, is_undone_commit(id)),
+        (UNDONE[1], Damage::Lost, is_undone_commit(id)),
+        (Damage::GivenUp, Damage::HalfDone, has_other_word),
+        (Damage::GivenUp, Damage::OtherValues, has_other_word),
+        (Damage::DoneTwice, Damage::HalfDone, all.iter().any(|one| one.damage == Damage::DoneTwice)),
+        (Damage::HalfDone, Damage::DoneTwice, has_new_counter && !has_doubled_row),
+    ];
     let mut then = comparison.clone();
-    for (old, new) in undone.chain(given_up.into_iter().filter(|_| had_given_up)) {
+    for (old, new, _) in renamed.into_iter().filter(|(.., applies)| *applies) {
         let rests = comparison
             .accepted
             .iter()
             .filter_map(|line| line.strip_prefix(&format!("{ACCEPT} {} ", old.word())));
         then.accepted.extend(rests.map(|rest| format!("{ACCEPT} {} {rest}", new.word())));
     }
-    then.verdict().is_none_or(|verdict| !verdict.severity.fails())
+    // The lines that accept a stored failure also covered what it leaves.
+    let left = differences(&then);
+    let [had_failure, has_failure] =
+        [&all, &left].map(|all| all.iter().any(|one| one.reason == Reason::RecordedFailure));
+    left.iter()
+        .all(|one| !one.severity.fails() || one.reason == Reason::NotUndone && had_failure && !has_failure)
 }
 
 #[cfg(test)]

@@ -40,7 +40,7 @@ pub(super) fn checked(exit: Exit, arguments: &SurviveArgs, asked: &[Question], a
     }
     let untested = arguments.check.iter().find(|name| !check::is_tested(asked, answers, name));
     untested.filter(|_| arguments.shard.is_none()).map_or(exit, |name| {
-        eprintln!("error: the fix isn't checked, since `{name}` wasn't tested: its requests must still work");
+        eprintln!("error: the fix isn't checked, since `{name}` wasn't tested: its requests must still work, and be seen");
         Exit::NothingRan
     })
 }

@@ -30,18 +30,22 @@ impl Actor {
         };
         let body = std::str::from_utf8(&request.body).ok().filter(|body| body.len() <= BODY_MAX);
         // The mask of the history leaves a password that is a plain word.
-        let hide = |body: String, secret: &String| {
-            body.replace(&format!("\"{secret}\""), &format!("\"{SECRET}\""))
-                .replace(&format!("={secret}"), &format!("={SECRET}"))
+        let mut secrets = requests::secrets(request);
+        secrets.extend(sim::secrets::password_fields(&request.target).map(|(_, value)| value.to_owned()));
+        secrets.retain(|secret| !secret.is_empty());
+        let hide = |text: &str| {
+            let places =
+                secrets.iter().flat_map(|secret| ["\"", "=", ":", " ", "\n"].map(|start| (start, secret)));
+            places.fold(text.to_owned(), |text, (start, secret)| {
+                text.replace(&format!("{start}{secret}"), &format!("{start}{SECRET}"))
+            })
         };
         Request {
             recorded: *exchange,
             method: request.method.clone(),
-            target: request.target.clone(),
+            target: hide(&request.target),
             headers: request.headers.iter().map(header).collect(),
-            body: body.map(|body| {
-                requests::secrets(request).iter().filter(|one| !one.is_empty()).fold(body.to_owned(), hide)
-            }),
+            body: body.map(hide),
         }
     }
 }
