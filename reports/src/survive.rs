@@ -30,6 +30,12 @@ pub(crate) const UNMATCHED: &str = "matches no question";
 /// The most findings that a terminal tells in full.
 const STORIES_MOST: usize = 5;
 
+/// Reads the value of `--fail-on`.
+pub(crate) fn severity(word: &str) -> Result<Severity, &'static str> {
+    let mut all = [Severity::High, Severity::Medium, Severity::Low].into_iter();
+    all.find(|severity| severity.word() == word).ok_or("write high, medium or low")
+}
+
 /// A survey to show.
 pub(crate) struct Survey<'a> {
     pub(crate) plan: &'a Plan,
@@ -189,6 +195,14 @@ impl<'a> Survey<'a> {
         order.sort_by_cached_key(|at| !self.is_failed_by(&findings[*at]));
         order.truncate(STORIES_MOST);
         findings.into_iter().enumerate().map(|(at, finding)| (finding, order.contains(&at))).collect()
+    }
+
+    /// A failure of a screening that there was no time to confirm, and that the baseline doesn't have.
+    pub(crate) fn unconfirmed(&self) -> Option<&Answer> {
+        let earlier = |answer: &Answer| baseline::find(self.before?, &answer.id, &answer.question);
+        let is_new =
+            |answer: &&Answer| !answer.has_failed() && !earlier(answer).is_some_and(Answer::has_failed);
+        self.answers.iter().filter(|answer| answer.is_unconfirmed).find(is_new)
     }
 
     /// The number of answers of which a part couldn't be seen.
