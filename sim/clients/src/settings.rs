@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The setting that names the clients' protocol.
 pub const PROTOCOL: &str = "workload.client";
 pub(super) const STAY: &str = "workload.stay";
-const REVISION: &str = "workload.revision";
+pub(super) const REVISION: &str = "workload.revision";
 pub(super) const BUCKET: &str = "workload.bucket";
 pub(super) const STORAGE: &str = "workload.storage";
 pub(super) const ACKNOWLEDGE: &str = "workload.acknowledge";
@@ -229,11 +229,6 @@ pub const SETTINGS: &[Setting] = &[
     ),
 ];
 
-/// Whether the plan was drawn for the clients that know clusters: they stay with nodes, and accept followers that refuse.
-pub fn is_revised(deployment: &Deployment) -> bool {
-    deployment.number(REVISION) > 1
-}
-
 const fn text(name: &'static str, default: &'static str, why: &'static str) -> Setting {
     Setting { name, why, default, kind: SettingKind::Text }
 }
@@ -264,7 +259,7 @@ pub(super) struct Settings {
     pub(super) targets: Vec<Endpoint>,
     /// The nodes that hold the data.
     pub(super) replicas: Vec<Endpoint>,
-    /// Whether [such clients](is_revised) read and write keys on several targets, and whether those may elect a leader.
+    /// Whether clients that know clusters read and write keys on several targets, and whether those may elect a leader.
     pub(super) is_spread: bool,
     pub(super) may_have_leader: bool,
     pub(super) keys: u64,
@@ -436,7 +431,7 @@ impl Settings {
         let Some(protocol) = Protocol::of(deployment.setting(PROTOCOL)) else { return Vec::new() };
         let mut main = Self::as_of(deployment, protocol);
         let has_keys = !protocol.is_broker() && protocol != Protocol::Web && main.levels.is_none();
-        main.is_spread = is_revised(deployment) && has_keys && main.targets.len() > 1;
+        main.is_spread = super::is_revised(deployment) && has_keys && main.targets.len() > 1;
         let is_led = |node: &NodePlan| {
             deployment.program(&node.role, "leader").is_some()
                 && main.targets.iter().any(|one| one.node == node.name)

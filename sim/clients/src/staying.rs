@@ -26,6 +26,11 @@ const SELDOM: Duration = Duration::from_secs(2);
 /// Reads go on for this time after a fault, since a node that returns may answer before it has caught up.
 const AFTER_NS: u64 = 1_500_000_000;
 
+/// Whether the plan was drawn for the clients that know clusters: they stay with nodes, and accept followers that refuse.
+pub fn is_revised(deployment: &Deployment) -> bool {
+    deployment.number(settings::REVISION) > 1
+}
+
 /// What the clients of the main store know of its nodes.
 #[derive(Default)]
 struct Known {
