@@ -18,3 +18,17 @@ pub(crate) fn flag(what: &'static str) -> Result<Arc<AtomicBool>> {
     ctrlc::set_handler(handler).context("Ctrl-C cannot be caught")?;
     Ok(stop)
 }
+
+/// Leaves Ctrl-C to a child on the same terminal, while `wait` waits for that.
+pub(crate) fn ignored<T>(wait: impl FnOnce() -> T) -> T {
+    static IS_OVER: AtomicBool = AtomicBool::new(false);
+    // Without a handler, Ctrl-C only ends the program as usual.
+    let _ = ctrlc::set_handler(|| {
+        if IS_OVER.load(Ordering::Relaxed) {
+            std::process::exit(Exit::Interrupted as i32);
+        }
+    });
+    let result = wait();
+    IS_OVER.store(true, Ordering::Relaxed);
+    result
+}

@@ -98,7 +98,9 @@ pub(crate) fn gdb(processes: &[Process], wanted: Option<&str>, further: &[String
     let mut gdb = Command::new("gdb").args(arguments(&debuggee)).args(further).spawn().map_err(|error| {
         anyhow!("gdb can't be started ({error}): install it, or attach another debugger with `--hold`")
     })?;
-    let user = std::thread::spawn(move || gdb.wait().ok().and_then(|status| status.code()).unwrap_or(1));
+    let user = std::thread::spawn(move || {
+        crate::interrupt::ignored(|| gdb.wait()).ok().and_then(|status| status.code()).unwrap_or(1)
+    });
     Ok(Session { pids: vec![debuggee.pid], user })
 }
 

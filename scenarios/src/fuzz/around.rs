@@ -79,6 +79,13 @@ pub struct Rate {
     pub is_cut: bool,
 }
 
+impl Rate {
+    /// Whether the plan has no verdict, or over a quarter of its variations. The failure may have become a hang.
+    pub fn lacks_verdicts(&self) -> bool {
+        self.plan_fails.is_none() || 3 * self.unjudged.values().sum::<u64>() > self.runs
+    }
+}
+
 /// A run that fails.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -143,7 +150,7 @@ impl Around {
             _ if now.failed > 0 || now.plan_fails == Some(true) => Conclusion::Fails,
             _ if now.others > 0 => Conclusion::FailsOtherwise,
             _ if now.runs == 0 => Conclusion::NoVerdict,
-            _ if now.unjudged.values().sum::<u64>() > now.runs => Conclusion::Unproven,
+            _ if now.lacks_verdicts() => Conclusion::Unproven,
             _ if now.runs >= RUNS_LEAST && self.before.as_ref().is_some_and(is_significant) => {
                 Conclusion::Fixed
             }
@@ -186,14 +193,16 @@ fn failures<'a>(plan: &Plan, summary: &'a RunSummary) -> Vec<&'a Broken> {
     let all = |is: &dyn Fn(&String) -> bool| {
         Vec::from_iter(summary.violations.iter().filter(|one| is(&one.invariant)))
     };
-    let mut found = all(&|law| summary.judgements.get(law) == Some(&Judgement::Unexpected));
-    found.extend(all(&|law| {
+    let found = all(&|law| summary.judgements.get(law) == Some(&Judgement::Unexpected));
+    if !found.is_empty() {
+        return found;
+    }
+    all(&|law| {
         let expected = Expectation::of_plan(plan.expect.get(law));
         summary.verdicts.get(law) == Some(&Verdict::Violated)
             && expected.allows(Verdict::Violated)
             && !expected.allows(Verdict::Held)
-    }));
-    found
+    })
 }
 
 fn kinds(failures: Vec<&Broken>) -> BTreeMap<String, String> {
@@ -235,7 +244,12 @@ impl Search<'_> {
         let mut failure =
             recorded.run.as_ref().map(|(_, summary)| kinds(failures(old, summary))).unwrap_or_default();
         let end = |parts: u32| self.time_limit.and_then(|limit| begun.checked_add(limit / parts));
-        if new != *old && before.as_ref().is_none_or(|before| before.settings != settings(old)) {
+        let is_weak = |rate: &Rate| {
+            rate.failed < FAILURES_ENOUGH && rate.runs + rate.unjudged.values().sum::<u64>() < self.runs
+        };
+        if new != *old
+            && before.as_ref().is_none_or(|before| before.settings != settings(old) || is_weak(&before.rate))
+        {
             let searched = self.measure(old, failure.clone(), FAILURES_ENOUGH, end(2))?;
             searched.rate.example.iter().try_for_each(|_| keep(&searched))?;
             before = Some(searched);
@@ -276,7 +290,7 @@ impl Search<'_> {
         let mut base = plan.clone();
         // Their limits are meant for the plan's own faults.
         for law in [outages::LAW.name, service::SERVICE.name, service::RESILIENCE.name] {
-            if !searched.failure.is_empty() && !searched.failure.contains_key(law) {
+            if !searched.failure.contains_key(law) {
                 base.expect.insert(law.to_owned(), "any".to_owned());
             }
         }
@@ -336,7 +350,9 @@ impl Search<'_> {
         if let Some(broken) = found.iter().find(|one| failure.contains_key(kind(one))) {
             return self.show(plan, broken, &mut rate.example).map(|()| Ok(true));
         }
-        if let Some(broken) = found.first() {
+        if let Some(broken) =
+            found.iter().find(|one| summary.judgements.get(&one.invariant) == Some(&Judgement::Unexpected))
+        {
             rate.others += 1;
             self.show(plan, broken, &mut rate.other)?;
         }

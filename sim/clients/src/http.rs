@@ -61,8 +61,8 @@ pub(super) struct Connection {
     answered: Option<Instant>,
     pub(super) settings: Http,
     value_bytes: usize,
-    /// Whether it may be a follower, which sends clients to its leader.
-    has_peers: bool,
+    /// The nodes of its cluster, to which a follower may send clients.
+    peers: Vec<String>,
 }
 
 /// A response with any status.
@@ -92,7 +92,12 @@ impl Speak for Connection {
             answered: None,
             settings: http,
             value_bytes,
-            has_peers: settings.is_spread,
+            peers: settings
+                .targets
+                .iter()
+                .filter(|_| settings.is_spread)
+                .map(|one| one.node.clone())
+                .collect(),
         })
     }
 
@@ -119,7 +124,7 @@ impl Speak for Connection {
                 value::named(&answer.done()?, self.value_bytes).map(str::to_owned)
             }
             _ => value::find(&answer.done()?, self.value_bytes).filter(|text| {
-                let is_foreign = self.has_peers && value::named(text, self.value_bytes).is_none();
+                let is_foreign = !self.peers.is_empty() && value::named(text, self.value_bytes).is_none();
                 !(is_foreign && KNOWN.with_borrow_mut(|known| known.is_nothing(key, text)))
             }),
         };
@@ -293,14 +298,17 @@ impl Connection {
             let has_value = value::named(&answer.location, self.value_bytes).is_some();
             let from = answer.redirected_to.as_deref().or(question.split(' ').nth(1)).unwrap_or("/");
             let path = self.path_of(&answer.location).or_else(|| relative_to(from, &answer.location));
-            let elsewhere =
-                answer.location.split_once("://").and_then(|(_, rest)| Some(&rest[rest.find('/')?..]));
-            if self.has_peers
-                && path.is_none()
-                && elsewhere == Some(from)
-                && matches!(answer.status, 301 | 302 | 307 | 308)
+            if path.is_none()
+                && matches!(answer.status, 301..=303 | 307 | 308)
+                && self.is_at_peer(&answer.location, from)
             {
-                return Err(Trouble::Unavailable(Why::status(answer.status, "to another node")));
+                let why = Why::status(answer.status, "to another node");
+                // "See other" may also follow a write that was done.
+                return Err(if answer.status == 303 {
+                    Trouble::Unknown(why)
+                } else {
+                    Trouble::Unavailable(why)
+                });
             }
             let Some(path) = path.filter(|_| is_same && !has_value) else { break };
             if followed == REDIRECTIONS_MOST {
@@ -320,6 +328,15 @@ impl Connection {
         let (host, path) = location.strip_prefix("http://")?.split_once('/')?;
         let host = host.split(':').next().unwrap_or_default();
         (host == self.endpoint.node || host == "localhost").then(|| format!("/{path}"))
+    }
+
+    /// Whether `location` is `path` on a node of the cluster, by its name or an address.
+    fn is_at_peer(&self, location: &str, path: &str) -> bool {
+        let host = location.strip_prefix("http://").and_then(|rest| rest.strip_suffix(path));
+        host.filter(|host| !host.contains('/')).is_some_and(|host| {
+            let is_address = host.split(['.', ':']).all(|part| part.parse::<u16>().is_ok());
+            self.peers.iter().any(|peer| is_address || host.split(['.', ':']).next() == Some(peer.as_str()))
+        })
     }
 
     /// Sends `question`, such as `PUT /kv/k1`.

@@ -207,7 +207,8 @@ impl Caller {
                 // A follower may refuse with any status.
                 Err(Trouble::Refused { .. })
                     if attempt <= retries
-                        && (attempt as usize) < self.settings.targets.len()
+                        && (id.client() == LAST_CLIENT
+                            || (attempt as usize) < self.settings.targets.len())
                         && staying::serves_only_leader(&self.settings) => {}
                 Err(trouble @ Trouble::Refused { status, .. }) if !in_doubt => {
                     record(trouble.fact(id, Then::Refuse));

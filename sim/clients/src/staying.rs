@@ -38,7 +38,9 @@ struct Known {
     confirmed: BTreeMap<String, (Instant, String)>,
     /// The nodes that confirmed a write before the first fault.
     writers: BTreeSet<String>,
+    /// When the first fault may begin, and the first that waits for no call or mark.
     first_fault_ns: Option<u64>,
+    first_timed_ns: Option<u64>,
     /// The keys of the clients that stay.
     keys: BTreeSet<String>,
     requests: u32,
@@ -56,9 +58,15 @@ pub(super) fn confirm(settings: &Settings, node: &str, key: &str) {
     }
     KNOWN.with_borrow_mut(|known| {
         let now = Instant::now();
+        let is_before = |fault_ns: Option<u64>| fault_ns.is_none_or(|fault_ns| now.as_nanos() < fault_ns);
+        let last = known.confirmed.get(node);
+        let takes_turns = last.is_some_and(|(last, _)| known.confirmed.values().any(|(at, _)| at > last));
         known.confirmed.insert(node.to_owned(), (now, key.to_owned()));
-        if known.first_fault_ns.is_none_or(|fault_ns| now.as_nanos() < fault_ns) {
+        if is_before(known.first_fault_ns) {
             known.writers.insert(node.to_owned());
+        } else if takes_turns && is_before(known.first_timed_ns) && sim::fault::ended() == 0 {
+            // A fault may have begun, but one failover doesn't give the lead back.
+            known.writers.extend(known.confirmed.keys().cloned());
         }
     });
 }
@@ -76,9 +84,12 @@ pub(super) fn keys(settings: &Settings) -> BTreeSet<String> {
 /// Runs `users`, and beside them a client for each target during the faults of `plan`.
 pub async fn stay(deployment: &Deployment, plan: &Plan, users: impl Future<Output = ()>) {
     let main = Settings::all(deployment).into_iter().find(|settings| settings.is_spread);
-    let first_fault_ns =
+    let first_fault_ns = plan.faults.iter().map(|fault| fault.start_ns).min();
+    let first_timed_ns =
         plan.faults.iter().filter(|fault| !is_counted(fault)).map(|fault| fault.start_ns).min();
-    KNOWN.with_borrow_mut(|known| known.first_fault_ns = first_fault_ns);
+    KNOWN.with_borrow_mut(|known| {
+        (known.first_fault_ns, known.first_timed_ns) = (first_fault_ns, first_timed_ns)
+    });
     let mut clients = Vec::new();
     if let Some(settings) = main.filter(|_| deployment.setting(settings::STAY) == "true") {
         let windows = windows(plan, &settings.targets);

@@ -55,11 +55,13 @@ fn windows(plan: Option<&Plan>, role: &str) -> Vec<[Duration; 2]> {
 }
 
 async fn poll(command: String, role: String, windows: Vec<[Duration; 2]>) {
-    let (mut leads, mut took) = (false, Duration::ZERO);
+    let (mut leads, mut took) = (false, POLL / 2);
     loop {
         let (now, early) = (control::now(), MARGIN + 2 * took);
         let due = |[from, to]: &[Duration; 2]| {
-            from.checked_sub(now + early).or_else(|| (now + POLL < *to).then_some(POLL))
+            from.checked_sub(now + early)
+                .or_else(|| (now + MARGIN < *from).then_some(Duration::ZERO))
+                .or_else(|| (now + POLL < *to).then_some(POLL))
         };
         let is_known = LED.with_borrow(|(roles, _)| roles.contains(&role));
         let Some(pause) = windows.iter().filter_map(due).chain((!is_known).then_some(POLL)).min() else {

@@ -122,9 +122,10 @@ fn lines(call: &str, name: &str, around: &Around) -> Vec<String> {
         (Conclusion::Fails, None) => {
             Some("change the program and repeat this command, or try a setting with `--set`".to_owned())
         }
-        (Conclusion::Unproven, _) if now.unjudged.values().sum::<u64>() > now.runs => {
-            Some("most variations have no verdict: remove the reasons above".to_owned())
-        }
+        (Conclusion::Unproven, _) if now.lacks_verdicts() => Some(
+            "the plan or many variations have no verdict: replay the plan, and remove any reasons above"
+                .to_owned(),
+        ),
         (Conclusion::Unproven, None) => Some(
             "the rate before the change is unknown: run this command on the old version first".to_owned(),
         ),
