@@ -1,5 +1,5 @@
 //! `survive --from`, on an address book in a git repository. `.ci/changes` has the cases with real frameworks.
-#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test may panic, and has files")]
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::process::Command;
 use tempfile::TempDir;
