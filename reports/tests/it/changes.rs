@@ -110,6 +110,17 @@ fn a_migration_that_drops_repeated_rows_loses_data() {
 }
 
 #[test]
+fn a_rollback_is_not_called_safe_if_old_code_cant_write_to_the_new_schema() {
+    needs_programs!();
+    let Some(project) = Project::new("") else { return };
+    let script = r#"echo "ALTER TABLE contacts ADD kind; UPDATE contacts SET kind = 1; CREATE TRIGGER required BEFORE INSERT ON contacts
+        WHEN new.kind IS NULL BEGIN SELECT raise(ABORT, 'no kind'); END;" >migrations/2-kind.sql
+        sed -i 's/(mail) VALUES (?)/(mail, kind) VALUES (?, 1)/' app.py
+        hogwash survive --from HEAD --only rollback --only after:migrate"#;
+    project.run(script, 1, &["POST /contacts fails after migrate", "Can it be rolled back? not known"]);
+}
+
+#[test]
 fn each_difference_is_applied_or_named() {
     let old =
         r#"sed -i 's|"./app.py|"${PWD}/app.py|' compose.yaml; ln -s . migrations/a; ln -s . migrations/b"#;
