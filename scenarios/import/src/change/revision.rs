@@ -149,7 +149,7 @@ impl Checkout {
     }
 }
 
-/// What a copy of `path` leaves of so many bytes. `None` if it is too large, or can't be read.
+/// `bytes` minus the size of `path`. `None` if it is too large, or can't be read.
 fn room_after(path: &Path, bytes: u64) -> Option<u64> {
     let file = path.symlink_metadata().ok().filter(|file| !file.is_file() || File::open(path).is_ok())?;
     let left = bytes.checked_sub(file.len().max(4096))?;

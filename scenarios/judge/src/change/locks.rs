@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A migration that gives up a lock sooner has a timeout.
-const PATIENCE: Duration = Duration::from_secs(15);
+const WAIT_MAX: Duration = Duration::from_secs(15);
 const EXCLUSIVE: &str = "AccessExclusiveLock";
 /// What this session has locked and scanned. The lock that blocks reads too is the first by name.
 const SESSION: &str = "select json_object_agg(relname, json_build_object(\
@@ -228,12 +228,12 @@ impl Migration<'_> {
             let statements = rig.statements.borrow();
             statements
                 .waiting(&nodes)
-                .filter(|one| Duration::from_nanos(one.at_ns) + PATIENCE < now())
+                .filter(|one| Duration::from_nanos(one.at_ns) + WAIT_MAX < now())
                 .map(Statement::text)
         };
         rig.launch(self.unit, Version::New, None);
         // One that retries with a timeout would go on for long, and one that gives up does no harm.
-        let end = now() + 4 * PATIENCE;
+        let end = now() + 4 * WAIT_MAX;
         drop(rig.await_start(self.unit, |rig| stuck(rig).is_some() || now() > end).await);
         let Some(statement) = stuck(rig) else { return Ok(None) };
         for table in tables {

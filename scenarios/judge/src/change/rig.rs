@@ -129,7 +129,7 @@ impl Rig {
         self.launches.iter().position(|launch| Some(&launch.group) == self.group(unit, version))
     }
 
-    /// Lets so many replicas of `unit` run; by default as few as can stand for all.
+    /// Scales `unit` to this number of replicas; by default the fewest that a trial needs.
     pub(super) fn launch(&mut self, unit: usize, version: Version, replicas: Option<u32>) {
         let Some(group) = self.group(unit, version).cloned() else { return };
         let replicas =
@@ -275,7 +275,7 @@ impl Rig {
         Ok(())
     }
 
-    /// Takes note of what `unit` has written after so many statements.
+    /// Records the writes of `unit` as its migration, skipping the first `statements`.
     fn note_migration(&mut self, unit: usize, statements: usize) {
         let group = &self.change.units[unit].groups[&Version::New];
         let (nodes, all, wire) =
