@@ -1,5 +1,6 @@
 //! Makes a plan, without open choices, from a scenario, a variant and a seed.
 
+mod change;
 mod deal;
 mod prey;
 
@@ -56,8 +57,20 @@ pub fn plan(
     let nodes = crate::scenario::expand(&scenario.nodes_of(variant), seed);
     revise(&mut settings, &nodes);
     let prey = Prey::of(&nodes, &settings, &stack.store_programs());
-    let from = Draw { stack, nodes: &nodes, prey: &prey, duration_ns: scenario.duration_ns, seed };
-    let faults = scenario.faults.iter().flat_map(|fault| draw(fault, &from));
+    let from = Draw {
+        stack,
+        nodes: &nodes,
+        settings: &settings,
+        prey: &prey,
+        duration_ns: scenario.duration_ns,
+        seed,
+    };
+    let faults = scenario.faults.iter().flat_map(|fault| draw(fault, &from)).collect();
+    for fault in &scenario.faults {
+        if let Harm::Change(change) = &fault.harm {
+            change::add_settings(&fault.name, change, &mut settings);
+        }
+    }
     Ok(Plan {
         version: PLAN_VERSION,
         stack: stack_name(stack, &settings, nodes.iter().map(|node| node.role.as_str())),
@@ -75,7 +88,7 @@ pub fn plan(
         network: scenario.network.clone(),
         disk: scenario.disk.clone(),
         byte_scale: scenario.byte_scale,
-        faults: faults.collect(),
+        faults,
         nodes,
     })
 }
@@ -186,6 +199,7 @@ fn check_role(
 struct Draw<'a> {
     stack: &'a dyn Stack,
     nodes: &'a [NodePlan],
+    settings: &'a BTreeMap<String, String>,
     prey: &'a Prey,
     duration_ns: u64,
     seed: u64,
@@ -205,6 +219,7 @@ fn draw(fault: &FaultSpec, from: &Draw<'_>) -> Vec<Fault> {
             let (targets, shared) = first_side(injection, nodes, stream);
             (targets.iter().map(|node| Harm::One(injection.of_node(node))).collect(), shared)
         }
+        Harm::Change(change) => return change::draw(fault, change, from),
         harm => (vec![harm.clone()], None),
     };
     let occurrences = (1..=times).flat_map(|time| harms.iter().map(move |harm| (time, harm)));
@@ -240,6 +255,7 @@ fn draw_one(
     let length_ns = draw_duration(&fault.length_ns, &mut stream("for")).max(1);
     let (inject, shared) = match harm {
         Harm::One(injection) => inject(injection, nodes, stream),
+        Harm::Change(_) => unreachable!("a change is drawn as a whole"),
         Harm::Open(kinds) if !prey.is_empty() => {
             let first = (number == 1).then_some(seed);
             inject(&prey.injection(kinds, &format!("faults/{}", fault.name), first, &stream), nodes, stream)

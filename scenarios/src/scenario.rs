@@ -1,6 +1,7 @@
 //! Scenarios: TOML files with nodes, a workload, faults with open choices, and expected verdicts.
 
 mod cause;
+mod change;
 mod date;
 mod faults;
 mod nodes;
@@ -10,6 +11,7 @@ mod topology;
 mod worlds;
 
 pub use cause::When;
+pub use change::Change;
 pub(crate) use faults::ANY;
 pub use faults::{FaultSpec, Harm, Injection, Targets};
 pub(crate) use nodes::{CORES_MAX, DRIFT_MAX, MEMORY_BYTES, MEMORY_MAX_BYTES, NODES_MAX, check_kind, expand};
@@ -18,7 +20,7 @@ pub(crate) use overlay::overlay;
 pub(crate) use programs::{can_run, is_of_own_role, stack_name};
 pub use topology::{events_injection, topology};
 #[cfg(not(live))]
-pub(crate) use {faults::TIMES_MAX, overlay::Part, overlay::bounds};
+pub(crate) use {change::CHANGE, change::CHANGEABLE, faults::TIMES_MAX, overlay::Part, overlay::bounds};
 
 use crate::diagnostics::{Diagnostic, Diagnostics};
 use crate::error::ScenarioError;
@@ -172,7 +174,8 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
     programs::check_fit(root, &settings, &variants, stack);
     let worlds =
         worlds::of(&nodes, &variants, workload.as_ref().map_or(0, |workload| workload.clients), root.log);
-    let faults = faults::read(root, duration.as_ref().map(|duration| *duration.get_ref()), stack, &worlds);
+    let faults =
+        faults::read(root, duration.as_ref().map(|duration| *duration.get_ref()), stack, &worlds, &settings);
     root.finish();
     let workload = workload?;
     Some(Scenario {

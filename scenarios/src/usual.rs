@@ -85,6 +85,6 @@ pub(crate) fn of(
 
 /// Whether the setting is the stack's own, and not one of a program or of the built-in clients.
 fn is_own(name: &str, settings: &BTreeMap<String, String>) -> bool {
-    let role = name.rsplit_once('.').map(|(role, _)| role);
+    let role = name.rsplit_once('.').and_then(|(role, _)| role.split('@').next());
     role != Some("workload") && !program_roles(settings).any(|program| role == Some(program))
 }

@@ -26,8 +26,11 @@ pub(crate) fn never_fired(program: &Program, summary: &Summary) -> Vec<(String, 
     let mut never = Vec::new();
     for (name, hits) in &summary.faults {
         let Ok(scenario) = library::find(name, program.stack.as_ref()) else { continue };
-        let kinds: BTreeSet<&'static str> =
-            scenario.faults.iter().filter_map(|fault| fault.harm.kind()).collect();
+        let kinds: BTreeSet<&'static str> = scenario
+            .faults
+            .iter()
+            .filter_map(|fault| Some(scenarios::kinds::find(fault.harm.kind()?)?.word))
+            .collect();
         let idle = kinds.into_iter().filter(|kind| !hits.contains_key(*kind));
         never.extend(idle.map(|kind| (name.clone(), kind)));
     }

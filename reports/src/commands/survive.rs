@@ -176,13 +176,6 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
         list(program, chosen(questions::guessed(plan), questions::possible(plan, None), arguments, None));
         return Ok(Exit::Success);
     }
-    if let Some(role) = survive::roles::with_unused_next(plan) {
-        anyhow::bail!(
-            "a survey doesn't run the `next` version of {}: add `--from {}` to rehearse it, or `--set {0}.next=` to go without it",
-            role.name,
-            arguments.system
-        );
-    }
     make_folders(&files_of(arguments))?;
     run(program, arguments, described, before.as_deref())
 }
@@ -420,7 +413,7 @@ fn run(
             Ok(whole) => whole,
             Err(exit) => return Ok(exit),
         };
-    let (notes, system, file) = (opened.notes(), opened.system, opened.described.file);
+    let (notes, Opened { mut system, described }) = (opened.notes(), opened);
     let unmatched = unmatched(arguments, &all, &system.plan, Some(&start));
     start.warnings.extend(unmatched.iter().cloned());
     let mut answers = Vec::from_iter(start.answer().into_iter().chain(got.answers.clone()));
@@ -430,7 +423,8 @@ fn run(
         *patch = import::as_values(Path::new(&arguments.system), &arguments.compose.files, patch)
             .unwrap_or(patch.clone());
     }
-    fixes::locate(program, arguments, &system, file.as_deref(), &mut answers);
+    fixes::locate(program, arguments, &system, described.file.as_deref(), &mut answers);
+    change::amend(program, arguments, &mut system, &described, &asked, &mut answers)?;
     let questions = usize::from(start.answer().is_some()) + asked.len();
     let adopted = arguments.adopt.as_ref().map(|_| answers.clone());
     let about = About {
@@ -440,7 +434,7 @@ fn run(
         rare: if arguments.only.is_empty() { rare } else { 0 },
         seconds: begun.elapsed().as_secs(),
         again: again(program, "survive", arguments),
-        file,
+        file: described.file,
     };
     let survey = Survey::of(&system.plan, &start, &answers, questions, &about, call(program));
     // A full disk takes nothing from what is printed.

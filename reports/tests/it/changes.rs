@@ -101,6 +101,128 @@ fn a_bad_config_file_fails_all_replicas_at_their_next_restart() {
 }
 
 #[test]
+fn a_reload_that_refuses_the_pushed_file_is_a_finding() {
+    needs_programs!();
+    let old = r#"echo page >settings
+        sed -i '/rollout:/d; s|"./app.py:/app/app.py"|&, "./settings:/settings"|; s|restart: always|&\n    x-hogwash: { reload: grep -x page /settings }|' compose.yaml"#;
+    let Some(project) = Project::new(old) else { return };
+    project.run(
+        "echo pages >settings; hogwash survive --from HEAD --only push",
+        1,
+        &["the `reload` of web fails"],
+    );
+}
+
+#[test]
+fn without_a_smoke_test_a_change_can_fail_but_not_pass() {
+    needs_programs!();
+    let Some(project) = Project::new("sed -i /description:/d compose.yaml") else { return };
+    project.run(
+        "echo >>app.py; hogwash survive --from HEAD --only change:rollout",
+        0,
+        &["Can it roll out? not known", "only `GET /` is sent"],
+    );
+    project.run(
+        "sed -i 's/id, mail/id, email/' app.py; hogwash survive --from HEAD",
+        1,
+        &["GET / fails after the rollout"],
+    );
+}
+
+#[test]
+fn a_survey_warns_of_a_bad_configuration_that_no_health_check_stops() {
+    needs_programs!();
+    let old = r#"sed -i 's|^import json|import json, os|; s|"/data/book.db"|os.getenv("BOOK", &)|' app.py"#;
+    let Some(project) = Project::new(old) else { return };
+    let survey = "hogwash survive --set web.bad-env=BOOK=/none/book --only bad-config:web --costs none";
+    project.run(survey, 0, &["no health check stops the rollout"]);
+}
+
+/// Each start prints its version, its variable, and what earlier ones have stored.
+const RELEASE: &str = r#"
+echo 'printf one >>/data; sync; echo "$(hostname): one $A$B $(cat /data)"; exec sleep 999' >one.sh; sed s/one/two/g one.sh >two.sh
+cat >s.toml <<'END'
+name = "a/b"
+duration = "60s"
+expect.others = "any"
+nodes.api = { count = 2, run = "sh /api.sh", volumes = ["one.sh:/api.sh"], env = { A = 1 }, after = "job" }
+nodes.job = { run = "true", once = true }
+[[fault]]
+at = "10s"
+for = "9s"
+inject.change.nodes.api = { volumes = ["two.sh:/api.sh"], env = { B = 2 } }
+inject.change.nodes.job.run = "sh -c 'sleep 5; echo job: migrated'"
+inject.change.roll-back-after = "20s"
+[[fault]]
+at = "25s"
+for = "1s"
+inject.power-loss.nodes = ["api-2"]
+END"#;
+
+#[test]
+fn a_scenario_rolls_a_change_out_and_back_in_order_and_keeps_the_data() {
+    needs_programs!();
+    let Some(project) = Project::new(RELEASE) else { return };
+    let lines = [
+        "job: migrated",
+        "api-1: two 12 onetwo\n",
+        "api-2: two 12 onetwo\n",
+        "api-2: two 12 onetwotwo\n",
+        "api-1: one 1 onetwoone\n",
+        "api-2: one 1 onetwotwoone\n",
+        "same history",
+    ];
+    let text = project.run(
+        "hogwash run s.toml >../log; hogwash events latest --kind note | tr -d '\"}'; hogwash replay latest",
+        0,
+        &lines,
+    );
+    assert!(lines.map(|line| text.find(line)).is_sorted(), "{text}");
+    for (edit, words) in [
+        ("s/change.nodes.job/change.nodes.jab/", "did you mean `job`"),
+        ("s/20s/40s/", "may end during the change"),
+        ("s/job.run = .*/job.run = 'no-such-program'/", "no-such-program"),
+        ("s/job.run/job.once/", "`once`"),
+    ] {
+        project.run(&format!("sed \"{edit}\" s.toml >bad.toml; hogwash run bad.toml"), 2, &[words]);
+    }
+}
+
+/// The migration runs only in an upgrade, and a hook undoes it.
+const CHART: &str = r#"
+rm compose.yaml; mkdir templates; echo '{apiVersion: v2, name: book, version: 1.0.0}' >Chart.yaml; echo 'release: 1' >values.yaml
+job() {
+  echo "{apiVersion: batch/v1, kind: Job, metadata: {name: $1, annotations: {helm.sh/hook: $2}}, spec: {backoffLimit: 0, template: {spec:
+    {restartPolicy: Never, containers: [{name: $1, image: python, command: [python3, -Sc, '$3']}]}}}}"
+}
+job undo pre-rollback 'exit(7)' >templates/undo.yaml
+{ echo '{{ if .Release.IsUpgrade }}'; job migrate pre-upgrade 'print({{ .Values.release }})'; echo '{{ end }}'; } >templates/migrate.yaml
+cat >templates/web.yaml <<'END'
+apiVersion: v1
+kind: Secret
+metadata: {name: key}
+stringData:
+  KEY: k{{ randAlphaNum 20 }}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {app: web}}, template: {metadata: {labels: {app: web}},
+  spec: {containers: [{name: web, image: python, command: [python3, -Sm, http.server, -d, /etc], envFrom: [secretRef: {name: key}]}]}}}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: LoadBalancer, selector: {app: web}, ports: [{port: 8000}]}}
+END"#;
+
+#[test]
+fn a_chart_keeps_its_random_values_and_runs_the_hooks_of_upgrades_and_rollbacks() {
+    needs_programs!();
+    if Command::new("helm").arg("version").output().is_err() {
+        return crate::skip::skip(format_args!("there is no helm"));
+    }
+    let Some(project) = Project::new(CHART) else { return };
+    project.run("hogwash survive --from HEAD --list", 0, &["nothing differs", "the same random values"]);
+    let words = ["step 1: run migrate", "Can it be rolled back? no. The old undo"];
+    project.run("echo 'release: 2' >values.yaml; hogwash survive --from HEAD --only rollback", 0, &words);
+}
+
+#[test]
 fn a_migration_that_drops_repeated_rows_loses_data() {
     needs_programs!();
     let Some(project) = Project::new("") else { return };
@@ -116,8 +238,9 @@ fn a_rollback_is_not_called_safe_if_old_code_cant_write_to_the_new_schema() {
     let script = r#"echo "ALTER TABLE contacts ADD kind; UPDATE contacts SET kind = 1; CREATE TRIGGER required BEFORE INSERT ON contacts
         WHEN new.kind IS NULL BEGIN SELECT raise(ABORT, 'no kind'); END;" >migrations/2-kind.sql
         sed -i 's/(mail) VALUES (?)/(mail, kind) VALUES (?, 1)/' app.py
-        hogwash survive --from HEAD --only rollback --only after:migrate"#;
-    project.run(script, 1, &["POST /contacts fails after migrate", "Can it be rolled back? not known"]);
+        hogwash survive --from HEAD --only rollback-at-once"#;
+    project.run(script, 1, &["Can it be rolled back? no. POST /contacts fails after the rollback"]);
+    project.run("hogwash replay latest", 1, &["`POST /contacts` fails: after the rollback", "same history"]);
 }
 
 #[test]
@@ -157,7 +280,11 @@ fn the_build_of_the_old_version_leaves_ignored_folders_alone() {
 fn the_next_version_of_a_job_is_rehearsed_and_never_ignored() {
     needs_programs!();
     let Some(project) = Project::new("") else { return };
-    project.run("hogwash survive --set migrate.next=false", 2, &["add `--from .`"]);
+    project.run(
+        "hogwash survive --set migrate.next=false --only upgrade:migrate --costs none",
+        1,
+        &["The new migrate fails"],
+    );
     project.run("hogwash survive --set migrate.next=false --from .", 1, &["The new migrate fails"]);
 }
 

@@ -7,6 +7,7 @@ mod merge;
 mod revision;
 mod rollout;
 
+pub use crate::kubernetes::RandomLines;
 pub use contents::{Line, sources};
 pub use declared::Declared;
 pub(crate) use declared::Document;
@@ -14,7 +15,7 @@ pub use revision::Checkout;
 
 use anyhow::{Context, Result, ensure};
 use differences::Differences;
-use judge::change::{Change, Kind, Unit, Version};
+use judge::change::{Change, Hook, Kind, Unit, Version};
 use programs::cluster::{self, Objects, Setup, Workload};
 use programs::known_products::Instance;
 use sim::plan::Plan;
@@ -23,6 +24,9 @@ use std::path::{Path, PathBuf};
 
 /// Where the images of databases look for the scripts of their first start.
 const SCRIPTS: &str = "/docker-entrypoint-initdb.d";
+
+/// The key of Compose that only a rehearsal reads.
+pub(crate) const UPDATE_CONFIG: &str = "deploy.update_config";
 
 /// One version of a system.
 pub struct Description {
@@ -82,15 +86,36 @@ impl Description {
         Ok(Self::new(self.plan, self.declared))
     }
 
-    /// The version that the keys `next` and `bad-env` of its roles describe.
+    /// Its roles that have `key`.
+    pub fn roles_with(&self, key: &str) -> BTreeSet<String> {
+        self.plan
+            .nodes
+            .iter()
+            .map(|node| &node.role)
+            .filter(|role| !self.key(role, key).is_empty())
+            .cloned()
+            .collect()
+    }
+
+    /// The version in which all roles run their `next`. Replicas get that one by one, unless the team says otherwise.
     #[must_use]
     pub fn next(mut self) -> Self {
-        for role in BTreeSet::from_iter(self.plan.nodes.iter().map(|node| node.role.clone())) {
-            let [next, bad] = ["next", "bad-env"]
-                .map(|key| Some(self.key(&role, key).to_owned()).filter(|value| !value.is_empty()));
-            let env = bad.map(|bad| (format!("{role}.env"), format!("{} {bad}", self.key(&role, "env"))));
-            self.plan.settings.extend(next.map(|run| (format!("{role}.run"), run)).into_iter().chain(env));
+        for role in self.roles_with("next") {
+            let is_unsaid =
+                self.objects.is_none() && ["", "derived"].contains(&self.key("workload", "rollout"));
+            if is_unsaid && self.replicas(&role) > 1 {
+                self.plan.settings.insert("workload.rollout".to_owned(), "rolling".to_owned());
+            }
+            self.plan.settings.insert(format!("{role}.run"), self.key(&role, "next").to_owned());
         }
+        Self::new(self.plan, self.declared)
+    }
+
+    /// The version in which `role` has its `bad-env`.
+    #[must_use]
+    pub fn misconfigured(mut self, role: &str) -> Self {
+        let variables = format!("{} {}", self.key(role, "env"), self.key(role, "bad-env"));
+        self.plan.settings.insert(format!("{role}.env"), variables);
         Self::new(self.plan, self.declared)
     }
 
@@ -201,9 +226,17 @@ pub fn compare(old: Description, new: &Description, skipped: &[PathBuf]) -> Resu
     let changed = Vec::from_iter(
         names.iter().zip(&all).filter(|(_, own)| !own.words.is_empty()).map(|(name, _)| *name),
     );
+    let mut unapplied = declared::unapplied([old, new], &changed, &skipped);
+    let is_for_later = |name: &&&str| rollout::hook(new, name) == Some(Hook::Rollback);
+    unapplied.extend(
+        changed
+            .iter()
+            .filter(is_for_later)
+            .map(|name| format!("the new {name}: a rollback runs the old version's hooks")),
+    );
     Ok(Comparison {
         differences: names.iter().zip(&all).filter_map(sentence).collect(),
-        unapplied: declared::unapplied([old, new], &changed, &skipped),
+        unapplied,
         lines: contents::added_lines(&pairs, &skipped),
         plan,
         change,

@@ -17,12 +17,14 @@ mod stories;
 #[cfg(test)]
 mod tests;
 mod ties;
+mod upgrade;
 mod values;
 mod workload;
 
 pub(super) use fit::Cluster;
 pub(super) use sources::are_manifests;
 pub use stories::{STORIES, Story};
+pub use upgrade::RandomLines;
 pub use values::as_values;
 
 use crate::Selection;

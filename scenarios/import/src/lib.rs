@@ -49,6 +49,8 @@ pub struct Selection {
     pub zones: Option<u32>,
     /// For the old version of a change, the new one. It takes that one's release name, and leaves its images alone.
     pub successor: Option<PathBuf>,
+    /// For either version of a change, what both share.
+    pub change: Option<change::RandomLines>,
 }
 
 /// The services of a compose file that can run here.
@@ -156,6 +158,9 @@ impl Project {
         cluster.iter_mut().try_for_each(|cluster| cluster.fit(&mut services, &mut notes))?;
         service::check_roles(&services)?;
         let whole = files::whole(&path);
+        for service in services.iter_mut().filter(|_| arguments.change.is_some()) {
+            service.deployment.ignored.retain(|key| key != change::UPDATE_CONFIG);
+        }
         notes.extend(notes::differences(&services, &ignored));
         services.iter().for_each(|service| service.note_env_file(&outside));
         let hidden = outside.hidden(&secrets::project_names(name.as_deref(), &whole));

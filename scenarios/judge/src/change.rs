@@ -26,7 +26,7 @@ mod tables;
 mod trials;
 
 pub use finding::{Answer, Clues, Finding, Harm, News, Question, Stage, StageKind};
-pub use model::{Change, Container, Group, Kind, Requirement, SETTING, Unit, Update, Version};
+pub use model::{Change, Container, Group, Hook, Kind, Requirement, SETTING, Unit, Update, Version};
 pub use platform::{Disk, Platform, Status};
 
 use crate::Shell;

@@ -188,7 +188,8 @@ pub(crate) fn brief(response: &HttpResponse) -> String {
         text = html::Page::of(&text).gist().into();
     }
     let words = Vec::from_iter(text.split_whitespace().take(BRIEF_LETTERS)).join(" ");
-    format!("{} {}", status(response), cut(&words, BRIEF_LETTERS)).trim_end().to_owned()
+    let words = words.strip_prefix(&format!("{} ", response.status)).unwrap_or(&words);
+    format!("{} {}", status(response), cut(words, BRIEF_LETTERS)).trim_end().to_owned()
 }
 
 /// The first `letters` of `text`. A secret that is cut is concealed only before the ellipsis.

@@ -28,7 +28,7 @@ impl<'a> Hand<'a> {
         let (kinds, places) = match &fault.harm {
             Harm::OpenOn { kinds, on } if on.is_empty() => (from.prey.that_matter(kinds), roles(from)),
             Harm::OpenOn { kinds, on } => (from.prey.that_matter(kinds), on.clone()),
-            Harm::One(_) | Harm::Open(_) => (Vec::new(), Vec::new()),
+            Harm::One(_) | Harm::Open(_) | Harm::Change(_) => (Vec::new(), Vec::new()),
         };
         let moments = match &fault.when {
             When::After { event, .. } => {

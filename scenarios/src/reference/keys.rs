@@ -65,7 +65,7 @@ pub fn keys(stack: &dyn Stack) -> Vec<Key> {
         key(
             "fault",
             "a fault",
-            Shape::List(fault()),
+            Shape::List(fault(stack)),
             "fault = [{ at = \"20s\", for = \"5s\", inject.crash = { role = \"queue\" } }]",
         ),
         key(
@@ -208,7 +208,7 @@ fn variant(stack: &dyn Stack, settings: Shape) -> Key {
     )
 }
 
-fn key(name: &str, why: &str, shape: Shape, example: &str) -> Key {
+pub(super) fn key(name: &str, why: &str, shape: Shape, example: &str) -> Key {
     let (name, why, example) = (name.to_owned(), why.to_owned(), example.to_owned());
     Key { name, why, shape, needed: false, default: None, example }
 }
@@ -218,7 +218,7 @@ fn written_or(words: &'static str, number: Shape) -> Shape {
 }
 
 impl Key {
-    fn needed(mut self) -> Self {
+    pub(super) fn needed(mut self) -> Self {
         self.needed = true;
         self
     }
@@ -230,7 +230,7 @@ impl Key {
         self
     }
 
-    fn or(mut self, default: impl Into<String>) -> Self {
+    pub(super) fn or(mut self, default: impl Into<String>) -> Self {
         self.default = Some(default.into());
         self
     }
@@ -347,7 +347,7 @@ fn settings(stack: &dyn Stack) -> Vec<Key> {
 }
 
 /// Text that lists assignments can also be a table.
-fn of_program(setting: &Setting) -> Key {
+pub(super) fn of_program(setting: &Setting) -> Key {
     let mut key = of_setting(setting);
     if setting.name == "env" {
         let assignments = Shape::Map(Box::new(Shape::Text));
@@ -394,7 +394,7 @@ fn part<T: Part>(whys: &[(&str, &str)]) -> Shape {
     Shape::Table(defaults.into_iter().map(field).collect())
 }
 
-fn fault() -> Vec<Key> {
+fn fault(stack: &dyn Stack) -> Vec<Key> {
     let times = Shape::Written("a duration, a range such as `20s..40s`, or `any`");
     vec![
         key("name", "name, which also selects its random numbers", Shape::Text, "name = \"feed\""),
@@ -418,7 +418,7 @@ fn fault() -> Vec<Key> {
         key(
             "inject",
             "the kind of fault and its targets",
-            inject(),
+            inject(stack),
             "inject.power-loss = { domain = \"power=A\" }",
         )
         .needed(),
@@ -483,7 +483,7 @@ fn trigger() -> Vec<Key> {
     event().into_iter().chain(others).collect()
 }
 
-fn inject() -> Shape {
+fn inject(stack: &dyn Stack) -> Shape {
     let mut words: Vec<String> = kinds::open().map(|kind| kind.word.to_owned()).collect();
     words.extend(Group::ALL.map(|group| group.word().to_owned()));
     words.push("any".to_owned());
@@ -492,7 +492,11 @@ fn inject() -> Shape {
         let any = Shape::Choice(vec!["any".to_owned()]);
         key(kind.word, kind.why, Shape::Either(vec![any, Shape::Table(harm(kind))]), &example)
     });
-    Shape::Either(vec![Shape::Table(kinds.collect()), Shape::Choice(words), Shape::Texts])
+    Shape::Either(vec![
+        Shape::Table(kinds.chain(super::change::of(stack)).collect()),
+        Shape::Choice(words),
+        Shape::Texts,
+    ])
 }
 
 fn harm(kind: &Kind) -> Vec<Key> {

@@ -2,6 +2,7 @@
 
 use super::World;
 use super::cause::{self, When};
+use super::change::{self, CHANGE, Change};
 use crate::diagnostics::Diagnostic;
 use crate::kinds::{self, FieldKind, FieldValue, Group, Hits, Kind};
 use crate::section::{Section, unknown};
@@ -57,6 +58,8 @@ pub enum Harm {
         /// Roles, of which it hits one node, or `where it happened`. Empty for all roles but the clients'.
         on: Vec<String>,
     },
+    /// Roles get new versions.
+    Change(Change),
 }
 
 /// Kind, target and fields.
@@ -105,7 +108,7 @@ impl Harm {
     pub(crate) fn is_where_it_happened(&self) -> bool {
         let injection = match self {
             Self::One(injection) => injection,
-            Self::Open(_) => return false,
+            Self::Open(_) | Self::Change(_) => return false,
             Self::OpenOn { on, .. } => return on.iter().any(|place| place == WHERE_IT_HAPPENED),
         };
         match &injection.targets {
@@ -118,16 +121,14 @@ impl Harm {
     pub fn kind(&self) -> Option<&'static str> {
         match self {
             Self::One(injection) => Some(injection.kind),
+            Self::Change(_) => Some(CHANGE),
             Self::Open(_) | Self::OpenOn { .. } => None,
         }
     }
 
     /// The name for faults without a name.
     fn word(&self) -> &'static str {
-        match self {
-            Self::One(injection) => injection.kind,
-            Self::Open(_) | Self::OpenOn { .. } => ANY,
-        }
+        self.kind().unwrap_or(ANY)
     }
 }
 
@@ -152,6 +153,7 @@ pub(super) fn read(
     duration_ns: Option<u64>,
     stack: &dyn Stack,
     worlds: &[World],
+    settings: &BTreeMap<String, String>,
 ) -> Vec<FaultSpec> {
     let mut faults: Vec<FaultSpec> = Vec::new();
     let mut counts: BTreeMap<&'static str, u32> = BTreeMap::new();
@@ -166,7 +168,10 @@ pub(super) fn read(
         if let (Some(when), Some(length), Some(duration_ns)) = (&when, &length, duration_ns) {
             check_times(&section, when, length, duration_ns);
         }
-        let harm = placed(&section, harm(&section, worlds), worlds);
+        let harm = match change::is_in(&section) {
+            true => change::read(&section, stack, settings).map(Harm::Change),
+            false => placed(&section, harm(&section, worlds), worlds),
+        };
         section.finish();
         let Some(harm) = harm else { continue };
         let word = harm.word();
@@ -183,7 +188,7 @@ pub(super) fn read(
         if let (Some(when), Some(length)) = (when, length) {
             check_place(&section, &harm, when.get_ref());
             causes.push(when.span());
-            faults.push(FaultSpec {
+            let fault = FaultSpec {
                 name: own,
                 why: why.map(Spanned::into_inner),
                 when: when.into_inner(),
@@ -191,7 +196,11 @@ pub(super) fn read(
                 chance: chance.map_or(1.0, Spanned::into_inner),
                 times: times.map_or(Between::exactly(1), Spanned::into_inner),
                 harm,
-            });
+            };
+            if let (Harm::Change(change), Some(duration_ns)) = (&fault.harm, duration_ns) {
+                change::check(&section, &fault, change, duration_ns);
+            }
+            faults.push(fault);
         }
     }
     cause::check_names(root, &faults, &causes);

@@ -1,10 +1,13 @@
 //! Makes the run that rehearses a change, and turns what it records into answers.
 
 mod places;
+mod questions;
 mod summary;
 mod words;
 
 pub use places::Sources;
+pub(crate) use questions::without_load;
+pub use questions::{Subject, subject};
 
 use crate::answer::{Answer, Broken, Outcome};
 use crate::seen::Watching;
@@ -14,6 +17,7 @@ use anyhow::Result;
 use invariants::outcomes::Severity;
 use judge::change::{self, Change, Finding, Harm, News, Question, StageKind};
 use sim::history::Fact;
+use sim::plan::Plan;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -37,13 +41,15 @@ pub struct Rehearsal {
     pub run: Option<String>,
     answers: Vec<change::Answer>,
     migration: Vec<String>,
+    /// The columns that the versions fill differently.
+    columns: Vec<String>,
     safe_order: Option<Vec<String>>,
 }
 
 impl System<'_> {
-    /// Rehearses `change`, whose versions the plan has. `on` hears what is being done.
-    pub fn rehearse(&self, change: &Change, on: &(dyn Fn(&str) + Sync)) -> Result<Rehearsal> {
-        let plan = change::rehearsing(&crate::costs::without(&self.plan), change);
+    /// Rehearses `change`, whose versions `plan` has. `on` hears what is being done.
+    pub fn rehearse(&self, plan: &Plan, change: &Change, on: &(dyn Fn(&str) + Sync)) -> Result<Rehearsal> {
+        let plan = change::rehearsing(&crate::costs::without(plan), change);
         let ((results, arriving), stop) = (mpsc::channel(), &Arc::new(AtomicBool::new(false)));
         let mut watching = Watching::for_script(&plan, &self.idle);
         watching.results = Some(results);
@@ -86,6 +92,12 @@ impl Rehearsal {
             News::Warning(text) if self.warnings.contains(&text) => {}
             News::Warning(text) => self.warnings.push(text),
             News::Differences(all) => self.differences = all,
+            News::Columns(columns) => {
+                self.differences.extend((!columns.is_empty()).then(|| {
+                    format!("the stores: other values in {}", crate::logs::short(&columns.join(", ")))
+                }));
+                self.columns = columns;
+            }
             News::Migration(statements) => self.migration = statements,
             News::SafeOrder(order) => self.safe_order = Some(order),
             News::Answer(answer) => self.answers.push(*answer),

@@ -56,10 +56,15 @@ impl Layout<'_> {
 
     fn questions(&self) -> Vec<Question> {
         if crate::cluster::is_cluster(self.plan) {
-            return crate::cluster::all(self.plan, self.links, self.ready_ns);
+            return [
+                crate::cluster::all(self.plan, self.links, self.ready_ns),
+                crate::change::without_load(self.plan),
+            ]
+            .concat();
         }
         let mut all: Vec<Question> = self.roles.iter().flat_map(|role| of_roles::all(self, role)).collect();
         all.extend(self.own().flat_map(|role| of_links::all(self, role)));
+        all.extend(crate::change::without_load(self.plan));
         all.extend(of_clusters::all(self));
         all.extend(of_system::all(self));
         all.sort_by_key(|question| question.kind);
@@ -140,7 +145,9 @@ pub fn possible(plan: &Plan, start: Option<&Start>) -> Vec<Question> {
 /// Marks a question on whose target no request depends. It is still asked if it could fail: a store may lose probe keys, and
 /// a health check or a cluster may need what no request does.
 fn mark_untested(plan: &Plan, start: &Start, question: &mut Question) {
-    if crate::cluster::stand_ins::Witness::marks(plan, (&start.usage, &start.links), question) {
+    if question.is_skipped
+        || crate::cluster::stand_ins::Witness::marks(plan, (&start.usage, &start.links), question)
+    {
         return;
     }
     let (usage, roles) = (&start.usage, &question.roles);

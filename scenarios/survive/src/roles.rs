@@ -196,11 +196,6 @@ pub fn all(plan: &Plan) -> Vec<Role> {
     roles
 }
 
-/// A role whose `next` version no question of a survey would run.
-pub fn with_unused_next(plan: &Plan) -> Option<Role> {
-    all(plan).into_iter().find(|role| role.has_next_version && (role.is_once || Setup::of(plan).is_some()))
-}
-
 /// The roles that serve: neither programs that run once, nor those in `idle`.
 pub fn serving(plan: &Plan, idle: &BTreeSet<String>) -> Vec<Role> {
     all(plan).into_iter().filter(|role| !role.is_once && !idle.contains(&role.name)).collect()

@@ -224,6 +224,7 @@ pub(crate) const PROGRAM: &[Setting] = &[
         "reload",
         "a line for a shell that lets it read its files again, after `survive --from` has pushed new ones",
     ),
+    text("changes", "the names of its faults with `inject.change`, as plans have them"),
     text("next", "the command of its next version, which `survive` upgrades to and rolls back"),
     text("next-during", "when a process that starts runs `next`, such as `20s..50s`"),
     text("bad-env", "a bad configuration: variables that replace those of `env`"),

@@ -3,6 +3,8 @@
 //! `hogwash-linux` runs the programs, and `hogwash-clients` sends them requests. This crate re-exports both.
 
 #[cfg(not(live))]
+mod changes;
+#[cfg(not(live))]
 mod command;
 #[cfg(not(live))]
 pub mod costs;

@@ -11,7 +11,7 @@ use crate::effects::{self, Judge};
 use crate::facts;
 use crate::keys::PROGRAM;
 use crate::starts::{Extent, Preparation, StartCache, Starts};
-use crate::{fleet, kube, lessons, rehearsal};
+use crate::{changes, fleet, kube, lessons, rehearsal};
 use program::Keys;
 use sim::fs::FileSystem;
 use sim::node;
@@ -173,10 +173,14 @@ impl<S: Stack> Stack for Hosting<S> {
             let cannot = |reason| CannotRun { program: "the users".to_owned(), reason };
             (self.judge.check)(deployment).map_err(cannot)?;
         }
-        deployment
-            .nodes
-            .iter()
-            .try_for_each(|node| self.keys(deployment, node).check(self.sources.as_deref()))
+        for node in &deployment.nodes {
+            self.keys(deployment, node).check(self.sources.as_deref())?;
+            for name in changes::of_role(deployment, &node.role) {
+                self.keys(&changes::apply(deployment, self, &node.role, &name), node)
+                    .check(self.sources.as_deref())?;
+            }
+        }
+        Ok(())
     }
 
     fn prepare(
@@ -201,7 +205,10 @@ impl<S: Stack> Stack for Hosting<S> {
         })
     }
 
-    fn boot(&self, process: Process) -> Task {
+    fn boot(&self, mut process: Process) -> Task {
+        for name in changes::reached(&process) {
+            process.deployment = changes::apply(&process.deployment, self, &process.node.role, &name).into();
+        }
         let role = &process.node.role;
         kube::begin(&process.deployment);
         if kube::is_built_in(&process.deployment, role) {

@@ -1,6 +1,7 @@
 //! Flags for compose files.
 
 use clap::Args;
+use import::change::RandomLines;
 use import::{Images, Project, Selection};
 use std::path::{Path, PathBuf};
 
@@ -35,7 +36,7 @@ impl ComposeArgs {
         path: &Path,
         sources: &images::Sources,
         is_to_run: bool,
-        successor: Option<&Path>,
+        change: Option<(&RandomLines, Option<&Path>)>,
     ) -> anyhow::Result<Project> {
         let Self { files, profile, without, build, hosts, zones } = self;
         let selection = Selection {
@@ -44,7 +45,8 @@ impl ComposeArgs {
             without: without.clone(),
             hosts: *hosts,
             zones: *zones,
-            successor: successor.map(Path::to_owned),
+            successor: change.and_then(|(_, successor)| successor).map(Path::to_owned),
+            change: change.map(|(random, _)| random.clone()),
         };
         Project::read_with(path, &selection, Some(Images { sources, may_build: *build && is_to_run }))
     }

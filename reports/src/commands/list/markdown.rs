@@ -167,6 +167,10 @@ fn faults(text: &mut String, kinds: &[Key]) {
             entry(text, key, 0, &mut BTreeSet::new());
         }
     }
+    for kind in kinds.iter().filter(|key| KINDS.iter().all(|kind| kind.word != key.name)) {
+        let _ = writeln!(text, "\n## `{}`\n\n{}\n", kind.name, paragraph(&kind.why));
+        kind.shape.keys().iter().for_each(|key| entry(text, key, 0, &mut BTreeSet::new()));
+    }
 }
 
 fn laws(text: &mut String, stack: &dyn Stack) {

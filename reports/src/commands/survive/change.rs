@@ -5,16 +5,19 @@ use super::{SurviveArgs, again, call, despite, files, judge, open, say, show};
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::survive::{Rollout, Survey, UNMATCHED};
-use ::judge::change::Unit;
+use ::judge::change::{Change, Unit};
 use anyhow::{Context, Result, anyhow, ensure};
-use import::change::{Checkout, Comparison, Description, compare};
+use import::change::{Checkout, Comparison, Description, RandomLines, compare};
 use sim::text::harmless;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use survive::answer::Answer;
-use survive::change::Sources;
+use survive::change::{Rehearsal, Sources, Subject, subject};
+use survive::question::Question;
 use survive::shards::About;
 use survive::start::Start;
+use survive::system::System;
 
 /// One run has all questions, so it may take longer than a survey's.
 const CPU_MAX: Duration = Duration::from_secs(3600);
@@ -66,8 +69,10 @@ fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versio
     );
     let checkout = (!Path::new(from).exists()).then(|| Checkout::new(system, from, &skipped)).transpose()?;
     let earlier = old_arguments(arguments, from, checkout.as_ref())?;
-    let mut new = described_as(program, arguments, None)?;
-    let mut old = described_as(program, &earlier, Some(system)).context("the old version can't be read")?;
+    let random = &RandomLines::default();
+    let mut new = described_as(program, arguments, Some((random, None)))?;
+    let mut old = described_as(program, &earlier, Some((random, Some(system))))
+        .context("the old version can't be read")?;
     checkout.iter().for_each(|checkout| checkout.redirect(&mut old.plan));
     for (word, version) in [("old", &old), ("new", &new)] {
         let stand_ins = survive::cluster::stand_ins::all(&version.plan);
@@ -87,11 +92,14 @@ fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versio
         let description = Description::new(version.plan.clone(), version.declared.clone());
         if let Some(dump) = &arguments.dump { description.with_dump(dump) } else { Ok(description) }
     };
-    let next = if is_same(Path::new(&earlier.system), system) {
-        description(&new)?.next()
-    } else {
-        description(&new)?
-    };
+    let mut next = description(&new)?;
+    if is_same(Path::new(&earlier.system), system) {
+        // A bad configuration would hide what the next version does.
+        next = match next.roles_with("next").is_empty() {
+            true => next.roles_with("bad-env").iter().fold(next, |next, role| next.misconfigured(role)),
+            false => next.next(),
+        };
+    }
     let mut comparison = compare(description(&old)?, &next, &skipped)?;
     let shared = arguments.compose.files.iter().filter(|file| earlier.compose.files.contains(file));
     comparison.unapplied.extend(shared.map(|file| {
@@ -130,6 +138,66 @@ fn say_unusable(why: &str, new: &Described) {
     eprintln!("next: {next}");
 }
 
+fn run(
+    program: &Program,
+    system: &mut System<'_>,
+    Comparison { plan, change, .. }: &Comparison,
+) -> Result<Rehearsal> {
+    if !change.units.iter().any(Unit::is_changed) {
+        return Ok(Rehearsal::default());
+    }
+    let usual = std::mem::replace(&mut system.budget.cpu, program.common.cpu_limit.unwrap_or(CPU_MAX));
+    let rehearsal = system.rehearse(plan, change, &|what| say(program, &format!("{} …", harmless(what))));
+    system.budget.cpu = usual;
+    rehearsal
+}
+
+/// Rehearses the `next` and `bad-env` that a survey has `asked` about, and adds that to its `answers`.
+pub(super) fn amend(
+    program: &Program,
+    arguments: &SurviveArgs,
+    system: &mut System<'_>,
+    described: &Described,
+    asked: &[Question],
+    answers: &mut [Answer],
+) -> Result<()> {
+    let plan = &described.plan;
+    let is_answered =
+        |question: &&Question| answers.iter().any(|answer| answer.id == question.id && !answer.has_stand_ins);
+    let asked = Vec::from_iter(asked.iter().filter(|_| system.may_record()).filter(is_answered));
+    for own in BTreeSet::from_iter(asked.iter().filter_map(|question| subject(plan, question))) {
+        let old = || Description::new(plan.clone(), described.declared.clone());
+        let (new, only) = match &own {
+            Subject::Next => (old().next(), Vec::new()),
+            Subject::BadEnv(role) => (old().misconfigured(role), vec!["change:rollout".to_owned()]),
+        };
+        let mut comparison = compare(old(), &new, std::slice::from_ref(&program.common.store));
+        let mut rehearsal = Rehearsal::default();
+        match &mut comparison {
+            Ok(comparison) => {
+                (comparison.change.only, comparison.change.is_thorough) = (only, arguments.all);
+                outline(comparison).iter().for_each(|line| say(program, line));
+                rehearsal = run(program, system, comparison)?;
+                rehearsal.add_gaps(&comparison.unapplied);
+            }
+            Err(why) => rehearsal.unusable = Some(why.to_string()),
+        }
+        let (both, change) =
+            comparison.map_or((plan.clone(), Change::default()), |own| (own.plan, own.change));
+        for question in asked.iter().filter(|question| subject(plan, question).as_ref() == Some(&own)) {
+            for answer in answers.iter_mut().filter(|answer| answer.id == question.id) {
+                rehearsal.amend(
+                    answer,
+                    question.kind,
+                    &change,
+                    &Sources { plan: &both, added: &[], checkout: None },
+                );
+            }
+        }
+    }
+    Ok(())
+}
+
 pub(super) fn rehearse(
     program: &Program,
     arguments: &SurviveArgs,
@@ -150,10 +218,7 @@ pub(super) fn rehearse(
     files::make_folders(&files::files_of(arguments))?;
     let Some(mut opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
     let (mut notes, is_changed) = (opened.notes(), change.units.iter().any(Unit::is_changed));
-    opened.system.plan = comparison.plan.clone();
-    opened.system.budget.cpu = program.common.cpu_limit.unwrap_or(CPU_MAX);
-    let tell = |what: &str| say(program, &format!("{} …", harmless(what)));
-    let mut rehearsal = if is_changed { opened.system.rehearse(change, &tell)? } else { Default::default() };
+    let mut rehearsal = run(program, &mut opened.system, &comparison)?;
     let logs = |run| format!("all that the programs say: {} events {run} --kind note", call(program));
     notes.extend(rehearsal.run.clone().map(logs));
     if let Some(why) = &rehearsal.unusable {

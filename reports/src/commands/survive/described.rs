@@ -3,7 +3,7 @@
 use super::{SurviveArgs, costs, say, say_notes};
 use crate::program::Program;
 use anyhow::{Result, bail};
-use import::change::Declared;
+use import::change::{Declared, RandomLines};
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
@@ -35,11 +35,11 @@ pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<De
     described_as(program, arguments, None)
 }
 
-/// With a `successor`, it is the old version of that system.
+/// For a version of a `change`: what both share, and for the old one the path of the new.
 pub(super) fn described_as(
     program: &Program,
     arguments: &SurviveArgs,
-    successor: Option<&Path>,
+    change: Option<(&RandomLines, Option<&Path>)>,
 ) -> Result<Described> {
     let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
@@ -47,7 +47,7 @@ pub(super) fn described_as(
     let (mut is_guessed, mut file) = (false, path.to_owned());
     let is_imported = import::is_compose(path) || import::is_kubernetes(path);
     let scenario = if is_imported {
-        let mut project = arguments.compose.project(path, &program.images, !arguments.list, successor)?;
+        let mut project = arguments.compose.project(path, &program.images, !arguments.list, change)?;
         if !arguments.list {
             let built = match project.missing() {
                 Some(missing) => Err(anyhow::Error::msg(missing)),
@@ -77,6 +77,13 @@ pub(super) fn described_as(
         library::find(&arguments.system, stack)?
     };
     let mut settings = arguments.set.clone();
+    if matches!(change, Some((_, Some(_)))) {
+        // The new version has accepted them, so they may be those of a service that it adds.
+        let has_role = |role: &str| {
+            ["workload", "objectives"].contains(&role) || scenario.nodes.iter().any(|own| own.role == role)
+        };
+        settings.retain(|(name, _)| name.rsplit_once('.').is_none_or(|(role, _)| has_role(role)));
+    }
     let rules = arguments.rules.as_ref().filter(|path| path.exists());
     settings.extend(rules.map(|path| (programs::effects::RULES.to_owned(), path.display().to_string())));
     settings.extend(arguments.data_loss.map(|writes| ("workload.data-loss".to_owned(), writes.to_string())));

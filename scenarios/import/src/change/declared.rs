@@ -195,7 +195,7 @@ fn of_document(
                 let is_within = |path: &&Vec<String>| {
                     key.starts_with(&path[0]) && key.split('.').all(|part| path.iter().any(|own| own == part))
                 };
-                *key != "deploy.update_config" && paths.iter().any(is_within)
+                *key != super::UPDATE_CONFIG && paths.iter().any(is_within)
             };
             ignored.iter().filter(differs).cloned().collect()
         }

@@ -4,7 +4,7 @@ use super::differences::Differences;
 use super::{Description, contents, joined};
 use crate::files;
 use anyhow::{Context, Result, ensure};
-use judge::change::{Change, Container, Group, Kind, Unit, Update, Version};
+use judge::change::{Change, Container, Group, Hook, Kind, Unit, Update, Version};
 use programs::cluster::{self, Form, OBJECTS, Objects, Setup, Strategy, Workload};
 use sim::plan::{NodePlan, Plan};
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ const REQUESTS: [&str; 2] = ["traffic", "description"];
 const USERS: [&str; 8] =
     ["traffic", "description", "prepare", "folder", "published", "user", "password", "http-headers"];
 /// The keys of a role that the rehearsal replaces.
-const REPLACED: [&str; 5] = ["after", "next", "next-during", "bad-env", "bad-during"];
+const REPLACED: [&str; 6] = ["after", "changes", "next", "next-during", "bad-env", "bad-during"];
 
 /// `old`, with other names for the secrets that have another value in `new`.
 pub(super) fn with_own_secrets(mut old: Description, new: &Description) -> Description {
@@ -67,6 +67,7 @@ pub(super) fn plan(
     }
     for (unit, own) in change.units.iter_mut().zip(all) {
         let [is_old, is_new] = [old, new].map(|version| !version.roles(&unit.name).is_empty());
+        let is_new = is_new && unit.hook != Some(Hook::Rollback);
         let versions = [(Version::Old, is_old), (Version::New, is_new), (Version::Control, is_old && is_new)];
         for (version, _) in versions.into_iter().filter(|(_, exists)| *exists) {
             let same = unit.groups.get(&Version::Old).filter(|_| own.words.is_empty()).cloned();

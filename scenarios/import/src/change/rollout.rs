@@ -3,7 +3,7 @@
 use super::Description;
 use super::differences::Differences;
 use anyhow::{Context, Result, ensure};
-use judge::change::{Change, Kind, Unit, Update, Version};
+use judge::change::{Change, Hook, Kind, Unit, Update, Version};
 use programs::cluster::{self, Strategy, Workload};
 use std::collections::BTreeSet;
 
@@ -45,6 +45,7 @@ pub(super) fn derive(
             name: (*name).to_owned(),
             kind,
             update: update(versions, name, own, has_job),
+            hook: hook(version, name).filter(|_| kind == Kind::Job),
             is_stateful: kind == Kind::Store
                 || version.workload(name).is_some_and(has_own_data)
                 || is_machine && !version.key(name, "setup").is_empty(),
@@ -52,7 +53,8 @@ pub(super) fn derive(
             ..Unit::default()
         }
     };
-    let units = Vec::from_iter(names.iter().zip(all).zip(&ranks).map(unit));
+    let mut units = Vec::from_iter(names.iter().zip(all).zip(&ranks).map(unit));
+    repeat_jobs(new, &mut units);
     let requirement = |word: &str| {
         let known = "`rollback`, `resume`, `no-waits`, `links` or `known-values`";
         serde_json::from_value(word.into())
@@ -72,6 +74,32 @@ pub(super) fn derive(
     })
 }
 
+/// Adds the jobs that run although they haven't changed. Compose and hooks repeat all, but that tells something only with a new store.
+fn repeat_jobs(new: &Description, units: &mut [Unit]) {
+    let is_changed = units.iter().any(Unit::is_changed);
+    let has_new_store = units.iter().any(|unit| unit.kind == Kind::Store && unit.update == Update::Recreate);
+    for job in units.iter_mut().filter(|unit| unit.kind == Kind::Job) {
+        let is_repeated = new.objects.is_none()
+            || job.hook.is_some()
+            || !annotation(new, &job.name, "argocd.argoproj.io/hook").is_empty();
+        if is_repeated && has_new_store || is_changed && matches!(job.hook, Some(Hook::Rollback | Hook::Both))
+        {
+            job.update = Update::Recreate;
+        }
+    }
+}
+
+pub(super) fn hook(version: &Description, name: &str) -> Option<Hook> {
+    match ["upgrade", "rollback", "install"]
+        .map(|word| annotation(version, name, "helm.sh/hook").contains(word))
+    {
+        [true, true, _] | [_, true, true] => Some(Hook::Both),
+        [true, false, _] => Some(Hook::Upgrade),
+        [false, true, false] => Some(Hook::Rollback),
+        [false, false, _] => None,
+    }
+}
+
 fn annotation<'a>(version: &'a Description, name: &str, key: &str) -> &'a str {
     version.declared.value(name)["metadata"]["annotations"][key].as_str().unwrap_or_default()
 }
@@ -82,7 +110,7 @@ fn rank(version: &Description, name: &str, order: &[String]) -> [i64; 4] {
     let phase = match version.kind(name) {
         Kind::Store => -2,
         _ if helm.contains("post-upgrade") && !helm.contains("pre-upgrade")
-            || helm == "post-install"
+            || ["post-install", "post-rollback"].contains(&helm)
             || argo == "PostSync" =>
         {
             1

@@ -104,25 +104,32 @@ pub(super) fn release(chart: &Path) -> String {
 /// The objects at `path`. The `others` are patches or further objects, or for a chart values files.
 pub(super) fn read(
     path: &Path,
-    Selection { files: others, successor, .. }: &Selection,
+    Selection { files: others, successor, change, .. }: &Selection,
     overlay: &Overlay,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Object>> {
     let is_chart = path.join(CHART).is_file();
     let (values, others): (Vec<PathBuf>, Vec<PathBuf>) =
         others.iter().cloned().partition(|file| is_chart && !is_manifest(file));
+    let mut objects: Vec<Object> = Vec::new();
     let (sources, mut patches) = match Story::at(path) {
         Some((story, is_fixed)) => story.sources(is_fixed),
         None if is_chart => {
             let named = successor.as_ref().map(|new| rendered_folder(new).unwrap_or(new.clone()));
-            (vec![helm(&release(named.as_deref().unwrap_or(path)), path, &values, notes)?], Vec::new())
+            let (release, mut more) = (release(named.as_deref().unwrap_or(path)), Vec::new());
+            let mut render = |flags: &[&str]| helm(&release, path, &values, flags, notes);
+            let sources = Vec::from_iter(change.is_none().then(|| render(&[])).transpose()?);
+            if let Some(random) = change {
+                objects = random.objects(render, &mut more)?;
+            }
+            notes.extend(more);
+            (sources, Vec::new())
         }
         None => (sources(path, notes)?, Vec::new()),
     };
     for file in &others {
         patches.push(of_file(file)?);
     }
-    let mut objects: Vec<Object> = Vec::new();
     for (source, is_patch) in
         sources.into_iter().map(|one| (one, false)).chain(patches.into_iter().map(|one| (one, true)))
     {
@@ -146,7 +153,9 @@ pub(super) fn read(
     }
     // Helm runs these only on request, or at the end of a release.
     let is_dormant = |hooks: &String| {
-        hooks.split(',').all(|hook| ["test", "delete", "rollback"].iter().any(|word| hook.contains(word)))
+        hooks.split(',').all(|hook| {
+            hook.contains("test") || hook.contains("delete") || hook.contains("rollback") && change.is_none()
+        })
     };
     objects.retain(|object| {
         !object.root().at("metadata.annotations").labels().get("helm.sh/hook").is_some_and(is_dormant)
@@ -185,13 +194,14 @@ pub(super) fn helm(
     release: &str,
     chart: &Path,
     values: &[PathBuf],
+    flags: &[&str],
     notes: &mut Vec<String>,
 ) -> Result<Source> {
     let completed = Completed::of(&files::whole(chart))?;
     let differences = completed.as_ref().map(Completed::notes).unwrap_or_default();
     let folder = completed.as_ref().map_or_else(|| files::whole(chart), |completed| completed.folder.clone());
     let mut command = Command::new("helm");
-    command.arg("template").arg(release).arg(folder);
+    command.arg("template").arg(release).arg(folder).args(flags);
     for file in values {
         command.arg("--values").arg(file);
     }

@@ -108,6 +108,7 @@ impl Chart<'_> {
                 &sources::release(self.folder),
                 self.folder,
                 &[&self.files[..], std::slice::from_ref(&file)].concat(),
+                &[],
                 &mut Vec::new(),
             )
             .ok()

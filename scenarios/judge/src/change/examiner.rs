@@ -6,6 +6,7 @@ use super::rig::{Checkpoint, Rig};
 use super::trials::{Act, Trial};
 use super::{Answer, Finding, Harm, News, Question, StageKind, Version, tell};
 use crate::requests;
+use sim::history::Fact;
 use std::collections::BTreeSet;
 
 /// The most sentences about one answer.
@@ -57,6 +58,11 @@ impl Examiner {
             .findings
             .iter()
             .any(|one| one.stage.kind == StageKind::Finished && one.fails(&self.rig.change));
+        // The laws judge a replay of the run.
+        for one in answer.findings.iter().filter(|one| one.fails(&self.rig.change)) {
+            let detail = format!("{}, {}", one.stage.when, one.wrong.join("; "));
+            sim::node::record(Fact::Check { name: one.subject.clone(), ok: false, detail });
+        }
         tell(&News::Answer(answer.into()));
         fails
     }

@@ -33,6 +33,8 @@ pub enum Harm {
     Link,
     /// The versions differ in a value, and the stage has that of neither.
     ThirdValue,
+    /// The new version alone gives an empty field or list where the old one gives values.
+    Emptied,
 }
 
 impl Harm {
@@ -48,7 +50,7 @@ impl Harm {
             Self::NoResume => Some(Requirement::Resume),
             Self::Waits => Some(Requirement::NoWaits),
             Self::Link => Some(Requirement::Links),
-            Self::ThirdValue => Some(Requirement::KnownValues),
+            Self::ThirdValue | Self::Emptied => Some(Requirement::KnownValues),
             _ => None,
         }
     }
@@ -139,6 +141,12 @@ impl Finding {
         }
     }
 
+    /// Whether it keeps the first new replicas from getting ready, while old ones still serve.
+    pub fn stops_rollout(&self, change: &Change) -> bool {
+        let is_rolled = change.units.iter().any(|unit| unit.name == self.subject && unit.is_rolling());
+        is_rolled && self.stage.when == super::trials::FINISHED
+    }
+
     /// The line of the rules file that accepts it.
     pub fn accepting(&self) -> String {
         invariants::outcomes::accepting(&self.harm.word(), "the change", &self.subject)
@@ -193,6 +201,8 @@ pub enum News {
     Warning(String),
     /// What the versions do differently, each alone.
     Differences(Vec<String>),
+    /// The columns of both versions in which they store different values, each alone.
+    Columns(Vec<String>),
     /// The statements with which the new version changes the databases at its start.
     Migration(Vec<String>),
     /// An order of the changed services in which no partial rollout fails.

@@ -53,6 +53,18 @@ pub enum Update {
     },
 }
 
+/// When Helm runs a job, beside an installation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Hook {
+    /// In an upgrade.
+    Upgrade,
+    /// Only in a rollback.
+    Rollback,
+    /// In both.
+    Both,
+}
+
 /// A kind of warning that the team wants to fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -113,6 +125,8 @@ pub struct Unit {
     pub groups: BTreeMap<Version, Group>,
     /// How it gets its new version.
     pub update: Update,
+    /// When it runs, if it is a hook. Other jobs run whenever their version is deployed.
+    pub hook: Option<Hook>,
     /// Whether each replica has data of its own. Then all of them run in every trial, and never beside their successors.
     pub is_stateful: bool,
     /// Units start by rising step. Nothing orders those of one step.
@@ -146,7 +160,10 @@ pub struct Change {
 impl Change {
     /// Whether it only changes configuration, and restarts nothing.
     pub fn is_push(&self) -> bool {
-        self.units.iter().filter(|unit| unit.is_changed()).all(|unit| unit.update == Update::Push)
+        self.units
+            .iter()
+            .filter(|unit| unit.is_changed() && unit.hook != Some(Hook::Rollback))
+            .all(|unit| unit.update == Update::Push)
     }
 
     /// The value of [`SETTING`]. References to secrets are escaped, since their values could break the JSON.

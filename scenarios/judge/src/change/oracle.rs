@@ -6,6 +6,7 @@ use invariants::outcomes::Fields;
 use std::collections::{BTreeMap, BTreeSet};
 
 const NULL: &str = "null";
+const EMPTY: [&str; 4] = [NULL, "", "[]", "{}"];
 /// The most values that a sentence names, and the most letters of each.
 const NAMED_MAX: usize = 3;
 const LETTERS_MAX: usize = 60;
@@ -75,7 +76,7 @@ impl Places {
         let mut all = Values::default();
         let values =
             self.0.iter().filter(|(place, _)| !left_out.contains(*place)).flat_map(|(_, values)| &values.0);
-        for (value, count) in values.filter(|(value, _)| ![NULL, "", "[]", "{}"].contains(&value.as_str())) {
+        for (value, count) in values.filter(|(value, _)| !EMPTY.contains(&value.as_str())) {
             *all.0.entry(value.clone()).or_default() += count;
         }
         all
@@ -229,6 +230,29 @@ impl References<'_> {
         old.places.differing(&new.places).iter().filter_map(words).collect()
     }
 
+    /// A field that the new version still has, but leaves empty. Such a loss would else become the reference.
+    pub(super) fn emptied(&self) -> Option<Difference> {
+        let (new, vanished) = (
+            &self.new.filter(|new| new.status == self.old.status && new.class() == 2)?.places,
+            self.vanished(),
+        );
+        new.0.iter().find_map(|(place, now)| {
+            let is_within = |own: &str| {
+                place == super::pass::WHOLE
+                    || own
+                        .strip_prefix(place)
+                        .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+            };
+            (!now.is_empty() && now.0.keys().all(|value| EMPTY.contains(&value.as_str()))).then_some(())?;
+            let before = self.old.places.0.iter().filter(|(own, _)| is_within(own));
+            let lost = before
+                .map(|(_, values)| values.combined(&vanished, usize::min))
+                .find(|lost| !lost.is_empty())?;
+            let text = format!("`{place}` is empty, and the old version gives {}", lost.words());
+            Some(Difference::new(Harm::Emptied, place, text))
+        })
+    }
+
     /// The stable values that only the old version shows.
     pub(super) fn vanished(&self) -> Values {
         let new = self.new.filter(|new| !new.is_page).unwrap_or(self.old);
@@ -250,6 +274,14 @@ pub(super) fn lost_rows([old, new]: [&Places; 2], got: &Places) -> Vec<Differenc
         })
     };
     old.0.iter().filter_map(lost).collect()
+}
+
+/// The columns in which both runs of the new version store the same, and the old one as many other values.
+pub(super) fn changed_columns(old: &Places, [new, repeat]: [&Places; 2]) -> Vec<String> {
+    let count = |places: &Places, place: &str| places.at(place).0.values().sum::<usize>();
+    let is_changed =
+        |place: &String| count(old, place) == count(new, place) && new.at(place) == repeat.at(place);
+    old.differing(new).into_iter().filter(is_changed).collect()
 }
 
 #[cfg(test)]
@@ -288,6 +320,21 @@ mod tests {
         assert_eq!(worst(&old, None, &broken), Some(Harm::Fails));
         assert_eq!(worst(&old, Some(&broken), &broken), None);
         assert_eq!(worst(&outcome(404, "{}"), None, &old), None);
+    }
+
+    #[test]
+    fn a_field_that_is_left_empty_is_no_intended_change_but_one_that_is_dropped_or_moved_is() {
+        let old = outcome(200, r#"{"name": "tea", "tags": [{"id": 7}]}"#);
+        for (new, expected) in [
+            (r#"{"name": null, "tags": [{"id": 7}]}"#, Some("name")),
+            (r#"{"name": "tea", "tags": []}"#, Some("tags")),
+            (r#"{"name": null, "title": "tea", "note": ""}"#, None),
+        ] {
+            let new = outcome(200, new);
+            let references =
+                References { old: &old, new: Some(&new), repeat: None, volatile: &BTreeSet::new() };
+            assert_eq!(references.emptied().map(|one| one.place).as_deref(), expected);
+        }
     }
 
     #[test]

@@ -24,6 +24,9 @@ const LATE: Duration = Duration::from_secs(10);
 /// The most operations that are repeated, and the most fields that are left out of each.
 const WORN_MAX: usize = 8;
 
+/// The place of an answer that has no fields.
+pub(super) const WHOLE: &str = "the answer";
+
 /// Which request an outcome belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Slot {
@@ -64,8 +67,7 @@ pub(super) struct Pass {
 pub(super) fn places(response: Option<&HttpResponse>, calls: &[Entry]) -> Places {
     let mut places = Places::default();
     // A mismatch without a place is a failed request.
-    let named =
-        |(path, value): (String, _)| (if path.is_empty() { "the answer".to_owned() } else { path }, value);
+    let named = |(path, value): (String, _)| (if path.is_empty() { WHOLE.to_owned() } else { path }, value);
     places.add("", response.into_iter().flat_map(requests::values).map(named).collect());
     for Entry { part, fields, .. } in calls {
         places.add("calls", vec![(String::new(), Some(part.name().to_owned()))]);

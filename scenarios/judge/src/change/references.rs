@@ -132,6 +132,28 @@ impl Book {
         self.script.reads(self.script.cuts.end).into_iter().filter_map(words).collect()
     }
 
+    /// The first read whose data the new version leaves out.
+    pub(super) fn emptied(&self) -> Option<Finding> {
+        self.script.reads(self.script.cuts.full).into_iter().find_map(|request| {
+            let Difference { harm, text, .. } = self.references(main_slot(request))?.emptied()?;
+            let stage =
+                Stage { kind: StageKind::Finished, when: "in the new version".to_owned(), is_reached: true };
+            Some(Finding {
+                harm,
+                subject: self.script.name(request),
+                stage,
+                wrong: vec![text],
+                clues: Clues::default(),
+            })
+        })
+    }
+
+    /// The columns that the versions fill differently.
+    pub(super) fn changed_columns(&self) -> Option<Vec<String>> {
+        let [new, repeat] = self.new.as_ref()?;
+        Some(oracle::changed_columns(self.old.rows()?, [new.rows()?, repeat.rows()?]))
+    }
+
     /// All differences of `pass`, in their order.
     pub(super) fn mismatches(&self, pass: &Pass, change: &Change) -> Vec<Mismatch> {
         let mut all = Vec::new();

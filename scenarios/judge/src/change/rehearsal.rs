@@ -10,7 +10,7 @@ use super::{
     Answer, Change, Finding, Harm, Kind, News, Platform, Question, StageKind, Unit, Update, Users, Version,
 };
 use super::{migrations, tables, tell};
-use crate::{Shell, settings};
+use crate::{Failure, Shell, settings};
 use Version::{New, Old};
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -58,8 +58,12 @@ pub(super) async fn run(
 async fn record(examiner: &mut Examiner, start: &Checkpoint, shell: &Shell) -> Result<Book, String> {
     let rig = &mut examiner.rig;
     rig.resume(start, &[]).await?;
-    let mut recording = rig.application.record(shell, None).await.map_err(|failure| failure.to_string())?;
-    let unanswered = Vec::from_iter(recording.unanswered());
+    let recording = rig.application.record(shell, None).await;
+    let is_guessed = matches!(recording, Err(Failure::NoDescription));
+    let recording = if is_guessed { rig.application.record_front_page().await } else { recording };
+    let mut recording = recording.map_err(|failure| failure.to_string())?;
+    let guess = "only `GET /` is sent: name a smoke test in `traffic` or `description`";
+    let unanswered = Vec::from_iter(recording.unanswered().chain(is_guessed.then(|| guess.to_owned())));
     recording.notes.drain(..).for_each(|note| tell(&News::Warning(note)));
     let (script, mut pass) = (Rc::new(Script::new(recording.exchanges)), Pass::default());
     let acts = Trials { change: &rig.change, cuts: script.cuts }.rest(0);
@@ -68,12 +72,25 @@ async fn record(examiner: &mut Examiner, start: &Checkpoint, shell: &Shell) -> R
     let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered));
     if let Some(Event::Down(down)) = pass.seen.pop().map(|seen| seen.event) {
         return Err(down.into());
-    } else if book.script.exchanges.iter().all(|exchange| exchange.response.status >= 400) {
+    } else if !is_guessed && book.script.exchanges.iter().all(|exchange| exchange.response.status >= 400) {
         return Err(format!("no request works. {}", gaps.join("; ")));
     } else if !gaps.is_empty() {
         examiner.answer(unrecorded(start.version, gaps.join("; ")));
     }
     Ok(book)
+}
+
+/// A recording may have tokens or IDs that only its own installation has made. So it isn't judged if another refuses it.
+fn doubt_refusal(answer: &mut Answer, mismatches: &[Mismatch]) {
+    let is_refused = |Mismatch { finding, status, .. }: &Mismatch| {
+        (finding.harm, finding.stage.kind) == (Harm::Fails, StageKind::Finished)
+            && status.is_some_and(|status| status < 500)
+    };
+    if mismatches.first().is_some_and(is_refused) {
+        let words =
+            |one: Finding| format!("it refuses another installation's {}: {}", one.subject, one.wrong[0]);
+        answer.unjudged = answer.findings.drain(..).next().map(words);
+    }
 }
 
 fn unrecorded(version: Version, why: String) -> Answer {
@@ -131,24 +148,21 @@ async fn references(
     examiner.rig.application.deployment = old_users;
     // If it can't be installed, the migrated system is the only reference.
     let is_usable = installed.is_ok() && alone.findings.is_empty();
-    // The recording may have tokens or IDs that only the old installation has made.
-    let is_refused =
-        |one: &Mismatch| one.finding.harm == Harm::Fails && one.status.is_some_and(|status| status < 500);
-    if book.mismatches(&pass, &change).first().is_some_and(is_refused) {
-        alone.unjudged = alone
-            .findings
-            .drain(..)
-            .next()
-            .map(|one| format!("it refuses the old installation's {}: {}", one.subject, one.wrong[0]));
-    }
+    doubt_refusal(&mut alone, &book.mismatches(&pass, &change));
     book.new = Some([if is_usable { pass } else { migrated.clone() }, migrated.clone()]);
-    tell(&News::Differences(book.intended()));
-    book.vanished().into_iter().filter(|_| change.has_dump).for_each(|words| tell(&News::Warning(words)));
-    let answer =
+    tell_differences(book, &change);
+    let mut answer =
         examiner.judge(Origin { book, disks: start, clients: None }, &first, &migrated, |_| true).await;
+    answer.findings.extend(book.emptied());
     let is_broken = examiner.answer(answer);
     examiner.answer(alone);
     (is_broken, new_book)
+}
+
+fn tell_differences(book: &Book, change: &Change) {
+    tell(&News::Differences(book.intended()));
+    tell(&News::Columns(book.changed_columns().unwrap_or_default()));
+    book.vanished().into_iter().filter(|_| change.has_dump).for_each(|words| tell(&News::Warning(words)));
 }
 
 /// How far the rollout gets, and how many replicas fail together.
@@ -166,9 +180,7 @@ fn spread(change: &Change, finding: &Finding) -> Option<String> {
             "the changed services have stopped by then".to_owned()
         }
         _ if unit.kind == Kind::Job => "the rollout stops before its next step".to_owned(),
-        Update::Rolling { first, unavailable }
-            if named.is_some() && finding.stage.when == super::trials::FINISHED =>
-        {
+        Update::Rolling { first, unavailable } if finding.stops_rollout(change) => {
             let left = unit.groups.get(&Old).map_or(0, |old| old.replicas.saturating_sub(unavailable));
             format!(
                 "the rollout stops at {} of {all} replicas of {name}, and leaves {left} of the old ones",
@@ -225,6 +237,9 @@ impl Course<'_> {
                 return true;
             }
         }
+        if !self.examiner.rig.migrating.is_empty() {
+            self.ask(&self.trials.early_rollback()).await;
+        }
         let workers = self.servers(|unit| !self.is_called(unit));
         if !workers.is_empty() && self.origin.book.script.exchanges.iter().any(|exchange| exchange.has_job())
         {
@@ -246,7 +261,7 @@ impl Course<'_> {
         for unit in self.servers(|unit| unit.is_stateful && unit.is_rolling()) {
             let name = &self.trials.change.units[unit].name;
             let question = Question::new(&format!("both:{name}"), format!("both versions of {name} serve"));
-            let unjudged = Some("replicas with their own data are replaced together".to_owned());
+            let unjudged = Some("replicas with their own data are replaced together; a scenario with `inject.change` mixes them".to_owned());
             self.examiner.answer(Answer { question, unjudged, ..Answer::default() });
         }
         if let Some(trial) = self.trials.warm(&order, &called) {
@@ -324,8 +339,17 @@ impl Course<'_> {
         for trial in (Trials { cuts: book.script.cuts, ..self.trials }).new_requests(safe, called) {
             if self.examiner.begins(&trial.question) {
                 let trial = Trial { has_control: false, ..trial };
-                let (answer, _) = self.examiner.ask(Origin { book, ..self.origin }, &trial, sift).await;
+                let (mut answer, pass) =
+                    self.examiner.ask(Origin { book, ..self.origin }, &trial, sift).await;
+                if settings::command(&self.examiner.rig.application.deployment, settings::PREPARE).is_some() {
+                    doubt_refusal(&mut answer, &book.mismatches(&pass, self.trials.change));
+                }
+                let is_refused =
+                    answer.unjudged.is_some() && answer.findings.is_empty() && trial.question.rolls_back;
                 self.examiner.answer(answer);
+                if is_refused {
+                    break;
+                }
             }
         }
     }

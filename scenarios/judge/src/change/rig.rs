@@ -396,7 +396,7 @@ impl Rig {
     /// Starts `version` with its jobs, on empty disks.
     pub(super) async fn install(&mut self, version: Version) -> Result<(), Down> {
         self.reset(None).await;
-        self.start_all(version, |_, _| true).await?;
+        self.start_all(version, |_, unit| unit.hook != Some(super::Hook::Rollback)).await?;
         self.await_proxy().await;
         sleep(HEAD_START).await;
         for Launch { unit, .. } in self.launches.clone() {

@@ -1,7 +1,7 @@
 //! The trials of a change, as values: which replicas start and stop between which requests.
 
 use super::script::Cuts;
-use super::{Change, Kind, Question, Stage, StageKind, Unit, Update, Version};
+use super::{Change, Hook, Kind, Question, Stage, StageKind, Unit, Update, Version};
 use Version::{New, Old};
 
 pub(super) const FINISHED: &str = "after the rollout";
@@ -83,7 +83,8 @@ impl Trials<'_> {
         };
         let all = self.change.steps(Unit::is_changed).concat();
         let mut acts = stop(&all, &|_| self.change.stops_first);
-        for step in self.change.steps(|unit| unit.is_changed() && unit.is_in(to)) {
+        let is_skipped = |unit: &Unit| to == Old && unit.hook == Some(Hook::Upgrade);
+        for step in self.change.steps(|unit| unit.is_changed() && unit.is_in(to) && !is_skipped(unit)) {
             acts.extend(stop(&step, &|unit| !unit.is_rolling() || unit.is_stateful));
             let replicas = |index: &usize, is_first: bool| {
                 let (unit, all) = (self.unit(*index), self.unit(*index).groups[&to].replicas);
@@ -186,6 +187,15 @@ impl Trials<'_> {
             )
         }));
         all
+    }
+
+    /// In the other rollbacks, the new version has made the first write to each table.
+    pub(super) fn early_rollback(&self) -> Trial {
+        trial(
+            "rollback-at-once",
+            "the old version is deployed again before any request",
+            [self.finish(false), self.roll_back(), self.rest(0)],
+        )
     }
 
     /// Real tables have several rows, equal values and empty ones.

@@ -171,6 +171,17 @@ impl Application {
         Ok(recording)
     }
 
+    /// A recording of `GET /`, for a team that names no requests.
+    pub(crate) async fn record_front_page(&mut self) -> Result<Recording, Failure> {
+        self.watch_idle(&BTreeSet::new(), Duration::ZERO).await.map_err(Failure::Down)?;
+        let state = self.snapshot(true).await.map_err(Failure::Down)?.into();
+        let mut recorder = Recorder { state, ..Recorder::new(self, Recording::default(), None) };
+        let (method, target, headers) =
+            ("GET".to_owned(), "/".to_owned(), vec![("host".to_owned(), "localhost".to_owned())]);
+        recorder.add(HttpRequest { method, target, headers, body: Vec::new() }, drop).await?;
+        Ok(recorder.recording)
+    }
+
     /// The ports of `localhost` at which the team's commands reach it.
     pub(super) fn service_ports(&self) -> BTreeSet<u16> {
         settings::published(&self.deployment)

@@ -21,6 +21,11 @@ pub struct Sources<'a> {
     pub checkout: Option<&'a Path>,
 }
 
+/// The names in `text` as they are written, without short ones, which any sentence has.
+fn names(text: &str) -> BTreeSet<&str> {
+    text.split(|sign: char| !sign.is_alphanumeric() && sign != '_').filter(|name| name.len() > 4).collect()
+}
+
 /// The names in `text`, and the words that they are made of.
 fn words(text: &str) -> BTreeSet<String> {
     let spaced =
@@ -68,12 +73,17 @@ impl Sources<'_> {
         let Clues { error, statement, role, .. } = &finding.clues;
         let is_of_migration = finding.stage.kind == StageKind::Migrating || finding.harm == Harm::NoStart;
         let said = error.clone().unwrap_or_else(|| format!("{} {}", finding.subject, finding.wrong[0]));
+        // An error that no database has raised may have nothing to do with the migration.
+        let fits = |text: &&String| {
+            error.is_none() || statement.is_some() || !names(text).is_disjoint(&names(&said))
+        };
+        let fitting = Vec::from_iter(migration.iter().filter(|_| finding.harm != Harm::Link).filter(fits));
         let guessed = || {
-            likeliest(migration, &said, |text| {
+            likeliest(&fitting, &said, |text| {
                 (text, if text.to_lowercase().starts_with("insert") { 1 } else { 3 })
             })
         };
-        let cause = if is_of_migration { statement.as_ref() } else { guessed() };
+        let cause = if is_of_migration { statement.as_ref() } else { guessed().copied() };
         let wanted =
             cause.map_or(said.clone(), |cause| format!("{cause} {}", error.as_deref().unwrap_or_default()));
         let line = likeliest(self.added, &wanted, |line| {

@@ -53,10 +53,9 @@ impl Rehearsal {
         let is_judged = |answer: &&judge::change::Answer| {
             answer.unjudged.is_none() && answer.findings.iter().all(|one| one.harm >= Harm::Link)
         };
-        // The schema stays after a rollback. In its trials, the new version may have made the write that old code fails at.
-        let is_mixed = |one: &&Finding| one.stage.kind == StageKind::Partial && one.harm == Harm::Fails;
-        let is_doubtful =
-            failures.iter().chain(&warnings).any(is_mixed) || self.has_asked("change:unapplied");
+        let is_doubtful = self.has_asked("change:unapplied")
+            || self.has_asked("change:recording")
+            || self.unfinished.is_some();
         let rolls_back = match broken.iter().min_by_key(|finding| !finding.fails(change)) {
             Some(finding) => format!("no. {}", words::headline(finding)),
             None if tried.is_empty() || !tried.iter().all(is_judged) || is_doubtful => "not known".to_owned(),

@@ -19,6 +19,7 @@ pub(super) fn headline(Finding { harm, subject, stage, .. }: &Finding) -> String
         Harm::NoRollback => format!("The old {subject} doesn't run after the new version"),
         Harm::NoResume => format!("{subject} can't run again {when}"),
         Harm::Link => format!("A page's link or form, {subject}, breaks {when}"),
+        Harm::Emptied => format!("{subject} gives less data {when}"),
         Harm::ThirdValue => format!("{subject} gives a value of neither version {when}"),
     }
 }
@@ -43,6 +44,7 @@ pub(super) fn safe_way(finding: &Finding, change: &Change) -> &'static str {
         (Harm::AtOnce, _) => "migrate in one job, or take a lock first",
         (Harm::NoRollback, _) => "let the old version accept a newer schema, or plan to roll forward",
         (Harm::Link, _) => "serve the addresses and forms of both versions for one release",
+        (Harm::Emptied, _) => "check that it reads what it writes; if the field is no longer used, drop it",
         (Harm::ThirdValue, _) => "fill in the value for old rows, or give readers a default",
         (Harm::JobFails, _) => {
             "let workers accept old and new jobs, and deploy them before whatever queues the new ones"

@@ -35,7 +35,8 @@ fn empty(node: NodeIndex) {
     });
 }
 
-fn written(folders: &[String]) -> Vec<(String, Entry)> {
+/// What programs have written to these `folders` of the current node.
+pub(crate) fn written(folders: &[String]) -> Vec<(String, Entry)> {
     let filled = volume::status("/").map(|root| root.attributes.born).unwrap_or_default();
     let is_kept = |path: &str| {
         let is_below = |folder: &str| Path::new(path).starts_with(folder);

@@ -35,7 +35,8 @@ pub(super) async fn run(program: Program, process: Process) {
             node::record(sim::history::Fact::RunError { reason: refusal.to_string() });
         }
     }
-    if process.incarnation == 1 {
+    if crate::changes::install(&program, &process).await || process.incarnation == 1 {
+        FINISHED.with_borrow_mut(|finished| finished.remove(&process.node.name));
         await_others(deployment, role).await;
     }
     linux::aliases::publish(deployment);

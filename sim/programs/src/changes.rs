@@ -1,0 +1,111 @@
+//! The fault `change`: a node that the plan's fault `NAME.N` has stopped starts with the keys `ROLE@NAME.KEY`, until `NAME-back.N`.
+
+use crate::Program;
+use crate::keys::{DIGEST, PROGRAM};
+use crate::rehearsal::disks;
+use crate::starts::Preparation;
+use linux::files::Entry;
+use sim::history::Fact;
+use sim::node;
+use sim::stack::{Deployment, FILES, IMAGE, Process, Stack};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// The keys that a new disk is filled from.
+const OF_DISK: [&str; 5] = [IMAGE, DIGEST, FILES, "volumes", "texts"];
+
+#[derive(Default)]
+struct Installed {
+    /// The changes of a node's latest process.
+    names: Vec<String>,
+    /// The data for its new disk, until that has it. A crash may come between.
+    data: Option<Vec<(String, Entry)>>,
+}
+
+thread_local! {
+    /// By node. Each world has its own thread.
+    static INSTALLED: RefCell<BTreeMap<String, Installed>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+/// The names of all changes of `role`.
+pub(crate) fn of_role(deployment: &Deployment, role: &str) -> Vec<String> {
+    deployment.program(role, "changes").and_then(crate::words).unwrap_or_default()
+}
+
+/// Those that have reached the node of `process`, in their order.
+pub(crate) fn reached(Process { node, deployment, .. }: &Process) -> Vec<String> {
+    let (all, mut names) = (of_role(deployment, &node.role), Vec::new());
+    let Some(Preparation { plan, .. }) = deployment.prepared::<Preparation>().filter(|_| !all.is_empty())
+    else {
+        return names;
+    };
+    let now_ns = node::stamp().map_or(0, |(now_ns, _)| now_ns);
+    let mut begun = Vec::from_iter(
+        plan.faults
+            .iter()
+            .filter(|fault| fault.start_ns <= now_ns && fault.inject.targets().contains(&&*node.name)),
+    );
+    begun.sort_by_key(|fault| fault.start_ns);
+    for (name, _) in begun.iter().filter_map(|fault| fault.name.rsplit_once('.')) {
+        match all.iter().find(|known| *known == name) {
+            Some(name) => names.push(name.clone()),
+            None => names.retain(|known| Some(&**known) != name.strip_suffix("-back")),
+        }
+    }
+    names
+}
+
+/// `deployment` after the change of `role` that has this `name`.
+pub(crate) fn apply(deployment: &Deployment, stack: &dyn Stack, role: &str, name: &str) -> Deployment {
+    let new = |key| deployment.program(&format!("{role}@{name}"), key);
+    let value = |key| match key {
+        "env" | "texts" => {
+            Some(format!("{} {}", deployment.program(role, key).unwrap_or_default(), new(key)?))
+        }
+        // The old digest would pin the old image.
+        DIGEST => new(key).or(new(IMAGE).map(|_| "")).map(str::to_owned),
+        _ => new(key).map(str::to_owned),
+    };
+    let settings = PROGRAM.iter().filter_map(|key| Some((format!("{role}.{}", key.name), value(key.name)?)));
+    deployment.clone().changed(stack, &settings.collect()).expect("the deployment has checked these values")
+}
+
+/// Gives the current node the files of `program`, and keeps its data. Returns whether its last process had another version.
+pub(crate) async fn install(program: &Program, process: &Process) -> bool {
+    let (Process { node, deployment, incarnation }, now) = (process, reached(process));
+    let has_files = |name: &&String| {
+        OF_DISK.iter().any(|key| deployment.program(&format!("{}@{name}", node.role), key).is_some())
+    };
+    let (before, data) = INSTALLED.with_borrow_mut(|all| {
+        let Installed { names, data } = all.entry(node.name.clone()).or_default();
+        let is_first =
+            *incarnation == 1 && of_role(deployment, &node.role).iter().any(|name| has_files(&name));
+        if is_first || names.iter().filter(has_files).ne(now.iter().filter(has_files)) {
+            let data = data.get_or_insert_with(|| disks::written(&["/".to_owned()]));
+            data.retain(|(path, _)| {
+                !program.shared.iter().any(|(_, folder)| Path::new(path).starts_with(folder))
+            });
+        }
+        (std::mem::replace(names, now.clone()), data.clone())
+    });
+    if before != now {
+        let changes = if now.is_empty() {
+            "its first version".to_owned()
+        } else {
+            format!("the change {}", now.join(" and "))
+        };
+        node::record(Fact::Note { text: format!("hogwash: it starts with {changes}") });
+    }
+    if let Some(data) = data {
+        if *incarnation > 1 {
+            linux::inside::replace_disk();
+        }
+        if let Err(refusal) = linux::inside::add_files(program.clone(), data).await {
+            node::record(Fact::RunError { reason: refusal.to_string() });
+        }
+        sim::fs::volume::settle();
+        INSTALLED.with_borrow_mut(|all| all.entry(node.name.clone()).or_default().data = None);
+    }
+    before != now
+}
