@@ -140,7 +140,8 @@ fn a_survey_warns_of_a_bad_configuration_that_no_health_check_stops() {
 
 /// Each start prints its version, its variable, and what earlier ones have stored.
 const RELEASE: &str = r#"
-echo 'printf one >>/data; sync; echo "$(hostname): one $A$B $(cat /data)"; exec sleep 999' >one.sh; sed s/one/two/g one.sh >two.sh
+echo 'echo "{\"fact\": \"check\", \"name\": \"up\", \"ok\": true}"
+  printf one >>/data; sync; echo "$(hostname): one $A$B $(cat /data)"; exec sleep 999' >one.sh; sed s/one/two/g one.sh >two.sh
 cat >s.toml <<'END'
 name = "a/b"
 duration = "60s"
@@ -188,7 +189,7 @@ fn a_scenario_rolls_a_change_out_and_back_in_order_and_keeps_the_data() {
     }
 }
 
-/// The migration runs only in an upgrade, and a hook undoes it.
+/// The migration runs only in an upgrade, and the hook of a rollback fails.
 const CHART: &str = r#"
 rm compose.yaml; mkdir templates; echo '{apiVersion: v2, name: book, version: 1.0.0}' >Chart.yaml; echo 'release: 1' >values.yaml
 job() {
@@ -218,7 +219,7 @@ fn a_chart_keeps_its_random_values_and_runs_the_hooks_of_upgrades_and_rollbacks(
     }
     let Some(project) = Project::new(CHART) else { return };
     project.run("hogwash survive --from HEAD --list", 0, &["nothing differs", "the same random values"]);
-    let words = ["step 1: run migrate", "Can it be rolled back? no. The old undo"];
+    let words = ["step 1: run migrate", "undo fails after the rollback"];
     project.run("echo 'release: 2' >values.yaml; hogwash survive --from HEAD --only rollback", 0, &words);
 }
 

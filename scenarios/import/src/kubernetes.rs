@@ -24,7 +24,7 @@ mod workload;
 pub(super) use fit::Cluster;
 pub(super) use sources::are_manifests;
 pub use stories::{STORIES, Story};
-pub use upgrade::RandomLines;
+pub use upgrade::Charts;
 pub use values::as_values;
 
 use crate::Selection;
@@ -146,6 +146,15 @@ fn document_of(object: &Object, workloads: &[Declared<'_>]) -> crate::change::Do
         value: object.value().clone(),
         ignored: Vec::new(),
     }
+}
+
+/// The words in annotations that may be paths on the host.
+pub(super) fn named_files(documents: &[crate::change::Document]) -> Vec<&str> {
+    let keys = ["volumes", "files", "workload.description", "workload.traffic", "workload.prepare"];
+    let texts = documents.iter().flat_map(|one| {
+        keys.map(|key| one.value["metadata"]["annotations"][format!("{ANNOTATION}{key}")].as_str())
+    });
+    texts.flatten().flat_map(|text| text.split([' ', '\n', ':'])).collect()
 }
 
 /// The annotations of `object` that are keys of a scenario, with their values in TOML.

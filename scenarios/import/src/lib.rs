@@ -50,7 +50,7 @@ pub struct Selection {
     /// For the old version of a change, the new one. It takes that one's release name, and leaves its images alone.
     pub successor: Option<PathBuf>,
     /// For either version of a change, what both share.
-    pub change: Option<change::RandomLines>,
+    pub change: Option<change::Charts>,
 }
 
 /// The services of a compose file that can run here.
@@ -187,9 +187,14 @@ impl Project {
         })
     }
 
-    /// The scenario file beside the compose file.
+    /// The scenario file beside the compose file or the manifests; in their folder if only that has the files that they name.
     pub fn scenario_path(&self) -> PathBuf {
-        self.path.with_file_name(format!("{}.toml", self.title))
+        let (name, named) = (format!("{}.toml", self.title), kubernetes::named_files(&self.documents));
+        let found = |folder: &Path| named.iter().filter(|file| folder.join(file).exists()).count();
+        match self.path.is_dir() && found(&self.path) > found(&files::folder_of(&self.path)) {
+            true => self.path.join(name),
+            false => self.path.with_file_name(name),
+        }
     }
 
     /// What must be installed on this machine, with the command; `None` if nothing is missing.

@@ -11,8 +11,8 @@ use sim::rng::Stream;
 use sim::stack::{FILES, IMAGE};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long a node is away, if the rollout has time for that.
-const AWAY_NS: u64 = 2_000_000_000;
+/// How long a node may take to stop, and is away, if the rollout has time for that.
+const AWAY_NS: u64 = 10_000_000_000;
 
 type Settings = BTreeMap<String, String>;
 

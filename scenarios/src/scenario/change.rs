@@ -6,7 +6,7 @@ use crate::diagnostics::Diagnostic;
 use crate::section::{Section, unknown};
 use crate::value::{self, Between};
 use sim::duration_text;
-use sim::stack::{Stack, program_roles};
+use sim::stack::{IMAGE, Stack, is_image_path, program_roles};
 use std::collections::BTreeMap;
 use toml::Spanned;
 
@@ -61,7 +61,12 @@ pub(super) fn read(
         let keys = stack.program_settings().iter().filter(|key| CHANGEABLE.contains(&key.name));
         let keys =
             keys.filter_map(|key| Some((key.name.to_owned(), programs::checked(&own, key.name, key)?)));
-        roles.insert(name.to_owned(), keys.collect());
+        let keys = BTreeMap::from_iter(keys);
+        // The host's program would stand in for both versions.
+        if keys.get(IMAGE).is_some_and(|image| !is_image_path(image)) && !keys.contains_key("digest") {
+            own.missing("digest", "digest = \"sha256:…\"");
+        }
+        roles.insert(name.to_owned(), keys);
         own.finish();
     }
     if roles.is_empty() {

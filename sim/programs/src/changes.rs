@@ -9,7 +9,7 @@ use sim::history::Fact;
 use sim::node;
 use sim::stack::{Deployment, FILES, IMAGE, Process, Stack};
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The keys that a new disk is filled from.
@@ -34,7 +34,7 @@ pub(crate) fn of_role(deployment: &Deployment, role: &str) -> Vec<String> {
 }
 
 /// Those that have reached the node of `process`, in their order.
-pub(crate) fn reached(Process { node, deployment, .. }: &Process) -> Vec<String> {
+fn reached(Process { node, deployment, .. }: &Process) -> Vec<String> {
     let (all, mut names) = (of_role(deployment, &node.role), Vec::new());
     let Some(Preparation { plan, .. }) = deployment.prepared::<Preparation>().filter(|_| !all.is_empty())
     else {
@@ -46,8 +46,13 @@ pub(crate) fn reached(Process { node, deployment, .. }: &Process) -> Vec<String>
             .iter()
             .filter(|fault| fault.start_ns <= now_ns && fault.inject.targets().contains(&&*node.name)),
     );
+    let planned = BTreeSet::from_iter(plan.faults.iter().map(|fault| &fault.name));
     begun.sort_by_key(|fault| fault.start_ns);
-    for (name, _) in begun.iter().filter_map(|fault| fault.name.rsplit_once('.')) {
+    // Shrinking must not leave new code without its migration.
+    let is_in_turn = |(name, step): &(&str, &str)| {
+        (1..step.parse().unwrap_or(0_u32)).all(|step| planned.contains(&format!("{name}.{step}")))
+    };
+    for (name, _) in begun.iter().filter_map(|fault| fault.name.rsplit_once('.')).filter(is_in_turn) {
         match all.iter().find(|known| *known == name) {
             Some(name) => names.push(name.clone()),
             None => names.retain(|known| Some(&**known) != name.strip_suffix("-back")),
@@ -71,6 +76,25 @@ pub(crate) fn apply(deployment: &Deployment, stack: &dyn Stack, role: &str, name
     deployment.clone().changed(stack, &settings.collect()).expect("the deployment has checked these values")
 }
 
+/// `process`, which starts now, with the keys of its version.
+pub(crate) fn current(mut process: Process, stack: &dyn Stack) -> Process {
+    let names = reached(&process);
+    if INSTALLED.with_borrow(|all| all.get(&process.node.name).is_some_and(|last| last.names != names)) {
+        crate::health::forget(&process.node.name);
+    }
+    for name in names {
+        process.deployment = apply(&process.deployment, stack, &process.node.role, &name).into();
+    }
+    process
+}
+
+/// Whether `program` gets the file `path` from elsewhere, also if its predecessor has written it.
+fn is_given(program: &Program, path: &str) -> bool {
+    program.texts.contains_key(path)
+        || program.volumes.iter().any(|(source, target)| target == path && source.is_file())
+        || program.shared.iter().any(|(_, folder)| Path::new(path).starts_with(folder))
+}
+
 /// Gives the current node the files of `program`, and keeps its data. Returns whether its last process had another version.
 pub(crate) async fn install(program: &Program, process: &Process) -> bool {
     let (Process { node, deployment, incarnation }, now) = (process, reached(process));
@@ -83,9 +107,7 @@ pub(crate) async fn install(program: &Program, process: &Process) -> bool {
             *incarnation == 1 && of_role(deployment, &node.role).iter().any(|name| has_files(&name));
         if is_first || names.iter().filter(has_files).ne(now.iter().filter(has_files)) {
             let data = data.get_or_insert_with(|| disks::written(&["/".to_owned()]));
-            data.retain(|(path, _)| {
-                !program.shared.iter().any(|(_, folder)| Path::new(path).starts_with(folder))
-            });
+            data.retain(|(path, _)| !is_given(program, path));
         }
         (std::mem::replace(names, now.clone()), data.clone())
     });

@@ -205,10 +205,8 @@ impl<S: Stack> Stack for Hosting<S> {
         })
     }
 
-    fn boot(&self, mut process: Process) -> Task {
-        for name in changes::reached(&process) {
-            process.deployment = changes::apply(&process.deployment, self, &process.node.role, &name).into();
-        }
+    fn boot(&self, process: Process) -> Task {
+        let process = changes::current(process, self);
         let role = &process.node.role;
         kube::begin(&process.deployment);
         if kube::is_built_in(&process.deployment, role) {

@@ -1,7 +1,7 @@
 //! Flags for compose files.
 
 use clap::Args;
-use import::change::RandomLines;
+use import::change::Charts;
 use import::{Images, Project, Selection};
 use std::path::{Path, PathBuf};
 
@@ -36,7 +36,7 @@ impl ComposeArgs {
         path: &Path,
         sources: &images::Sources,
         is_to_run: bool,
-        change: Option<(&RandomLines, Option<&Path>)>,
+        change: Option<(&Charts, Option<&Path>)>,
     ) -> anyhow::Result<Project> {
         let Self { files, profile, without, build, hosts, zones } = self;
         let selection = Selection {
@@ -46,7 +46,7 @@ impl ComposeArgs {
             hosts: *hosts,
             zones: *zones,
             successor: change.and_then(|(_, successor)| successor).map(Path::to_owned),
-            change: change.map(|(random, _)| random.clone()),
+            change: change.map(|(charts, _)| charts.clone()),
         };
         Project::read_with(path, &selection, Some(Images { sources, may_build: *build && is_to_run }))
     }

@@ -7,7 +7,7 @@ use crate::program::Program;
 use crate::survive::{Rollout, Survey, UNMATCHED};
 use ::judge::change::{Change, Unit};
 use anyhow::{Context, Result, anyhow, ensure};
-use import::change::{Checkout, Comparison, Description, RandomLines, compare};
+use import::change::{Charts, Checkout, Comparison, Description, compare};
 use sim::text::harmless;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -55,6 +55,16 @@ fn old_arguments(arguments: &SurviveArgs, from: &str, checkout: Option<&Checkout
     Ok(old)
 }
 
+/// The version that the keys `next`, or else `bad-env`, of `system` describe.
+fn by_keys(system: Description, notes: &mut Vec<String>) -> Description {
+    let bad = system.roles_with("bad-env");
+    if system.roles_with("next").is_empty() {
+        return bad.iter().fold(system, |system, role| system.misconfigured(role));
+    }
+    notes.extend(bad.iter().map(|role| format!("the `bad-env` of {role} is left out, since it would hide what `next` does: a survey asks about both")));
+    system.next()
+}
+
 fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versions> {
     ensure!(
         arguments.rules.as_ref().is_none_or(|path| path.exists()),
@@ -69,9 +79,9 @@ fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versio
     );
     let checkout = (!Path::new(from).exists()).then(|| Checkout::new(system, from, &skipped)).transpose()?;
     let earlier = old_arguments(arguments, from, checkout.as_ref())?;
-    let random = &RandomLines::default();
-    let mut new = described_as(program, arguments, Some((random, None)))?;
-    let mut old = described_as(program, &earlier, Some((random, Some(system))))
+    let charts = &Charts::default();
+    let mut new = described_as(program, arguments, Some((charts, None)))?;
+    let mut old = described_as(program, &earlier, Some((charts, Some(system))))
         .context("the old version can't be read")?;
     checkout.iter().for_each(|checkout| checkout.redirect(&mut old.plan));
     for (word, version) in [("old", &old), ("new", &new)] {
@@ -94,13 +104,10 @@ fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versio
     };
     let mut next = description(&new)?;
     if is_same(Path::new(&earlier.system), system) {
-        // A bad configuration would hide what the next version does.
-        next = match next.roles_with("next").is_empty() {
-            true => next.roles_with("bad-env").iter().fold(next, |next, role| next.misconfigured(role)),
-            false => next.next(),
-        };
+        next = by_keys(next, &mut new.notes);
     }
     let mut comparison = compare(description(&old)?, &next, &skipped)?;
+    comparison.unapplied.extend(charts.unapplied());
     let shared = arguments.compose.files.iter().filter(|file| earlier.compose.files.contains(file));
     comparison.unapplied.extend(shared.map(|file| {
         format!("a change of `{}`: the old version lacks that file, so both use it", file.display())
@@ -162,9 +169,10 @@ pub(super) fn amend(
     answers: &mut [Answer],
 ) -> Result<()> {
     let plan = &described.plan;
+    let client = plan.settings.get(programs::clients::PROTOCOL).map_or("", String::as_str);
     let is_answered =
         |question: &&Question| answers.iter().any(|answer| answer.id == question.id && !answer.has_stand_ins);
-    let asked = Vec::from_iter(asked.iter().filter(|_| system.may_record()).filter(is_answered));
+    let asked = Vec::from_iter(asked.iter().filter(is_answered));
     for own in BTreeSet::from_iter(asked.iter().filter_map(|question| subject(plan, question))) {
         let old = || Description::new(plan.clone(), described.declared.clone());
         let (new, only) = match &own {
@@ -174,6 +182,9 @@ pub(super) fn amend(
         let mut comparison = compare(old(), &new, std::slice::from_ref(&program.common.store));
         let mut rehearsal = Rehearsal::default();
         match &mut comparison {
+            Ok(_) if !["web", "http", "app"].contains(&client) => {
+                rehearsal.unusable = Some("that needs clients which send HTTP".to_owned());
+            }
             Ok(comparison) => {
                 (comparison.change.only, comparison.change.is_thorough) = (only, arguments.all);
                 outline(comparison).iter().for_each(|line| say(program, line));

@@ -3,7 +3,7 @@
 use super::{SurviveArgs, costs, say, say_notes};
 use crate::program::Program;
 use anyhow::{Result, bail};
-use import::change::{Declared, RandomLines};
+use import::change::{Charts, Declared};
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
@@ -39,7 +39,7 @@ pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<De
 pub(super) fn described_as(
     program: &Program,
     arguments: &SurviveArgs,
-    change: Option<(&RandomLines, Option<&Path>)>,
+    change: Option<(&Charts, Option<&Path>)>,
 ) -> Result<Described> {
     let (stack, path) = (program.stack.as_ref(), Path::new(&arguments.system));
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);

@@ -93,10 +93,10 @@ pub(super) fn hook(version: &Description, name: &str) -> Option<Hook> {
     match ["upgrade", "rollback", "install"]
         .map(|word| annotation(version, name, "helm.sh/hook").contains(word))
     {
-        [true, true, _] | [_, true, true] => Some(Hook::Both),
+        [true, true, _] => Some(Hook::Both),
         [true, false, _] => Some(Hook::Upgrade),
         [false, true, false] => Some(Hook::Rollback),
-        [false, false, _] => None,
+        [false, ..] => None,
     }
 }
 
@@ -140,7 +140,7 @@ fn awaited<'a>(version: &'a Description, name: &str) -> Vec<BTreeSet<&'a str>> {
         .collect()
 }
 
-fn update(versions @ [_, new]: [&Description; 2], name: &str, own: &Differences, has_job: bool) -> Update {
+fn update(versions @ [old, new]: [&Description; 2], name: &str, own: &Differences, has_job: bool) -> Update {
     let (hook, kind, said) =
         (annotation(new, name, "helm.sh/hook"), new.kind(name), new.key("workload", "rollout"));
     if own.words.is_empty() || !hook.is_empty() && !hook.contains("upgrade") {
@@ -182,7 +182,9 @@ fn update(versions @ [_, new]: [&Description; 2], name: &str, own: &Differences,
         && (after["spec"]["template"].is_object() || before["spec"] == after["spec"])
         && own.sources.is_empty()
         && !own.has_code
-        && new.key(name, "next").is_empty();
+        && [("next", "run"), ("bad-env", "env")]
+            .iter()
+            .all(|(own, key)| new.key(name, own).is_empty() || old.key(name, key) == new.key(name, key));
     match workload.strategy {
         Strategy::OnDelete => Update::Push,
         _ if is_same && is_unwatched && said != "rolling" => Update::Push,

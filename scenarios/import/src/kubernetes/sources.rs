@@ -119,8 +119,8 @@ pub(super) fn read(
             let (release, mut more) = (release(named.as_deref().unwrap_or(path)), Vec::new());
             let mut render = |flags: &[&str]| helm(&release, path, &values, flags, notes);
             let sources = Vec::from_iter(change.is_none().then(|| render(&[])).transpose()?);
-            if let Some(random) = change {
-                objects = random.objects(render, &mut more)?;
+            if let Some(charts) = change {
+                objects = charts.objects(successor.is_none(), render, &mut more)?;
             }
             notes.extend(more);
             (sources, Vec::new())

@@ -46,7 +46,7 @@ impl Examiner {
         is_wanted
     }
 
-    fn is_accepted(&self, finding: &Finding) -> bool {
+    pub(super) fn is_accepted(&self, finding: &Finding) -> bool {
         let lines = [finding.accepting(), finding.accepting().replacen(&finding.harm.word(), "any", 1)];
         lines.iter().any(|line| self.accepted.contains(line))
     }

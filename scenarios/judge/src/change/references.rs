@@ -132,9 +132,9 @@ impl Book {
         self.script.reads(self.script.cuts.end).into_iter().filter_map(words).collect()
     }
 
-    /// The first read whose data the new version leaves out.
-    pub(super) fn emptied(&self) -> Option<Finding> {
-        self.script.reads(self.script.cuts.full).into_iter().find_map(|request| {
+    /// The reads whose data the new version leaves out.
+    pub(super) fn emptied(&self) -> impl Iterator<Item = Finding> {
+        self.script.reads(self.script.cuts.full).into_iter().filter_map(|request| {
             let Difference { harm, text, .. } = self.references(main_slot(request))?.emptied()?;
             let stage =
                 Stage { kind: StageKind::Finished, when: "in the new version".to_owned(), is_reached: true };

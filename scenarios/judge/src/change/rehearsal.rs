@@ -153,7 +153,7 @@ async fn references(
     tell_differences(book, &change);
     let mut answer =
         examiner.judge(Origin { book, disks: start, clients: None }, &first, &migrated, |_| true).await;
-    answer.findings.extend(book.emptied());
+    answer.findings.extend(book.emptied().find(|one| !examiner.is_accepted(one)));
     let is_broken = examiner.answer(answer);
     examiner.answer(alone);
     (is_broken, new_book)

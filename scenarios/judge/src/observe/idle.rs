@@ -57,7 +57,13 @@ impl Application {
                 Err(why) => format!("`GET /` gets no answer: {why}"),
             };
             if now() > end {
-                return Err(why);
+                // An answer may never end, such as a stream or a redirect without a length.
+                let head = self.front.ask(&HttpRequest { method: "HEAD".to_owned(), ..home }, HOME_MAX).await;
+                return head
+                    .ok()
+                    .map(|(response, _)| response.status)
+                    .filter(|status| *status < 400)
+                    .ok_or(why);
             }
             sleep(RETRY).await;
         }

@@ -176,9 +176,8 @@ impl Application {
         self.watch_idle(&BTreeSet::new(), Duration::ZERO).await.map_err(Failure::Down)?;
         let state = self.snapshot(true).await.map_err(Failure::Down)?.into();
         let mut recorder = Recorder { state, ..Recorder::new(self, Recording::default(), None) };
-        let (method, target, headers) =
-            ("GET".to_owned(), "/".to_owned(), vec![("host".to_owned(), "localhost".to_owned())]);
-        recorder.add(HttpRequest { method, target, headers, body: Vec::new() }, drop).await?;
+        let home = HttpRequest { method: "GET".to_owned(), target: "/".to_owned(), ..HttpRequest::default() };
+        recorder.add(home, drop).await?;
         Ok(recorder.recording)
     }
 

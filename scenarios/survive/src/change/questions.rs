@@ -39,7 +39,7 @@ pub(crate) fn without_load(plan: &Plan) -> Vec<Question> {
         all.extend((!role.bad_env.is_empty()).then_some((Kind::BadConfig, "gets a bad configuration")));
         Vec::from_iter(all.into_iter().map(|(kind, what)| Question {
             is_skipped: true,
-            untested: Some("a change of a job or pod needs recorded requests".to_owned()),
+            untested: Some(format!("no rehearsal has changed {}", role.name)),
             ..Question::of_role(kind, role, format!("{} {what}", role.name))
         }))
     };
@@ -55,18 +55,31 @@ fn as_warning(broken: Broken) -> Broken {
 }
 
 impl Rehearsal {
-    /// Adds what it shows to the `answer` of a question of this `kind`.
-    pub fn amend(&self, answer: &mut Answer, kind: Kind, change: &Change, sources: &Sources<'_>) {
-        // The load expects what the old version stores.
-        let is_intended = |broken: &Broken| {
-            !self.columns.is_empty() && matches!(broken.damage, Some((Damage::HalfDone, _)))
+    /// The load expects what the old version stores. That only warns in columns which the new one fills differently by itself.
+    fn excuse(&self, broken: &mut Broken) {
+        let is_explained = |line: &String| {
+            let names = |name: &str| line.split([' ', ':', ',']).any(|word| word == name);
+            self.columns
+                .iter()
+                .filter_map(|column| column.rsplit_once('.'))
+                .any(|(table, column)| names(table) && names(column))
         };
-        for broken in answer.broken.iter_mut().filter(|broken| kind != Kind::BadConfig && is_intended(broken))
+        let mut wrong = broken.evidence.iter().peekable();
+        if matches!(broken.damage, Some((Damage::HalfDone, _)))
+            && wrong.peek().is_some()
+            && wrong.all(is_explained)
         {
             *broken = as_warning(broken.clone());
             broken
                 .evidence
-                .push(format!("the new version alone stores other values in {}", self.columns.join(", ")));
+                .push("the new version does that without a rollout too, so it may be intended".to_owned());
+        }
+    }
+
+    /// Adds what it shows to the `answer` of a question of this `kind`.
+    pub fn amend(&self, answer: &mut Answer, kind: Kind, change: &Change, sources: &Sources<'_>) {
+        if kind != Kind::BadConfig {
+            answer.broken.iter_mut().for_each(|broken| self.excuse(broken));
         }
         let counts = |finding: &&Finding| match kind {
             // That configuration is meant to be bad. It matters only whether anything notices in time.
@@ -83,7 +96,17 @@ impl Rehearsal {
             found.extend(all.map(|broken| if kind == Kind::BadConfig { as_warning(broken) } else { broken }));
         }
         found.sort_by_key(Broken::severity);
-        if answer.outcome.is_untested() {
+        // Without a recording, the load has sent all that the team has asked for.
+        let is_enough =
+            !answer.outcome.is_untested() && kind != Kind::Rollout && !judge::has_recording(sources.plan);
+        if !answer.has_failed() && !found.is_empty() {
+            answer.run = None;
+        }
+        let changed =
+            change.units.iter().filter(|unit| unit.is_changed()).flat_map(|unit| unit.groups.values());
+        let is_changed =
+            changed.flat_map(|group| &group.containers).any(|one| answer.roles.contains(&one.name));
+        if answer.outcome.is_untested() && is_changed {
             (answer.outcome, answer.is_aimed, answer.back_ns, answer.is_back_in_time) =
                 (Outcome::Survived, true, Some(0), true);
             answer.causes.clear();
@@ -96,8 +119,11 @@ impl Rehearsal {
             }
         }
         let is_decided = kind == Kind::BadConfig && self.answers.iter().any(|own| !own.findings.is_empty());
-        let gaps = self.answers.iter().filter(|_| !is_decided).filter_map(|own| own.unjudged.clone());
+        let is_gap =
+            |own: &&judge::change::Answer| !(is_decided || is_enough && own.question.has("change:recording"));
+        let gaps = self.answers.iter().filter(is_gap).filter_map(|own| own.unjudged.clone());
         let unusable = self.unusable.iter().map(|why| format!("the change isn't rehearsed: {why}"));
-        *answer = std::mem::take(answer).with_unseen(unusable.chain(gaps));
+        answer.causes.extend(unusable.clone());
+        *answer = std::mem::take(answer).with_unseen(unusable.filter(|_| !is_enough).chain(gaps));
     }
 }
