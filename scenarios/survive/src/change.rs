@@ -125,7 +125,7 @@ impl Rehearsal {
     pub fn answers(&self, change: &Change, sources: &Sources<'_>) -> Vec<Answer> {
         let answer = |change::Answer { question, findings, unjudged }: &change::Answer| {
             let broken = Vec::from_iter(
-                findings.iter().map(|finding| self.broken(finding, question, change, sources)),
+                findings.iter().map(|finding| self.broken(finding, &question.text, change, sources)),
             );
             let answer = Answer {
                 id: question.id.clone(),
@@ -146,7 +146,7 @@ impl Rehearsal {
     fn broken(
         &self,
         finding: &Finding,
-        question: &Question,
+        question: &str,
         change: &Change,
         sources: &Sources<'_>,
     ) -> Broken {
@@ -168,7 +168,7 @@ impl Rehearsal {
         );
         let story = Story {
             headline: headline.clone(),
-            question: question.text.clone(),
+            question: question.to_owned(),
             steps,
             wrong: finding.wrong.clone(),
             fix: words::safe_way(finding, change).to_owned(),

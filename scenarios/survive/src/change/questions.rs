@@ -92,7 +92,7 @@ impl Rehearsal {
                 .findings
                 .iter()
                 .filter(counts)
-                .map(|finding| self.broken(finding, &own.question, change, sources));
+                .map(|finding| self.broken(finding, &answer.question, change, sources));
             found.extend(all.map(|broken| if kind == Kind::BadConfig { as_warning(broken) } else { broken }));
         }
         found.sort_by_key(Broken::severity);
