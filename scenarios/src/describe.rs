@@ -12,7 +12,15 @@ pub fn fault(fault: &Fault) -> String {
 
 /// As [`fault`], with the role's name where a fault hits all of its nodes in `plan`.
 pub fn fault_in(plan: &Plan, fault: &Fault) -> String {
-    sentence(fault, &by_role(plan, &fault.inject))
+    sentence(fault, &by_role(plan, &fault.inject)) + &purpose(plan, fault).unwrap_or_default()
+}
+
+/// The end of the sentence about `fault`, if it is a step of a change in `plan`.
+pub fn purpose(plan: &Plan, fault: &Fault) -> Option<String> {
+    let (name, _) = fault.name.rsplit_once('.')?;
+    let is_change = |name: &&str| plan.settings.keys().any(|key| key.contains(&format!("@{name}.")));
+    let back = || Some(format!(", to roll `{}` back", name.strip_suffix("-back").filter(is_change)?));
+    is_change(&name).then(|| format!(", to get the change `{name}`")).or_else(back)
 }
 
 /// Replaces a role's nodes in `inject` by `every ROLE node`, if it hits all of several.

@@ -189,6 +189,7 @@ impl Happened {
                 let (inject, end_ns) = (began.hits(fault, plan), began.end_ns.unwrap_or(fault.end_ns));
                 let taken = Fault { start_ns: began.at_ns, end_ns, after: None, inject, ..fault.clone() };
                 let cause = self.causes.get(index).map(|cause| format!(", triggered when {cause}"));
+                let cause = cause.or_else(|| describe::purpose(plan, fault));
                 // One side of such a cut is a whole role, which has the member too.
                 let has_member = fault.inject.targets().into_iter().any(|name| Member::of(name).is_some());
                 let what =

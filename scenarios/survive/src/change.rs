@@ -143,13 +143,7 @@ impl Rehearsal {
         self.answers.iter().map(answer).collect()
     }
 
-    fn broken(
-        &self,
-        finding: &Finding,
-        question: &str,
-        change: &Change,
-        sources: &Sources<'_>,
-    ) -> Broken {
+    fn broken(&self, finding: &Finding, question: &str, change: &Change, sources: &Sources<'_>) -> Broken {
         let severity = match finding.harm {
             _ if !finding.fails(change) => Severity::Low,
             Harm::Fails if finding.stage.kind == StageKind::RolledBack => Severity::Medium,

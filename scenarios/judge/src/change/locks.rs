@@ -194,7 +194,7 @@ impl Migration<'_> {
         // A table that requests only read is taken for a short list, unless the team's dump has it.
         let is_large =
             script.fills(table) || !script.users_of(table, !self.examiner.rig.change.has_dump).is_empty();
-        (!wrong.is_empty() && is_large)
+        (!wrong.is_empty() && is_large && !self.small.contains(table))
             .then(|| Finding { clues, ..self.finding(Harm::Blocks, when, self.is_beside_old_code, wrong) })
     }
 

@@ -23,6 +23,8 @@ pub(super) struct Migration<'a> {
     pub(super) examiner: &'a mut Examiner,
     pub(super) origin: Origin<'a>,
     pub(super) unit: usize,
+    /// The tables that don't grow with the number of requests.
+    pub(super) small: &'a BTreeSet<String>,
     /// What leads to the state before it.
     prelude: Vec<Act>,
     /// Whether old code serves meanwhile in the team's rollout.
@@ -33,7 +35,12 @@ pub(super) struct Migration<'a> {
     volatile: Option<BTreeSet<String>>,
 }
 
-pub(super) async fn examine(examiner: &mut Examiner, trials: &Trials<'_>, origin: Origin<'_>) {
+pub(super) async fn examine(
+    examiner: &mut Examiner,
+    trials: &Trials<'_>,
+    origin: Origin<'_>,
+    small: &BTreeSet<String>,
+) {
     let (change, mut done) = (trials.change, Vec::new());
     for unit in trials.steps().concat() {
         let own = &change.units[unit];
@@ -57,6 +64,7 @@ pub(super) async fn examine(examiner: &mut Examiner, trials: &Trials<'_>, origin
                 examiner,
                 origin,
                 unit,
+                small,
                 prelude,
                 is_beside_old_code,
                 usual: Places::default(),

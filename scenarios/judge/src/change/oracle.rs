@@ -30,6 +30,10 @@ impl Values {
         self.0.is_empty()
     }
 
+    fn count(&self) -> usize {
+        self.0.values().sum()
+    }
+
     pub(super) fn words(&self) -> String {
         let short = |value: &str| cut(&Vec::from_iter(value.split_whitespace()).join(" "), LETTERS_MAX);
         let word = |(value, count): (&String, &usize)| match count {
@@ -260,27 +264,36 @@ impl References<'_> {
     }
 }
 
-/// The values that `got` lacks in the columns on which both versions agree.
-pub(super) fn lost_rows([old, new]: [&Places; 2], got: &Places) -> Vec<Difference> {
+/// The values that `got` lacks in the columns on which both versions agree. An application may note its upgrade in a table that no
+/// request `writes`, so another value there only warns.
+pub(super) fn lost_rows(
+    [old, new]: [&Places; 2],
+    got: &Places,
+    writes: impl Fn(&str) -> bool,
+) -> Vec<Difference> {
     let lost = |(place, values): (&String, &Values)| {
-        let mut lost = values.without(got.0.get(place)?);
+        let got = got.0.get(place).filter(|_| values == new.at(place))?;
+        let (mut lost, mut gained) = (values.without(got), got.without(values));
         lost.0.remove(NULL);
-        (values == new.at(place) && !lost.is_empty()).then(|| {
-            Difference::new(
-                Harm::Lost,
-                place,
-                format!("it lacks {}, which both versions store", lost.words()),
-            )
-        })
+        gained.0.retain(|value, _| !EMPTY.contains(&value.as_str()));
+        let (harm, text) = match gained.count() < lost.count() || writes(place) {
+            true => (Harm::Lost, format!("it lacks {}, which both versions store", lost.words())),
+            false => (
+                Harm::ThirdValue,
+                format!("it has {}, and a new installation of either {}", gained.words(), lost.words()),
+            ),
+        };
+        (!lost.is_empty()).then(|| Difference::new(harm, place, text))
     };
-    old.0.iter().filter_map(lost).collect()
+    let mut all = Vec::from_iter(old.0.iter().filter_map(lost));
+    all.sort_by_key(|difference| difference.harm);
+    all
 }
 
 /// The columns in which both runs of the new version store the same, and the old one as many other values.
 pub(super) fn changed_columns(old: &Places, [new, repeat]: [&Places; 2]) -> Vec<String> {
-    let count = |places: &Places, place: &str| places.at(place).0.values().sum::<usize>();
     let is_changed =
-        |place: &String| count(old, place) == count(new, place) && new.at(place) == repeat.at(place);
+        |place: &String| old.at(place).count() == new.at(place).count() && new.at(place) == repeat.at(place);
     old.differing(new).into_iter().filter(is_changed).collect()
 }
 
@@ -334,6 +347,16 @@ mod tests {
             let references =
                 References { old: &old, new: Some(&new), repeat: None, volatile: &BTreeSet::new() };
             assert_eq!(references.emptied().map(|one| one.place).as_deref(), expected);
+        }
+    }
+
+    #[test]
+    fn an_upgrade_may_change_a_row_that_no_request_writes_but_not_empty_it() {
+        let rows = |value: &str| outcome(200, &format!(r#"{{"revision": {value}}}"#)).places;
+        for (value, is_written, expected) in
+            [("1", false, Harm::ThirdValue), ("null", false, Harm::Lost), ("1", true, Harm::Lost)]
+        {
+            assert_eq!(lost_rows([&rows("0"); 2], &rows(value), |_| is_written)[0].harm, expected);
         }
     }
 

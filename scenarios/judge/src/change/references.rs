@@ -204,10 +204,17 @@ impl Book {
                 )
             }
             Event::Rows(got) => {
+                let writes = |place: &str| {
+                    let mut entries = self.script.exchanges.iter().flat_map(|exchange| &exchange.entries);
+                    entries.any(|entry| {
+                        place.strip_prefix(entry.part.name()).is_some_and(|rest| rest.starts_with('.'))
+                    })
+                };
                 let lost = || {
                     Some(oracle::lost_rows(
                         [self.old.rows()?, self.new.as_ref()?[0].rows()?],
                         got.as_ref().ok()?,
+                        writes,
                     ))
                 };
                 (None, None, lost().unwrap_or_default())

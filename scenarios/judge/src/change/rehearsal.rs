@@ -359,6 +359,7 @@ impl Course<'_> {
         tell(&News::Begins(trial.question.text.clone()));
         let clients = examiner.perform(self.origin, &self.trials.wear(), New).await;
         let before = tables::all(&examiner.rig.application).await;
+        let small = tables::small(&examiner.rig.application, &book.script).await.unwrap_or_default();
         let disks = examiner.rig.save(Old).await?;
         let origin = Origin { book: &book.worn(&clients), disks: &disks, clients: Some(&clients) };
         let pass = examiner.perform(origin, &trial.acts, New).await;
@@ -373,7 +374,7 @@ impl Course<'_> {
             })
             .await;
         if !examiner.answer(answer) && has_migrated {
-            migrations::examine(examiner, &self.trials, origin).await;
+            migrations::examine(examiner, &self.trials, origin, &small).await;
         }
         Ok(())
     }

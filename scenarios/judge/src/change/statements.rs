@@ -106,8 +106,9 @@ impl Statement {
         self.reply.as_ref().filter(|reply| !reply.is_ok).map(|reply| reply.text.as_str())
     }
 
-    /// Its text on one line.
+    /// Its text on one line, without lines of comments.
     pub(super) fn text(&self) -> String {
-        crate::requests::cut(&Vec::from_iter(self.call.text.split_whitespace()).join(" "), 300)
+        let lines = self.call.text.lines().filter(|line| !line.trim_start().starts_with("--"));
+        crate::requests::cut(&Vec::from_iter(lines.flat_map(str::split_whitespace)).join(" "), 300)
     }
 }

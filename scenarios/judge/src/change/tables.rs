@@ -1,9 +1,12 @@
 //! What the stores hold, column by column, in a form that can be compared across schemas.
 
 use super::oracle::Places;
+use super::script::Script;
 use crate::observe::Application;
+use crate::requests::vary::{self, Place};
 use crate::stores::files;
 use clients::query::{Language, Store};
+use std::collections::BTreeSet;
 
 /// The place with the definitions of columns, indexes and constraints.
 const SCHEMA: &str = "the schema";
@@ -45,7 +48,36 @@ pub(super) async fn rows(application: &Application) -> Result<Places, String> {
     Ok(places)
 }
 
-/// Those, and the schemas of the database servers.
+/// The tables that stay small, such as counters: repeated writes have only changed their rows, which have no text of any request.
+pub(super) async fn small(application: &Application, script: &Script) -> Option<BTreeSet<String>> {
+    let before = &script.exchanges[..script.cuts.full].last()?.after;
+    let sent = script.exchanges.iter().flat_map(|exchange| vary::values(&exchange.request));
+    let texts =
+        sent.filter(|(place, value)| !matches!(place, Place::Segment(_)) && value.parse::<f64>().is_err());
+    let (texts, mut small) = (BTreeSet::from_iter(texts.map(|(_, value)| value)), BTreeSet::new());
+    for (name, table) in application.open_stores().await.0.read(true).await.ok()? {
+        let Some(earlier) = before.get(&name).filter(|earlier| earlier.rows.keys().eq(table.rows.keys()))
+        else {
+            continue;
+        };
+        let is_changed =
+            earlier.rows.values().zip(table.rows.values()).any(|(one, other)| one.fields != other.fields);
+        let has_text = table
+            .rows
+            .values()
+            .flat_map(|row| &row.fields)
+            .any(|(_, value)| value.as_ref().is_some_and(|value| texts.contains(value)));
+        // A number or a generated ID may stand for any of a million users.
+        let has_ids = table.rows.keys().any(|key| key.contains(|sign: char| sign.is_ascii_digit()));
+        small.extend(
+            (is_changed && !has_text && !has_ids && script.fills(&table.object))
+                .then(|| table.object.clone()),
+        );
+    }
+    Some(small)
+}
+
+/// The [`rows`], and the schemas of the database servers.
 pub(super) async fn all(application: &Application) -> Result<Places, String> {
     let mut places = rows(application).await?;
     for mut store in Store::all(&application.deployment) {

@@ -118,9 +118,10 @@ impl Trace {
                 request = vary::replaced(&request, &place, &pair.live);
             }
         }
-        for Pair { recorded, live, .. } in
-            self.pairs.iter().rev().filter(|pair| pair.recorded.len() >= DISTINCT)
-        {
+        // An answer may have a token, and a part of it too.
+        let mut long = Vec::from_iter(self.pairs.iter().rev().filter(|pair| pair.recorded.len() >= DISTINCT));
+        long.sort_by_key(|pair| std::cmp::Reverse(pair.recorded.len()));
+        for Pair { recorded, live, .. } in long {
             let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
             let replace =
                 |text: &str| text.replace(recorded, live).replace(&encoded(recorded), &encoded(live));
@@ -233,6 +234,15 @@ mod tests {
         trace.learn(&request("/tasks", ""), &response("", r#"{"id":1}"#), &response("", r#"{"id":3}"#));
         let sent = trace.apply(&request("/projects/1/tasks/1.json?page=1", r#"{"count":1,"task_id":1}"#));
         assert_eq!(sent, request("/projects/7/tasks/3.json?page=1", r#"{"count":1,"task_id":3}"#));
+    }
+
+    #[test]
+    fn a_token_is_replaced_before_its_last_letters() {
+        let (mut trace, answer) = (Trace::default(), |end| {
+            response("", &format!(r#"{{"key":"{end}-{end}5678","last":"{end}5678"}}"#))
+        });
+        trace.learn(&request("/tokens", ""), &answer("abcd"), &answer("wxyz"));
+        assert_eq!(trace.apply(&request("/abcd-abcd5678", "")).target, "/wxyz-wxyz5678");
     }
 
     #[test]

@@ -89,8 +89,13 @@ impl Sources<'_> {
         let line = likeliest(self.added, &wanted, |line| {
             (&line.text, if line.is_in_new_file && cause.is_some() { 3 } else { 1 })
         });
+        // The statement may be in a package, of which the team's files have only the version.
+        let is_its_own = |line: &&Line| {
+            line.is_in_new_file || cause.is_none_or(|cause| (&words(cause) & &words(&line.text)).len() > 1)
+        };
         let line = line
             .or(self.added.first().filter(|_| self.added.len() == 1))
+            .filter(is_its_own)
             .filter(|_| finding.harm != Harm::NoRollback);
         let step = |actor: String, text: &str, location| Step {
             kind: Kind::Call,
