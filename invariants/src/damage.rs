@@ -32,6 +32,20 @@ pub enum Damage {
     GivenUp,
     /// A read that overlaps a request shows what is true neither before nor after it.
     TornRead,
+    /// A program ends.
+    Crash,
+    /// A program stays busy without requests.
+    Spin,
+    /// A program no longer starts.
+    NoStart,
+    /// The jobs of ordinary requests stay in their queue.
+    Blocked,
+    /// A job fails, and is tried again without end.
+    EndlessRetry,
+    /// A new entity gets the ID of a lost one, and with it what caches and files have of that.
+    ReusedId,
+    /// A call has the idempotency key of another entity's call.
+    ReusedKey,
 }
 
 impl Damage {
@@ -51,6 +65,13 @@ impl Damage {
             Self::OtherValues => "other-values",
             Self::GivenUp => "given-up",
             Self::TornRead => "torn-read",
+            Self::Crash => "crash",
+            Self::Spin => "spin",
+            Self::NoStart => "no-start",
+            Self::Blocked => "blocked",
+            Self::EndlessRetry => "endless-retry",
+            Self::ReusedId => "reused-id",
+            Self::ReusedKey => "reused-key",
         }
     }
 
@@ -70,6 +91,13 @@ impl Damage {
             Self::OtherValues => format!("{operation} is done with the wrong values"),
             Self::GivenUp => format!("{operation} is abandoned, and recorded as such"),
             Self::TornRead => format!("a read during {operation} shows a state that never existed"),
+            Self::Crash => format!("a program ends after {operation}"),
+            Self::Spin => format!("a program spins after {operation}"),
+            Self::NoStart => format!("a program no longer starts after {operation}"),
+            Self::Blocked => format!("jobs stay in their queue after {operation}"),
+            Self::EndlessRetry => format!("the job of {operation} is retried without end"),
+            Self::ReusedId => format!("{operation} reuses the ID of a lost entity"),
+            Self::ReusedKey => format!("{operation} reuses the idempotency key of a lost entity"),
         }
     }
 }

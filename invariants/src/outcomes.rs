@@ -6,6 +6,7 @@
 mod answers;
 mod difference;
 mod evidence;
+mod lasting;
 mod mask;
 mod oracle;
 mod setup;
@@ -15,6 +16,7 @@ mod table;
 mod tests;
 
 pub use difference::{Difference, Mismatch, Value};
+pub use lasting::{Harm, Lasting};
 pub use mask::VOLATILE;
 pub use setup::{Breakpoint, Release, Request, Schedule, Setup, State};
 pub use severity::{Reason, Severity};
@@ -190,6 +192,13 @@ pub enum Disturbance {
         #[serde(default)]
         has_id: bool,
     },
+    /// They came in the aftermath of something that stays.
+    Aftermath {
+        /// What that is.
+        cause: Lasting,
+        /// What it has done to them, or to programs.
+        harms: Vec<Harm>,
+    },
 }
 
 /// What must not matter to a request.
@@ -216,6 +225,8 @@ pub enum Circumstance {
     Start,
     /// A provider calls back at an awkward time. A reference that leaves out the second actor shows what that one does.
     Callback(Delivery),
+    /// This replica of a store lags behind its primary.
+    Lag(String),
 }
 
 /// When a callback comes.
@@ -240,7 +251,7 @@ impl Disturbance {
     fn earlier(&self) -> Option<&[Entry]> {
         match self {
             Self::Fault { earlier, .. } | Self::Circumstance { earlier, .. } => Some(earlier),
-            Self::Race | Self::Repeat { .. } => None,
+            Self::Race | Self::Repeat { .. } | Self::Aftermath { .. } => None,
         }
     }
 

@@ -180,7 +180,7 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
         why: why.map(Spanned::into_inner).unwrap_or_default(),
         incident,
         duration_ns: duration?.into_inner(),
-        drain_ns: drain.map_or(DRAIN_NS, Spanned::into_inner),
+        drain_ns: drain.map_or_else(|| default_drain_ns(&settings, &variants, stack), Spanned::into_inner),
         nodes,
         workload,
         network: network.unwrap_or_else(|| Some(NetworkPlan::default()))?,
@@ -193,6 +193,20 @@ fn read(root: &Section<'_>, stack: &dyn Stack) -> Option<Scenario> {
         objectives,
         variants,
     })
+}
+
+/// The users of an application call a job lost only after `effects-within`, so their drain is that much longer.
+fn default_drain_ns(settings: &BTreeMap<String, String>, variants: &[Variant], stack: &dyn Stack) -> u64 {
+    const WITHIN: &str = "workload.effects-within";
+    let default =
+        stack.settings().iter().find(|setting| setting.name == WITHIN).map(|setting| setting.default);
+    let within_ns = |own: &BTreeMap<String, String>| {
+        let value = |name: &str| own.get(name).or(settings.get(name)).map(String::as_str);
+        value("workload.client").filter(|client| *client == "app")?;
+        sim::duration_text::parse(value(WITHIN).or(default)?).ok()
+    };
+    let all = variants.iter().map(|variant| &variant.settings).chain([settings]);
+    DRAIN_NS.saturating_add(all.filter_map(within_ns).max().unwrap_or(0)).min(DURATION_MAX_NS)
 }
 
 /// `roles` with the changes of `variant`.

@@ -73,6 +73,7 @@ impl Comparison {
         }
         let Graded { reference, mut differences, remarks } = graded;
         differences.extend(self.symptoms().filter_map(|symptom| self.unless_accepted(symptom)));
+        differences.extend(self.harms());
         let unseen =
             |sentence: &String| apart((Reason::Unseen, Damage::Fails, sentence.clone()), String::new());
         differences.extend(self.context.unseen.iter().map(unseen));
@@ -299,7 +300,7 @@ impl Comparison {
             (_, Some(Circumstance::Callback(_))) => Damage::Race,
             (_, Some(Circumstance::Start)) => Damage::StartedTwice,
             (_, Some(Circumstance::Replica)) => Damage::ReplicasDisagree,
-            (_, Some(Circumstance::Reads)) => Damage::Stale,
+            (_, Some(Circumstance::Reads | Circumstance::Lag(_))) => Damage::Stale,
             (_, Some(Circumstance::Midway)) => Damage::TornRead,
             _ if worst.is_some_and(|(_, part)| is_read(part)) => Damage::Stale,
             (Disturbance::Race, _) | (_, Some(Circumstance::Burst)) => Damage::Race,
@@ -310,6 +311,17 @@ impl Comparison {
             _ if matches!(worst, Some((Mismatch::Changed, Part::Call(_)))) => Damage::OtherValues,
             _ => Damage::HalfDone,
         }
+    }
+
+    /// Those of an aftermath that the team hasn't accepted.
+    fn harms(&self) -> Vec<Difference> {
+        let Disturbance::Aftermath { cause, harms } = &self.disturbance else { return Vec::new() };
+        let open = harms.iter().filter(|harm| !self.is_accepted(harm.damage, &harm.subject));
+        open.map(|harm| {
+            let accept = accepting(harm.damage.word(), &harm.subject, &self.operation);
+            apart((harm.reason(cause), harm.damage, harm.sentence.clone()), accept)
+        })
+        .collect()
     }
 
     fn unless_accepted(&self, symptom: Symptom) -> Option<Difference> {

@@ -47,6 +47,8 @@ pub enum Reason {
     LostWrite,
     /// Accepted work stays as it was at the fault.
     Stuck,
+    /// A program ends, spins or no longer starts, for a cause that all its replicas share.
+    ProgramDown,
     /// Requests that no fault has hit fail.
     OthersFail,
     /// No rule explains it.
@@ -67,6 +69,8 @@ pub enum Reason {
     NotPromised,
     /// It is in a log, a counter of attempts, or a file without a row.
     Bookkeeping,
+    /// An installation fails, on which no user depends yet.
+    BeforeUse,
     /// A retry, a later request or an expiry repairs it.
     Repaired,
     /// A correct application leaves it too, as the record of a failed attempt. It is no finding.
@@ -82,6 +86,7 @@ impl Reason {
             Self::MissingFile => (High, "a file is gone, and its row isn't"),
             Self::LostWrite => (High, "a confirmed write is lost"),
             Self::Stuck => (High, "accepted work stays stuck"),
+            Self::ProgramDown => (High, "the same cause can take down every replica"),
             Self::OthersFail => (High, "requests fail although nothing is down"),
             Self::Unexplained => (Medium, "nothing shows that it is harmless"),
             Self::NoBackoff => (Medium, "such retries keep a failing service down"),
@@ -94,6 +99,7 @@ impl Reason {
             Self::RecordedFailure => (Low, "the application has recorded the failure"),
             Self::NotPromised => (Low, "the application doesn't promise otherwise"),
             Self::Bookkeeping => (Low, "only a log, a job's own row or a spare file differs"),
+            Self::BeforeUse => (Low, "an installation fails before any user depends on it"),
             Self::Repaired => (Low, "a retry, a later request or an expiry repairs it"),
             Self::Trace => (Low, "a correct application leaves such traces too"),
         }

@@ -20,6 +20,8 @@ pub(super) fn conclusions(story: &Story) -> Vec<(&'static str, Vec<String>)> {
         ("Stale", stale.collect()),
         ("Wrong now", story.wrong.clone()),
         ("Expected", story.expected.clone()),
+        ("Remove", story.remove.clone()),
+        ("P^N", story.odds.clone()),
         ("Usual fix", vec![story.fix.clone()]),
         ("No lines", Vec::from_iter(story.no_lines.clone())),
     ];

@@ -7,6 +7,7 @@ mod context;
 mod faults;
 mod fresh;
 mod generators;
+mod lasting;
 mod list;
 mod memory;
 mod midway;
@@ -24,6 +25,8 @@ mod steady;
 mod strikes;
 mod study;
 mod unpromised;
+
+pub(crate) use lasting::Interruption;
 
 use crate::lesson::{Forgetting, Lesson};
 use crate::observe::Application;
@@ -98,6 +101,7 @@ pub(crate) struct Lab {
     states: RefCell<Vec<(Weak<Snapshot>, State)>>,
     /// Whether its failures are confirmed by another run.
     is_screening: bool,
+    lasting: lasting::Memory,
 }
 
 impl Lab {
@@ -115,7 +119,9 @@ impl Lab {
         let within = settings::within(&deployment);
         let mut application = Application::new(deployment);
         application.is_learning = lesson.is_none();
+        let lasting = lasting::Memory::default();
         if lesson.is_none() {
+            lasting.watch_start(&application);
             application.start_in_turn().await;
         }
         let unready = |_| Failure::Down("a service doesn't get ready within five minutes".to_owned());
@@ -126,6 +132,7 @@ impl Lab {
         let lesson = lesson.unwrap_or_else(|| Lesson {
             api: recording.api.clone(),
             start: start.clone(),
+            failing: recording.server_errors().map(|one| crate::requests::kind(&one.request)).collect(),
             ..Lesson::default()
         });
         let operations = Operations::new(recording, &mut application);
@@ -152,6 +159,7 @@ impl Lab {
             logs: BTreeSet::new(),
             states: RefCell::default(),
             is_screening: false,
+            lasting,
         };
         lab.rename_headings(&text)?;
         lab.add_unseen_operations();
@@ -196,25 +204,20 @@ impl Lab {
                     };
                     Err(obstacle)
                 }
-                Some(listed) => self.attempt(listed, position == 0).await,
-                None => {
-                    Err(Skip::NotApplicable("this run's recording has no such step or operation".to_owned()))
-                }
+                Some(listed) => self.attempt(listed, position == 0).await.map(|one| self.json(&one)),
+                None => self.make_lasting(id).await,
             };
             let experiment = id.to_owned();
             crate::secrets::record(match result {
-                Ok(comparison) => Fact::Compare {
-                    experiment,
-                    json: self.application.wire.borrow().recorder.json(&comparison),
-                },
+                Ok(json) => Fact::Compare { experiment, json },
                 Err(Skip::NeedsFreshRun(_)) if position > 0 => return,
-                Err(obstacle) => Fact::Untested {
-                    experiment,
-                    reason: obstacle.words(),
-                    is_void: matches!(obstacle, Skip::NotApplicable(_)),
-                },
+                Err(obstacle) => obstacle.fact(experiment),
             });
         }
+    }
+
+    fn json(&self, comparison: &Comparison) -> String {
+        self.application.wire.borrow().recorder.json(comparison)
     }
 
     /// Makes one experiment. If it `is_first` in its run, a fresh run wouldn't help it.
@@ -226,13 +229,14 @@ impl Lab {
             self.application.stagger_polls(timer).await;
         }
         let make = async || self.retry_if_rate_limited(async || self.make(listed).await).await;
-        let result = match self.check_operations(listed).await {
-            Ok(()) => match make().await {
-                Err(Skip::NeedsFreshRun(_)) if is_first && self.regains(listed).await => make().await,
-                result => result,
-            },
-            Err(obstacle) => Err(obstacle),
-        };
+        let result =
+            match self.check_operations([listed.operation].into_iter().chain(listed.kind.other())).await {
+                Ok(()) => match make().await {
+                    Err(Skip::NeedsFreshRun(_)) if is_first && self.regains(listed).await => make().await,
+                    result => result,
+                },
+                Err(obstacle) => Err(obstacle),
+            };
         result.or_else(|obstacle| self.not_judged(&self.operations.all[listed.operation]).ok_or(obstacle))
     }
 
@@ -291,6 +295,10 @@ impl Lab {
 }
 
 impl Skip {
+    fn fact(&self, experiment: String) -> Fact {
+        Fact::Untested { experiment, reason: self.words(), is_void: matches!(self, Self::NotApplicable(_)) }
+    }
+
     fn words(&self) -> String {
         match self {
             Self::NotApplicable(why) | Self::NeedsFreshRun(why) => why.clone(),

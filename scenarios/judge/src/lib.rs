@@ -11,6 +11,7 @@
 //! For faults that come by the clock, some of the requests are repeated as a steady load.
 #![cfg(not(live))]
 
+mod aftermath;
 pub mod change;
 mod explore;
 mod fields;
@@ -18,6 +19,7 @@ mod ids;
 mod lesson;
 mod load;
 mod observe;
+pub mod programs;
 mod requests;
 mod rules;
 mod scripts;
@@ -26,8 +28,8 @@ mod settings;
 mod stores;
 pub mod timeline;
 
-use explore::Lab;
 pub use explore::released::learned::{Aim, Learned};
+use explore::{Interruption, Lab};
 use invariants::effects::{AIMS, ALL_AIMS};
 use lesson::Lesson;
 pub use load::PAUSE;
@@ -133,6 +135,22 @@ pub struct Experiment {
     pub is_rare: bool,
     /// A digest of the steps of its operations. It changes with their statements and transactions.
     pub steps: String,
+    /// The experiments that it may share a run with.
+    #[serde(default)]
+    pub company: Company,
+}
+
+/// Which experiments share runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Company {
+    /// Races, and faults that end.
+    #[default]
+    Passing,
+    /// Those with an aftermath, which restarts all programs.
+    Lasting,
+    /// It needs the start of its run.
+    Alone,
 }
 
 /// Whether one of `aliases` stands for the released question `id`.
@@ -203,7 +221,14 @@ fn scripted(system: &Plan, (name, value): (&str, String)) -> Plan {
 
 /// The run that makes the experiments with these IDs.
 pub fn experiments(system: &Plan, ids: &[&str]) -> Plan {
-    scripted(system, (AIMS, ids.join("\n")))
+    let mut plan = scripted(system, (AIMS, ids.join("\n")));
+    for Interruption { role, .. } in ids.iter().filter_map(|id| Interruption::of_first_start(id)) {
+        // A remembered migration wouldn't run.
+        if setting(system, &format!("{role}.once")) == "true" {
+            plan.settings.insert(format!("{role}.remember"), "false".to_owned());
+        }
+    }
+    plan
 }
 
 /// The same, but it spares restarts and reads where they seldom matter. What fails in it must be confirmed.
@@ -325,6 +350,11 @@ async fn work(
         }
         (Some(lesson), "") => return load::run(deployment.clone(), lesson, ready, shell).await,
         (Some(lesson), ids) => {
+            if let Some(interruption) = Interruption::of_first_start(ids) {
+                interruption.at_first_start(deployment.clone(), lesson, shell).await;
+                sim::control::end_load();
+                return Ok(());
+            }
             let lab = Lab::open(deployment.clone(), Some(lesson), ready, shell).await?;
             match (ids.split_once('\n'), listed) {
                 (Some((SCREEN, ids)), _) => lab.screening().make_all(ids).await,

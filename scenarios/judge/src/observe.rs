@@ -53,7 +53,7 @@ pub(crate) fn now() -> Duration {
     sim::control::now()
 }
 
-fn now_ns() -> u64 {
+pub(crate) fn now_ns() -> u64 {
     u64::try_from(now().as_nanos()).unwrap_or(u64::MAX)
 }
 
@@ -123,7 +123,15 @@ impl Application {
         crate::secrets::declare_those_of_plan();
         let wire = Rc::new(RefCell::new(Wire::new(&deployment)));
         let heard = wire.clone();
-        tap::listen(move |written| heard.borrow_mut().hear(written));
+        tap::listen(move |written| {
+            let mut wire = heard.borrow_mut();
+            let passage = wire.hear(written);
+            if wire.probe.as_mut().is_some_and(|holds| holds(&written)) {
+                tap::Passage::Hold
+            } else {
+                passage
+            }
+        });
         disks::watch(&wire, &deployment);
         let (stores, store_roles, exempt, lasting_keys, poll) = Default::default();
         Self {
@@ -248,6 +256,7 @@ impl Application {
     pub(crate) fn open_trap(&self) -> Vec<Held> {
         let mut wire = self.wire.borrow_mut();
         (wire.trap, wire.cut, wire.spared, wire.isolated) = (None, None, None, None);
+        wire.disks.traps_all_writes = false;
         wire.held.drain(..).collect()
     }
 

@@ -1,5 +1,6 @@
 //! Recorded requests: their words, their secrets, and the few ways in which experiments change them.
 
+pub(crate) mod damage;
 mod graphql;
 pub(crate) mod html;
 pub(crate) mod hurl;

@@ -13,7 +13,7 @@ pub(crate) mod services;
 mod sql;
 mod sqlite;
 
-pub(crate) use changes::{Exempt, changes, has_changed, of_table, unread_changes};
+pub(crate) use changes::{Exempt, changes, has_changed, of_table, touched, unread_changes};
 pub(crate) use local::Local;
 
 use clients::query::{self, Language};

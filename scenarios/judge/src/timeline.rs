@@ -10,6 +10,53 @@ pub struct Timelines {
     pub timeline: Vec<Event>,
     /// The same requests in one serial order, without faults.
     pub serial_timeline: Vec<Event>,
+    /// An aftermath has this in their place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trail: Option<Trail>,
+}
+
+/// How a cause that stays has spread, and what it has left.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Trail {
+    /// What is wrong with each poisonous request, such as `title is empty`.
+    pub flaws: Vec<String>,
+    /// What happened, in order.
+    pub hops: Vec<Hop>,
+    /// What the failing program has logged.
+    pub clues: crate::change::Clues,
+    /// The rows, messages and files that the poison has written.
+    pub left: Vec<Leftover>,
+    /// The number of replicas of the failing role that have ended, and of all.
+    pub replicas: [usize; 2],
+}
+
+/// One event of a trail.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Hop {
+    /// True time.
+    pub at: std::time::Duration,
+    /// What it is.
+    pub kind: Kind,
+    /// The node or user that acts.
+    pub actor: String,
+    /// The node that gets something.
+    pub to: String,
+    /// What the actor does.
+    pub text: String,
+}
+
+/// A row, message or file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Leftover {
+    /// Its table, queue or folder.
+    pub table: String,
+    /// Empty if hogwash can't read that store.
+    pub key: String,
+    /// Whether it wasn't there before.
+    pub is_new: bool,
 }
 
 /// What an event is.

@@ -150,6 +150,9 @@ pub struct Answer {
     pub broken: Vec<Broken>,
     /// Whether its fault is aimed at one request, so that there is no outage to measure.
     pub is_aimed: bool,
+    /// Whether it judges only what its cause does to other requests.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_aftermath: bool,
     /// A digest of the steps of its operations. With a baseline, those whose steps have changed are asked first.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub steps: String,
@@ -382,6 +385,7 @@ impl Answer {
             None if self.broken.iter().any(|broken| broken.law == invariants::effects::LAW.name) => {
                 "wrong".to_owned()
             }
+            None if self.is_aftermath && self.effects.is_some() => "no lasting harm".to_owned(),
             None if self.effects == Some(0) => "all or nothing".to_owned(),
             None if self.effects.is_some() => "exactly once".to_owned(),
             None if self.kept.is_empty() => "not checked".to_owned(),

@@ -317,7 +317,9 @@ impl Work<'_> {
     }
 
     /// A run that the user stopped answers nothing.
-    fn answered(&self, answer: Answer) {
+    fn answered(&self, mut answer: Answer) {
+        let stories = answer.broken.iter_mut().flat_map(|broken| &mut broken.story);
+        stories.for_each(|story| story.locate_error(&self.system.plan));
         if !self.system.is_stopped() {
             (self.on)(&answer);
             self.lock().answers.push(answer);

@@ -1,5 +1,6 @@
 //! An operator's questions about a Kubernetes cluster, what they show, and the changes of manifests that cure it.
 
+mod latent;
 mod questions;
 mod risk;
 pub mod stand_ins;

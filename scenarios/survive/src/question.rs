@@ -52,6 +52,10 @@ kinds! {
     ZoneLost "zone-lost" EndsProcesses,
     /// A ConfigMap gets wrong values for a while.
     BadConfigMap "bad-configmap" Other,
+    /// A mounted ConfigMap gets wrong values, and its pods restart only later.
+    LatentConfigMap "latent-configmap" EndsProcesses,
+    /// A database's password changes, there and in its Secret.
+    RotatedPassword "rotated-password" Other,
     /// A Secret gets new values.
     RotatedSecret "rotated-secret" EndsProcesses,
     /// All hosts of a cluster restart.
@@ -219,6 +223,8 @@ pub struct Question {
     pub(crate) harms: Vec<Harm>,
     /// A digest of the steps of the operations that it is about.
     pub(crate) steps: String,
+    /// The experiments that it may share a run with, if it is one.
+    pub(crate) company: judge::Company,
     /// What it asks of a cluster.
     pub(crate) concern: Option<crate::cluster::Concern>,
     /// Settings of its run.
@@ -272,6 +278,7 @@ impl Question {
             spare: None,
             harms: Vec::new(),
             steps: String::new(),
+            company: judge::Company::default(),
             concern: None,
             settings: Vec::new(),
             load: 1,
@@ -293,6 +300,7 @@ impl Question {
             former_sentences: experiment.former_sentences.clone(),
             broken_rules: experiment.broken_rules.clone(),
             steps: steps.clone(),
+            company: experiment.company,
             is_rare: *is_rare,
             roles,
             link,

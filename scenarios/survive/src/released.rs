@@ -22,6 +22,8 @@ const PARTITIONS: [Kind; 8] = [
     Kind::OneWayIn,
     Kind::Flapping,
 ];
+/// The questions of clusters that came after 0.7.0.
+const LATENT: [Kind; 2] = [Kind::LatentConfigMap, Kind::RotatedPassword];
 /// What early builds of 0.7.0 called some commits that a power loss undoes. They are `lost` now.
 const UNDONE: [Damage; 2] = [Damage::HalfDone, Damage::Stale];
 
@@ -117,6 +119,9 @@ pub fn is_due_to_upgrade(before: &[Answer], answer: &Answer) -> bool {
             is_undone_commit(&answer.id) && has(earlier, &UNDONE) && has(answer, &[Damage::Lost])
         }
         None if answer.is_aimed => is_new_experiment(before, answer),
+        None if LATENT.iter().any(|kind| answer.id.starts_with(&kind.id(&[""]))) => {
+            before.iter().any(|one| one.is_ungraded)
+        }
         None => {
             let is_partition =
                 |one: &Answer| PARTITIONS.iter().any(|kind| one.id.starts_with(&kind.id(&[""])));

@@ -92,13 +92,17 @@ pub(crate) fn graded(comparison: &Comparison, verdict: Verdict) -> Broken {
     let advice = advice.map(|line| format!("if that is fine, add to the rules file: {line}"));
     let has_exception = trial.observed.answers.iter().flatten().any(|answer| answer.error.is_some());
     let is_in_expiring_key = differences[0].part.as_ref().is_some_and(|part| part.expires());
+    let lasting = crate::story::lasting::word(comparison);
     Broken {
         law: LAW.name.to_owned(),
-        cause: cause(damage, subject),
+        cause: cause(damage, &lasting.map_or(subject.clone(), |word| format!("{word}:{subject}"))),
         headline,
         damage: Some((damage, operation.clone())),
         step: step.clone(),
-        is_outage: matches!(damage, Damage::Fails | Damage::RetryStorm) && !needs_decision,
+        is_outage: matches!(
+            damage,
+            Damage::Fails | Damage::RetryStorm | Damage::Crash | Damage::Spin | Damage::NoStart
+        ) && !needs_decision,
         is_transient: subject != operation,
         needs_decision,
         evidence: story.iter().cloned().chain(evidence).chain(advice).collect(),

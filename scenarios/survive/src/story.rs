@@ -2,6 +2,7 @@
 
 mod expected;
 mod fixes;
+pub(crate) mod lasting;
 mod load;
 mod steps;
 
@@ -103,6 +104,15 @@ pub struct Story {
     pub wrong: Vec<String>,
     /// What it would be otherwise.
     pub expected: Vec<String>,
+    /// The rows, messages and files that hold its poison.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remove: Vec<String>,
+    /// What P^N says of the replicas that fail, and what happened to them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub odds: Vec<String>,
+    /// The log of the program that fails, until its line is found.
+    #[serde(skip)]
+    pub clues: Option<judge::change::Clues>,
     /// The usual fix.
     pub fix: String,
     /// Why it lacks lines, if they were looked for.
@@ -118,6 +128,13 @@ pub(crate) fn headline<'a>(comparison: &'a Comparison, verdict: &Verdict) -> (&'
     let Comparison { operation, disturbance, trial, .. } = comparison;
     let what = if let Disturbance::Circumstance { what, .. } = disturbance { Some(what) } else { None };
     let (subject, mut headline) = match (verdict.damage, what) {
+        _ if matches!(disturbance, Disturbance::Aftermath { .. }) => {
+            (operation, lasting::headline(comparison, &[]))
+        }
+        (_, Some(Circumstance::Lag(replica))) => {
+            let gist = if verdict.gist.is_empty() { &verdict.evidence[0] } else { &verdict.gist };
+            (operation, format!("{operation} goes wrong while {replica} lags: {}", plain(gist)))
+        }
         (Damage::Fails, Some(Circumstance::Restart(role))) => {
             (role, format!("the first request after a restart of {role} fails, though {role} is back"))
         }
@@ -183,6 +200,9 @@ impl Story {
     }
 
     fn of(comparison: &Comparison, verdict: &Verdict, timelines: &Timelines, question: &str) -> Self {
+        if let Some(trail) = &timelines.trail {
+            return lasting::story(comparison, verdict, trail, question);
+        }
         let parts = expected::wrong_parts(verdict);
         let teller = steps::Teller::new(comparison, &parts);
         let events = [&timelines.timeline[..], &timelines.serial_timeline].concat();
@@ -203,7 +223,6 @@ impl Story {
             question: named(question),
             summary: summary.iter().map(|line| named(line)).collect(),
             is_race: steps::has_overlap(comparison),
-            is_under_load: false,
             steps,
             reference,
             wrong: wrong(comparison, verdict).iter().map(worded).collect(),
@@ -212,9 +231,9 @@ impl Story {
                 .map(worded)
                 .collect(),
             fix: fixes::usual(comparison, verdict.damage, &parts, &timelines.timeline).to_owned(),
-            no_lines: None,
             told: comparison.story.len() + verdict.evidence.len(),
             calls: requests_digest(&timelines.timeline),
+            ..Self::default()
         }
     }
 

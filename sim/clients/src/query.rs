@@ -90,6 +90,13 @@ impl Store {
         Self { settings, language: self.language, connection: None }
     }
 
+    /// The same server, with another login.
+    pub fn with_login(&self, user: &str, password: &str) -> Self {
+        let mut other = self.in_database(self.database());
+        (other.settings.login.user, other.settings.login.password) = (user.to_owned(), password.to_owned());
+        other
+    }
+
     /// The one value that `query` gives at the store's first node.
     ///
     /// # Errors

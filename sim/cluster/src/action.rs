@@ -20,6 +20,8 @@ pub enum Action {
     Change(String),
     /// Takes that back.
     Restore(String),
+    /// Gives this database's password a new value in all Secrets. The database itself needs a command.
+    Rotate(String),
     /// Drains hosts one after the other: the one with this name, or those of a workload, of whose pods only these are evicted.
     Drain(String),
 }
@@ -37,6 +39,7 @@ impl Action {
             Self::RollBack(subject) => ("roll-back", subject),
             Self::Change(subject) => ("change", subject),
             Self::Restore(subject) => ("restore", subject),
+            Self::Rotate(subject) => ("rotate", subject),
             Self::Drain(subject) => ("drain", subject),
         }
     }
@@ -58,6 +61,7 @@ impl FromStr for Script {
                 Action::RollBack,
                 Action::Change,
                 Action::Restore,
+                Action::Rotate,
                 Action::Drain,
             ];
             let action = all
@@ -68,7 +72,7 @@ impl FromStr for Script {
         };
         let wrong = |part: &str| {
             format!(
-                "`{}` isn't a time, one of `roll-out`, `bad-image`, `roll-back`, `change`, `restore` and `drain`, and a name",
+                "`{}` isn't a time, one of `roll-out`, `bad-image`, `roll-back`, `change`, `restore`, `rotate` and `drain`, and a name",
                 part.trim()
             )
         };

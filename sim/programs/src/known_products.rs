@@ -4,6 +4,7 @@
 
 mod instance;
 
+pub(crate) use instance::encoded;
 pub use instance::{Config, Instance, Login};
 
 use sim::text::quoted;

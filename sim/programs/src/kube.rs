@@ -8,6 +8,7 @@ mod container;
 mod kubelet;
 mod operator;
 mod proxy;
+mod rotation;
 mod stand_in;
 mod state;
 

@@ -27,6 +27,8 @@ mod leader;
 #[cfg(not(live))]
 mod lessons;
 #[cfg(not(live))]
+mod lives;
+#[cfg(not(live))]
 mod operator;
 pub mod packages;
 #[cfg(not(live))]

@@ -6,6 +6,8 @@ use super::rig::{Checkpoint, Down, Rig};
 use super::script::{Script, adds_row};
 use super::trials::Act;
 use super::{Kind, Stage, Version, tables};
+use crate::aftermath::{PATIENCE, Phase};
+use crate::observe::now;
 use crate::observe::recording::Exchange;
 use crate::observe::step::Kind as StepKind;
 use crate::requests;
@@ -164,7 +166,7 @@ impl Pass {
         let (meant, mut events) =
             (|version: &Version| if *version == Version::New { next } else { *version }, Vec::new());
         match act {
-            Act::Hold(_) => {}
+            Act::Hold(_) | Act::Enter(Phase::AtOnce) => {}
             Act::Start(units, version) => rig.start(units, meant(version)).await?,
             // The control has all the old services.
             Act::Stop(unit, Version::Old)
@@ -197,10 +199,25 @@ impl Pass {
                 rig.application.until_quiet(LATE).await;
                 events.push(Event::Jobs(effects(rig, None).into()));
             }
-            Act::Cut => rig.cut(|_| true),
-            Act::Restart => rig.restart().await?,
+            Act::Enter(Phase::Reconnected) => self.reconnect(rig, script).await?,
+            Act::Restart | Act::Enter(Phase::Restarted) => rig.restart().await?,
         }
         Ok(events)
+    }
+
+    /// Cuts all connections, and repeats the reads until pools have replaced theirs. A program may end for that.
+    async fn reconnect(&self, rig: &mut Rig, script: &Script) -> Result<(), Down> {
+        rig.application.cut_connections().await;
+        let end = now() + PATIENCE;
+        for index in script.reads(self.sent) {
+            let recorded = &script.exchanges[index];
+            let request = self.player.request(index, &recorded.request);
+            while send(rig, recorded, &request).await.0.class() == 5 && now() < end && rig.crashed().is_none()
+            {
+                sleep(QUIET[1]).await;
+            }
+        }
+        if rig.crashed().is_some() { rig.restart().await } else { Ok(()) }
     }
 
     async fn send_next(&mut self, rig: &Rig, script: &Script) -> Event {

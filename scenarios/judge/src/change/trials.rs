@@ -2,6 +2,7 @@
 
 use super::script::Cuts;
 use super::{Change, Kind, Question, Stage, StageKind, Unit, Update, Version};
+use crate::aftermath::Phase;
 use Version::{New, Old};
 
 pub(super) const FINISHED: &str = "after the rollout";
@@ -24,8 +25,8 @@ pub(super) enum Act {
     Wear,
     /// Waits for the jobs that are queued.
     Drain,
-    /// Resets all connections between services.
-    Cut,
+    /// Begins a phase of the aftermath.
+    Enter(Phase),
     Restart,
 }
 
@@ -148,7 +149,9 @@ impl Trials<'_> {
     pub(super) fn first(&self) -> Trial {
         let restart = hold(StageKind::Finished, "once the new version has restarted", true);
         let mut acts = self.rest(0);
-        acts.splice(2..2, [restart, Act::Restart, Act::Read]);
+        let reconnected = hold(StageKind::Finished, "once the new version has reconnected", true);
+        let later = [reconnected, restart].into_iter().zip(&Phase::ALL[1..]);
+        acts.splice(2..2, later.flat_map(|(stage, phase)| [stage, Act::Enter(*phase), Act::Read]));
         trial(
             "rollout",
             "the new version is rolled out, serves all requests, and restarts",
@@ -230,8 +233,7 @@ impl Trials<'_> {
             [
                 vec![hold(StageKind::Pushed, "after the push", true)],
                 units.iter().map(|unit| Act::Push(*unit)).collect(),
-                // The first use of a connection that was cut may fail.
-                vec![Act::Send(self.cuts.full), Act::Read, Act::Hold(None), Act::Cut, Act::Read, reconnected],
+                vec![Act::Send(self.cuts.full), Act::Read, reconnected, Act::Enter(Phase::Reconnected)],
                 self.rest(self.cuts.full),
             ],
         )

@@ -40,8 +40,7 @@ impl Lab {
     }
 
     /// Checks the operations of an experiment once in this run, if the lesson is only a draft.
-    pub(super) async fn check_operations(&self, listed: &Listed) -> Result<(), Skip> {
-        let operations = [listed.operation].into_iter().chain(listed.kind.other());
+    pub(super) async fn check_operations(&self, operations: impl Iterator<Item = usize>) -> Result<(), Skip> {
         for index in operations.filter(|_| self.lesson.is_draft) {
             if !self.checked.borrow().contains_key(&index) {
                 let mut lost = self.unrepeatable([index]).await;

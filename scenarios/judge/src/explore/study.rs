@@ -86,6 +86,7 @@ impl Lab {
             !one.is_spare() && !operations.any(|operation| lost.contains_key(&operation))
         };
         study.experiments.extend(list::all(self).into_iter().filter(is_kept).map(|listed| listed.experiment));
+        study.experiments.extend(self.lasting_experiments(|operation| !lost.contains_key(&operation)));
         let loaded = self.loaded(&steady);
         study.working = loaded.iter().flat_map(|(from, _)| self.application.twins(from)).collect();
         study.loaded = self.with_twins(loaded);

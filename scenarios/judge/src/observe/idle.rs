@@ -82,6 +82,8 @@ impl Application {
     pub(super) async fn start(&mut self) -> Result<Vec<String>, String> {
         self.until_up(START).await?;
         sleep(WARM_UP).await;
+        // A trap may have watched the start.
+        self.open_trap();
         let (stores, reasons) = self.open_stores().await;
         self.store_roles = stores.roles();
         self.stores.set(stores);

@@ -49,6 +49,7 @@ impl Logs {
         clients::logs::listen(move |text| {
             let (Some(node), Ok(wire)) = (sim::control::current(), wire.try_borrow()) else { return };
             let Some(NodePlan { role, .. }) = wire.nodes.get(node.0 as usize) else { return };
+            crate::programs::hear(node, text);
             // A server that also runs jobs may log about the open request.
             if wire.open_requests == 0 || wire.is_worker(role) {
                 let mut logs = shared.borrow_mut();

@@ -110,6 +110,11 @@ impl Recorder {
         self.attempts = vec![Attempt::default()];
     }
 
+    /// Records nothing until the next experiment begins.
+    pub(crate) fn rest(&mut self) {
+        self.attempts.clear();
+    }
+
     pub(crate) fn begin_attempt(&mut self) {
         self.attempts.extend((!self.attempts.is_empty()).then(Attempt::default));
         self.open.retain(|_, open| open.is_err());
@@ -452,6 +457,7 @@ impl Recorder {
             Timelines {
                 timeline: events(self.attempt(&comparison.trial.observed, true, &comparison.setup.schedule)),
                 serial_timeline: events(serial.filter(|attempt| !attempt.is_disturbed)),
+                trail: None,
             }
         });
         let timelines = timelines.or_else(|| linux::stacks::are_watched().then(|| self.longest_attempts()));
@@ -465,6 +471,6 @@ impl Recorder {
             let longest = attempts.max_by_key(|attempt| attempt.events.len());
             longest.into_iter().flat_map(|attempt| attempt.events.values().cloned()).collect()
         });
-        Timelines { timeline, serial_timeline }
+        Timelines { timeline, serial_timeline, trail: None }
     }
 }

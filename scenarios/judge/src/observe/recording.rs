@@ -116,6 +116,10 @@ pub(crate) struct Recording {
 }
 
 impl Recording {
+    pub(crate) fn server_errors(&self) -> impl Iterator<Item = &Exchange> {
+        self.exchanges.iter().filter(|exchange| exchange.response.status >= 500)
+    }
+
     pub(super) fn add_unanswered(&mut self, name: String, line: Option<Line>, why: String) {
         let from_ns = self.exchanges.last().map_or(0, |last| last.label.during_ns[1]);
         let (position, at_ns) = (self.exchanges.len(), [from_ns, now_ns()]);

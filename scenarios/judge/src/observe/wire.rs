@@ -46,6 +46,9 @@ pub(crate) type Trap = Box<dyn FnMut(&Step, Moment) -> bool>;
 /// Hears each write between services, with the messages that it completes; `None` if it can't be decoded.
 pub(crate) type Listener = Box<dyn FnMut(&Written<'_>, Option<&[Message]>)>;
 
+/// Sees the bytes of all connections, and says whether to hold them.
+pub(crate) type Probe = Box<dyn FnMut(&Written<'_>) -> bool>;
+
 /// A connection that is held.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Held {
@@ -143,6 +146,7 @@ pub(crate) struct Wire {
     pub(super) mails: Vec<Mail>,
     pub(crate) trap: Option<Trap>,
     pub(crate) listener: Option<Listener>,
+    pub(crate) probe: Option<Probe>,
     /// All that the first role sends to the second is held.
     pub(crate) cut: Option<(String, String)>,
     /// All that this node sends on connections that it has opened is held.
@@ -170,7 +174,7 @@ impl Wire {
         }
     }
 
-    fn role(&self, node: NodeIndex) -> &str {
+    pub(crate) fn role(&self, node: NodeIndex) -> &str {
         &self.nodes[node.0 as usize].role
     }
 
@@ -220,6 +224,12 @@ impl Wire {
                 self.idle.polls.entry(habit(step)).or_insert_with(|| (step.clone(), BTreeMap::new()));
             }
         }
+    }
+
+    /// The open connections between services, each with its caller, and the name of its callee.
+    pub(crate) fn connections(&self) -> Vec<(Stream, NodeIndex, String)> {
+        let open = self.links.iter().filter(|(stream, _)| tap::is_open(**stream));
+        open.map(|(stream, link)| (*stream, link.caller, link.host.clone())).collect()
     }
 
     /// The connections on which a poll waits for the role `to`.

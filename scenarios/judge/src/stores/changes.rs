@@ -77,6 +77,17 @@ pub(crate) fn changes(before: &Snapshot, after: &Snapshot) -> Vec<Entry> {
     entries
 }
 
+/// The table and key of each row that differs, judged or not.
+pub(crate) fn touched(before: &Snapshot, after: &Snapshot) -> BTreeSet<(String, String)> {
+    let names = BTreeSet::from_iter(before.keys().chain(after.keys()));
+    let rows = |name: &String| {
+        let all = differing([before.get(name), after.get(name)]).into_iter();
+        let changed = all.filter(|(_, [old, new])| old.map(|row| &row.fields) != new.map(|row| &row.fields));
+        Vec::from_iter(changed.map(|(key, _)| (name.clone(), key.clone())))
+    };
+    names.into_iter().flat_map(rows).collect()
+}
+
 /// Whether a row of the store `role` differs.
 pub(crate) fn has_changed(role: &str, before: &Snapshot, after: &Snapshot) -> bool {
     let mut own = after.iter().filter(|(_, table)| table.role == role);

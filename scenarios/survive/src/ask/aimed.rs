@@ -116,8 +116,9 @@ impl Work<'_> {
             }
             run => run.into_iter().for_each(StoredRun::discard),
         }
-        if let Some((broken, line)) = answer.broken.first_mut().zip(watching.complaint(answer.roles.first()))
-        {
+        // The story of an aftermath has its error.
+        let complaint = watching.complaint(answer.roles.first()).filter(|_| !answer.is_aftermath);
+        if let Some((broken, line)) = answer.broken.first_mut().zip(complaint) {
             broken.evidence.push(line.clone());
             answer.causes.push(line);
         }

@@ -6,7 +6,7 @@ use crate::question::Question;
 use crate::rounds::{self, Round};
 use crate::seen::Watching;
 use crate::story::Story;
-use invariants::outcomes::{Comparison, Severity, Verdict};
+use invariants::outcomes::{Comparison, Disturbance, Severity, Verdict};
 use sim::history::Fact;
 
 fn unasked(question: &Question) -> Answer {
@@ -63,7 +63,8 @@ fn ruled(round: &Round, unasked: Answer) -> Answer {
 
 fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
     let requests = comparison.trial.observed.answers.len();
-    let answer = Answer { back_ns: Some(0), is_back_in_time: true, requests, ..unasked };
+    let is_aftermath = matches!(comparison.disturbance, Disturbance::Aftermath { .. });
+    let answer = Answer { back_ns: Some(0), is_back_in_time: true, requests, is_aftermath, ..unasked };
     let verdict = comparison.verdict();
     let unseen = Vec::from_iter(verdict.iter().flat_map(Verdict::unseen));
     let answer = match verdict {
@@ -90,6 +91,7 @@ fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
                 .flat_map(|note| note.evidence)
                 .take(1)
                 .map(|line| format!("harmless: {line}"))
+                .chain(comparison.story.iter().filter(|_| is_aftermath).cloned())
                 .collect(),
             ..answer
         },

@@ -183,7 +183,8 @@ impl Work<'_> {
         // Pods with a cure may take longer to get ready.
         let ready_ns = self.start.ready_ns + if is_stored { 0 } else { WAIT_NS };
         // hogwash's own clients of a store keep the old password too. That is no fault of the application.
-        let (mut base, is_rotation) = (base.clone(), concern.kind == Kind::RotatedSecret);
+        let (mut base, is_rotation) =
+            (base.clone(), matches!(concern.kind, Kind::RotatedSecret | Kind::RotatedPassword));
         if is_rotation && !stores::has_app_users(&base) {
             stores::stop_probes(&mut base, &[concern.role.clone()].into());
         }

@@ -2,11 +2,15 @@
 
 use super::Job;
 use crate::question::{Kind, Question};
+use judge::Company;
 use std::collections::VecDeque;
 
 /// Number of questions in the first run and in the last ones. It doubles: short runs answer soon, and long ones save starts.
 const SHARED: (usize, usize) = (4, 8);
 const AIMED: (usize, usize) = (12, 48);
+const LASTING: (usize, usize) = (4, 16);
+/// The number of runs of other experiments before the first with poison, so that a time limit leaves room for both.
+const BEFORE_LASTING: usize = 2;
 /// The number of runs of the greatest size. Each sends the whole recording, so more would make a survey grow with its square.
 const AIMED_RUNS: usize = 8;
 /// The place of the last run.
@@ -16,8 +20,11 @@ const END: usize = 1 << 16;
 /// run of their own are spread among the others, so that no long run keeps one core busy at the end.
 pub(super) fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
     let (mut aimed, mut shared, mut alone) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut lasting, mut starts) = (Vec::new(), Vec::new());
     for index in open {
         match &questions[index] {
+            Question { company: Company::Lasting, .. } => lasting.push(index),
+            Question { company: Company::Alone, .. } => starts.push(vec![index]),
             Question { kind: Kind::Aimed, .. } => aimed.push(index),
             Question { is_last: true, .. } => alone.push(Job::Alone(index, None)),
             _ => shared.push(index),
@@ -30,7 +37,15 @@ pub(super) fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
     }
     placed.sort_by_key(|(place, _)| *place);
     let sizes = (AIMED.0, AIMED.1.max(aimed.len() / AIMED_RUNS));
-    growing(&aimed, sizes).map(Job::Aimed).chain(placed.into_iter().map(|(_, job)| job)).collect()
+    let (mut runs, mut lasting) = (Vec::from_iter(growing(&aimed, sizes)), growing(&lasting, LASTING));
+    let at = BEFORE_LASTING.min(runs.len());
+    runs.splice(at..at, lasting.next());
+    runs.into_iter()
+        .chain(lasting)
+        .chain(starts)
+        .map(Job::Aimed)
+        .chain(placed.into_iter().map(|(_, job)| job))
+        .collect()
 }
 
 /// The questions of each run, by their indexes: those that may harm later ones have the highest.

@@ -127,7 +127,7 @@ impl Sources<'_> {
     }
 
     /// By the stack in its log, or else by the text of its statement.
-    fn failing_line(&self, role: &str, Clues { log, statement, .. }: &Clues) -> Option<Location> {
+    pub(crate) fn failing_line(&self, role: &str, Clues { log, statement, .. }: &Clues) -> Option<Location> {
         let key = |key: &str| crate::setting(self.plan, &format!("{role}.{key}"));
         let volumes = programs::words(key("volumes")).unwrap_or_default();
         let volumes = Vec::from_iter(volumes.iter().rev().filter_map(|volume| volume.rsplit_once(':')));

@@ -54,6 +54,7 @@ pub(crate) fn all(plan: &Plan, links: &BTreeSet<Link>, ready_ns: u64) -> Vec<Que
         };
         concerns.extend(user.map(|user| Concern::new(kind, &user.role, &config.id)));
     }
+    concerns.extend(super::latent::concerns(plan, &setup, links));
     concerns.sort_by_key(|concern| concern.kind);
     concerns.iter().filter_map(|concern| concern.question(plan, ready_ns, false)).collect()
 }
@@ -64,7 +65,7 @@ fn can_roll(workload: &Workload) -> bool {
         && (workload.replicas > 1 || workload.kind != cluster::Kind::StatefulSet && !workload.has_claim)
 }
 
-fn connects(links: &BTreeSet<Link>, one: &Workload, other: &Workload) -> bool {
+pub(super) fn connects(links: &BTreeSet<Link>, one: &Workload, other: &Workload) -> bool {
     let has =
         |workload: &Workload, role: &str| workload.containers.iter().any(|container| container.role == role);
     links.iter().any(|link| has(one, &link.from) && has(other, &link.to))
@@ -166,6 +167,8 @@ impl Concern {
             Kind::Rollout => format!("{role} is rolled out"),
             Kind::BadImage => format!("{role} gets an image that never answers"),
             Kind::BadConfigMap => format!("{other} gets wrong values"),
+            Kind::LatentConfigMap => format!("{other} is broken long before the next start of {role}"),
+            Kind::RotatedPassword => format!("the password of {role} is rotated, there and in {other}"),
             Kind::RotatedSecret => format!("{other} is rotated, and {role} restarts"),
             Kind::SlowDependency => format!("{other} is slow while {role} is probed"),
             Kind::Poison => "a poison request visits each replica".to_owned(),
@@ -218,6 +221,10 @@ impl Concern {
             }
             Kind::ClusterRestart => question.and(0, 5, Inject::PowerLoss(On { nodes: hosts(&|_| true) })),
             Kind::Poison => question.lasting(15).set("workload.poison-at".to_owned(), Setting::Start),
+            Kind::LatentConfigMap | Kind::RotatedPassword => {
+                let seconds = |user| rollout_seconds(user, ready_ns / SECOND_NS, false);
+                self.latent(question, plan, setup.objects.users_of(other).map(seconds).max()?)
+            }
             Kind::SlowDependency => self.slow(question, plan, &setup)?,
             _ => {
                 let (script, seconds) = self.script(&setup, ready_ns / SECOND_NS);

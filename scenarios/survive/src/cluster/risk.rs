@@ -36,6 +36,8 @@ pub enum Risk {
     StuckRollback,
     /// A bad ConfigMap reaches all pods.
     SharedConfig,
+    /// Nothing notices a bad ConfigMap before its pods restart.
+    LatentConfig,
     /// Pods go on with the old value of a Secret.
     StaleSecret,
     /// A liveness probe asks a dependency.
@@ -77,6 +79,9 @@ impl Risk {
             Self::BadImage => format!("A version of {subject} that doesn't work replaces those that do"),
             Self::StuckRollback => format!("A rollback of {subject} waits for good behind its broken pod"),
             Self::SharedConfig => format!("A bad {subject} reaches all pods that use it"),
+            Self::LatentConfig => {
+                format!("A bad {subject} stays unseen until its pods restart, and then none starts")
+            }
             Self::StaleSecret => format!("Pods keep the old {subject} after its rotation"),
             Self::DeepLiveness => {
                 format!("A slow dependency restarts the pods of {subject}: their liveness probe asks it")
@@ -124,6 +129,7 @@ impl Risk {
                 own(&[Cure::Versioned]),
                 [own(&[Cure::Versioned]), of(&[Cure::Readiness, Cure::Surge], role)].concat(),
             ],
+            Self::LatentConfig => vec![own(&[Cure::Versioned])],
             Self::StaleSecret => vec![own(&[Cure::RollUsers])],
             Self::DeepLiveness | Self::DeepReadiness => vec![own(&[Cure::ShallowProbes])],
             Self::SlowStart => vec![own(&[Cure::Startup]), own(&[Cure::ShallowProbes])],
@@ -179,7 +185,14 @@ impl Concern {
                 found(Risk::BadImage, role, &without_readiness(workload?))
             }
             Kind::BadConfigMap if is_over(REPLICA_OUTAGE_NS) => found(Risk::SharedConfig, &self.other, &[]),
-            Kind::RotatedSecret if !answer.is_back_in_time => found(Risk::StaleSecret, &self.other, &[]),
+            // A slow start isn't the ConfigMap's fault.
+            Kind::LatentConfigMap if is_over(REPLICA_OUTAGE_NS) => {
+                let ending = seen.endings.iter().find(|one| one.role == role)?;
+                found(Risk::LatentConfig, &self.other, &[format!("{} ends: {}", ending.node, ending.why)])
+            }
+            Kind::RotatedSecret | Kind::RotatedPassword if !answer.is_back_in_time => {
+                found(Risk::StaleSecret, &self.other, &[])
+            }
             Kind::SlowDependency if has_errors => match reports.unhealthy.first() {
                 Some(first) => {
                     found(Risk::DeepLiveness, &setup.objects.workload_of(&first.0)?.role, &[stopped(first)])

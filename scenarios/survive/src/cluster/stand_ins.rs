@@ -169,11 +169,21 @@ impl Witness {
         let is_unreached =
             replace_application(plan, usage) && !role.is_empty() && !usage.roles.contains(role);
         let is_probed = stores::stores(plan).iter().any(|store| store.is_probe && store.name == *role);
+        let needs_program = matches!(
+            kind,
+            Kind::SlowDependency
+                | Kind::BadConfigMap
+                | Kind::LatentConfigMap
+                | Kind::RotatedSecret
+                | Kind::RotatedPassword
+        );
         match kind {
-            Kind::SlowDependency | Kind::BadConfigMap | Kind::RotatedSecret | Kind::Poison if is_replaced => {
+            _ if is_replaced && (needs_program || *kind == Kind::Poison)
+                || is_unreached && *kind == Kind::RotatedPassword =>
+            {
                 Self::Nobody("that takes the program, and not a stand-in".to_owned())
             }
-            Kind::SlowDependency | Kind::BadConfigMap | Kind::RotatedSecret => Self::Users,
+            _ if needs_program => Self::Users,
             _ if !is_replaced && !is_unreached => Self::Users,
             _ => match (is_probed, Setup::of(plan).and_then(|setup| setup.objects.port_of(role))) {
                 (true, _) => {

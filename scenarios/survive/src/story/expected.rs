@@ -35,7 +35,7 @@ pub(super) fn sentences(comparison: &Comparison, parts: &[&Part], differences: &
                 format!("if {} comes first", &reference.order[..1])
             }
             Disturbance::Race => "one after the other".to_owned(),
-            Disturbance::Fault { .. } => "without the fault".to_owned(),
+            Disturbance::Fault { .. } | Disturbance::Aftermath { .. } => "without the fault".to_owned(),
             Disturbance::Repeat { .. } => "if it is sent once".to_owned(),
             Disturbance::Circumstance { what, .. } => without(what).to_owned(),
         };
@@ -80,6 +80,7 @@ fn without(circumstance: &Circumstance) -> &'static str {
         Circumstance::Midway => "without the overlap",
         Circumstance::Burst => "one after the other",
         Circumstance::Text => "with ordinary text",
+        Circumstance::Lag(_) => "without the lag",
         Circumstance::Start => "if one replica starts first",
         Circumstance::Callback(_) => "if each callback comes once and in order",
     }

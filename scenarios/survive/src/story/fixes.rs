@@ -22,6 +22,9 @@ pub(super) fn usual(
         call.write.access.is_some() && parts.iter().any(|part| part.name().starts_with(&call.to))
     };
     match (damage, &comparison.disturbance) {
+        (_, Disturbance::Circumstance { what: Circumstance::Lag(_), .. }) => {
+            "read what was just written from the primary, pass the values on with the job, or wait until the replica has that commit"
+        }
         (Damage::HalfDone | Damage::Lost, _) if super::steps::is_overtaken(events) => {
             "a job has overtaken its request: queue it only after these writes, or check its state and write in one atomic step"
         }
@@ -99,6 +102,15 @@ pub(super) fn general(damage: Damage) -> &'static str {
         Damage::StartedTwice => "write initial data under a lock, or with a unique key and an upsert",
         Damage::RetryStorm => "retry with exponential backoff and jitter, and limit the attempts",
         Damage::OtherValues => "build the call once, and send the same values in each attempt",
+        Damage::Crash | Damage::Spin | Damage::Blocked | Damage::EndlessRetry => {
+            "refuse such a request with status 400; catch the error of each request and job, and set a job aside after a few attempts (a dead-letter queue)"
+        }
+        Damage::NoStart => {
+            "check a value before it is stored, and let a start skip and report a row that it can't use"
+        }
+        Damage::ReusedId | Damage::ReusedKey => {
+            "use IDs that never repeat, such as UUIDs; or after a restore, advance the sequences and empty the caches"
+        }
         Damage::GivenUp => "retry for longer, or undo what the request has already done",
         Damage::Fails => {
             "check a pooled connection before it is used, replace broken ones, and release locks after errors"

@@ -65,10 +65,12 @@ pub(super) async fn run(mut program: Program, process: Process, node: NodeIndex)
     linux::aliases::publish(deployment);
     linux::inside::replace_texts(&program.texts);
     let helpers = [task::spawn(clients::attend(process.clone())), task::spawn(sync_files(node, texts))];
+    crate::lives::start(&process, launch.ends[0]);
     let end = supervise(program, &process, node, &launch).await;
     helpers.iter().for_each(task::JoinHandle::abort);
     let is_deleted = with_cell(node, |cell| cell.deadline.is_some());
     let is_success = end == Some(Ok(End::Exited(0)));
+    crate::lives::end(if is_deleted { Some(&Ok(End::Exited(0))) } else { end.as_ref() });
     if !is_deleted {
         rehearsal::count_end(role, is_success);
     }

@@ -1,7 +1,9 @@
 //! What operators do: rollouts, changes of configurations, and drains.
 
+use super::rotation;
 use super::state::{BLOCKED, State};
 use crate::Program;
+use crate::known_products::Login;
 use cluster::{Action, Container, Kind, Objects, PodId, Script, Workload};
 use sim::history::Fact;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -21,6 +23,8 @@ pub(super) struct Operator {
     /// The ConfigMaps and Secrets that are changed now, and those that were at the rollout of a workload's version.
     changed: BTreeSet<String>,
     versions: BTreeMap<(usize, u32), BTreeSet<String>>,
+    /// The logins whose passwords have been rotated.
+    logins: Vec<Login>,
     bad_images: BTreeSet<(usize, u32)>,
     /// The hosts that are left to drain, each with the only workload that is evicted there.
     drains: VecDeque<(usize, Option<usize>)>,
@@ -34,8 +38,8 @@ pub(super) struct Operator {
     open: BTreeSet<usize>,
 }
 
-/// The changed ConfigMaps and Secrets that a pod sees: by id, whether it is a Secret.
-pub(super) struct Changes(BTreeMap<String, bool>);
+/// The changed ConfigMaps and Secrets that a pod sees: by id, whether it is a Secret. With the rotated logins, by Secret.
+pub(super) struct Changes(BTreeMap<String, bool>, BTreeMap<String, Vec<Login>>);
 
 impl Operator {
     pub(super) fn new(script: Script) -> Self {
@@ -43,6 +47,7 @@ impl Operator {
             script: script.0.into(),
             changed: BTreeSet::new(),
             versions: BTreeMap::new(),
+            logins: Vec::new(),
             bad_images: BTreeSet::new(),
             drains: VecDeque::new(),
             drain_begun: None,
@@ -63,13 +68,41 @@ impl Operator {
             if config.is_versioned { of_version } else { Some(&self.changed) }
                 .is_some_and(|ids| ids.contains(&config.id))
         });
-        Changes(seen.map(|config| (config.id.clone(), config.is_secret)).collect())
+        let secrets = objects.configs.iter().filter(|config| config.is_secret);
+        Changes(
+            seen.map(|config| (config.id.clone(), config.is_secret)).collect(),
+            secrets.map(|config| (config.id.clone(), self.logins.clone())).collect(),
+        )
     }
 }
 
 impl Changes {
+    /// The `text` of the variable or file `name` from `config`, with the passwords as they are now.
+    fn with_passwords(&self, config: &str, name: &str, text: &str) -> String {
+        let name = name.rsplit('/').next().unwrap_or(name);
+        self.1
+            .get(config)
+            .into_iter()
+            .flatten()
+            .fold(text.to_owned(), |text, login| rotation::apply(login, name, &text))
+    }
+
     /// Changes the variables and files of a `container` that starts.
     pub(super) fn apply(&self, container: &Container, program: &mut Program) {
+        for used in &container.uses {
+            // Other variables may have got a password through `$(NAME)`.
+            let variables = program
+                .environment
+                .iter_mut()
+                .filter(|(name, text)| used.variables.contains(name) || text.contains([':', '=']));
+            let files = program
+                .texts
+                .iter_mut()
+                .filter(|(path, _)| used.files.contains(path) || used.fixed_files.contains(path));
+            variables
+                .chain(files)
+                .for_each(|(name, text)| *text = self.with_passwords(&used.config, name, text));
+        }
         for (used, is_secret) in
             container.uses.iter().filter_map(|used| Some((used, *self.0.get(&used.config)?)))
         {
@@ -108,19 +141,16 @@ impl Changes {
         container: &Container,
         texts: &BTreeMap<String, String>,
     ) -> BTreeMap<String, String> {
-        let files = container
-            .uses
-            .iter()
-            .flat_map(|used| used.files.iter().map(|path| (path, self.0.get(&used.config))));
-        let present = |(path, change): (&String, Option<&bool>)| {
-            let text = texts.get(path)?;
+        let files = container.uses.iter().flat_map(|used| used.files.iter().map(|path| (path, &used.config)));
+        let present = |(path, config): (&String, &String)| {
+            let (text, change) = (&self.with_passwords(config, path, texts.get(path)?), self.0.get(config));
             Some((path.clone(), change.map_or(text.clone(), |is_secret| changed_file(text, *is_secret))))
         };
         files.filter_map(present).collect()
     }
 }
 
-fn rotated(secret: &str) -> String {
+pub(super) fn rotated(secret: &str) -> String {
     format!("new{secret}")
 }
 
@@ -159,6 +189,7 @@ impl State {
                     objects.users_of(id).filter(|_| rolls).filter_map(|user| objects.index_of(&user.role));
                 users.collect::<Vec<_>>().into_iter().for_each(|user| _ = self.roll_out(user));
             }
+            (Action::Rotate(role), _) => self.rotate(role),
             (Action::RollOut(_), Some(workload)) => _ = self.roll_out(workload),
             (Action::BadImage(_), Some(workload)) => {
                 let version = self.roll_out(workload);
@@ -175,6 +206,19 @@ impl State {
                 self.operator.drains.extend(host.map(|host| (host, None)));
             }
         }
+    }
+
+    fn rotate(&mut self, role: &str) {
+        let Some(login) = rotation::login(&self.deployment, role) else {
+            let reason = format!("`rotate {role}` needs a known database with a password");
+            return sim::node::record(Fact::RunError { reason });
+        };
+        self.operator.logins.push(login);
+        let objects = &self.cluster.objects;
+        let rolling = objects.configs.iter().filter(|config| config.is_secret && config.rolls_users);
+        let users = rolling.flat_map(|config| objects.users_of(&config.id)).filter(|user| user.role != role);
+        let users = BTreeSet::from_iter(users.filter_map(|user| objects.index_of(&user.role)));
+        users.into_iter().for_each(|user| _ = self.roll_out(user));
     }
 
     fn roll_out(&mut self, workload: usize) -> (usize, u32) {

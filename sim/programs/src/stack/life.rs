@@ -57,10 +57,12 @@ pub(super) async fn run(program: Program, process: Process) {
         health::hear(text);
         facts::record(text);
     });
+    crate::lives::start(&process, option("once") == "true");
     let at_work = (option("once") == "true").then(facts::AtWork::new);
     let commands = (crate::operator::attend(), crate::leader::watch(&process));
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
     drop((running, commands));
+    crate::lives::end(Some(&end));
     rehearsal::count_end(role, end == Ok(End::Exited(0)));
     if end == Ok(End::Exited(0)) && option(RESTART) == container::ON_FAILURE {
         node::set_restart(node::Restart::NEVER);

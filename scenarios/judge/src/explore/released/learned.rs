@@ -79,7 +79,7 @@ impl Learned {
         self.study.rules.clone()
     }
 
-    /// All experiments. For JSON that 0.6.0 wrote, only `plain`, `at-once` and the basic faults at each step are known.
+    /// All experiments without an aftermath. For JSON that 0.6.0 wrote, only `plain`, `at-once` and the basic faults at each step are known.
     pub fn aims(&self) -> Vec<Aim> {
         let aim = |Experiment { id, question, roles, .. }: Experiment| {
             let operation = question.split_once(": ").unwrap_or_default().0.to_owned();
@@ -93,7 +93,8 @@ impl Learned {
             let has_fault = !roles.is_empty() && kind != "burst";
             Aim { id, question, operation, roles, has_fault, failure: None, rank }
         };
-        self.study.experiments.iter().cloned().map(aim).collect()
+        let passing = self.study.experiments.iter().filter(|one| one.company == crate::Company::Passing);
+        passing.cloned().map(aim).collect()
     }
 }
 

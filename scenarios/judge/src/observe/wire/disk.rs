@@ -27,6 +27,9 @@ const LOG_READERS: std::ops::Range<u64> = 123..128;
 /// The byte of that index which says that it can be used.
 const INDEX_READY: usize = 12;
 
+/// Programs expect nothing of these folders at their next start.
+const SCRATCH: [&str; 7] = ["/tmp/", "/var/tmp/", "/dev/", "/proc/", "/run/", "/var/run/", "/var/log/"];
+
 /// A transaction that writes, from its first attempt to get the lock.
 struct Writing {
     step: Step,
@@ -54,6 +57,8 @@ pub(crate) struct Disks {
     pub(crate) unread: BTreeSet<String>,
     /// The nodes that have begun to write. A change of only the schema leaves no step.
     pub(crate) writers: BTreeSet<NodeIndex>,
+    /// Whether the trap gets each write that outlasts a restart, also those that are no step of a request.
+    pub(crate) traps_all_writes: bool,
 }
 
 impl Disks {
@@ -75,6 +80,40 @@ impl Disks {
 
 impl Wire {
     pub(crate) fn touch(&mut self, touch @ Touch { path, action, .. }: Touch<'_>) -> Option<Hold> {
+        if !self.disks.traps_all_writes {
+            return self.as_step(touch);
+        }
+        let (node, trap, open) = (sim::control::current()?, self.trap.take(), self.disks.writing.len());
+        self.as_step(touch);
+        self.trap = trap;
+        let database = self.local.borrow().database_of(node, path);
+        let is_scratch =
+            SCRATCH.iter().any(|folder| path.starts_with(folder)) || path.contains("/__pycache__/");
+        let on_file =
+            |verb| Step::of_file(self.role(node), files::ROLE, verb, decode::pattern(path), now_ns());
+        let step = match (database, action) {
+            (Some(id), _) if self.disks.writing.len() < open => {
+                let mut local = self.local.borrow_mut();
+                let database = local.databases.get_mut(&id)?;
+                let last = self.steps.last().filter(|step| step.is_lasting && self.last_step_ns == now_ns());
+                let words = last.map_or("COMMIT", |step| &step.words).to_owned();
+                // Only the number of tables tells the commits of a migration apart.
+                let tag = format!("{words} {}", database.read().unwrap_or_default().len());
+                Step {
+                    words,
+                    is_lasting: true,
+                    ..Step::of_sqlite(self.role(node), &database.name, &tag, now_ns())
+                }
+            }
+            (None, Action::Write) if !is_scratch => on_file("OPEN"),
+            (None, Action::Replace(_)) if !is_scratch => on_file("RENAME"),
+            (None, Action::Remove) if !is_scratch => on_file("REMOVE"),
+            _ => return None,
+        };
+        self.wants(&step, Moment::Answer).then(|| Hold::After(self.hold(node)))
+    }
+
+    fn as_step(&mut self, touch @ Touch { path, action, .. }: Touch<'_>) -> Option<Hold> {
         let (node, local) = (sim::control::current()?, self.local.clone());
         if let Action::Passed(gate) = action {
             self.recorder.passes(gate, &End::Done);

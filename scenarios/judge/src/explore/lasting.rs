@@ -1,0 +1,221 @@
+//! Experiments whose cause stays: poison, interrupted starts, and stores that go back in time. Their [aftermath](crate::aftermath)
+//! is judged.
+
+mod culprit;
+mod ordinary;
+mod poison;
+mod rewinds;
+mod starts;
+mod watch;
+
+pub(crate) use starts::Interruption;
+
+use super::{Lab, Skip};
+use crate::observe::step::Step;
+use crate::requests::damage;
+use crate::timeline::Trail;
+use crate::{Company, Experiment};
+use invariants::effects::Damage;
+use invariants::outcomes::{Comparison, Disturbance, Harm, Lasting, Outcome, Reference, Trial};
+use sim::history::Digest;
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+/// What these experiments learn in a run.
+#[derive(Default)]
+pub(super) struct Memory {
+    /// By role and key, the writes of its first start. Only a study watches them.
+    first_writes: Rc<RefCell<BTreeMap<(String, String), Step>>>,
+    /// The patterns of what programs complain of anyway.
+    complaints: OnceCell<BTreeSet<String>>,
+    /// The tables that programs are seen to read when they start.
+    read_at_start: RefCell<BTreeSet<String>>,
+    /// Whether requests keep failing after any cut. Then only a restart gives new connections.
+    never_reconnects: std::cell::Cell<bool>,
+}
+
+enum Kind {
+    Poison,
+    /// Each with the role of its store.
+    Lag(String),
+    Failover(String),
+    Backup(String),
+}
+
+/// An experiment with one request of the recording.
+struct Listed {
+    experiment: Experiment,
+    exchange: usize,
+    kind: Kind,
+}
+
+/// A harm, and how it came about.
+struct Found {
+    harm: Harm,
+    trail: Trail,
+}
+
+/// Why an experiment ends early.
+enum Stop {
+    Harm(Box<Found>),
+    Skip(Skip),
+}
+
+impl From<Skip> for Stop {
+    fn from(skip: Skip) -> Self {
+        Self::Skip(skip)
+    }
+}
+
+impl Stop {
+    /// For a harm that comes before its cause.
+    fn into_skip(self) -> Skip {
+        match self {
+            Self::Harm(found) => Skip::NeedsFreshRun(format!("even without it, {}", found.harm.sentence)),
+            Self::Skip(skip) => skip,
+        }
+    }
+}
+
+fn harm_in<T>(result: Result<T, Stop>) -> Result<Option<Found>, Skip> {
+    match result {
+        Ok(_) => Ok(None),
+        Err(Stop::Harm(found)) => Ok(Some(*found)),
+        Err(Stop::Skip(skip)) => Err(skip),
+    }
+}
+
+fn harm(damage: Damage, subject: &str, sentence: String) -> Harm {
+    Harm { damage, subject: subject.to_owned(), sentence, has_expired: false }
+}
+
+/// What an experiment records.
+#[derive(serde::Serialize)]
+struct Report {
+    #[serde(flatten)]
+    comparison: Comparison,
+    trail: Option<Trail>,
+}
+
+impl Report {
+    fn new(operation: &str, cause: Lasting, accepted: &BTreeSet<String>) -> Self {
+        let references = vec![Reference { order: String::new(), repeats: vec![Outcome::default()] }];
+        let trial = Trial { observed: Outcome::default(), references };
+        let disturbance = Disturbance::Aftermath { cause, harms: Vec::new() };
+        let mut comparison = Comparison::new(operation.to_owned(), disturbance, trial);
+        (comparison.accepted, comparison.setup.is_new_check) = (accepted.clone(), true);
+        Self { comparison, trail: None }
+    }
+
+    /// Returns whether it is a finding now. The team may have accepted that harm.
+    fn add(&mut self, Found { harm, trail }: Found) -> bool {
+        // One error is one cause, whichever operation leads to it.
+        let error =
+            trail.clues.error.as_ref().map(|error| error.replace(|sign: char| sign.is_ascii_digit(), ""));
+        self.comparison.step = error.map(|error| format!("{}: {error}", harm.subject)).unwrap_or_default();
+        if let Disturbance::Aftermath { harms, .. } = &mut self.comparison.disturbance {
+            harms.push(harm);
+        }
+        self.trail = Some(trail);
+        !super::scene::is_right(&self.comparison)
+    }
+
+    fn not_judged(&mut self, why: String) {
+        self.comparison.context.unseen.insert(why);
+    }
+
+    fn json(&self) -> String {
+        serde_json::to_string(self).expect("its keys are texts")
+    }
+}
+
+fn digest<'a>(steps: impl Iterator<Item = &'a Step>) -> String {
+    let words = BTreeSet::from_iter(steps.filter(|step| !step.is_background).map(Step::statement));
+    Digest::of(format!("{words:?}").as_bytes()).to_string()[..8].to_owned()
+}
+
+impl Lab {
+    /// The first request of each operation that works, also of reads. Those with jobs come first, and then other writes.
+    fn examples(&self) -> Vec<usize> {
+        let (exchanges, mut names) = (&self.operations.exchanges, BTreeSet::new());
+        let firsts = self.operations.all.iter().map(|operation| operation.exchanges[0]);
+        let works =
+            |index: &usize| exchanges[*index].response.status < 400 && !exchanges[*index].label.is_setup;
+        let mut all = Vec::from_iter(firsts.chain(0..exchanges.len()).filter(works));
+        all.retain(|index| names.insert(&self.operations.names[*index]));
+        all.sort_by_key(|index| (!exchanges[*index].has_job(), !exchanges[*index].has_effect()));
+        all
+    }
+
+    fn operation_of(&self, exchange: usize) -> Option<usize> {
+        self.operations.all.iter().position(|operation| operation.exchanges.contains(&exchange))
+    }
+
+    fn listed(&self, exchange: usize, kind: Kind, is_rare: bool) -> Listed {
+        let (id, question) = match &kind {
+            Kind::Poison => ("poison".to_owned(), "a poison client damages each field".to_owned()),
+            Kind::Lag(store) => (format!("lag:{store}"), format!("{store} lags behind its primary")),
+            Kind::Failover(store) => {
+                (format!("demoted:{store}"), format!("{store} is demoted, and its connections get read-only"))
+            }
+            Kind::Backup(store) => {
+                (format!("backup:{store}"), format!("{store} returns from an older backup"))
+            }
+        };
+        let name = &self.operations.names[exchange];
+        let experiment = Experiment {
+            id: format!("{name}:{id}"),
+            question: format!("{name}: {question}"),
+            is_rare,
+            steps: digest(self.exchange(exchange).path.iter()),
+            company: Company::Lasting,
+            ..Experiment::default()
+        };
+        Listed { experiment, exchange, kind }
+    }
+
+    fn with_requests(&self) -> Vec<Listed> {
+        let examples = self.examples();
+        let has_fields = |index: &&usize| {
+            !damage::all(&self.exchange(**index).request, &self.operations.names[**index]).is_empty()
+        };
+        let poison = examples.iter().filter(has_fields).map(|index| self.listed(*index, Kind::Poison, false));
+        poison.chain(self.rewinds(&examples)).collect()
+    }
+
+    /// All, but for those with an operation that isn't `repeatable`.
+    pub(super) fn lasting_experiments(&self, repeatable: impl Fn(usize) -> bool) -> Vec<Experiment> {
+        let mut all = self.with_requests();
+        all.retain(|listed| self.operation_of(listed.exchange).is_none_or(&repeatable));
+        all.into_iter().map(|listed| listed.experiment).chain(self.interruptions()).collect()
+    }
+
+    /// Makes the experiment `id`, and returns the JSON of its comparison.
+    pub(super) async fn make_lasting(&self, id: &str) -> Result<String, Skip> {
+        self.application.front.pinned.take();
+        self.application.wire.borrow_mut().recorder.rest();
+        let listed = self.with_requests().into_iter().find(|listed| listed.experiment.id == id);
+        self.check_operations(listed.iter().filter_map(|listed| self.operation_of(listed.exchange))).await?;
+        let report = match (listed, Interruption::of(id)) {
+            (Some(Listed { exchange, kind, .. }), _) => match kind {
+                Kind::Poison => self.with_poison(exchange).await,
+                Kind::Lag(store) => return Ok(self.json(&self.with_lag(exchange, store).await?)),
+                Kind::Failover(store) => self.after_failover(exchange, &store).await,
+                Kind::Backup(store) => self.after_backup(exchange, &store).await,
+            },
+            (None, Some(interruption)) => self.with_interrupted_start(&interruption).await,
+            (None, None) => {
+                Err(Skip::NotApplicable("this run's recording has no such step or operation".to_owned()))
+            }
+        };
+        self.application.wire.borrow_mut().probe = None;
+        if matches!(
+            report,
+            Ok(Report { trail: Some(_), .. }) | Err(Skip::NeedsFreshRun(_) | Skip::RateLimited)
+        ) {
+            self.is_harmed.set(true);
+        }
+        Ok(report?.json())
+    }
+}

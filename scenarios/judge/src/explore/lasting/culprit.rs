@@ -1,0 +1,214 @@
+//! Finds the smallest poison that does a harm, and checks that undamaged requests don't do it too.
+
+use super::ordinary::Ordinary;
+use super::poison::{Check, Client};
+use super::{Found, Report, Stop, harm_in};
+use crate::aftermath::{PATIENCE, Phase};
+use crate::explore::Skip;
+use crate::requests::damage::Poison;
+use invariants::effects::Damage;
+use invariants::outcomes::Request;
+use std::cell::Cell;
+
+/// The most requests that are tried alone before a bisection, and the most fields that are left out one by one.
+const GUESSES_MAX: usize = 2;
+const DROPS_MAX: usize = 6;
+
+/// A trial that has failed.
+struct Case {
+    poison: Vec<Poison>,
+    requests: Vec<Request>,
+    found: Found,
+}
+
+/// How far the system gets back once the poison is gone from its stores.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Health {
+    Serves,
+    /// It runs, but has lost what requests need, such as a session in memory.
+    Refuses,
+    Broken,
+}
+
+struct Inquiry<'a> {
+    client: &'a Client<'a>,
+    /// The one that has failed.
+    check: Option<Check>,
+    /// `None` after a harm.
+    health: Cell<Option<Health>>,
+}
+
+impl Client<'_> {
+    async fn case(&self, found: Found) -> Case {
+        let poison = self.doses.borrow().iter().map(|dose| dose.poison.clone()).collect();
+        Case { poison, requests: self.requests.take(), found: self.completed(found).await }
+    }
+
+    /// Adds the cause of `found` to `report`. Returns whether the search goes on, with what is then left of `all`.
+    pub(super) async fn explain(
+        &self,
+        found: Found,
+        report: &mut Report,
+        all: &mut Vec<Poison>,
+    ) -> Result<bool, Skip> {
+        let lab = self.ordinary.lab;
+        let inquiry = Inquiry { client: self, check: self.check.get(), health: Cell::new(None) };
+        let (sentence, doses, earlier) =
+            (found.harm.sentence.clone(), self.doses.borrow().clone(), self.unjudged.take());
+        let first = self.case(found).await;
+        let is_innocent = match inquiry.health().await {
+            Health::Serves => {
+                inquiry.fails(&vec![Poison::none(); first.poison.len().max(1)]).await?.is_some()
+            }
+            Health::Refuses | Health::Broken => false,
+        };
+        if is_innocent && inquiry.check == Some(Check::Phase(Phase::Reconnected)) {
+            lab.lasting.never_reconnects.set(true);
+            if inquiry.health().await == Health::Serves {
+                return Ok(true);
+            }
+        }
+        if is_innocent {
+            report.not_judged(format!("after undamaged requests too, {sentence}"));
+            return Ok(false);
+        }
+        let suspects = doses.into_iter().filter(|dose| dose.is_suspect).map(|dose| dose.poison);
+        let Some(case) = inquiry.culprit(first, suspects.collect(), earlier).await? else {
+            report.not_judged(format!("{sentence}, but hogwash can't trace that to a request"));
+            return Ok(false);
+        };
+        let Case { poison, requests, found } =
+            if lab.is_screening { case } else { inquiry.shrunk(case).await? };
+        report.comparison.setup.requests = requests;
+        if report.add(found) {
+            return Ok(false);
+        }
+        // The team has accepted that. Other fields may do other harm.
+        let count = all.len();
+        all.retain(|other| poison.iter().all(|own| own.field != other.field));
+        let goes_on = all.len() < count && inquiry.health().await == Health::Serves;
+        if !goes_on {
+            report.not_judged("the system doesn't recover from the poison that is accepted".to_owned());
+        }
+        Ok(goes_on)
+    }
+}
+
+impl Inquiry<'_> {
+    /// Takes the poison out of the stores after a harm, and if need be out of the programs' memory.
+    async fn health(&self) -> Health {
+        if let Some(known) = self.health.get() {
+            return known;
+        }
+        let ordinary @ Ordinary { lab, exchange, watch, .. } = &self.client.ordinary;
+        let recover = async || {
+            // A stopped program holds no lock.
+            lab.application.stop(&watch.own()).await;
+            watch
+                .nodes
+                .iter()
+                .copied()
+                .filter(|node| !watch.own().contains(node))
+                .for_each(crate::programs::launch);
+            ordinary.snapshot().await?;
+            ordinary.restore(&lab.exchange(*exchange).before).await?;
+            watch.start(None).await?;
+            ordinary.begin().await?;
+            ordinary.recovers(PATIENCE, &[]).await
+        };
+        let health = match recover().await {
+            Ok::<_, Stop>(true) => Health::Serves,
+            Ok(false) => Health::Refuses,
+            Err(_) => Health::Broken,
+        };
+        self.client.is_dirty.set(true);
+        self.health.set(Some(health));
+        health
+    }
+
+    /// `None` if `poison` does no harm, or can't be tried.
+    async fn fails(&self, poison: &[Poison]) -> Result<Option<Case>, Skip> {
+        if self.health().await != Health::Serves {
+            return Ok(None);
+        }
+        let Some(found) = harm_in(self.client.trial(poison, self.check.as_slice()).await)? else {
+            return Ok(None);
+        };
+        self.health.set(None);
+        Ok(Some(self.client.case(found).await))
+    }
+
+    /// The fewest requests that do the harm again. Programs may remember the `earlier` ones, which no store has.
+    async fn culprit(
+        &self,
+        first: Case,
+        suspects: Vec<Poison>,
+        earlier: Vec<Poison>,
+    ) -> Result<Option<Case>, Skip> {
+        let (health, damage) = (self.health().await, first.found.harm.damage);
+        if health != Health::Serves {
+            // Nothing can be repeated, so only what has no other explanation counts.
+            let is_sure = match self.check {
+                None => true,
+                Some(Check::Phase(Phase::Reconnected)) => false,
+                Some(Check::Phase(Phase::Restarted)) => {
+                    health == Health::Refuses && damage == Damage::NoStart
+                }
+                Some(_) => {
+                    first.poison.len() == 1 && (health == Health::Refuses || self.client.broker().is_some())
+                }
+            };
+            return Ok(is_sure.then_some(first));
+        }
+        for suspect in suspects.chunks(1).take(GUESSES_MAX).filter(|_| first.poison.len() > 1) {
+            if let Some(case) = self.fails(suspect).await? {
+                return Ok(Some(case));
+            }
+        }
+        let mut case = self.bisected(&first.poison).await?;
+        if case.is_none() && earlier != first.poison {
+            case = self.bisected(&earlier).await?;
+        }
+        // Many jobs that are each given up in time can keep a worker busy for long.
+        Ok(case.filter(|case| {
+            case.poison.len() == 1
+                || matches!(case.found.harm.damage, Damage::Crash | Damage::NoStart | Damage::Fails)
+        }))
+    }
+
+    async fn bisected(&self, mut all: &[Poison]) -> Result<Option<Case>, Skip> {
+        let mut smallest = None;
+        'halving: while all.len() > 1 {
+            for half in all.chunks(all.len().div_ceil(2)) {
+                if let Some(case) = self.fails(half).await? {
+                    (all, smallest) = (&half[..case.poison.len()], Some(case));
+                    continue 'halving;
+                }
+            }
+            break;
+        }
+        if smallest.is_some() || all.is_empty() { Ok(smallest) } else { self.fails(all).await }
+    }
+
+    /// `case` without the fields that its harm doesn't need.
+    async fn shrunk(&self, mut case: Case) -> Result<Case, Skip> {
+        let Ordinary { lab, exchange, .. } = self.client.ordinary;
+        let [poison] = &case.poison[..] else { return Ok(case) };
+        let others = poison.others(&lab.exchange(exchange).request);
+        let sign = |Case { found, .. }: &Case| {
+            let error = found.trail.clues.error.as_ref().map(|error| error.replace(char::is_numeric, ""));
+            (found.harm.damage, found.harm.subject.clone(), error)
+        };
+        let at_once = Some(&others[..]).filter(|all| all.len() > 1);
+        for fields in at_once.into_iter().chain(others.chunks(1).take(DROPS_MAX)) {
+            let smaller = self.fails(&[case.poison[0].without(fields)]).await?;
+            if let Some(smaller) = smaller.filter(|smaller| sign(smaller) == sign(&case)) {
+                case = smaller;
+                if fields.len() > 1 {
+                    break;
+                }
+            }
+        }
+        Ok(case)
+    }
+}

@@ -1,0 +1,475 @@
+//! The ordinary requests of an aftermath, and their reference.
+//!
+//! What came before may rightly change their values, or get them refused. So they fail only by an error of the server, or by a job
+//! that stays in its queue.
+
+use super::watch::Watch;
+use super::{Stop, harm};
+use crate::aftermath::{PATIENCE, Phase};
+use crate::explore::rivals::{PLACES_MAX, texts};
+use crate::explore::scene::{Actor, Scene, elsewhere};
+use crate::explore::{Lab, PAUSES, Skip};
+use crate::observe::step::{Kind, Step};
+use crate::observe::{now, persist};
+use crate::programs;
+use crate::requests::vary::{self, Place};
+use crate::requests::{self, Trace};
+use crate::stores::{self, Snapshot};
+use crate::timeline;
+use decode::{HttpRequest, HttpResponse};
+use invariants::effects::Damage;
+use invariants::logs::Repeated;
+use invariants::outcomes::{Change, Entry};
+use sim::time::sleep;
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The most reads, the most writes that lead to the operation, and the most that follow it.
+const READS_MAX: usize = 5;
+const EARLIER_MAX: usize = 4;
+const LATER_MAX: usize = 2;
+/// The pause before another look at a request or job.
+const LOOK: Duration = Duration::from_secs(2);
+
+/// A request of the recording that shows whether others are served.
+struct Witness {
+    exchange: usize,
+    /// Where it needs a new text each time.
+    unique: Vec<Place>,
+    /// What its job does in the references.
+    job: Option<Job>,
+}
+
+/// What has come of the job of a request.
+#[derive(Clone)]
+struct Job {
+    /// The lasting steps of the request, and those of the job.
+    queueing: BTreeSet<String>,
+    work: BTreeSet<String>,
+    /// The role of its first step.
+    worker: Option<String>,
+    /// The tables in which all that the request has written is still as it was then.
+    untouched: BTreeSet<String>,
+}
+
+/// A request that has been sent.
+pub(super) struct Sent {
+    pub(super) response: Option<HttpResponse>,
+    /// The number of steps before its answer.
+    pub(super) answered: usize,
+    at: Duration,
+}
+
+impl Sent {
+    pub(super) fn status(&self) -> Option<u16> {
+        self.response.as_ref().map(|response| response.status)
+    }
+
+    pub(super) fn is_error(&self) -> bool {
+        self.status().is_none_or(|status| status >= 500)
+    }
+
+    pub(super) fn words(&self) -> String {
+        requests::answer(self.response.as_ref()).words()
+    }
+}
+
+/// What a witness has seen.
+#[derive(Clone)]
+enum Seen {
+    Served(Option<Job>),
+    Refused,
+    Error,
+}
+
+/// The requests around one operation.
+pub(super) struct Ordinary<'a> {
+    pub(super) lab: &'a Lab,
+    pub(super) exchange: usize,
+    pub(super) watch: Watch<'a>,
+    /// Where the operation needs a new text each time; `None` if it works only once.
+    unique: Option<Vec<Place>>,
+    /// Whether each request adds something, and overwrites nothing of the one before.
+    pub(super) accumulates: bool,
+    witnesses: Vec<Witness>,
+    turn: Cell<u32>,
+}
+
+impl<'a> Ordinary<'a> {
+    /// Finds out which requests work with and without an earlier one like `exchange`.
+    pub(super) async fn learn(lab: &'a Lab, exchange: usize) -> Result<Self, Skip> {
+        let calls = lab.operations.exchanges.iter().map(|one| one.path.len()).max().unwrap_or(0);
+        let (watch, turn) = (Watch::new(&lab.application, calls), Cell::new(1));
+        let mut own =
+            Self { lab, exchange, watch, unique: None, accumulates: false, witnesses: Vec::new(), turn };
+        own.learn_repeats().await.map_err(Stop::into_skip)?;
+        own.witnesses = own.candidates();
+        own.learn_references().await.map_err(Stop::into_skip)?;
+        let all = || programs::complaints(Duration::ZERO, &lab.application.deployment.nodes);
+        lab.lasting.complaints.get_or_init(|| all().into_iter().map(|line| line.pattern).collect());
+        Ok(own)
+    }
+
+    async fn learn_repeats(&mut self) -> Result<(), Stop> {
+        let recorded = self.lab.exchange(self.exchange);
+        self.begin().await?;
+        let sent = self.perform(self.exchange, &self.request()).await?;
+        if !self.is_served(self.exchange, &sent) {
+            return Err(Skip::NeedsFreshRun(elsewhere(&format!("it gets {}", sent.words()))).into());
+        }
+        let texts = texts(recorded);
+        for places in [&[][..]].into_iter().chain(texts.chunks(1).take(PLACES_MAX)).chain([&texts[..]]) {
+            let (before, request) = (self.snapshot().await?, self.varied(self.exchange, places));
+            let sent = self.perform(self.exchange, &request).await?;
+            let entries = self.lab.application.entries(&before, &self.snapshot().await?);
+            if !self.is_served(self.exchange, &sent) {
+                continue;
+            }
+            let values =
+                BTreeSet::from_iter(vary::values(&request).into_iter().map(|(_, value)| Some(value)));
+            let overwrites = |entry: &Entry| {
+                entry.change != Change::Added && entry.fields.iter().any(|(_, value)| values.contains(value))
+            };
+            self.accumulates = entries.iter().any(|entry| entry.change == Change::Added)
+                && !entries.iter().chain(&recorded.entries).any(overwrites);
+            // A repeat without an effect may have been recognised as one.
+            if !entries.is_empty() || !recorded.has_effect() {
+                self.unique = Some(places.to_vec());
+                break;
+            }
+            self.unique.get_or_insert_default();
+        }
+        Ok(())
+    }
+
+    /// The requests that may use what the operation writes, the nearest first.
+    pub(super) fn users(&self) -> Vec<usize> {
+        let (lab, own, mut names) = (self.lab, self.exchange, BTreeSet::new());
+        let (accesses, count) = (&lab.operations.accesses, lab.operations.exchanges.len());
+        let uses = |index: &usize| {
+            let other = lab.exchange(*index);
+            let is_related = !accesses[*index].reads.is_disjoint(&accesses[own].writes)
+                || lab.sources(*index).contains(&own)
+                || other.path.is_empty() && lab.reads_after(own).contains(index);
+            is_related && other.response.status < 400 && other.request.method != "DELETE"
+        };
+        let others = (own + 1..count).chain((0..own).rev()).filter(|_| !lab.exchange(own).is_read());
+        names.insert(&lab.operations.names[own]);
+        others.filter(uses).filter(|index| names.insert(&lab.operations.names[*index])).collect()
+    }
+
+    /// Reads come first, since a write may repair what they would show.
+    fn candidates(&self) -> Vec<Witness> {
+        let (lab, own) = (self.lab, self.exchange);
+        let (mut reads, mut later): (Vec<_>, Vec<_>) =
+            self.users().into_iter().partition(|one| lab.exchange(*one).is_read());
+        reads.truncate(READS_MAX);
+        let (of_own, reads): (Vec<_>, Vec<_>) =
+            reads.into_iter().partition(|read| lab.sources(*read).contains(&own));
+        later.retain(|index| *index > own);
+        later.sort_by_key(|index| !self.has_work(*index));
+        later.truncate(LATER_MAX);
+        later.sort_unstable();
+        // What works only once needs new entities.
+        let makers = if self.unique.is_some() { Vec::new() } else { lab.makers(&[own]) };
+        let prepares = |index: &usize| {
+            lab.exchange(*index).has_effect()
+                && makers.iter().any(|maker| maker == index || lab.sources(*index).contains(maker))
+        };
+        let earlier = BTreeSet::from_iter((0..own).rev().filter(prepares).take(EARLIER_MAX));
+        let witness = |exchange: usize| {
+            let unique = match &self.unique {
+                Some(unique) if exchange == own => unique.clone(),
+                _ if makers.contains(&exchange) => {
+                    texts(lab.exchange(exchange)).into_iter().take(1).collect()
+                }
+                _ => Vec::new(),
+            };
+            Witness { exchange, unique, job: None }
+        };
+        reads.into_iter().chain(earlier).chain([own]).chain(of_own).chain(later).map(witness).collect()
+    }
+
+    /// Whether it has a job, or is one.
+    pub(super) fn has_work(&self, exchange: usize) -> bool {
+        self.lab.exchange(exchange).has_job() || self.lab.exchange(exchange).request.method == requests::RUN
+    }
+
+    async fn learn_references(&mut self) -> Result<(), Stop> {
+        self.begin().await?;
+        let alone = self.round(None, &[]).await?;
+        self.begin().await?;
+        self.perform(self.exchange, &self.request()).await?;
+        let mut both = alone.into_iter().zip(self.round(None, &[]).await?);
+        self.witnesses.retain_mut(|witness| {
+            let jobs = match both.next() {
+                Some((Seen::Served(one), Seen::Served(other))) => [one, other],
+                Some((Seen::Served(job), Seen::Refused) | (Seen::Refused, Seen::Served(job))) => [job, None],
+                _ => return false,
+            };
+            witness.job = jobs.into_iter().flatten().reduce(|one, other| Job {
+                queueing: &one.queueing & &other.queueing,
+                work: &one.work & &other.work,
+                untouched: &one.untouched | &other.untouched,
+                worker: one.worker,
+            });
+            true
+        });
+        Ok(())
+    }
+
+    pub(super) fn has_witnesses(&self) -> bool {
+        !self.witnesses.is_empty()
+    }
+
+    pub(super) fn scene(&self, exchange: usize) -> Scene<'a> {
+        let state = self.lab.exchange(self.exchange).before.clone();
+        Scene::new(self.lab, state, vec![Actor::recorded(self.lab, exchange)]).without_reads()
+    }
+
+    /// Puts the state before the operation back.
+    pub(super) async fn begin(&self) -> Result<(), Skip> {
+        self.scene(self.exchange).begin().await?;
+        self.watch.begin();
+        Ok(())
+    }
+
+    pub(super) async fn snapshot(&self) -> Result<Snapshot, Skip> {
+        persist(PATIENCE, async || self.lab.application.snapshot(false).await)
+            .await
+            .map_err(Skip::NeedsFreshRun)
+    }
+
+    pub(super) async fn restore(&self, state: &Snapshot) -> Result<(), Skip> {
+        self.lab.application.restore(state).await.map_err(Skip::NeedsFreshRun)
+    }
+
+    pub(super) fn varied(&self, exchange: usize, places: &[Place]) -> HttpRequest {
+        vary::varied(&self.lab.exchange(exchange).request, places, self.turn.replace(self.turn.get() + 1))
+    }
+
+    /// A new request of the operation.
+    pub(super) fn request(&self) -> HttpRequest {
+        self.varied(self.exchange, self.unique.as_deref().unwrap_or_default())
+    }
+
+    pub(super) fn is_served(&self, exchange: usize, sent: &Sent) -> bool {
+        sent.status().is_some_and(|status| status / 100 == self.lab.exchange(exchange).response.status / 100)
+    }
+
+    /// What programs have newly complained of.
+    pub(super) fn complaints(&self, since: Duration) -> Vec<Repeated> {
+        let mut all = programs::complaints(since, &self.lab.application.deployment.nodes);
+        all.retain(|line| {
+            self.lab.lasting.complaints.get().is_none_or(|usual| !usual.contains(&line.pattern))
+        });
+        all
+    }
+
+    /// Sends a request like `exchange`, whose job waits for [`Self::settle`].
+    pub(super) async fn send(&self, exchange: usize, request: &HttpRequest) -> Result<Sent, Stop> {
+        let application = &self.lab.application;
+        for pause in PAUSES {
+            sleep(pause).await;
+            application.wire.borrow_mut().clear();
+            self.scene(exchange).park();
+            let (at, response) = (now(), self.watch.during(application.send(request)).await?.ok());
+            let sent = Sent { response, answered: application.logged(), at };
+            if sent.status() != Some(429) {
+                return Ok(sent);
+            }
+            application.unpark();
+        }
+        Err(Skip::RateLimited.into())
+    }
+
+    pub(super) async fn settle(&self, exchange: usize) -> Result<(), Stop> {
+        self.watch.during(self.scene(exchange).settle()).await
+    }
+
+    pub(super) async fn perform(&self, exchange: usize, request: &HttpRequest) -> Result<Sent, Stop> {
+        let sent = self.send(exchange, request).await?;
+        self.settle(exchange).await?;
+        Ok(sent)
+    }
+
+    /// Sends all witnesses, but those that name one of the `lost` texts. With a `patience` for errors, they are judged.
+    async fn round(&self, patience: Option<Duration>, lost: &[&String]) -> Result<Vec<Seen>, Stop> {
+        let (mut trace, mut refused, mut all) = (Trace::default(), BTreeSet::new(), Vec::new());
+        for witness @ Witness { exchange, .. } in &self.witnesses {
+            let values = vary::values(&self.lab.exchange(*exchange).request);
+            let lacks_entity = values.iter().any(|(_, value)| lost.contains(&value))
+                || !self.lab.sources(*exchange).is_disjoint(&refused);
+            let seen = match lacks_entity && *exchange != self.exchange {
+                true => Seen::Refused,
+                false => self.ask(witness, &mut trace, patience).await?,
+            };
+            refused.extend((!matches!(seen, Seen::Served(_))).then_some(*exchange));
+            all.push(seen);
+            self.watch.check()?;
+        }
+        Ok(all)
+    }
+
+    async fn ask(
+        &self,
+        witness: &Witness,
+        trace: &mut Trace,
+        patience: Option<Duration>,
+    ) -> Result<Seen, Stop> {
+        let (index, end) = (witness.exchange, now() + patience.unwrap_or_default());
+        let (recorded, name) = (self.lab.exchange(index), &self.lab.operations.names[index]);
+        let before = if recorded.has_job() { Some(self.snapshot().await?) } else { None };
+        let sent = loop {
+            let sent = self.send(index, &trace.apply(&self.varied(index, &witness.unique))).await?;
+            if !sent.is_error() || now() >= end {
+                break sent;
+            }
+            self.settle(index).await?;
+            self.watch.during(sleep(LOOK)).await?;
+            self.watch.check()?;
+        };
+        let is_served = self.is_served(index, &sent);
+        sent.response
+            .iter()
+            .filter(|_| is_served)
+            .for_each(|live| trace.learn(&recorded.request, &recorded.response, live));
+        if let Some(before) = before.filter(|_| is_served) {
+            return Ok(Seen::Served(Some(self.await_job(witness, &sent, &before).await?)));
+        }
+        self.settle(index).await?;
+        if sent.is_error() && patience.is_some() {
+            self.tell(index, &sent);
+            self.watch.check()?;
+            let sentence =
+                format!("an ordinary {name} gets {}, in place of {}", sent.words(), recorded.response.status);
+            let role = recorded.path.first().map(|step| step.from.as_str());
+            return Err(self
+                .watch
+                .found(harm(Damage::Fails, name, sentence), self.watch.clues(role, sent.at)));
+        }
+        Ok(match sent.is_error() {
+            true => Seen::Error,
+            false if is_served => Seen::Served(None),
+            false => Seen::Refused,
+        })
+    }
+
+    pub(super) fn tell(&self, exchange: usize, sent: &Sent) {
+        let text =
+            format!("sends an ordinary {}, and gets {}", self.lab.operations.names[exchange], sent.words());
+        let (kind, actor) = (timeline::Kind::Request, "user".to_owned());
+        self.watch.add(timeline::Hop { at: sent.at, kind, actor, to: String::new(), text });
+    }
+
+    /// Waits for the job of a request that has been `sent` in the state `before`.
+    async fn await_job(&self, witness: &Witness, sent: &Sent, before: &Snapshot) -> Result<Job, Stop> {
+        let (queued, mut pause) = (self.snapshot().await?, LOOK);
+        let written = stores::touched(before, &queued);
+        loop {
+            self.settle(witness.exchange).await?;
+            let moved = &stores::touched(&queued, &self.snapshot().await?) & &written;
+            let [written, moved] =
+                [&written, &moved].map(|rows| BTreeSet::from_iter(rows.iter().map(|row| row.0.clone())));
+            let job = Job::of(&self.lab.application.path(0, sent.answered), &written - &moved);
+            let Some(usual) = witness.job.as_ref().filter(|usual| self.waits(&job, usual, sent)) else {
+                return Ok(job);
+            };
+            if now() > sent.at + self.lab.within || self.watch.check().is_err() {
+                self.tell(witness.exchange, sent);
+                self.watch.check()?;
+                let (name, worker) = (&self.lab.operations.names[witness.exchange], usual.worker.as_deref());
+                let place =
+                    job.untouched.difference(&usual.untouched).next().map(|table| format!(" in {table}"));
+                let (place, seconds) = (place.unwrap_or_default(), self.lab.within.as_secs());
+                let sentence = format!("the job of an ordinary {name} still waits{place} after {seconds} s");
+                let clues = self.watch.clues(worker, self.watch.begun.get());
+                return Err(self.watch.found(harm(Damage::Blocked, worker.unwrap_or(name), sentence), clues));
+            }
+            self.watch.during(sleep(pause)).await?;
+            pause = (pause * 2).min(LOOK * 8);
+        }
+    }
+
+    /// Whether `job` is queued, and not begun. One that only does less may follow a setting that has changed.
+    fn waits(&self, job: &Job, usual: &Job, sent: &Sent) -> bool {
+        // A queue in a broker or in memory can't be read. Its worker is idle, and has had an error before.
+        let is_ignored = || {
+            job.worker.is_none()
+                && self
+                    .complaints(self.watch.begun.get())
+                    .iter()
+                    .any(|line| Duration::from_nanos(line.first_ns) < sent.at)
+        };
+        job.queueing.is_superset(&usual.queueing)
+            && !job.work.is_superset(&usual.work)
+            && (!job.untouched.is_subset(&usual.untouched) || is_ignored())
+    }
+
+    /// Judges one phase of the aftermath, which begins in `state`. Returns whether the operation itself is served.
+    pub(super) async fn judge(&self, phase: Phase, state: &Snapshot, lost: &[&String]) -> Result<bool, Stop> {
+        phase.event().into_iter().for_each(|event| self.watch.fault(event.to_owned()));
+        match phase {
+            Phase::AtOnce => return Ok(self.serves(&self.round(Some(Duration::ZERO), lost).await?)),
+            Phase::Reconnected => {
+                self.restore(state).await?;
+                self.watch.during(self.lab.application.cut_connections()).await?;
+            }
+            Phase::Restarted => {
+                self.restore(state).await?;
+                self.restart().await?;
+            }
+        }
+        self.recovers(PATIENCE, lost).await
+    }
+
+    /// Judges the witnesses after a disturbance. A program may end at a broken connection once, and lose a job with it.
+    pub(super) async fn recovers(&self, patience: Duration, lost: &[&String]) -> Result<bool, Stop> {
+        self.watch.revive().await?;
+        let state = self.snapshot().await?;
+        let seen = match self.round(Some(patience), lost).await {
+            Err(Stop::Harm(found)) if matches!(found.harm.damage, Damage::Crash | Damage::Blocked) => {
+                self.restore(&state).await?;
+                self.watch.revive().await?;
+                self.round(Some(patience), lost).await
+            }
+            seen => seen,
+        };
+        Ok(self.serves(&seen?))
+    }
+
+    fn serves(&self, seen: &[Seen]) -> bool {
+        let mut all = self.witnesses.iter().zip(seen);
+        all.all(|(witness, seen)| witness.exchange != self.exchange || matches!(seen, Seen::Served(_)))
+    }
+
+    /// Restarts all programs but the stores, and notes what they read then.
+    pub(super) async fn restart(&self) -> Result<(), Stop> {
+        let Lab { application, operations, lasting, .. } = self.lab;
+        application.stop(&self.watch.own()).await;
+        application.wire.borrow_mut().clear();
+        self.watch.start(None).await?;
+        // The look at `GET /` is no part of the start.
+        let started = application.logged();
+        drop(application.until_up(Duration::ZERO).await);
+        let mut steps = application.path(0, 0);
+        for of_home in steps.split_off(started.min(steps.len())) {
+            steps.iter().rposition(|step| step.key == of_home.key).map(|at| steps.remove(at));
+        }
+        let reads = steps.iter().filter(|step| step.kind != Kind::Take);
+        lasting.read_at_start.borrow_mut().extend(reads.flat_map(|step| step.checks(&operations.catalogue)));
+        Ok(())
+    }
+}
+
+impl Job {
+    fn of(path: &[Step], untouched: BTreeSet<String>) -> Self {
+        let [queueing, work] = [false, true].map(|is_background| {
+            let own = path.iter().filter(|step| step.is_lasting && step.is_background == is_background);
+            own.map(|step| step.statement().to_owned()).collect()
+        });
+        let worker = path.iter().find(|step| step.is_background).map(|step| step.from.clone());
+        Self { queueing, work, worker, untouched }
+    }
+}

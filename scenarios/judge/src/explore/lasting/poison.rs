@@ -1,0 +1,401 @@
+//! A poison client: sends each damaged form of a request, and judges what that does to others.
+
+use super::ordinary::{Ordinary, Sent};
+use super::{Found, Report, Stop, harm};
+use crate::aftermath::{Phase, TICK};
+use crate::change::Kind as Program;
+use crate::explore::scene::{Actor, elsewhere};
+use crate::explore::{Lab, Skip};
+use crate::observe::now;
+use crate::observe::step::{Kind as StepKind, Step};
+use crate::observe::wire::USER_HEADER;
+use crate::programs;
+use crate::requests::damage::{self, Poison};
+use crate::requests::{self, Trace};
+use crate::stores::{self, Snapshot};
+use crate::timeline::{Hop, Kind, Leftover};
+use decode::HttpRequest;
+use invariants::effects::Damage;
+use invariants::outcomes::{Lasting, Request};
+use sim::history::{Fact, NodeIndex};
+use sim::text::counted;
+use sim::time::sleep;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+const FIELDS_MAX: usize = 40;
+/// Of the requests that overwrite each other, the most that get a restart of their own: if a start is seen to read them, and else.
+const RESTARTS_MAX: [usize; 2] = [16, 2];
+/// A job is retried without end if it fails in each such period, for ten periods and this often.
+const PERIOD: Duration = Duration::from_secs(70);
+const TRIES_MIN: usize = 30;
+/// So many tries need no further wait.
+const TRIES_MAX: usize = 300;
+const QUOTED_MAX: usize = 160;
+/// The class and method of `basic.deliver` in a frame of AMQP.
+const DELIVER: [u8; 4] = [0, 60, 0, 60];
+
+/// What is judged after poison, beside that no program ends or spins.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Check {
+    Phase(Phase),
+    Retries,
+}
+
+pub(super) const AT_ONCE: Check = Check::Phase(Phase::AtOnce);
+
+/// What has come of one damaged request.
+#[derive(Clone)]
+pub(super) struct Dose {
+    pub(super) poison: Poison,
+    status: Option<u16>,
+    /// Whether it is accepted, or has left something all the same.
+    is_kept: bool,
+    /// Whether it has led to an error.
+    pub(super) is_suspect: bool,
+    /// Whether it may still hold a thread or a lock.
+    may_linger: bool,
+}
+
+/// Bytes on their way to a server.
+struct Delivery {
+    at_ns: u64,
+    ends: [NodeIndex; 2],
+    is_request: bool,
+    is_message: bool,
+}
+
+pub(super) struct Client<'a> {
+    pub(super) ordinary: Ordinary<'a>,
+    /// The later request that starts a job with what the operation has stored.
+    follower: Option<usize>,
+    /// Whether the stores may differ from those before the operation.
+    pub(super) is_dirty: Cell<bool>,
+    /// The latest trial: its requests, what has come of them, what they have written, and its last check.
+    pub(super) requests: RefCell<Vec<Request>>,
+    pub(super) doses: RefCell<Vec<Dose>>,
+    left: RefCell<Option<Vec<Leftover>>>,
+    pub(super) check: Cell<Option<Check>>,
+    /// All that was sent since ordinary requests were last served.
+    pub(super) unjudged: RefCell<Vec<Poison>>,
+}
+
+impl Lab {
+    pub(super) async fn with_poison(&self, exchange: usize) -> Result<Report, Skip> {
+        let (name, ordinary) = (&self.operations.names[exchange], Ordinary::learn(self, exchange).await?);
+        let mut report = Report::new(name, Lasting::Poison, &self.accepted);
+        report.comparison.setup.state.recorded = exchange;
+        report.comparison.context.unseen = self.unseen_in([exchange]);
+        if !ordinary.has_witnesses() {
+            report.not_judged("no ordinary request works after one like it".to_owned());
+        }
+        let mut fields = damage::all(&self.exchange(exchange).request, name);
+        if fields.drain(FIELDS_MAX.min(fields.len())..).count() > 0 {
+            report.not_judged(format!("only its first {FIELDS_MAX} fields are damaged"));
+        }
+        let follower =
+            ordinary.users().into_iter().find(|later| *later > exchange && ordinary.has_work(*later));
+        let (requests, doses, left, check, unjudged) = Default::default();
+        let client =
+            Client { ordinary, follower, is_dirty: true.into(), requests, doses, left, check, unjudged };
+        let mut all = fields.concat();
+        loop {
+            match client.search(&all).await {
+                Ok(kept) => {
+                    let sent = counted(all.len(), "damaged request");
+                    report.comparison.story = vec![format!("it accepts {kept} of {sent}")];
+                }
+                Err(Stop::Skip(skip)) => return Err(skip),
+                Err(Stop::Harm(found)) => {
+                    if client.explain(*found, &mut report, &mut all).await? {
+                        continue;
+                    }
+                    self.is_harmed.set(true);
+                }
+            }
+            return Ok(report);
+        }
+    }
+}
+
+impl Client<'_> {
+    /// The step that gives the operation's job to a broker which no restore empties.
+    pub(super) fn broker(&self) -> Option<&Step> {
+        let Ordinary { lab, exchange, .. } = self.ordinary;
+        let paths = [exchange].into_iter().chain(self.follower).flat_map(|index| &lab.exchange(index).path);
+        paths.into_iter().find(|step| step.kind == StepKind::Message && step.words.starts_with("publish"))
+    }
+
+    fn checks(&self) -> Vec<Check> {
+        let Ordinary { lab, exchange, .. } = self.ordinary;
+        let mut all = Vec::from(Phase::ALL.map(Check::Phase));
+        all.retain(|check| *check != Check::Phase(Phase::Reconnected) || !lab.lasting.never_reconnects.get());
+        all.splice(
+            1..1,
+            (lab.exchange(exchange).has_job() || self.follower.is_some()).then_some(Check::Retries),
+        );
+        all
+    }
+
+    /// Tries each of `all` alone. Those that are kept then share one aftermath. Returns their number.
+    async fn search(&self, all: &[Poison]) -> Result<usize, Stop> {
+        let Ordinary { lab, exchange, accumulates, .. } = self.ordinary;
+        let (shares, mut kept) = (accumulates && self.broker().is_none(), Vec::new());
+        for poison in all.chunks(1) {
+            self.trial(poison, &[]).await?;
+            let dose = self.doses.borrow()[0].clone();
+            if dose.may_linger || dose.is_kept && !shares {
+                self.aftermath(&[AT_ONCE]).await?;
+            }
+            kept.extend(dose.is_kept.then_some(dose));
+        }
+        // If the login has expired meanwhile, the refusals have shown nothing.
+        if !self.trial(&[], &[AT_ONCE]).await? {
+            return Err(Skip::NeedsFreshRun(elsewhere("it is refused even without damage")).into());
+        } else if kept.is_empty() {
+            return Ok(0);
+        }
+        let is_served =
+            self.trial(&Vec::from_iter(kept.iter().map(|dose| dose.poison.clone())), &self.checks()).await?;
+        // One may have overwritten another, or used up what the next needs.
+        let together = self.doses.take();
+        let hidden = kept
+            .iter()
+            .zip(together)
+            .filter(|(alone, then)| !accumulates || !is_served || alone.status != then.status);
+        let mut hidden = Vec::from_iter(hidden.map(|(alone, _)| alone));
+        hidden.sort_by_key(|dose| !dose.is_suspect);
+        let is_read =
+            !lab.lasting.read_at_start.borrow().is_disjoint(&lab.operations.accesses[exchange].writes);
+        for (place, dose) in hidden.into_iter().enumerate() {
+            let poison = std::slice::from_ref(&dose.poison);
+            if is_read && place < RESTARTS_MAX[0] || dose.is_suspect && place < RESTARTS_MAX[1] {
+                self.trial(poison, &self.checks()).await?;
+            } else if shares {
+                self.trial(poison, &[AT_ONCE]).await?;
+            }
+        }
+        Ok(kept.len())
+    }
+
+    /// Sends `all` in the state before the operation. Returns whether an ordinary one is served in the first of `checks`.
+    pub(super) async fn trial(&self, all: &[Poison], checks: &[Check]) -> Result<bool, Stop> {
+        if self.is_dirty.take() {
+            self.ordinary.begin().await?;
+        }
+        self.ordinary.watch.begin();
+        drop((self.requests.take(), self.doses.take(), self.left.take(), self.check.take()));
+        for poison in all {
+            self.unjudged.borrow_mut().push(poison.clone());
+            self.send(poison).await?;
+        }
+        if checks.is_empty() { Ok(true) } else { self.aftermath(checks).await }
+    }
+
+    async fn aftermath(&self, checks: &[Check]) -> Result<bool, Stop> {
+        let (ordinary, doses, mut served) = (&self.ordinary, self.doses.borrow().clone(), Vec::new());
+        let state = ordinary.snapshot().await?;
+        self.left.replace(Some(self.leftovers(&state)));
+        self.is_dirty.set(true);
+        // An update may have taken the name by which others ask for its entity.
+        let lost = doses.iter().filter(|dose| dose.is_kept && !ordinary.accumulates);
+        let lost = Vec::from_iter(lost.flat_map(|dose| &dose.poison.usual));
+        for check in checks {
+            self.check.set(Some(*check));
+            match check {
+                Check::Phase(phase) => served.push(ordinary.judge(*phase, &state, &lost).await?),
+                Check::Retries => self.until_given_up().await?,
+            }
+        }
+        self.unjudged.take();
+        Ok(served.first() != Some(&false))
+    }
+
+    /// Sends one damaged request, and waits for its jobs.
+    async fn send(&self, poison: &Poison) -> Result<(), Stop> {
+        let ordinary @ Ordinary { lab, exchange, watch, .. } = &self.ordinary;
+        let (recorded, request, begun) = (lab.exchange(*exchange), poison.apply(&ordinary.request()), now());
+        let told = Actor { exchange: *exchange, request: request.clone() }.described();
+        let quoted = format!(
+            "{} {} {}",
+            told.method,
+            told.target,
+            told.body.clone().unwrap_or_else(|| format!("with {} bytes", request.body.len()))
+        );
+        sim::node::record(Fact::Poison {
+            request: format!("{} whose {}", lab.operations.names[*exchange], poison.words()),
+        });
+        watch.tell(
+            Kind::Request,
+            "client",
+            format!("sends {}", requests::cut(quoted.trim_end(), QUOTED_MAX)),
+        );
+        self.requests.borrow_mut().push(told);
+        let mut dose =
+            Dose { poison: poison.clone(), status: None, is_kept: false, is_suspect: true, may_linger: true };
+        self.doses.borrow_mut().push(dose.clone());
+        let deliveries = self.follow_deliveries();
+        let sent = self.send_with_retries(&request).await?;
+        let has_step = |is: fn(&Step) -> bool| lab.application.wire.borrow().steps.iter().any(is);
+        let is_accepted = ordinary.is_served(*exchange, &sent) && recorded.has_effect();
+        dose.may_linger = sent
+            .status()
+            .is_none_or(|status| status > 500 || status == 500 && has_step(|step| step.is_write));
+        if is_accepted || has_step(|step| step.is_write) {
+            self.is_dirty.set(true);
+            ordinary.settle(*exchange).await?;
+            dose.is_kept = is_accepted
+                || recorded.has_effect()
+                    && !lab.application.entries(&recorded.before, &ordinary.snapshot().await?).is_empty();
+        } else {
+            lab.application.unpark();
+            watch.during(sleep(TICK)).await?;
+        }
+        watch.until_spread().await?;
+        self.tell_deliveries(&deliveries.take());
+        watch.check()?;
+        if let Some((follower, live)) = self.follower.zip(sent.response.as_ref()).filter(|_| is_accepted) {
+            let mut trace = Trace::default();
+            trace.learn(&recorded.request, &recorded.response, live);
+            watch.tell(Kind::Request, "client", format!("goes on with {}", lab.operations.names[follower]));
+            ordinary.perform(follower, &trace.apply(&ordinary.varied(follower, &[]))).await?;
+            watch.until_spread().await?;
+            self.tell_deliveries(&deliveries.take());
+        }
+        lab.application.wire.borrow_mut().probe = None;
+        (dose.status, dose.is_suspect) =
+            (sent.status(), sent.is_error() || !ordinary.complaints(begun).is_empty());
+        self.doses.borrow_mut().pop();
+        self.doses.borrow_mut().push(dose);
+        watch.check()
+    }
+
+    /// As SDKs do, the client tries again if no server has answered. A balancer may choose a replica twice.
+    async fn send_with_retries(&self, request: &HttpRequest) -> Result<Sent, Stop> {
+        let ordinary @ Ordinary { lab, exchange, watch, .. } = &self.ordinary;
+        let recorded = lab.exchange(*exchange);
+        let is_front = |node: &&NodeIndex| {
+            lab.application.front.addresses.iter().any(|(name, _)| name == watch.name(**node))
+        };
+        let roles =
+            recorded.server.iter().map(|(role, _)| role).chain(recorded.path.first().map(|step| &step.from));
+        let replicas =
+            roles.map(|role| watch.replicas(role).len()).chain([watch.nodes.iter().filter(is_front).count()]);
+        let mut retries = 1..replicas.max().unwrap_or(1);
+        loop {
+            let sent = ordinary.send(*exchange, request).await?;
+            let retry = retries.next().filter(|_| matches!(sent.status(), None | Some(502..=504)));
+            let then = retry.map(|number| format!(", and sends retry {number}")).unwrap_or_default();
+            watch.tell(Kind::Answer, "client", format!("gets {}{then}", sent.words()));
+            if retry.is_none() {
+                return Ok(sent);
+            }
+        }
+    }
+
+    fn follow_deliveries(&self) -> Rc<RefCell<Vec<Delivery>>> {
+        let all = Rc::<RefCell<Vec<Delivery>>>::default();
+        let noted = all.clone();
+        self.ordinary.lab.application.wire.borrow_mut().probe = Some(Box::new(move |written| {
+            let mut ends = [written.callee, written.caller];
+            ends.rotate_left(usize::from(written.is_callers));
+            if ends[0] != ends[1] && programs::kind(ends[1]) == Some(Program::Server) {
+                let is_request =
+                    written.is_callers && String::from_utf8_lossy(written.bytes).contains(USER_HEADER);
+                let is_message = !written.is_callers && written.bytes.get(7..11) == Some(&DELIVER);
+                noted.borrow_mut().push(Delivery { at_ns: written.at_ns, ends, is_request, is_message });
+            }
+            false
+        }));
+        all
+    }
+
+    /// Adds to the trail who has carried the request or its job to which replica.
+    fn tell_deliveries(&self, all: &[Delivery]) {
+        let Ordinary { lab, watch, .. } = &self.ordinary;
+        let (wire, mut counts) = (lab.application.wire.borrow(), BTreeMap::<NodeIndex, usize>::new());
+        let takes = Vec::from_iter(
+            wire.steps.iter().filter(|step| step.kind == StepKind::Take).map(|step| step.at_ns),
+        );
+        let carried = all.iter().filter(|one| one.is_request || one.is_message || takes.contains(&one.at_ns));
+        for Delivery { at_ns, ends: [from, to], is_request, .. } in carried {
+            let count = *counts.entry(*from).and_modify(|count| *count += 1).or_insert(1);
+            let (is_client, to) = (wire.nodes[from.0 as usize].is_client(), watch.name(*to).to_owned());
+            let text = match is_request {
+                true if is_client => format!("reaches {to}"),
+                true => format!("passes it on to {to} (try {count})"),
+                false => format!("gives its job to {to} (delivery {count})"),
+            };
+            let actor = if is_client { "client" } else { watch.name(*from) }.to_owned();
+            watch.add(Hop { at: Duration::from_nanos(*at_ns), kind: Kind::Request, actor, to, text });
+        }
+    }
+
+    /// Waits until no job fails any more, or only seldom.
+    async fn until_given_up(&self) -> Result<(), Stop> {
+        let (ordinary @ Ordinary { watch, .. }, mut tries) = (&self.ordinary, 0);
+        // A control must wait too, in case a timer complains.
+        let is_control = self.doses.borrow().iter().all(|dose| dose.poison == Poison::none());
+        if !is_control && ordinary.complaints(watch.begun.get()).is_empty() {
+            return Ok(());
+        }
+        for periods in 1.. {
+            let begun = now();
+            watch.during(sleep(PERIOD)).await?;
+            watch.check()?;
+            let Some(worst) = ordinary.complaints(begun).into_iter().next() else { break };
+            tries += worst.count;
+            if tries >= TRIES_MAX * self.doses.borrow().len() || periods >= 10 && tries >= TRIES_MIN {
+                let (role, seconds) = (&worst.role, (PERIOD * periods).as_secs());
+                let sentence =
+                    format!("{role} fails {tries} times in {seconds} s without a request, and goes on");
+                return Err(
+                    watch.found(harm(Damage::EndlessRetry, role, sentence), watch.clues(Some(role), begun))
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn leftovers(&self, state: &Snapshot) -> Vec<Leftover> {
+        let (lab, before) = (self.ordinary.lab, &self.ordinary.lab.exchange(self.ordinary.exchange).before);
+        let leftover = |(table, key): (String, String)| {
+            let (now, exempt) = (state.get(&table)?, &lab.application.exempt);
+            let is_habit = exempt.running.contains(&table)
+                || exempt.rows.get(&table).is_some_and(|keys| keys.contains(&key));
+            let is_new = now.row_before(before.get(&table), &key).is_none();
+            (now.rows.contains_key(&key) && !is_habit).then(|| Leftover {
+                table,
+                key: requests::cut(&key, QUOTED_MAX / 2),
+                is_new,
+            })
+        };
+        let mut all = Vec::from_iter(stores::touched(before, state).into_iter().filter_map(leftover));
+        all.sort_by_key(|one| (!lab.operations.queues.contains(&one.table), !one.is_new));
+        all
+    }
+
+    /// `found` with the poison of the latest trial.
+    pub(super) async fn completed(&self, mut found: Found) -> Found {
+        self.ordinary.lab.application.unpark();
+        found.trail.flaws = self.doses.borrow().iter().map(|dose| dose.poison.words()).collect();
+        found.trail.left = match self.left.take() {
+            Some(left) => left,
+            None => self.leftovers(&self.ordinary.snapshot().await.unwrap_or_default()),
+        };
+        let is_delivered = |step: &&Step| {
+            let brokers = self.ordinary.watch.replicas(&step.to);
+            brokers
+                .iter()
+                .any(|node| found.trail.hops.iter().any(|hop| hop.actor == self.ordinary.watch.name(*node)))
+        };
+        let queue = self
+            .broker()
+            .filter(is_delivered)
+            .map(|step| format!("{} of {}", step.objects.join(", "), step.to));
+        found.trail.left.splice(..0, queue.map(|table| Leftover { table, key: String::new(), is_new: true }));
+        found
+    }
+}

@@ -1,0 +1,297 @@
+//! Stores that go back in time: a replica that lags, a failover, and a backup. The loss itself is expected.
+
+use super::ordinary::Ordinary;
+use super::{Kind, Listed, Report, Stop, harm, harm_in};
+use crate::aftermath::PATIENCE;
+use crate::change::{Clues, Kind as Program};
+use crate::explore::rivals::is_new_row;
+use crate::explore::scene::Actor;
+use crate::explore::strikes::{AWAY, OUTAGE};
+use crate::explore::{Lab, Skip};
+use crate::observe::persist;
+use crate::observe::step::{Kind as StepKind, Step};
+use crate::requests::{self, Trace, vary};
+use crate::{programs, timeline};
+use clients::query::{Language, Store};
+use decode::HttpRequest;
+use futures_util::future::join;
+use invariants::effects::Damage;
+use invariants::outcomes::{Circumstance, Comparison, Harm, Lasting};
+use sim::history::Fact;
+use sim::net::tap::{self, Stream};
+use sim::time::sleep;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most operations of one store whose backup is a default question.
+const BACKUPS_MAX: usize = 2;
+/// Gives the statement that sets all sequences as they are now.
+const SEQUENCES: &str = "select 'select ' || coalesce(string_agg(format('setval(%L, %s, %L)', format('%I.%I', schemaname, sequencename), \
+    coalesce(last_value, start_value), last_value is not null), '::text || '), '1') from pg_sequences";
+/// Open sessions follow the server's default, and new ones that of their role. The judge's own then connect anew.
+const DEMOTION: [&str; 4] = [
+    "alter role all set default_transaction_read_only = off",
+    "alter system set default_transaction_read_only = on",
+    "select pg_reload_conf()",
+    "select count(pg_terminate_backend(pid)) from pg_stat_activity where client_addr = inet_client_addr() and pid <> pg_backend_pid()",
+];
+
+/// What a request has made.
+struct Entity {
+    /// A text that only it has.
+    mark: Option<String>,
+    /// The reads that name it, each with its exchange.
+    reads: Vec<(usize, HttpRequest)>,
+    /// The names of its calls, each with its idempotency key.
+    calls: BTreeMap<String, Option<String>>,
+}
+
+async fn ask(server: &mut Store, query: &str) -> Result<String, Skip> {
+    let answer = server.ask(query).await.map(Option::unwrap_or_default);
+    answer.map_err(|error| Skip::NeedsFreshRun(format!("{} can't be set back: {}", server.role(), error.why)))
+}
+
+impl Lab {
+    /// The connections on which one store follows another, each with the roles of replica and primary.
+    fn replication(&self) -> Vec<(Stream, String, String)> {
+        let is_store = |node| programs::kind(node) == Some(Program::Store);
+        let wire = self.application.wire.borrow();
+        let all = wire.connections().into_iter();
+        all.filter(|(_, caller, to)| {
+            is_store(*caller) && self.application.nodes(to).into_iter().any(is_store)
+        })
+        .map(|(stream, caller, to)| (stream, wire.role(caller).to_owned(), to))
+        .collect()
+    }
+
+    fn postgres(&self, role: &str) -> Option<Store> {
+        let mut all = Store::all(&self.application.deployment).into_iter();
+        all.find(|store| store.role() == role && store.language() == Language::Postgres)
+    }
+
+    pub(super) fn rewinds(&self, examples: &[usize]) -> Vec<Listed> {
+        let (replication, mut all) = (self.replication(), Vec::new());
+        let (mut demoted, mut backups) = (BTreeSet::new(), Vec::new());
+        for index in examples.iter().copied().filter(|index| self.exchange(*index).has_effect()) {
+            let (recorded, reads) = (self.exchange(index), self.reads_after(index));
+            let replicas = BTreeSet::from_iter(replication.iter().map(|(_, replica, _)| replica));
+            let used =
+                replicas.into_iter().filter(|replica| recorded.path.iter().any(|step| step.to == **replica));
+            all.extend(used.map(|replica| self.listed(index, Kind::Lag(replica.clone()), false)));
+            let is_commit = |step: &&Step| step.is_sql && step.is_lasting && !step.is_background;
+            let Some(Step { to: store, kind, .. }) = recorded.path.iter().find(is_commit) else { continue };
+            if self.postgres(store).is_some() && demoted.insert(store) {
+                let has_standby = replication.iter().any(|(.., primary)| primary == store);
+                all.push(self.listed(index, Kind::Failover(store.clone()), !has_standby));
+            }
+            let mut steps = reads.iter().flat_map(|read| &self.exchange(*read).path).chain(&recorded.path);
+            let is_shared = steps.any(|step| step.is_write && step.to != *store);
+            if is_shared
+                && recorded.entries.iter().any(is_new_row)
+                && (*kind == StepKind::Disk || self.postgres(store).is_some())
+            {
+                backups.push(store);
+                let is_rare = backups.iter().filter(|other| **other == store).count() > BACKUPS_MAX;
+                all.push(self.listed(index, Kind::Backup(store.clone()), is_rare));
+            }
+        }
+        all
+    }
+
+    /// `replica` gets nothing from its primary while a request and its jobs run.
+    pub(super) async fn with_lag(&self, exchange: usize, replica: String) -> Result<Comparison, Skip> {
+        let wire = &self.application.wire;
+        wire.borrow_mut().recorder.begin_experiment();
+        let scene = self.alone(Actor::recorded(self, exchange)).await?;
+        scene.begin().await?;
+        sleep(AWAY).await;
+        let streams =
+            Vec::from_iter(self.replication().into_iter().filter(|one| one.1 == replica).map(|one| one.0));
+        let (held, lag) = (streams.clone(), OUTAGE.max(scene.quiet() + AWAY));
+        wire.borrow_mut().probe =
+            Some(Box::new(move |written| !written.is_callers && held.contains(&written.stream)));
+        let what = format!("{replica} lags behind its primary for {} s", lag.as_secs());
+        sim::node::record(Fact::Strike { what: what.clone() });
+        wire.borrow_mut().recorder.fault(what.clone());
+        // A synchronous commit waits for the replica.
+        let catching_up = async {
+            sleep(lag).await;
+            wire.borrow_mut().probe = None;
+            streams.into_iter().for_each(tap::release);
+        };
+        let sending = async {
+            scene.park();
+            let sent = (requests::answer(scene.send(0).await.as_ref()), scene.changes().await);
+            self.application.unpark();
+            sent
+        };
+        let ((answer, earlier), ()) = join(sending, catching_up).await;
+        scene.settle().await;
+        let story = vec![format!("{what}, and the request gets {}", answer.words())];
+        let mut comparison = self.judge_under(scene, Circumstance::Lag(replica), answer, earlier?).await?;
+        (comparison.story, comparison.setup.is_new_check) = (story, true);
+        Ok(comparison)
+    }
+
+    pub(super) async fn after_failover(&self, exchange: usize, store: &str) -> Result<Report, Skip> {
+        let ordinary = Ordinary::learn(self, exchange).await?;
+        let mut report = Report::new(
+            &self.operations.names[exchange],
+            Lasting::Failover(store.to_owned()),
+            &self.accepted,
+        );
+        self.is_harmed.set(true);
+        let result = async {
+            ordinary.begin().await?;
+            ordinary.rewind(store).await?;
+            if let Some(mut server) = self.postgres(store) {
+                for statement in DEMOTION {
+                    ask(&mut server, statement).await?;
+                }
+            }
+            ordinary.watch.fault(format!(
+                "{store} fails over: that commit is lost, and open connections are read-only"
+            ));
+            sleep(AWAY).await;
+            ordinary.settle(exchange).await?;
+            // That outlasts the usual lifetime of five minutes of a pooled connection.
+            ordinary.recovers(self.within * 8 / 3, &[]).await
+        };
+        report.conclude(result.await)?;
+        Ok(report)
+    }
+
+    pub(super) async fn after_backup(&self, exchange: usize, store: &str) -> Result<Report, Skip> {
+        let mut report =
+            Report::new(&self.operations.names[exchange], Lasting::Backup(store.to_owned()), &self.accepted);
+        self.probe(exchange).await?;
+        let ordinary = Ordinary::learn(self, exchange).await?;
+        let mut result = ordinary.through_restart(Some(store)).await;
+        if let Err(Stop::Harm(found)) = &result {
+            self.is_harmed.set(true);
+            ordinary.begin().await?;
+            ordinary.watch.revive().await.map_err(Stop::into_skip)?;
+            if harm_in(ordinary.through_restart(None).await)?
+                .is_some_and(|own| own.harm.damage == found.harm.damage)
+            {
+                report.not_judged(format!("after any restart, {}", found.harm.sentence));
+                result = Ok(true);
+            }
+        }
+        report.conclude(result)?;
+        Ok(report)
+    }
+}
+
+impl Report {
+    fn conclude(&mut self, is_served: Result<bool, Stop>) -> Result<(), Skip> {
+        if matches!(is_served, Ok(false)) {
+            self.not_judged("ordinary requests are refused afterwards".to_owned());
+        }
+        harm_in(is_served)?.into_iter().for_each(|found| _ = self.add(found));
+        Ok(())
+    }
+}
+
+impl Ordinary<'_> {
+    /// Sends a request whose job stays queued, and puts only `store` back to before the operation.
+    async fn rewind(&self, store: &str) -> Result<(), Stop> {
+        self.tell(self.exchange, &self.send(self.exchange, &self.request()).await?);
+        let (mut state, saved) = (self.snapshot().await?, format!("({store})"));
+        let earlier = self.lab.exchange(self.exchange).before.iter();
+        let own = earlier.filter(|(name, table)| table.role == store || **name == saved);
+        state.extend(own.map(|(name, table)| (name.clone(), table.clone())));
+        Ok(self.restore(&state).await?)
+    }
+
+    /// Makes an entity with texts of its own, and reads it. `None` if that is refused.
+    async fn create(&self) -> Result<Option<Entity>, Stop> {
+        let (lab, recorded, mut trace) = (self.lab, self.lab.exchange(self.exchange), Trace::default());
+        let request = self.varied(self.exchange, &lab.known_texts(self.exchange));
+        let sent = self.perform(self.exchange, &request).await?;
+        self.watch.during(sleep(if recorded.has_job() { OUTAGE } else { AWAY })).await?;
+        self.tell(self.exchange, &sent);
+        let Some(live) = sent.response.as_ref().filter(|_| self.is_served(self.exchange, &sent)) else {
+            return Ok(None);
+        };
+        trace.learn(&recorded.request, &recorded.response, live);
+        let calls = lab
+            .application
+            .wire
+            .borrow()
+            .outgoing
+            .iter()
+            .map(|one| (one.name.clone(), one.call.key.clone()))
+            .collect();
+        let own = self
+            .users()
+            .into_iter()
+            .filter(|read| lab.exchange(*read).is_read() && lab.sources(*read).contains(&self.exchange));
+        let reads = Vec::from_iter(own.map(|read| (read, trace.apply(&lab.exchange(read).request))));
+        for (read, request) in &reads {
+            self.perform(*read, request).await?;
+        }
+        Ok(Some(Entity { mark: vary::mark(&request, &lab.known_texts(self.exchange)), reads, calls }))
+    }
+
+    /// Makes one entity before a restart of all programs, and one after it. In between, `store` returns from its backup.
+    async fn through_restart(&self, store: Option<&str>) -> Result<bool, Stop> {
+        self.begin().await?;
+        let mut sequences = None;
+        if let Some(mut server) = store.and_then(|store| self.lab.postgres(store)) {
+            sequences = Some((ask(&mut server, SEQUENCES).await?, server));
+        }
+        let lost = self.create().await?;
+        if let Some(store) = store {
+            self.rewind(store).await?;
+            if let Some((statement, server)) = &mut sequences {
+                ask(server, statement).await?;
+            }
+            self.watch
+                .fault(format!("only {store} returns to before these requests, and all programs restart"));
+        }
+        self.restart().await?;
+        let (state, new) = (self.snapshot().await?, self.create().await?);
+        let mix_up = match lost.zip(new) {
+            Some((lost, new)) => {
+                self.mix_up(&lost, &new).await.map(|harm| self.watch.found(harm, Clues::default()))
+            }
+            None => None,
+        };
+        self.restore(&state).await?;
+        let is_served = self.recovers(PATIENCE, &[]).await?;
+        mix_up.map_or(Ok(is_served), Err)
+    }
+
+    /// The worst way in which the `new` entity is taken for the `lost` one.
+    async fn mix_up(&self, lost: &Entity, new: &Entity) -> Option<Harm> {
+        let (lab, mut all) = (self.lab, Vec::new());
+        for (read, request) in new.reads.iter().filter(|read| lost.reads.contains(read)) {
+            let Some(mark) = lost.mark.as_ref().filter(|_| lost.mark != new.mark) else { break };
+            let look = async || {
+                let answer = lab.application.send(request).await;
+                if answer.is_ok_and(|response| requests::shows(&response, mark)) { Err(()) } else { Ok(()) }
+            };
+            if look().await.is_err() {
+                let name = &lab.operations.names[*read];
+                self.watch.tell(
+                    timeline::Kind::Answer,
+                    "user",
+                    format!("reads its new entity, and gets \"{mark}\""),
+                );
+                let sentence =
+                    format!("{name} shows the lost entity in place of the new one with the same ID");
+                let has_expired = persist(lab.within * 8 / 3, look).await.is_ok();
+                all.push(Harm { has_expired, ..harm(Damage::ReusedId, name, sentence) });
+            }
+        }
+        for (name, key) in &lost.calls {
+            if key.is_some() && new.calls.get(name) == Some(key) {
+                let sentence = format!(
+                    "{name} has the same idempotency key for both, so its receiver may drop the new one"
+                );
+                all.push(harm(Damage::ReusedKey, name, sentence));
+            }
+        }
+        all.into_iter().min_by_key(|harm| (harm.damage, harm.has_expired))
+    }
+}

@@ -1,0 +1,305 @@
+//! Interrupts the start of a program after each of its writes. It must then start again.
+//!
+//! Each start is hit at the first write that no earlier one was hit at, so a migration needs no way back.
+
+use super::ordinary::Ordinary;
+use super::watch::Watch;
+use super::{Memory, Report, Stop, digest, harm, harm_in};
+use crate::aftermath::{PATIENCE, Phase, first};
+use crate::change::Kind as Program;
+use crate::explore::strikes::AWAY;
+use crate::explore::{Lab, Skip};
+use crate::lesson::Lesson;
+use crate::observe::Application;
+use crate::observe::step::{Kind, Step};
+use crate::observe::wire::{Moment, habit};
+use crate::{Company, Experiment, Shell, programs, requests, settings};
+use invariants::effects::Damage;
+use invariants::outcomes::Lasting;
+use sim::control;
+use sim::history::{Fact, NodeIndex};
+use sim::net::tap;
+use sim::stack::Deployment;
+use sim::time::sleep;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The number of writes that a default question hits. Each costs a start.
+const EARLY: usize = 6;
+/// The most that a rare one hits, and how often either hits a statement that a start repeats.
+const WRITES_MAX: usize = 200;
+const REPEATS_MAX: usize = 2;
+/// After this time, Linux has written all that is in its cache.
+const WRITEBACK: Duration = Duration::from_secs(40);
+
+pub(crate) struct Interruption {
+    pub(crate) role: String,
+    /// Whether the stores are still empty.
+    is_first: bool,
+    /// Whether it loses power together with the stores. Otherwise it is killed.
+    cuts_power: bool,
+    /// Whether it goes on beyond the early writes.
+    is_whole: bool,
+}
+
+/// Lets `holds` see each write that outlasts its program.
+fn trap_writes(application: &Application, mut holds: impl FnMut(&Step) -> bool + 'static) {
+    let mut wire = application.wire.borrow_mut();
+    wire.disks.traps_all_writes = true;
+    wire.trap = Some(Box::new(move |step, moment| {
+        // Of a broker's commands, only those can take a lock.
+        let is_stored = matches!(step.kind, Kind::Sql | Kind::Disk)
+            || step.kind == Kind::Message && step.words.starts_with("SET");
+        moment == Moment::Answer && step.is_lasting && is_stored && holds(step)
+    }));
+}
+
+impl Memory {
+    pub(in crate::explore) fn watch_start(&self, application: &Application) {
+        let writes = self.first_writes.clone();
+        trap_writes(application, move |step| {
+            writes.borrow_mut().insert(habit(step), step.clone());
+            false
+        });
+    }
+}
+
+impl Interruption {
+    fn all(role: &str) -> impl Iterator<Item = Self> {
+        (0..8).map(|bits| Self {
+            role: role.to_owned(),
+            cuts_power: bits & 1 > 0,
+            is_first: bits & 2 > 0,
+            is_whole: bits & 4 > 0,
+        })
+    }
+
+    pub(super) fn of(id: &str) -> Option<Self> {
+        Self::all(id.split(':').nth(1)?).find(|one| one.id() == id && !id.contains('\n'))
+    }
+
+    pub(crate) fn of_first_start(id: &str) -> Option<Self> {
+        Self::of(id).filter(|one| one.is_first)
+    }
+
+    fn id(&self) -> String {
+        let (first, all) =
+            (if self.is_first { "first-" } else { "" }, if self.is_whole { ":all" } else { "" });
+        format!("{first}start-{}:{}{all}", if self.cuts_power { "power-cut" } else { "killed" }, self.role)
+    }
+
+    fn subject(&self) -> String {
+        format!("{} start of {}", if self.is_first { "the first" } else { "a" }, self.role)
+    }
+
+    fn question(&self) -> String {
+        let writes =
+            if self.is_whole { "all its writes".to_owned() } else { format!("up to {EARLY} writes") };
+        format!(
+            "{} is interrupted by {} at {writes}",
+            self.subject(),
+            if self.cuts_power { "a power cut" } else { "SIGKILL" }
+        )
+    }
+
+    fn report(&self, accepted: &BTreeSet<String>, result: Result<usize, Stop>) -> Result<Report, Skip> {
+        let cause = if self.is_first { Lasting::FirstStart } else { Lasting::Start };
+        let mut report = Report::new(&self.subject(), cause(self.role.clone()), accepted);
+        match result {
+            Ok(0) => return Err(Skip::NotApplicable("it writes nothing at that start".to_owned())),
+            Ok(count) => {
+                report.comparison.story =
+                    vec![format!("it starts again after {}", sim::text::counted(count, "interruption"))]
+            }
+            result => harm_in(result)?.into_iter().for_each(|found| _ = report.add(found)),
+        }
+        Ok(report)
+    }
+
+    /// Starts `nodes` until they get through. Returns how often they were hit.
+    async fn hit(
+        &self,
+        application: &Application,
+        watch: &Watch<'_>,
+        nodes: &[NodeIndex],
+    ) -> Result<usize, Stop> {
+        let (hits, most) =
+            (Rc::<RefCell<Vec<(Step, usize)>>>::default(), if self.is_whole { WRITES_MAX } else { EARLY });
+        loop {
+            let (count, noted, role) = (hits.borrow().len(), hits.clone(), self.role.clone());
+            let mut seen = BTreeMap::<String, usize>::new();
+            trap_writes(application, move |step| {
+                let mut hits = noted.borrow_mut();
+                if step.from == role && hits.len() == count && count < most {
+                    let repeat = *seen.entry(step.key.clone()).and_modify(|repeat| *repeat += 1).or_default();
+                    let is_new =
+                        hits.iter().all(|(earlier, own)| (&earlier.key, *own) != (&step.key, repeat));
+                    hits.extend((is_new && repeat < REPEATS_MAX).then(|| (step.clone(), repeat)));
+                    return hits.len() > count;
+                }
+                false
+            });
+            let holding = async { Ok(application.held(Duration::from_nanos(crate::RUN_NS)).await) };
+            let held = first(holding, async { watch.start(Some(&self.role)).await.map(|()| None) }).await;
+            application.open_trap();
+            let held = match held {
+                Err(stop) if count == 0 => return Err(stop.into_skip().into()),
+                held => held?,
+            };
+            let Some(held) = held else {
+                // What it hasn't synced by the end of its start is at risk too.
+                let has_files = hits.borrow().iter().any(|(step, _)| step.kind == Kind::Disk);
+                if !(self.cuts_power && has_files) {
+                    return Ok(count);
+                }
+                self.strike(watch, nodes, "just after its start".to_owned());
+                sleep(AWAY).await;
+                return watch.start(Some(&self.role)).await.map(|()| count + 1);
+            };
+            let store = Some(held.callee).filter(|_| self.cuts_power && held.callee != held.caller);
+            let when = format!("after its {}", hits.borrow()[count].0.words);
+            self.strike(watch, &[nodes, store.as_slice()].concat(), when);
+            tap::reset(held.stream);
+            sleep(AWAY).await;
+            if let Some(store) = store {
+                programs::launch(store);
+                sleep(AWAY * 3).await;
+            }
+        }
+    }
+
+    fn strike(&self, watch: &Watch<'_>, nodes: &[NodeIndex], when: String) {
+        for node in nodes.iter().copied().filter(|node| programs::kind(*node).is_some()) {
+            control::crash(node);
+            if self.cuts_power {
+                control::lose_unsynced(node);
+            }
+        }
+        let what = format!(
+            "{} {} {when}",
+            self.role,
+            if self.cuts_power { "loses power with its store" } else { "is killed" }
+        );
+        sim::node::record(Fact::Strike { what: what.clone() });
+        watch.fault(what);
+    }
+
+    /// Hits the start of this run. The whole recording is its aftermath.
+    pub(crate) async fn at_first_start(&self, deployment: Arc<Deployment>, lesson: Lesson, shell: &Shell) {
+        let accepted = settings::accepted(&deployment).unwrap_or_default();
+        let mut application = Application::new(deployment);
+        let result = async {
+            let (mut watch, nodes) = (Watch::new(&application, 0), application.nodes(&self.role));
+            if nodes.is_empty() {
+                return Err(Skip::NeedsFreshRun(format!("there is no service `{}`", self.role)).into());
+            }
+            watch.nodes.clone_from(&nodes);
+            let count = self.hit(&application, &watch, &nodes).await?;
+            if count == 0 {
+                return Ok(0);
+            }
+            let hops = watch.into_hops();
+            // Others may have ended for lack of it.
+            programs::nodes().into_iter().filter(|node| !programs::is_up(*node)).for_each(programs::launch);
+            let recording = application.record(shell, lesson.api).await;
+            let recording = recording.map_err(|why| Skip::NeedsFreshRun(format!("afterwards, {why}")))?;
+            let mut errors = recording.server_errors().map(|one| (requests::kind(&one.request), one));
+            let Some((name, failed)) = errors.find(|(name, _)| !lesson.failing.contains(name)) else {
+                return Ok(count);
+            };
+            let watch = Watch::new(&application, 0);
+            hops.into_iter().for_each(|hop| watch.add(hop));
+            let sentence = format!("it starts again, but {name} gets status {}", failed.response.status);
+            Err(watch.found(harm(Damage::Fails, &name, sentence), watch.clues(None, Duration::ZERO)))
+        };
+        crate::secrets::record(match self.report(&accepted, result.await) {
+            Ok(report) => Fact::Compare { experiment: self.id(), json: report.json() },
+            Err(skip) => skip.fact(self.id()),
+        });
+    }
+}
+
+impl Lab {
+    /// Those of the programs that write when they start, or may.
+    pub(super) fn interruptions(&self) -> Vec<Experiment> {
+        let (wire, writes) = (self.application.wire.borrow(), self.lasting.first_writes.borrow());
+        let roles = BTreeMap::from_iter(
+            programs::nodes().into_iter().map(|node| (wire.role(node), programs::kind(node))),
+        );
+        let mut all = Vec::new();
+        for (role, kind) in
+            roles.into_iter().filter(|(_, kind)| matches!(kind, Some(Program::Server | Program::Job)))
+        {
+            let is_habit = |habit| wire.idle.polls.contains_key(habit) || wire.idle.noise.contains_key(habit);
+            let own =
+                writes.iter().filter(|(habit, _)| habit.0 == role && !is_habit(*habit)).map(|(_, step)| step);
+            // A remembered migration shows no writes.
+            let is_migration = self.application.deployment.program(role, "once") == Some("true");
+            let keeps_files = self.application.store_roles.contains(role);
+            // A database server keeps its commits through a power cut, which then adds little to a kill.
+            let has_files = keeps_files || own.clone().any(|step| step.kind == Kind::Disk);
+            let writes = own.clone().next().is_some();
+            let is_possible = |one: &Interruption| match one.is_first {
+                true => writes || is_migration,
+                false => kind == Some(Program::Server) && (writes || keeps_files),
+            };
+            all.extend(Interruption::all(role).filter(is_possible).map(|one| Experiment {
+                id: one.id(),
+                question: one.question(),
+                is_rare: one.is_whole || one.cuts_power && !has_files,
+                steps: digest(own.clone()),
+                company: if one.is_first { Company::Alone } else { Company::Lasting },
+                ..Experiment::default()
+            }));
+        }
+        all
+    }
+
+    pub(super) async fn with_interrupted_start(&self, interruption: &Interruption) -> Result<Report, Skip> {
+        let (application, role) = (&self.application, &interruption.role);
+        if interruption.is_first {
+            return Err(Skip::NeedsFreshRun("it must be the only experiment of its run".to_owned()));
+        }
+        let example = self.examples().first().copied();
+        let exchange = example.ok_or_else(|| Skip::NeedsFreshRun("no request works".to_owned()))?;
+        self.check_operations(self.operation_of(exchange).into_iter()).await?;
+        let ordinary @ Ordinary { watch, .. } = &Ordinary::learn(self, exchange).await?;
+        // The other replicas go on serving.
+        let nodes = Vec::from_iter(watch.replicas(role).into_iter().take(1));
+        let prepare = async || {
+            ordinary.begin().await?;
+            ordinary.perform(exchange, &ordinary.request()).await?;
+            application.stop(&nodes).await;
+            sleep(if interruption.cuts_power { WRITEBACK } else { Duration::ZERO }).await;
+            watch.begin();
+            Ok::<_, Stop>(())
+        };
+        let control = async {
+            prepare().await?;
+            let writes = Memory::default();
+            writes.watch_start(application);
+            let started = watch.start(Some(role)).await;
+            application.open_trap();
+            started?;
+            ordinary.recovers(PATIENCE, &[]).await?;
+            Ok::<_, Stop>(writes.first_writes.take().keys().any(|(from, _)| from == role))
+        };
+        if !control.await.map_err(Stop::into_skip)? {
+            return interruption.report(&self.accepted, Ok(0));
+        }
+        prepare().await.map_err(Stop::into_skip)?;
+        let result = async {
+            let count = interruption.hit(application, watch, &nodes).await?;
+            // Whether others get over the loss of a store or a peer is another question.
+            let state = ordinary.snapshot().await?;
+            if harm_in(ordinary.recovers(PATIENCE, &[]).await)?.is_some() {
+                ordinary.judge(Phase::Restarted, &state, &[]).await?;
+            }
+            Ok(count)
+        };
+        interruption.report(&self.accepted, result.await)
+    }
+}

@@ -1,0 +1,221 @@
+//! Watches the programs during an experiment: whether one ends or spins, and the trail that leads there.
+
+use super::{Found, Stop, harm};
+use crate::aftermath::{NoStart, TICK, first};
+use crate::change::{Clues, Kind};
+use crate::observe::{Application, now};
+use crate::programs::{self, Exit};
+use crate::timeline::{self, Hop, Trail};
+use invariants::effects::Damage;
+use invariants::outcomes::Harm;
+use sim::control;
+use sim::history::NodeIndex;
+use sim::time::sleep;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// A program that has ended this often is kept down, since each start is costly.
+const EXITS_MAX: usize = 3;
+/// How long a broker may take to give the job of a dead worker to the next.
+const REDELIVERY: Duration = Duration::from_secs(70);
+/// A program spins if it is busy for most of this time, or makes so many calls in it beyond the usual, or logs ten times as many lines.
+const WINDOW: Duration = Duration::from_secs(5);
+const CALLS_MAX: usize = 1500;
+
+pub(super) struct Watch<'a> {
+    application: &'a Application,
+    /// The nodes whose programs work without the experiment.
+    pub(super) nodes: Vec<NodeIndex>,
+    /// The most calls that are no sign of spinning.
+    calls_max: usize,
+    /// When its trail begins, and since when no program may end.
+    pub(super) begun: Cell<Duration>,
+    calm: Cell<Duration>,
+    hops: RefCell<Vec<Hop>>,
+}
+
+impl<'a> Watch<'a> {
+    /// Ordinary requests make up to so many `calls`.
+    pub(super) fn new(application: &'a Application, calls: usize) -> Self {
+        let mut nodes = programs::nodes();
+        nodes.retain(|node| programs::is_running(*node) && programs::kind(*node) != Some(Kind::Job));
+        let (begun, calm) = (now().into(), now().into());
+        Self { application, nodes, calls_max: CALLS_MAX + 20 * calls, begun, calm, hops: RefCell::default() }
+    }
+
+    pub(super) fn begin(&self) {
+        self.begun.set(now());
+        self.calm.set(now());
+        self.hops.take();
+    }
+
+    pub(super) fn role(&self, node: NodeIndex) -> String {
+        self.application.wire.borrow().role(node).to_owned()
+    }
+
+    pub(super) fn name(&self, node: NodeIndex) -> &str {
+        &self.application.deployment.nodes[node.0 as usize].name
+    }
+
+    pub(super) fn replicas(&self, role: &str) -> Vec<NodeIndex> {
+        self.nodes.iter().copied().filter(|node| self.role(*node) == role).collect()
+    }
+
+    /// All but the stores.
+    pub(super) fn own(&self) -> Vec<NodeIndex> {
+        let stores = crate::stores::services::products(&self.application.deployment);
+        let is_own = |node: &NodeIndex| {
+            programs::kind(*node) >= Some(Kind::Server) && !stores.contains_key(&self.role(*node))
+        };
+        self.nodes.iter().copied().filter(is_own).collect()
+    }
+
+    pub(super) fn add(&self, hop: Hop) {
+        self.hops.borrow_mut().push(hop);
+    }
+
+    pub(super) fn into_hops(self) -> Vec<Hop> {
+        self.hops.into_inner()
+    }
+
+    pub(super) fn tell(&self, kind: timeline::Kind, actor: &str, text: String) {
+        self.add(Hop { at: now(), kind, actor: actor.to_owned(), to: String::new(), text });
+    }
+
+    pub(super) fn fault(&self, text: String) {
+        self.tell(timeline::Kind::Fault, "fault", text);
+    }
+
+    fn exits(&self) -> Vec<Exit> {
+        programs::exits(self.calm.get()).into_iter().filter(|exit| self.nodes.contains(&exit.node)).collect()
+    }
+
+    /// `harm` with its trail. The `clues` name the role that fails.
+    pub(super) fn found(&self, harm: Harm, clues: Clues) -> Stop {
+        let (mut hops, exits) = (self.hops.borrow().clone(), self.exits());
+        hops.extend(exits.iter().map(|Exit { node, at, how }| Hop {
+            at: *at,
+            kind: timeline::Kind::Answer,
+            actor: self.name(*node).to_owned(),
+            to: String::new(),
+            text: format!("ends with {how}"),
+        }));
+        hops.sort_by_key(|hop| hop.at);
+        let has_role = |node: &&NodeIndex| {
+            Some(&self.application.deployment.nodes[node.0 as usize].role) == clues.role.as_ref()
+        };
+        let all =
+            self.nodes.iter().find(has_role).map(|node| self.replicas(&self.role(*node))).unwrap_or_default();
+        let ended = BTreeSet::from_iter(exits.iter().map(|exit| exit.node).filter(|node| all.contains(node)));
+        let trail = Trail { hops, clues, replicas: [ended.len(), all.len()], ..Trail::default() };
+        Stop::Harm(Found { harm, trail }.into())
+    }
+
+    /// The log of a server that has had an error `since` then. Those of `role` are preferred.
+    pub(super) fn clues(&self, role: Option<&str>, since: Duration) -> Clues {
+        let of = |node: &NodeIndex| {
+            let clues = programs::clues(*node, [since, now()], &self.application.deployment.nodes);
+            ((clues.error.is_some(), Some(&*self.role(*node)) == role), clues)
+        };
+        let servers = self.nodes.iter().rev().filter(|node| programs::kind(**node) == Some(Kind::Server));
+        servers.map(of).max_by_key(|(rank, _)| *rank).map(|(_, clues)| clues).unwrap_or_default()
+    }
+
+    fn last_words(&self, Exit { node, at, .. }: &Exit) -> Clues {
+        programs::clues(*node, [self.calm.get(), *at], &self.application.deployment.nodes)
+    }
+
+    /// Does `work`, unless a program spins meanwhile. That one is killed.
+    pub(super) async fn during<T>(&self, work: impl Future<Output = T>) -> Result<T, Stop> {
+        let spinning = async {
+            let (node, how) = self.until_spinning().await;
+            let role = self.role(node);
+            let clues = self.clues(Some(&role), self.begun.get());
+            self.replicas(&role).into_iter().for_each(control::crash);
+            Err(self.found(harm(Damage::Spin, &role, format!("{role} {how}")), clues))
+        };
+        first(async { Ok(work.await) }, spinning).await
+    }
+
+    async fn until_spinning(&self) -> (NodeIndex, String) {
+        let servers = self.nodes.iter().copied().filter(|node| programs::kind(*node) == Some(Kind::Server));
+        loop {
+            let before = Vec::from_iter(
+                servers.clone().map(|node| (node, control::cpu_time(node), programs::logged(node))),
+            );
+            let (end, calls, seconds) = (now() + WINDOW, self.application.logged(), WINDOW.as_secs());
+            while now() < end {
+                sleep(TICK / 2).await;
+                self.loops().into_iter().for_each(control::crash);
+                let wire = self.application.wire.borrow();
+                let caller = wire.steps.get(calls + self.calls_max).map(|step| step.from.as_str());
+                for (node, busy, lines) in before.iter().copied() {
+                    if caller == Some(wire.role(node)) {
+                        return (node, format!("makes over {} calls within {seconds} s", self.calls_max));
+                    } else if programs::logged(node) > lines + 10 * self.calls_max {
+                        return (node, format!("logs over {} lines within {seconds} s", 10 * self.calls_max));
+                    } else if control::cpu_time(node) > busy + WINDOW * 4 / 5 {
+                        return (node, "keeps a core busy".to_owned());
+                    }
+                }
+            }
+        }
+    }
+
+    /// The nodes whose programs keep ending.
+    fn loops(&self) -> BTreeSet<NodeIndex> {
+        let all = Vec::from_iter(self.exits().iter().map(|exit| exit.node));
+        all.iter()
+            .copied()
+            .filter(|node| all.iter().filter(|other| *other == node).count() >= EXITS_MAX)
+            .collect()
+    }
+
+    /// If a program has ended, waits until no other does.
+    pub(super) async fn until_spread(&self) -> Result<(), Stop> {
+        let goes_on = |last: &Exit| {
+            now() < last.at + REDELIVERY && self.loops().len() < self.replicas(&self.role(last.node)).len()
+        };
+        while self.exits().last().is_some_and(goes_on) {
+            self.during(sleep(WINDOW)).await?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a program has ended.
+    pub(super) fn check(&self) -> Result<(), Stop> {
+        let Some(exit) = self.exits().into_iter().next() else { return Ok(()) };
+        let (role, again) =
+            (self.role(exit.node), if self.loops().is_empty() { "" } else { ", again and again" });
+        let sentence = format!("{role} ends with {}{again}", exit.how);
+        Err(self.found(harm(Damage::Crash, &role, sentence), self.last_words(&exit)))
+    }
+
+    /// Starts the programs that are down. If the system stays silent, `role` is blamed.
+    pub(super) async fn start(&self, role: Option<&str>) -> Result<(), Stop> {
+        self.calm.set(now());
+        let (role, how, clues) = match self.application.start_again(&self.nodes).await {
+            Ok(()) => {
+                self.calm.set(now());
+                return Ok(());
+            }
+            Err(NoStart::Ends(exit, tries)) => {
+                let how = format!("ends with {} at each of {tries} starts", exit.how);
+                (self.role(exit.node), how, self.last_words(&exit))
+            }
+            Err(NoStart::Silent(why)) => {
+                let clues = self.clues(role, self.calm.get());
+                let role = role.or(clues.role.as_deref()).unwrap_or("the system").to_owned();
+                (role, format!("hasn't started after five minutes: {why}"), clues)
+            }
+        };
+        Err(self.found(harm(Damage::NoStart, &role, format!("{role} {how}")), clues))
+    }
+
+    /// The same if any is down, or has been.
+    pub(super) async fn revive(&self) -> Result<(), Stop> {
+        let is_whole = self.exits().is_empty() && self.nodes.iter().copied().all(programs::is_running);
+        if is_whole { Ok(()) } else { self.start(None).await }
+    }
+}

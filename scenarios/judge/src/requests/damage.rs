@@ -1,0 +1,365 @@
+//! The same request with one field damaged, as a careless client would send it.
+
+use super::multipart;
+use super::vary::{self, Place};
+use crate::secrets;
+use decode::HttpRequest;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
+use std::ops::Range;
+
+/// Beyond the usual limits of columns and file names, and beyond 16 bits.
+const LENGTHS: [usize; 2] = [300, 70_000];
+/// The most numbers inside one text that are damaged.
+const NUMBERS_MAX: usize = 3;
+const IN_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Field {
+    Segment(usize),
+    Query(String),
+    /// A pointer into the body, or into the message that a command publishes.
+    Json(String),
+    /// A field or an upload of a form.
+    Form(String),
+    FileName(String),
+    Body,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Edit {
+    Keep,
+    Remove,
+    Set(Value),
+    Halve,
+}
+
+/// An edit, and what the field then is.
+type Flaw = (&'static str, Edit);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Poison {
+    pub(crate) field: Field,
+    /// The field's recorded value, if that is free text.
+    pub(crate) usual: Option<String>,
+    flaw: Flaw,
+    /// Other fields that it does without.
+    dropped: Vec<Field>,
+}
+
+fn set(how: &'static str, value: impl Into<Value>) -> Flaw {
+    (how, Edit::Set(value.into()))
+}
+
+fn of_number() -> Vec<Flaw> {
+    let types = [json!("a"), json!("NaN"), json!(0.5)].map(|value| set("is of another type", value));
+    [0, -1, i64::MAX].map(|number| set("is out of range", number)).into_iter().chain(types).collect()
+}
+
+fn of_text(text: &str) -> Vec<Flaw> {
+    // An address keeps its domain.
+    let (start, domain) = text.split_at(text.find('@').unwrap_or(text.len()));
+    let (head, tail) = start.split_at(start.floor_char_boundary(start.len().div_ceil(2)));
+    let mut all = vec![
+        set("is empty", ""),
+        set("has a line break", format!("{head}\r\n{tail}x{domain}")),
+        set("has a null byte", format!("{head}\0{tail}{domain}")),
+        set("is cut short", head),
+        set("is of another type", 7),
+    ];
+    // As in a date, or a line of a crontab. A generated ID has no range.
+    let (mut end, is_digit) = (0, |sign: char| sign.is_ascii_digit());
+    for _ in 0..NUMBERS_MAX {
+        let Some(at) = text[end..].find(is_digit).map(|at| end + at) else { break };
+        end = text[at..].find(|sign| !is_digit(sign)).map_or(text.len(), |length| at + length);
+        let numbers = ["9".repeat((end - at).max(2)), "0".repeat(end - at)];
+        let texts = numbers.map(|number| format!("{}{number}{}", &text[..at], &text[end..]));
+        let is_in_word = text[..at].ends_with(char::is_alphabetic);
+        all.extend(
+            texts.into_iter().filter(|_| !is_in_word).map(|new| set("has a number out of range", new)),
+        );
+    }
+    all.extend(LENGTHS.map(|length| set("is too long", format!("{start}{}{domain}", "x".repeat(length)))));
+    all
+}
+
+/// A variant of a secret wouldn't be masked, so a plain word stands in for one of `secrets`.
+fn flaws(field: &Field, value: &Value, secrets: &[String]) -> Vec<Flaw> {
+    let mut all = match (field, value) {
+        (Field::Body | Field::Form(_), Value::Null) => {
+            vec![set("is empty", ""), ("is cut short", Edit::Halve), set("is of another type", "a")]
+        }
+        (Field::Body, _) => {
+            let types = ["[]", "null"].map(|body| set("is of another type", body));
+            [[set("is empty", ""), set("is cut short", "{")], types].concat()
+        }
+        (_, Value::String(text)) if text.parse::<f64>().is_ok() => {
+            let as_text = |(how, edit): Flaw| set(how, edit.text("").unwrap_or_default());
+            of_number().into_iter().map(as_text).chain([set("is empty", "")]).collect()
+        }
+        (_, Value::String(text)) => {
+            let has_secret = secrets.iter().any(|secret| !secret.is_empty() && text.contains(secret));
+            of_text(if has_secret || secrets::is_altered(text, "") { "word" } else { text })
+        }
+        (_, Value::Number(_)) => of_number(),
+        (_, Value::Array(_)) => vec![set("is empty", json!([])), set("is of another type", "a")],
+        (_, Value::Object(_)) => vec![set("is empty", json!({})), set("is of another type", "a")],
+        (_, Value::Bool(_) | Value::Null) => vec![set("is of another type", "a")],
+    };
+    if matches!(field, Field::Json(_) | Field::Form(_) | Field::Query(_)) {
+        all.push(("is missing", Edit::Remove));
+    }
+    match field {
+        Field::Json(_) => all.extend([set("is null", Value::Null), set("is of another type", json!([{}]))]),
+        // That would be another route.
+        Field::Segment(_) => all.retain(|(_, edit)| *edit != Edit::Set("".into())),
+        _ => {}
+    }
+    all.retain(|(_, edit)| *edit != Edit::Set(value.clone()));
+    all
+}
+
+/// Its JSON, and where that is in its body. A command has its message in single quotes.
+fn json_of(request: &HttpRequest) -> Option<(Value, Range<usize>)> {
+    let is_quote = |byte: &u8| request.method == super::RUN && *byte == b'\'';
+    let mut start = 0;
+    request.body.split(is_quote).find_map(|word| {
+        let range = start..start + word.len();
+        start = range.end + 1;
+        let json = serde_json::from_slice::<Value>(word).ok();
+        Some((json.filter(|json| json.is_object() || json.is_array())?, range))
+    })
+}
+
+/// Adds all members of `value`, and the first item of each list.
+fn members(value: &Value, pointer: &str, all: &mut Vec<(Field, Value)>) {
+    let named = value.as_object().into_iter().flatten().map(|(name, member)| (name.as_str(), member));
+    for (name, member) in named.chain(value.get(0).map(|first| ("0", first))) {
+        let pointer = format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1"));
+        all.push((Field::Json(pointer.clone()), member.clone()));
+        members(member, &pointer, all);
+    }
+}
+
+/// Each with its value; null for raw bytes. `name` is the operation, which has `{id}` for the values in its path.
+fn fields(request: &HttpRequest, name: &str) -> Vec<(Field, Value)> {
+    let (mut all, json, parts) = (Vec::new(), json_of(request), multipart::parts(request));
+    if let Some((json, _)) = &json {
+        members(json, "", &mut all);
+        all.push((Field::Body, json.clone()));
+    }
+    for part in parts.iter().flatten() {
+        let Some((file, _)) = &part.file else { continue };
+        all.push((Field::Form(part.name.clone()), Value::Null));
+        all.push((Field::FileName(part.name.clone()), file.as_str().into()));
+    }
+    for (place, value) in vary::values(request) {
+        let is_id = |at| name.split('/').nth(at).is_some_and(|segment: &str| segment.starts_with("{id}"));
+        let field = match place {
+            Place::Segment(at) if is_id(at) || crate::fields::is_id(&value) => Field::Segment(at),
+            Place::Query(name) => Field::Query(name),
+            Place::Body(pointer) if json.is_none() => {
+                Field::Form(pointer[1..].replace("~1", "/").replace("~0", "~"))
+            }
+            Place::Segment(_) | Place::Body(_) => continue,
+        };
+        all.push((field, value.into()));
+    }
+    let is_raw = json.is_none() && parts.is_none() && crate::fields::parsed(&request.body).is_none();
+    if is_raw && !request.body.is_empty() && request.method != super::RUN {
+        all.push((Field::Body, Value::Null));
+    }
+    all
+}
+
+/// All damaged forms of `request`, field by field.
+pub(crate) fn all(request: &HttpRequest, name: &str) -> Vec<Vec<Poison>> {
+    let mut secrets = super::secrets(request);
+    let of_query = vary::values(request)
+        .into_iter()
+        .filter(|(place, _)| matches!(place, Place::Query(name) if super::is_credential(name)));
+    secrets.extend(of_query.map(|(_, value)| value));
+    let body = String::from_utf8_lossy(&request.body);
+    let may_halve = super::secrets(request).is_empty() || multipart::boundary(request).is_some();
+    let may_halve = may_halve && !secrets::is_altered(&body, "");
+    let of_field = |(field, value): (Field, Value)| {
+        let usual = value.as_str().filter(|text| vary::is_text(text)).map(str::to_owned);
+        let poison = |flaw| Poison { field: field.clone(), usual: usual.clone(), flaw, dropped: Vec::new() };
+        let flaws = flaws(&field, &value, &secrets).into_iter();
+        flaws.filter(|(_, edit)| may_halve || *edit != Edit::Halve).map(poison).collect()
+    };
+    fields(request, name).into_iter().map(of_field).collect()
+}
+
+impl Edit {
+    fn bytes(&self, old: &[u8]) -> Option<Vec<u8>> {
+        match self {
+            Self::Keep => Some(old.into()),
+            Self::Remove => None,
+            Self::Set(Value::String(text)) => Some(text.as_str().into()),
+            Self::Set(other) => Some(other.to_string().into()),
+            Self::Halve => Some(old[..old.len() / 2].into()),
+        }
+    }
+
+    fn text(&self, old: &str) -> Option<String> {
+        self.bytes(old.as_bytes()).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    fn in_form(&self, form: &[u8], name: &str) -> String {
+        let pairs = form_urlencoded::parse(form).filter_map(|(own, old)| {
+            let new = if own == name { self.text(&old)? } else { old.into_owned() };
+            Some((own, new))
+        });
+        form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish()
+    }
+
+    fn in_json(&self, json: &mut Value, pointer: &str) -> Option<()> {
+        let (above, name) = pointer.rsplit_once('/')?;
+        match (self, json.pointer_mut(above)?) {
+            (Self::Remove, Value::Object(members)) => {
+                _ = members.remove(&name.replace("~1", "/").replace("~0", "~"))
+            }
+            (Self::Remove, Value::Array(items)) => items.clear(),
+            (Self::Set(value), parent) => *parent.pointer_mut(&format!("/{name}"))? = value.clone(),
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// `None` if `request` lacks that field.
+    fn apply(&self, request: &HttpRequest, field: &Field) -> Option<HttpRequest> {
+        let mut new = request.clone();
+        match (field, multipart::parts(request)) {
+            _ if *self == Self::Keep => {}
+            (Field::Segment(at), _) => {
+                let text = utf8_percent_encode(&self.text("")?, IN_PATH).to_string();
+                new = vary::replaced(request, &Place::Segment(*at), &text);
+            }
+            (Field::Query(name), _) => {
+                let (path, query) = request.target.split_once('?')?;
+                new.target = format!("{path}?{}", self.in_form(query.as_bytes(), name));
+            }
+            (Field::Json(pointer), _) => {
+                let (mut json, range) = json_of(request)?;
+                self.in_json(&mut json, pointer)?;
+                let quote = if request.method == super::RUN { r"\u0027" } else { "'" };
+                new.body.splice(range, json.to_string().replace('\'', quote).into_bytes());
+            }
+            (Field::Body, _) => {
+                let range = json_of(request).map_or(0..request.body.len(), |(_, range)| range);
+                new.body.splice(range, self.bytes(&request.body)?);
+            }
+            (Field::Form(name), None) => new.body = self.in_form(&request.body, name).into(),
+            (Field::Form(name) | Field::FileName(name), parts) => {
+                let mut parts = parts?;
+                let at = parts.iter().position(|part| part.name == *name)?;
+                match (field, self.bytes(&parts[at].content)) {
+                    (Field::FileName(_), _) => parts[at].file.as_mut()?.0 = self.text("")?,
+                    (_, Some(content)) => parts[at].content = content,
+                    (_, None) => drop(parts.remove(at)),
+                }
+                new.body = multipart::body(multipart::boundary(request)?, &parts);
+            }
+        }
+        Some(new)
+    }
+}
+
+impl Poison {
+    /// A request without damage, which stands in for poison in a control.
+    pub(crate) fn none() -> Self {
+        Self { field: Field::Body, usual: None, flaw: ("is whole", Edit::Keep), dropped: Vec::new() }
+    }
+
+    pub(crate) fn apply(&self, request: &HttpRequest) -> HttpRequest {
+        let edits =
+            self.dropped.iter().map(|field| (&Edit::Remove, field)).chain([(&self.flaw.1, &self.field)]);
+        edits.fold(request.clone(), |request, (edit, field)| edit.apply(&request, field).unwrap_or(request))
+    }
+
+    /// The fields of `request` that it may do without.
+    pub(crate) fn others(&self, request: &HttpRequest) -> Vec<Field> {
+        let is_other = |field: &Field| match (field, &self.field) {
+            (Field::Json(pointer), Field::Json(own)) => {
+                pointer.rfind('/') == Some(0) && !format!("{own}/").starts_with(&format!("{pointer}/"))
+            }
+            (Field::Json(pointer), own) => pointer.rfind('/') == Some(0) && *own != Field::Body,
+            (Field::Form(_) | Field::Query(_), own) => field != own,
+            _ => false,
+        };
+        fields(request, "").into_iter().map(|(field, _)| field).filter(is_other).collect()
+    }
+
+    pub(crate) fn without(&self, fields: &[Field]) -> Self {
+        Self { dropped: [&self.dropped, fields].concat(), ..self.clone() }
+    }
+
+    /// Such as `title is empty`.
+    pub(crate) fn words(&self) -> String {
+        let field = match &self.field {
+            Field::Segment(_) => "ID".to_owned(),
+            Field::Query(name) | Field::Form(name) => name.clone(),
+            Field::Json(pointer) => pointer[1..].replace('/', "."),
+            Field::FileName(_) => "file name".to_owned(),
+            Field::Body => "body".to_owned(),
+        };
+        format!("{field} {}", self.flaw.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn damaged(method: &str, target: &str, media: &str, body: &str) -> Vec<String> {
+        let headers = vec![("content-type".to_owned(), media.to_owned())];
+        let request =
+            HttpRequest { method: method.to_owned(), target: target.to_owned(), headers, body: body.into() };
+        let all = all(&request, "").concat().into_iter().map(|poison| poison.apply(&request));
+        all.map(|one| format!("{} {}", one.target, String::from_utf8_lossy(&one.body))).collect()
+    }
+
+    #[track_caller]
+    fn assert_has(all: &[String], forms: &[&str]) {
+        forms.iter().for_each(|form| assert!(all.iter().any(|one| one.contains(form)), "no {form}"));
+    }
+
+    #[test]
+    fn each_field_of_json_a_query_and_a_path_is_damaged_alone() {
+        let all = damaged("PUT", "/jobs/7?page=2", "", r#"{"at":"0 9 * * *","to":[{"n":2}]}"#);
+        let forms = [
+            r#"{"at":"0 99 * * *","to":[{"n":2}]}"#,
+            r#"{"at":"0 9 * * *","to":[{"n":-1}]}"#,
+            r#"{"to":[{"n":2}]}"#,
+            r#""to":[]}"#,
+            "/jobs/-1?page=2",
+            "/jobs/7?page=NaN",
+        ];
+        assert_has(&all, &forms);
+    }
+
+    #[test]
+    fn forms_uploads_and_published_messages_are_damaged() {
+        assert_has(
+            &damaged("POST", "/", "", "to=%C3%A9va%40b&n=1"),
+            &["to=%C3%A9%0D%0Avax%40b&n=1", "/ n=1"],
+        );
+        let upload = "--b\r\nContent-Disposition: form-data; name=\"f\"; filename=\"a.gif\"\r\n\r\nGIF89a\r\n--b--\r\n";
+        let all = damaged("POST", "/", "multipart/form-data; boundary=b", upload);
+        assert_has(&all, &["\r\nGIF\r\n", "filename=\"\""]);
+        let all = damaged("RUN", "/web", "", r#"publish '{"n": 5}' -v"#);
+        assert_has(&all, &[r#"publish '{"n":null}' -v"#, "publish '{' -v"]);
+        assert_eq!(damaged("RUN", "/web", "", "rm -r old/1"), [""; 0]);
+    }
+
+    #[test]
+    fn no_form_has_a_part_of_a_password() {
+        for form in damaged("POST", "/?token=Invented7pass9", "", r#"{"password":"Invented8pass9"}"#) {
+            assert!(
+                !form.replace("Invented7pass9", "").replace("Invented8pass9", "").contains("Inv"),
+                "{form}"
+            );
+        }
+    }
+}

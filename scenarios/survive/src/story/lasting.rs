@@ -1,0 +1,155 @@
+//! The story of an aftermath: how its cause has spread, what to remove, and what P^N would have said.
+
+use super::{Kind, Step, Story, Weight, fixes};
+use crate::change::Sources;
+use crate::logs::short;
+use invariants::effects::Damage;
+use invariants::outcomes::{Circumstance, Comparison, Disturbance, FILES, Harm, Lasting, Verdict};
+use judge::timeline::{Hop, Leftover, Trail};
+use sim::plan::Plan;
+use sim::text::counted;
+
+/// The most events that are told of a trail's start and of its end, and the most leftovers.
+const HOPS_MAX: [usize; 2] = [14, 4];
+const LEFT_MAX: usize = 3;
+
+/// Its cause, and the harm that ended it. The team has accepted the earlier ones.
+fn parts(comparison: &Comparison) -> Option<(&Lasting, &Harm)> {
+    let Disturbance::Aftermath { cause, harms } = &comparison.disturbance else { return None };
+    Some((cause, harms.last()?))
+}
+
+/// What tells its findings from others with the same damage to the same operation.
+pub(crate) fn word(comparison: &Comparison) -> Option<&'static str> {
+    match &comparison.disturbance {
+        Disturbance::Aftermath { cause: Lasting::Poison, .. } => Some("poison"),
+        Disturbance::Aftermath { cause: Lasting::Failover(_), .. } => Some("demoted"),
+        Disturbance::Aftermath { cause: Lasting::Backup(_), .. } => Some("backup"),
+        Disturbance::Circumstance { what: Circumstance::Lag(_), .. } => Some("lag"),
+        _ => None,
+    }
+}
+
+/// `flaws` are those of its poison, if they are known.
+pub(super) fn headline(comparison: &Comparison, flaws: &[String]) -> String {
+    let operation = &comparison.operation;
+    let Some((cause, Harm { damage, subject, .. })) = parts(comparison) else { return operation.clone() };
+    let after = match (cause, flaws) {
+        (Lasting::Poison, []) => format!("a damaged {operation}"),
+        (Lasting::Poison, [flaw]) => format!("one {operation} whose {flaw}"),
+        (Lasting::Poison, all) => format!("{} damaged {operation}", all.len()),
+        (Lasting::Start(role), _) => format!("an interrupted start of {role}"),
+        (Lasting::FirstStart(role), _) => format!("an interrupted first start of {role}"),
+        (Lasting::Failover(store), _) => format!("a failover of {store}"),
+        (Lasting::Backup(store), _) => format!("a restore of {store}"),
+    };
+    let what = match damage {
+        Damage::Crash => format!("{subject} crashes"),
+        Damage::Spin => format!("{subject} spins"),
+        Damage::NoStart => format!("{subject} no longer starts"),
+        Damage::Blocked => format!("{subject} does no more jobs"),
+        Damage::EndlessRetry => format!("{subject} retries a job without end"),
+        Damage::Fails => format!("an ordinary {subject} fails"),
+        other => other.sentence(operation),
+    };
+    format!("After {after}, {what}")
+}
+
+fn steps(Trail { hops, clues, .. }: &Trail) -> Vec<Step> {
+    let step = |Hop { at, kind, actor, to, text }: &Hop| Step {
+        kind: *kind,
+        actor: actor.clone(),
+        to: to.clone(),
+        text: format!("{:.3} s: {text}", at.saturating_sub(hops[0].at).as_secs_f64()),
+        ..Step::default()
+    };
+    let remark =
+        |actor: &str, text| Step { kind: Kind::Answer, actor: actor.to_owned(), text, ..Step::default() };
+    let mut steps = Vec::from_iter(hops.iter().map(step));
+    let middle = HOPS_MAX[0]..steps.len().saturating_sub(HOPS_MAX[1]);
+    if middle.len() > 1 {
+        steps.splice(middle.clone(), [remark("system", format!("… {} more events", middle.len()))]);
+    }
+    steps.extend(clues.role.iter().zip(&clues.error).map(|(role, error)| Step {
+        id: error.clone(),
+        weight: Weight::Cause,
+        ..remark(role, short(error))
+    }));
+    steps
+}
+
+fn removal(Leftover { table, key, is_new }: &Leftover) -> String {
+    let what = match key.as_str() {
+        "" => return format!("its message in {table}"),
+        _ if table.starts_with(FILES) => format!("the file {key}"),
+        _ if table.ends_with(&format!(".{key}")) => return format!("its entry in {table}"),
+        _ => format!("row {key} of {table}"),
+    };
+    if *is_new { what } else { format!("its change to {what}") }
+}
+
+/// P is only an example: no value of it makes the product right.
+fn odds(Trail { replicas: [ended, all], clues, .. }: &Trail, damage: Damage) -> Option<Vec<String>> {
+    let role = clues.role.as_ref().filter(|_| *all > 0)?;
+    let chance = |count: usize| format!("1 in 10^{}", 2 * count);
+    let claim = match all {
+        1 => format!("if each replica failed alone, with P = 1 %, three would all fail with {}", chance(3)),
+        _ => {
+            format!("if each replica failed alone, with P = 1 %, all {all} would fail with {}", chance(*all))
+        }
+    };
+    let seen = match (all, damage) {
+        (1, _) => format!("{role} has one replica, and any other would run the same code on this poison"),
+        (_, Damage::Crash | Damage::NoStart) if *ended > 0 => {
+            format!("here, one client ends {ended} of {} of {role}", counted(*all, "replica"))
+        }
+        (_, Damage::Blocked) => format!("here, one client stops the jobs of all {all} replicas of {role}"),
+        _ => format!("here, one client does that although {role} has {all} replicas"),
+    };
+    Some(vec![claim, seen])
+}
+
+pub(super) fn story(comparison: &Comparison, verdict: &Verdict, trail: &Trail, question: &str) -> Story {
+    let cause = parts(comparison).map(|(cause, _)| cause);
+    let fix = match (cause, verdict.damage) {
+        (Some(Lasting::Start(_) | Lasting::FirstStart(_)), _) => {
+            "make each step of a start atomic or repeatable, and take only locks that end with their session, such as advisory locks"
+        }
+        (Some(Lasting::Failover(_)), _) => {
+            "close a connection whose write is refused as read-only, or limit the lifetime of pooled connections"
+        }
+        (Some(Lasting::Backup(_)), Damage::ReusedId | Damage::ReusedKey) => fixes::general(verdict.damage),
+        (Some(Lasting::Backup(_)), _) => "let a job, a cache entry or a file do without its row",
+        (_, Damage::Fails) => {
+            "refuse such a request with status 400 before anything is stored, and release connections and locks after an error"
+        }
+        (_, damage) => fixes::general(damage),
+    };
+    let mut remove = Vec::from_iter(trail.left.iter().take(LEFT_MAX).map(removal));
+    remove.extend((trail.left.len() > LEFT_MAX).then(|| format!("and {} more", trail.left.len() - LEFT_MAX)));
+    Story {
+        headline: headline(comparison, &trail.flaws),
+        question: question.to_owned(),
+        steps: steps(trail),
+        wrong: verdict.evidence.clone(),
+        remove,
+        odds: odds(trail, verdict.damage).filter(|_| cause == Some(&Lasting::Poison)).unwrap_or_default(),
+        clues: Some(trail.clues.clone()),
+        fix: fix.to_owned(),
+        told: comparison.story.len() + verdict.evidence.len(),
+        ..Story::default()
+    }
+}
+
+impl Story {
+    /// Finds the line of its error, by the stack in the log of a program of `plan`.
+    pub(crate) fn locate_error(&mut self, plan: &Plan) {
+        let Some(clues) = self.clues.take() else { return };
+        let Some(role) = &clues.role else { return };
+        let location = Sources { plan, added: &[], checkout: None }.failing_line(role, &clues);
+        match self.steps.iter_mut().find(|step| step.weight == Weight::Cause).zip(location) {
+            Some((step, location)) => step.location = Some(location),
+            None => self.no_lines = Some(format!("{role} logs no stack")),
+        }
+    }
+}
