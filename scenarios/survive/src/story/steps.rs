@@ -102,7 +102,10 @@ impl<'a> Teller<'a> {
     }
 
     /// The steps of what happened, and those of the reference.
-    pub(super) fn both(&self, Timelines { timeline, serial_timeline }: &Timelines) -> (Vec<Step>, Vec<Step>) {
+    pub(super) fn both(
+        &self,
+        Timelines { timeline, serial_timeline, .. }: &Timelines,
+    ) -> (Vec<Step>, Vec<Step>) {
         let weights = self.weights(timeline);
         let keys =
             BTreeSet::from_iter(weights.keys().flat_map(|at| &timeline[*at].call).map(|call| &call.key));
