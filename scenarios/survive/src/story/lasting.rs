@@ -81,7 +81,7 @@ fn steps(Trail { hops, clues, .. }: &Trail) -> Vec<Step> {
 fn removal(Leftover { table, key, is_new }: &Leftover) -> String {
     let what = match key.as_str() {
         "" => return format!("its message in {table}"),
-        _ if table.starts_with(FILES) => format!("the file {key}"),
+        _ if table.starts_with(FILES) => format!("the file {key} in {}", &table[FILES.len()..]),
         _ if table.ends_with(&format!(".{key}")) => return format!("its entry in {table}"),
         _ => format!("row {key} of {table}"),
     };
@@ -91,19 +91,17 @@ fn removal(Leftover { table, key, is_new }: &Leftover) -> String {
 /// P is only an example: no value of it makes the product right.
 fn odds(Trail { replicas: [ended, all], clues, .. }: &Trail, damage: Damage) -> Option<Vec<String>> {
     let role = clues.role.as_ref().filter(|_| *all > 0)?;
-    let chance = |count: usize| format!("1 in 10^{}", 2 * count);
-    let claim = match all {
-        1 => format!("if each replica failed alone, with P = 1 %, three would all fail with {}", chance(3)),
-        _ => {
-            format!("if each replica failed alone, with P = 1 %, all {all} would fail with {}", chance(*all))
-        }
-    };
+    let count = if *all == 1 { 3 } else { *all };
+    let claim = format!(
+        "if replicas failed independently, say with P = 1 %, {count} would be down together 1 time in 10^{}",
+        2 * count
+    );
     let seen = match (all, damage) {
         (1, _) => format!("{role} has one replica, and any other would run the same code on this poison"),
         (_, Damage::Crash | Damage::NoStart) if *ended > 0 => {
             format!("here, one client ends {ended} of {} of {role}", counted(*all, "replica"))
         }
-        (_, Damage::Blocked) => format!("here, one client stops the jobs of all {all} replicas of {role}"),
+        (_, Damage::Blocked) => format!("here, one client stops {all} of {all} replicas of {role}"),
         _ => format!("here, one client does that although {role} has {all} replicas"),
     };
     Some(vec![claim, seen])

@@ -38,7 +38,7 @@ def work() -> None:
             if BUG == "blocked":
                 return
             while BUG == "spin":
-                os.stat("/data")
+                print("trying again\n" * 100)
             if BUG != "endless-retry":
                 sql("UPDATE bulletins SET state = 'failed' WHERE id = ?", number)
 

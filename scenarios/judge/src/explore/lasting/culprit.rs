@@ -78,7 +78,7 @@ impl Client<'_> {
             return Ok(false);
         };
         let Case { poison, requests, found } =
-            if lab.is_screening { case } else { inquiry.shrunk(case).await? };
+            if lab.is_screening || case.found.harm.damage == Damage::Spin { case } else { inquiry.shrunk(case).await? };
         report.comparison.setup.requests = requests;
         if report.add(found) {
             return Ok(false);

@@ -242,7 +242,7 @@ impl<'a> Ordinary<'a> {
     }
 
     pub(super) async fn restore(&self, state: &Snapshot) -> Result<(), Skip> {
-        self.lab.application.restore(state).await.map_err(Skip::NeedsFreshRun)
+        self.watch.with_disks(self.lab.application.restore(state)).await.map_err(Skip::NeedsFreshRun)
     }
 
     pub(super) fn varied(&self, exchange: usize, places: &[Place]) -> HttpRequest {
@@ -331,9 +331,10 @@ impl<'a> Ordinary<'a> {
             self.watch.check()?;
         };
         let is_served = self.is_served(index, &sent);
+        // A read may show the poison, which later requests must not take over.
         sent.response
             .iter()
-            .filter(|_| is_served)
+            .filter(|_| is_served && !recorded.is_read())
             .for_each(|live| trace.learn(&recorded.request, &recorded.response, live));
         if let Some(before) = before.filter(|_| is_served) {
             return Ok(Seen::Served(Some(self.await_job(witness, &sent, &before).await?)));

@@ -105,7 +105,7 @@ impl Lab {
             match client.search(&all).await {
                 Ok(kept) => {
                     let sent = counted(all.len(), "damaged request");
-                    report.comparison.story = vec![format!("it accepts {kept} of {sent}")];
+                    report.comparison.story = vec![format!("it keeps {kept} of {sent}")];
                 }
                 Err(Stop::Skip(skip)) => return Err(skip),
                 Err(Stop::Harm(found)) => {

@@ -100,6 +100,8 @@ impl Lab {
     /// `replica` gets nothing from its primary while a request and its jobs run.
     pub(super) async fn with_lag(&self, exchange: usize, replica: String) -> Result<Comparison, Skip> {
         let wire = &self.application.wire;
+        // Workers that have restarted together poll in step, and would race in the references.
+        self.application.stagger_polls(std::time::Duration::ZERO).await;
         wire.borrow_mut().recorder.begin_experiment();
         let scene = self.alone(Actor::recorded(self, exchange)).await?;
         scene.begin().await?;
@@ -168,7 +170,7 @@ impl Lab {
         let mut result = ordinary.through_restart(Some(store)).await;
         if let Err(Stop::Harm(found)) = &result {
             self.is_harmed.set(true);
-            ordinary.begin().await?;
+            ordinary.restore(&self.exchange(exchange).before).await?;
             ordinary.watch.revive().await.map_err(Stop::into_skip)?;
             if harm_in(ordinary.through_restart(None).await)?
                 .is_some_and(|own| own.harm.damage == found.harm.damage)

@@ -213,7 +213,22 @@ impl<'a> Watch<'a> {
         Err(self.found(harm(Damage::NoStart, &role, format!("{role} {how}")), clues))
     }
 
-    /// The same if any is down, or has been.
+    /// Does `work` with the files of all programs. Only a node with a process can write, so the others get one that never runs.
+    pub(super) async fn with_disks<T>(&self, work: impl Future<Output = T>) -> T {
+        let down = Vec::from_iter(self.own().into_iter().filter(|node| control::process(*node).is_none()));
+        for node in &down {
+            programs::launch(*node);
+            control::pause(*node);
+        }
+        let output = work.await;
+        for node in down {
+            control::resume(node);
+            control::crash(node);
+        }
+        output
+    }
+
+    /// Starts the programs if any is down, or has been.
     pub(super) async fn revive(&self) -> Result<(), Stop> {
         let is_whole = self.exits().is_empty() && self.nodes.iter().copied().all(programs::is_running);
         if is_whole { Ok(()) } else { self.start(None).await }

@@ -96,7 +96,7 @@ impl Wire {
                 let mut local = self.local.borrow_mut();
                 let database = local.databases.get_mut(&id)?;
                 let last = self.steps.last().filter(|step| step.is_lasting && self.last_step_ns == now_ns());
-                let words = last.map_or("COMMIT", |step| &step.words).to_owned();
+                let words = last.map_or("transaction", |step| &step.words).to_owned();
                 // Only the number of tables tells the commits of a migration apart.
                 let tag = format!("{words} {}", database.read().unwrap_or_default().len());
                 Step {
