@@ -3,6 +3,7 @@
 
 mod disks;
 mod formats;
+mod lasting;
 mod severities;
 mod unseen;
 

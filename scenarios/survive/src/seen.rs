@@ -215,6 +215,7 @@ impl Watching {
             | Fact::Compare { .. }
             | Fact::Untested { .. }
             | Fact::LoggedOut { .. }
+            | Fact::Poison { .. }
             | Fact::Unanswered { .. }
             | Fact::RunError { .. } => self.events.push(event.clone()),
             Fact::Unhealthy { .. } => {

@@ -1,6 +1,6 @@
 //! Asks questions that aim at single requests. The users of one run try them in turn, and judge each before the next.
 
-use super::experiments::{answer, of_fact};
+use super::experiments::{answer, last_poison, of_fact};
 use super::{Job, Work};
 use crate::answer::{Answer, Broken, Outcome};
 use crate::seen::Watching;
@@ -35,7 +35,7 @@ impl Work<'_> {
             let answer = answer(&self.questions[index], &watching);
             match (answer.outcome, cut) {
                 (Outcome::Undecided, _) if index != indexes[0] => rest.push(index),
-                (Outcome::Undecided, Some(cut)) => self.cut_off(index, cut, None),
+                (Outcome::Undecided, Some(cut)) => self.cut_off_at(index, cut, None, last_poison(&watching)),
                 _ => self.screened(indexes, index, answer),
             }
         }
@@ -106,7 +106,7 @@ impl Work<'_> {
             (watching, run, cut) = self.stored_run(&so_far, judge::screening)?;
         }
         if let Some(cut) = cut {
-            self.cut_off(index, cut, before);
+            self.cut_off_at(index, cut, before, last_poison(&watching));
             return Ok(());
         }
         let mut answer = answer(&self.questions[index], &watching);

@@ -42,9 +42,20 @@ pub(super) fn answer(question: &Question, watching: &Watching) -> Answer {
     // A team's own rules are judged as a round.
     let round = watching.rounds.all.iter().find(|round| round.aim == question.id && round.to_ns.is_some());
     let by_rules = || round.map(|round| ruled(round, unasked.clone()));
-    found
+    let mut answer = found
         .or_else(by_rules)
-        .unwrap_or_else(|| Answer { causes: vec!["its run didn't get to it".to_owned()], ..unasked })
+        .unwrap_or_else(|| Answer { causes: vec!["its run didn't get to it".to_owned()], ..unasked });
+    answer.causes.extend(last_poison(watching).filter(|_| answer.outcome == Outcome::Undecided));
+    answer
+}
+
+/// A loop without system calls ends the whole run, and only this names its cause.
+pub(super) fn last_poison(watching: &Watching) -> Option<String> {
+    watching.find_last(|fact| match fact {
+        Fact::Poison { request } => Some(Some(format!("the last request was a {request}"))),
+        Fact::Compare { .. } | Fact::Untested { .. } => Some(None),
+        _ => None,
+    })?
 }
 
 fn ruled(round: &Round, unasked: Answer) -> Answer {

@@ -26,12 +26,17 @@ impl Work<'_> {
 
     /// Leaves a question undecided. `before` is its answer in a shared run.
     pub(super) fn cut_off(&self, index: usize, cut: Cut, before: Option<&Answer>) {
+        self.cut_off_at(index, cut, before, None);
+    }
+
+    /// The same, with a sentence on how far it has got.
+    pub(super) fn cut_off_at(&self, index: usize, cut: Cut, before: Option<&Answer>, last: Option<String>) {
         let seen = before.filter(|before| before.has_failed());
         let seen = seen.map(|before| format!("it failed in a run with other faults: {}", before.brief()));
         self.answered(Answer {
             outcome: Outcome::Undecided,
             limit: Some(cut),
-            causes: [cut.to_string()].into_iter().chain(seen).collect(),
+            causes: [cut.to_string()].into_iter().chain(seen).chain(last).collect(),
             ..Answer::untested(&self.questions[index])
         });
     }

@@ -152,6 +152,10 @@ impl Work<'_> {
 
     /// Asks briefly. If users aren't back by then, or hosts take them down, only a longer run tells for how long.
     fn until_known(&self, plan: &Plan, asked: (&Question, &Concern), is_stored: bool) -> Result<Asked> {
+        // Most clusters fail this one, and errors are costly.
+        if is_stored && asked.1.kind == Kind::RotatedPassword {
+            return self.operate(plan, asked, true, is_stored);
+        }
         let first = self.operate(plan, asked, false, is_stored)?;
         let may_be_slow = matches!(asked.1.kind, Kind::Rollout | Kind::Drain)
             && !first.seen.cluster.is_operated

@@ -222,6 +222,9 @@ impl Concern {
             Kind::ClusterRestart => question.and(0, 5, Inject::PowerLoss(On { nodes: hosts(&|_| true) })),
             Kind::Poison => question.lasting(15).set("workload.poison-at".to_owned(), Setting::Start),
             Kind::LatentConfigMap | Kind::RotatedPassword => {
+                // Those changed only the Secret.
+                let users = setup.objects.users_of(other).filter(|_| *kind == Kind::RotatedPassword);
+                question.aliases.extend(users.map(|user| Kind::RotatedSecret.id(&[&user.role, other])));
                 let seconds = |user| rollout_seconds(user, ready_ns / SECOND_NS, false);
                 self.latent(question, plan, setup.objects.users_of(other).map(seconds).max()?)
             }

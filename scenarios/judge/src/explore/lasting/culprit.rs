@@ -77,8 +77,11 @@ impl Client<'_> {
             report.not_judged(format!("{sentence}, but hogwash can't trace that to a request"));
             return Ok(false);
         };
-        let Case { poison, requests, found } =
-            if lab.is_screening || case.found.harm.damage == Damage::Spin { case } else { inquiry.shrunk(case).await? };
+        let Case { poison, requests, found } = if lab.is_screening || case.found.harm.damage == Damage::Spin {
+            case
+        } else {
+            inquiry.shrunk(case).await?
+        };
         report.comparison.setup.requests = requests;
         if report.add(found) {
             return Ok(false);

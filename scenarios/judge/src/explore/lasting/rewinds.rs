@@ -16,7 +16,7 @@ use clients::query::{Language, Store};
 use decode::HttpRequest;
 use futures_util::future::join;
 use invariants::effects::Damage;
-use invariants::outcomes::{Circumstance, Comparison, Harm, Lasting};
+use invariants::outcomes::{Circumstance, Comparison, Entry, Harm, Lasting};
 use sim::history::Fact;
 use sim::net::tap::{self, Stream};
 use sim::time::sleep;
@@ -84,9 +84,13 @@ impl Lab {
                 all.push(self.listed(index, Kind::Failover(store.clone()), !has_standby));
             }
             let mut steps = reads.iter().flat_map(|read| &self.exchange(*read).path).chain(&recorded.path);
+            let is_entity = |entry: &Entry| {
+                is_new_row(entry)
+                    && recorded.after.get(entry.part.name()).is_some_and(|table| table.role == *store)
+            };
             let is_shared = steps.any(|step| step.is_write && step.to != *store);
             if is_shared
-                && recorded.entries.iter().any(is_new_row)
+                && recorded.entries.iter().any(is_entity)
                 && (*kind == StepKind::Disk || self.postgres(store).is_some())
             {
                 backups.push(store);
@@ -286,7 +290,8 @@ impl Ordinary<'_> {
                 all.push(Harm { has_expired, ..harm(Damage::ReusedId, name, sentence) });
             }
         }
-        for (name, key) in &lost.calls {
+        // A request that works only once is about the same entity both times.
+        for (name, key) in lost.calls.iter().filter(|_| self.accumulates) {
             if key.is_some() && new.calls.get(name) == Some(key) {
                 let sentence = format!(
                     "{name} has the same idempotency key for both, so its receiver may drop the new one"

@@ -233,9 +233,9 @@ impl Lab {
         for (role, kind) in
             roles.into_iter().filter(|(_, kind)| matches!(kind, Some(Program::Server | Program::Job)))
         {
-            let is_habit = |habit| wire.idle.polls.contains_key(habit) || wire.idle.noise.contains_key(habit);
-            let own =
-                writes.iter().filter(|(habit, _)| habit.0 == role && !is_habit(*habit)).map(|(_, step)| step);
+            let habits = || wire.idle.polls.values().map(|(step, _)| step).chain(wire.idle.noise.values());
+            let is_habit = |words: &str| habits().any(|step| step.from == role && step.words == words);
+            let own = writes.values().filter(|step| step.from == role && !step.writes().all(is_habit));
             // A remembered migration shows no writes.
             let is_migration = self.application.deployment.program(role, "once") == Some("true");
             let keeps_files = self.application.store_roles.contains(role);

@@ -1,0 +1,85 @@
+//! Poison, interrupted starts and backups. `.ci/lasting` has the other bugs of this system, and the cases with real frameworks.
+
+use super::{edit, run, survive, system};
+use serde_json::Value;
+
+const BULLETINS: &str = "../../../scenarios/survive/systems/bulletins";
+const POISON: &str = "POST /bulletins:poison";
+
+#[test]
+fn a_job_that_is_given_up_harms_nobody() {
+    needs_programs!();
+    let mut arguments = survive(&[POISON, "older backup", "start-power-cut:web", "first-start-killed:web"]);
+    arguments.push("--strict");
+    run(&system(BULLETINS), &[], &arguments, 0, &["no finding\n", "4 survived", "no lasting harm"]);
+}
+
+#[test]
+fn a_blocked_queue_has_its_smallest_poison_and_only_warns_against_an_older_baseline() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    let old = r#"{"type":"answer","id":"POST /bulletins:at-once","outcome":"survived","is-aimed":true,"steps":"a"}"#;
+    std::fs::write(folder.path().join("old"), old).unwrap();
+    let arguments = [survive(&[POISON]), vec!["--json=new", "--baseline=old"]].concat();
+    let words =
+        ["whose title is empty, worker does no more jobs  [high, new in this release", "at app.py:23"];
+    run(&folder, &[("BUG", "blocked")], &arguments, 0, &words);
+    let lines = std::fs::read_to_string(folder.path().join("new")).unwrap();
+    let finding: Value = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
+    assert_eq!(finding["requests"][0]["body"], r#"{"title":""}"#);
+    assert_eq!(finding["story"]["remove"][0], "row 1 of board.db.bulletins");
+    let accept = finding["differences"][0]["accept"].as_str().unwrap();
+    std::fs::write(folder.path().join("rules"), accept).unwrap();
+    let arguments = [survive(&[POISON]), vec!["--rules=rules", "--strict"]].concat();
+    run(&folder, &[("BUG", "blocked")], &arguments, 0, &["no finding\n"]);
+}
+
+#[test]
+fn what_fails_after_undamaged_requests_too_is_no_finding() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    edit(
+        &folder,
+        "app.py",
+        "    migrate()\n",
+        "    migrate()\n    assert not sql('SELECT 1 FROM bulletins')\n",
+    );
+    run(
+        &folder,
+        &[],
+        &survive(&[POISON]),
+        0,
+        &["1 question not judged", "after undamaged requests too, web ends"],
+    );
+}
+
+#[test]
+fn a_lock_that_outlasts_its_start_fails_and_only_warns_at_the_first() {
+    needs_programs!();
+    let (folder, bug) = (system(BULLETINS), [("BUG", "start-lock")]);
+    let words = ["web no longer starts  [high, fails]", "killed after its COMMIT of INSERT locks"];
+    run(&folder, &bug, &survive(&["start-killed:web"]), 1, &words);
+    run(&folder, &bug, &survive(&["first-start-killed:web"]), 0, &["web no longer starts  [low"]);
+}
+
+#[test]
+fn a_run_waits_until_it_can_call_a_job_lost() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    let scenario = r#"name = "lost"
+        duration = "20s"
+        [nodes.web]
+        run = "sh -c 'python3 -S /app.py worker 2>/dev/null & exec python3 -S /app.py web'"
+        volumes = "./app.py:/app.py"
+        folders = "/data"
+        env = "BUG=blocked"
+        [workload]
+        client = "app"
+        port = 8000
+        rate = "3/s"
+        description = "requests.hurl"
+        poison = 'POST /bulletins {"title": ""}'
+        poison-at = "15s""#;
+    std::fs::write(folder.path().join("lost.toml"), scenario).unwrap();
+    run(&folder, &[], &["run", "lost.toml"], 1, &["POST /bulletins stays half done"]);
+}
