@@ -74,7 +74,9 @@ class Handler(StreamRequestHandler):
         body = self.rfile.read(int(headers.get(b"content-length", 0)))
         status, value = create(body) if words[0] == "POST" else read(words[1].split("/")[-1])
         text = json.dumps(value)
-        self.wfile.write(f"HTTP/1.1 {status} \r\nconnection: close\r\ncontent-length: {len(text)}\r\n\r\n{text}".encode())
+        self.wfile.write(
+            f"HTTP/1.1 {status} \r\nconnection: close\r\ncontent-length: {len(text)}\r\n\r\n{text}".encode()
+        )
 
 
 def migrate() -> None:

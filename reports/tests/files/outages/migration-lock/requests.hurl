@@ -1,0 +1,4 @@
+POST http://localhost:8000/notes
+{"title":"green tea"}
+
+GET http://localhost:8000/notes
