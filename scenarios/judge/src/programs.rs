@@ -102,7 +102,7 @@ pub(crate) fn exits(since: Duration) -> Vec<Exit> {
 pub(crate) fn hear(node: NodeIndex, line: &str) {
     ALL.with_borrow_mut(|all| {
         *all.logged.entry(node).or_default() += 1;
-        all.log.push_back((node, now_ns(), crate::requests::cut(line, LETTERS_MAX)));
+        all.log.push_back((node, now_ns(), crate::secrets::cut(line, LETTERS_MAX)));
         all.log.drain(..all.log.len().saturating_sub(LINES_MAX));
     });
 }

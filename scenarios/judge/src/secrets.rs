@@ -52,6 +52,11 @@ pub(crate) fn record(fact: Fact) {
     record_with(fact, &|json| Comparison::deserialize(json).is_ok() && Timelines::deserialize(json).is_ok());
 }
 
+/// The first `most` letters of `text`. The mask wouldn't know the start of a secret, so it comes first.
+pub(crate) fn cut(text: &str, most: usize) -> String {
+    crate::requests::cut(&with_mask(|mask| mask.conceal(text).into_owned()), most)
+}
+
 /// Records a `fact` whose JSON is a `T`.
 pub(crate) fn record_as<T: DeserializeOwned>(fact: Fact) {
     record_with(fact, &|json| T::deserialize(json).is_ok());

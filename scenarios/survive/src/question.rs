@@ -259,6 +259,11 @@ pub(crate) enum Setting {
 }
 
 impl Question {
+    /// Whether it is an experiment whose cause stays, such as poison.
+    pub fn is_lasting(&self) -> bool {
+        self.company != judge::Company::Passing
+    }
+
     /// A question without faults yet. `subjects` tell it from others of its kind.
     pub(crate) fn new(kind: Kind, subjects: &[&str], name: String) -> Self {
         Self {

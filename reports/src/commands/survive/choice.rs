@@ -22,6 +22,10 @@ pub(super) fn named<'a>(questions: &'a [Question], words: &str) -> Vec<&'a Quest
     let mut found = exact.map_or_else(|| survive::check::questions(questions, words), |one| vec![one]);
     if found.is_empty() {
         found.extend(questions.iter().filter(|question| question.name.contains(words)));
+        // The name of an operation must not bring in the failover of a database without a standby.
+        if !found.iter().all(|question| question.is_lasting()) {
+            found.retain(|question| !(question.is_lasting() && question.is_rare));
+        }
     }
     if found.is_empty() {
         found.extend(

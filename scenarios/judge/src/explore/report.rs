@@ -1,7 +1,7 @@
 //! What the run without faults says to the person who writes a recording.
 
 use super::Lab;
-use crate::{Failure, Report};
+use crate::{Company, Failure, Report};
 
 impl Lab {
     pub(crate) async fn report(&self) -> Result<Report, Failure> {
@@ -12,8 +12,10 @@ impl Lab {
         let exchanges = || self.operations.exchanges.iter();
         let is_blind =
             exchanges().all(|one| !one.has_effect()) && exchanges().any(|one| !one.unseen.is_empty());
-        let experiments =
-            study.experiments.iter().filter(|experiment| !experiment.is_rare && !is_blind).count();
+        let usual = study.experiments.iter().filter(|experiment| !experiment.is_rare && !is_blind);
+        // Starts and damaged reads need no write, so they don't show that a recording is of use.
+        let has_writes = usual.clone().any(|experiment| experiment.company == Company::Passing);
+        let experiments = if has_writes { usual.count() } else { 0 };
         Ok(Report { notes: study.notes, experiments, ..report })
     }
 }

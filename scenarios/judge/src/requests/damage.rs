@@ -59,7 +59,8 @@ fn of_number() -> Vec<Flaw> {
 fn of_text(text: &str) -> Vec<Flaw> {
     // An address keeps its domain.
     let (start, domain) = text.split_at(text.find('@').unwrap_or(text.len()));
-    let (head, tail) = start.split_at(start.floor_char_boundary(start.len().div_ceil(2)));
+    let middle = (0..=start.len().div_ceil(2)).rfind(|at| start.is_char_boundary(*at));
+    let (head, tail) = start.split_at(middle.unwrap_or(0));
     let mut all = vec![
         set("is empty", ""),
         set("has a line break", format!("{head}\r\n{tail}x{domain}")),

@@ -38,7 +38,8 @@ def work() -> None:
             if BUG == "blocked":
                 return
             while BUG == "spin":
-                print("trying again\n" * 100)
+                print("trying again\n" * 20)
+                time.sleep(0.001)
             if BUG != "endless-retry":
                 sql("UPDATE bulletins SET state = 'failed' WHERE id = ?", number)
 

@@ -34,6 +34,8 @@ struct Inquiry<'a> {
     client: &'a Client<'a>,
     /// The one that has failed.
     check: Option<Check>,
+    /// Whether a program keeps ending, or no server has answered the latest request. A single end may have been due anyway.
+    is_plain: bool,
     /// `None` after a harm.
     health: Cell<Option<Health>>,
 }
@@ -52,7 +54,9 @@ impl Client<'_> {
         all: &mut Vec<Poison>,
     ) -> Result<bool, Skip> {
         let lab = self.ordinary.lab;
-        let inquiry = Inquiry { client: self, check: self.check.get(), health: Cell::new(None) };
+        let is_plain = !self.ordinary.watch.loops().is_empty()
+            || self.doses.borrow().last().is_some_and(|dose| matches!(dose.status, None | Some(502..=504)));
+        let inquiry = Inquiry { client: self, check: self.check.get(), is_plain, health: Cell::new(None) };
         let (sentence, doses, earlier) =
             (found.harm.sentence.clone(), self.doses.borrow().clone(), self.unjudged.take());
         let first = self.case(found).await;
@@ -152,6 +156,7 @@ impl Inquiry<'_> {
         if health != Health::Serves {
             // Nothing can be repeated, so only what has no other explanation counts.
             let is_sure = match self.check {
+                _ if damage == Damage::Crash && health == Health::Refuses && !self.is_plain => false,
                 None => true,
                 Some(Check::Phase(Phase::Reconnected)) => false,
                 Some(Check::Phase(Phase::Restarted)) => {
@@ -171,6 +176,11 @@ impl Inquiry<'_> {
         let mut case = self.bisected(&first.poison).await?;
         if case.is_none() && earlier != first.poison {
             case = self.bisected(&earlier).await?;
+            // Their mere number may do it.
+            let count = case.as_ref().map_or(0, |case| case.poison.len());
+            if count > 1 && self.fails(&vec![Poison::none(); count]).await?.is_some() {
+                return Ok(None);
+            }
         }
         // Many jobs that are each given up in time can keep a worker busy for long.
         Ok(case.filter(|case| {

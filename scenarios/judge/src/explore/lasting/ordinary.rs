@@ -31,6 +31,8 @@ const EARLIER_MAX: usize = 4;
 const LATER_MAX: usize = 2;
 /// The pause before another look at a request or job.
 const LOOK: Duration = Duration::from_secs(2);
+/// That of many rate limits, which only so many requests reach.
+const LONG_WINDOW: Duration = Duration::from_secs(15 * 60);
 
 /// A request of the recording that shows whether others are served.
 struct Witness {
@@ -49,6 +51,7 @@ struct Job {
     work: BTreeSet<String>,
     /// The role of its first step.
     worker: Option<String>,
+    is_taken: bool,
     /// The tables in which all that the request has written is still as it was then.
     untouched: BTreeSet<String>,
 }
@@ -58,6 +61,7 @@ pub(super) struct Sent {
     pub(super) response: Option<HttpResponse>,
     /// The number of steps before its answer.
     pub(super) answered: usize,
+    has_written: bool,
     at: Duration,
 }
 
@@ -212,7 +216,7 @@ impl<'a> Ordinary<'a> {
                 queueing: &one.queueing & &other.queueing,
                 work: &one.work & &other.work,
                 untouched: &one.untouched | &other.untouched,
-                worker: one.worker,
+                ..one
             });
             true
         });
@@ -255,7 +259,12 @@ impl<'a> Ordinary<'a> {
     }
 
     pub(super) fn is_served(&self, exchange: usize, sent: &Sent) -> bool {
-        sent.status().is_some_and(|status| status / 100 == self.lab.exchange(exchange).response.status / 100)
+        let usual = &self.lab.exchange(exchange).response;
+        // Another redirect may lead to the login, or to an entity with another name.
+        let is_sent_away = usual.status >= 300
+            && !sent.has_written
+            && requests::answer(sent.response.as_ref()).shape != requests::answer(Some(usual)).shape;
+        sent.status().is_some_and(|status| status / 100 == usual.status / 100) && !is_sent_away
     }
 
     /// What programs have newly complained of.
@@ -270,12 +279,13 @@ impl<'a> Ordinary<'a> {
     /// Sends a request like `exchange`, whose job waits for [`Self::settle`].
     pub(super) async fn send(&self, exchange: usize, request: &HttpRequest) -> Result<Sent, Stop> {
         let application = &self.lab.application;
-        for pause in PAUSES {
+        for pause in PAUSES.into_iter().chain([LONG_WINDOW]) {
             sleep(pause).await;
             application.wire.borrow_mut().clear();
             self.scene(exchange).park();
             let (at, response) = (now(), self.watch.during(application.send(request)).await?.ok());
-            let sent = Sent { response, answered: application.logged(), at };
+            let has_written = application.wire.borrow().steps.iter().any(|step| step.is_write);
+            let sent = Sent { response, answered: application.logged(), has_written, at };
             if sent.status() != Some(429) {
                 return Ok(sent);
             }
@@ -323,7 +333,9 @@ impl<'a> Ordinary<'a> {
         let before = if recorded.has_job() { Some(self.snapshot().await?) } else { None };
         let sent = loop {
             let sent = self.send(index, &trace.apply(&self.varied(index, &witness.unique))).await?;
-            if !sent.is_error() || now() >= end {
+            // That is also how nginx says that the poison client has used up a rate limit.
+            let may_be_limit = sent.status() == Some(503) && patience.is_some();
+            if !sent.is_error() || now() >= end + if may_be_limit { PAUSES[2] } else { Duration::ZERO } {
                 break sent;
             }
             self.settle(index).await?;
@@ -395,9 +407,10 @@ impl<'a> Ordinary<'a> {
 
     /// Whether `job` is queued, and not begun. One that only does less may follow a setting that has changed.
     fn waits(&self, job: &Job, usual: &Job, sent: &Sent) -> bool {
-        // A queue in a broker or in memory can't be read. Its worker is idle, and has had an error before.
+        let left = &job.untouched - &usual.untouched;
+        // A queue in a broker or in memory can't be read, and one in SQLite isn't known. Its worker is idle, and has had an error before.
         let is_ignored = || {
-            job.worker.is_none()
+            (job.worker.is_none() || !job.is_taken && !left.is_empty())
                 && self
                     .complaints(self.watch.begun.get())
                     .iter()
@@ -405,7 +418,7 @@ impl<'a> Ordinary<'a> {
         };
         job.queueing.is_superset(&usual.queueing)
             && !job.work.is_superset(&usual.work)
-            && (!job.untouched.is_subset(&usual.untouched) || is_ignored())
+            && (!left.is_disjoint(&self.lab.operations.queues) || is_ignored())
     }
 
     /// Judges one phase of the aftermath, which begins in `state`. Returns whether the operation itself is served.
@@ -456,7 +469,9 @@ impl<'a> Ordinary<'a> {
         drop(application.until_up(Duration::ZERO).await);
         let mut steps = application.path(0, 0);
         for of_home in steps.split_off(started.min(steps.len())) {
-            steps.iter().rposition(|step| step.key == of_home.key).map(|at| steps.remove(at));
+            if let Some(at) = steps.iter().rposition(|step| step.key == of_home.key) {
+                steps.remove(at);
+            }
         }
         let reads = steps.iter().filter(|step| step.kind != Kind::Take);
         lasting.read_at_start.borrow_mut().extend(reads.flat_map(|step| step.checks(&operations.catalogue)));
@@ -471,6 +486,7 @@ impl Job {
             own.map(|step| step.statement().to_owned()).collect()
         });
         let worker = path.iter().find(|step| step.is_background).map(|step| step.from.clone());
-        Self { queueing, work, worker, untouched }
+        let is_taken = path.iter().any(|step| step.kind == Kind::Take);
+        Self { queueing, work, worker, is_taken, untouched }
     }
 }

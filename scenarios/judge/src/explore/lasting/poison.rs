@@ -6,12 +6,14 @@ use crate::aftermath::{Phase, TICK};
 use crate::change::Kind as Program;
 use crate::explore::scene::{Actor, elsewhere};
 use crate::explore::{Lab, Skip};
+use crate::lesson::Forgetting;
 use crate::observe::now;
 use crate::observe::step::{Kind as StepKind, Step};
 use crate::observe::wire::USER_HEADER;
 use crate::programs;
+use crate::requests::Trace;
 use crate::requests::damage::{self, Poison};
-use crate::requests::{self, Trace};
+use crate::secrets;
 use crate::stores::{self, Snapshot};
 use crate::timeline::{Hop, Kind, Leftover};
 use decode::HttpRequest;
@@ -50,7 +52,7 @@ pub(super) const AT_ONCE: Check = Check::Phase(Phase::AtOnce);
 #[derive(Clone)]
 pub(super) struct Dose {
     pub(super) poison: Poison,
-    status: Option<u16>,
+    pub(super) status: Option<u16>,
     /// Whether it is accepted, or has left something all the same.
     is_kept: bool,
     /// Whether it has led to an error.
@@ -71,6 +73,10 @@ pub(super) struct Client<'a> {
     pub(super) ordinary: Ordinary<'a>,
     /// The later request that starts a job with what the operation has stored.
     follower: Option<usize>,
+    /// A later read of what it has made.
+    viewer: Option<usize>,
+    /// Whether a restart or a cut has ended the login of ordinary requests.
+    is_logged_out: Cell<bool>,
     /// Whether the stores may differ from those before the operation.
     pub(super) is_dirty: Cell<bool>,
     /// The latest trial: its requests, what has come of them, what they have written, and its last check.
@@ -97,15 +103,40 @@ impl Lab {
         }
         let follower =
             ordinary.users().into_iter().find(|later| *later > exchange && ordinary.has_work(*later));
-        let (requests, doses, left, check, unjudged) = Default::default();
-        let client =
-            Client { ordinary, follower, is_dirty: true.into(), requests, doses, left, check, unjudged };
+        let viewer = ordinary
+            .users()
+            .into_iter()
+            .find(|later| self.exchange(*later).is_read() && self.sources(*later).contains(&exchange));
+        let (is_logged_out, requests, doses, left, check, unjudged) = Default::default();
+        let client = Client {
+            ordinary,
+            follower,
+            viewer,
+            is_logged_out,
+            is_dirty: true.into(),
+            requests,
+            doses,
+            left,
+            check,
+            unjudged,
+        };
         let mut all = fields.concat();
+        if self.forgetting([exchange]) >= Some(Forgetting::Restart) && all.len() > RESTARTS_MAX[0] {
+            all = all.iter().step_by(all.len().div_ceil(RESTARTS_MAX[0])).cloned().collect();
+            report.not_judged(format!(
+                "only {} damaged requests are sent, since each needs a restart",
+                all.len()
+            ));
+        }
         loop {
             match client.search(&all).await {
                 Ok(kept) => {
                     let sent = counted(all.len(), "damaged request");
                     report.comparison.story = vec![format!("it keeps {kept} of {sent}")];
+                    if client.is_logged_out.get() {
+                        report.not_judged("ordinary requests are refused after a restart".to_owned());
+                        self.is_harmed.set(true);
+                    }
                 }
                 Err(Stop::Skip(skip)) => return Err(skip),
                 Err(Stop::Harm(found)) => {
@@ -170,6 +201,9 @@ impl Client<'_> {
         let is_read =
             !lab.lasting.read_at_start.borrow().is_disjoint(&lab.operations.accesses[exchange].writes);
         for (place, dose) in hidden.into_iter().enumerate() {
+            if self.is_logged_out.get() {
+                break;
+            }
             let poison = std::slice::from_ref(&dose.poison);
             if is_read && place < RESTARTS_MAX[0] || dose.is_suspect && place < RESTARTS_MAX[1] {
                 self.trial(poison, &self.checks()).await?;
@@ -210,6 +244,9 @@ impl Client<'_> {
             }
         }
         self.unjudged.take();
+        if let [true, .., false] = served[..] {
+            self.is_logged_out.set(true);
+        }
         Ok(served.first() != Some(&false))
     }
 
@@ -227,17 +264,14 @@ impl Client<'_> {
         sim::node::record(Fact::Poison {
             request: format!("{} whose {}", lab.operations.names[*exchange], poison.words()),
         });
-        watch.tell(
-            Kind::Request,
-            "client",
-            format!("sends {}", requests::cut(quoted.trim_end(), QUOTED_MAX)),
-        );
+        watch.tell(Kind::Request, "client", format!("sends {}", secrets::cut(quoted.trim_end(), QUOTED_MAX)));
         self.requests.borrow_mut().push(told);
         let mut dose =
             Dose { poison: poison.clone(), status: None, is_kept: false, is_suspect: true, may_linger: true };
         self.doses.borrow_mut().push(dose.clone());
         let deliveries = self.follow_deliveries();
         let sent = self.send_with_retries(&request).await?;
+        self.doses.borrow_mut().last_mut().into_iter().for_each(|dose| dose.status = sent.status());
         let has_step = |is: fn(&Step) -> bool| lab.application.wire.borrow().steps.iter().any(is);
         let is_accepted = ordinary.is_served(*exchange, &sent) && recorded.has_effect();
         dose.may_linger = sent
@@ -256,7 +290,8 @@ impl Client<'_> {
         watch.until_spread().await?;
         self.tell_deliveries(&deliveries.take());
         watch.check()?;
-        if let Some((follower, live)) = self.follower.zip(sent.response.as_ref()).filter(|_| is_accepted) {
+        for follower in self.viewer.into_iter().chain(self.follower) {
+            let Some(live) = sent.response.as_ref().filter(|_| is_accepted) else { break };
             let mut trace = Trace::default();
             trace.learn(&recorded.request, &recorded.response, live);
             watch.tell(Kind::Request, "client", format!("goes on with {}", lab.operations.names[follower]));
@@ -368,7 +403,7 @@ impl Client<'_> {
             let is_new = now.row_before(before.get(&table), &key).is_none();
             (now.rows.contains_key(&key) && !is_habit).then(|| Leftover {
                 table,
-                key: requests::cut(&key, QUOTED_MAX / 2),
+                key: secrets::cut(&key, QUOTED_MAX / 2),
                 is_new,
             })
         };

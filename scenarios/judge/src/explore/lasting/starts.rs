@@ -27,7 +27,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The number of writes that a default question hits. Each costs a start.
+/// The number of commits that a default question hits, and that of writes to files. Each costs a start.
 const EARLY: usize = 6;
 /// The most that a rare one hits, and how often either hits a statement that a start repeats.
 const WRITES_MAX: usize = 200;
@@ -97,7 +97,7 @@ impl Interruption {
 
     fn question(&self) -> String {
         let writes =
-            if self.is_whole { "all its writes".to_owned() } else { format!("up to {EARLY} writes") };
+            if self.is_whole { "all its writes".to_owned() } else { format!("up to {} writes", 2 * EARLY) };
         format!(
             "{} is interrupted by {} at {writes}",
             self.subject(),
@@ -133,7 +133,8 @@ impl Interruption {
             let mut seen = BTreeMap::<String, usize>::new();
             trap_writes(application, move |step| {
                 let mut hits = noted.borrow_mut();
-                if step.from == role && hits.len() == count && count < most {
+                let alike = hits.iter().filter(|(earlier, _)| earlier.is_sql == step.is_sql).count();
+                if step.from == role && hits.len() == count && alike < most {
                     let repeat = *seen.entry(step.key.clone()).and_modify(|repeat| *repeat += 1).or_default();
                     let is_new =
                         hits.iter().all(|(earlier, own)| (&earlier.key, *own) != (&step.key, repeat));
@@ -267,8 +268,13 @@ impl Lab {
         let exchange = example.ok_or_else(|| Skip::NeedsFreshRun("no request works".to_owned()))?;
         self.check_operations(self.operation_of(exchange).into_iter()).await?;
         let ordinary @ Ordinary { watch, .. } = &Ordinary::learn(self, exchange).await?;
-        // The other replicas go on serving.
+        // The other replicas go on running, but must not answer in its place.
         let nodes = Vec::from_iter(watch.replicas(role).into_iter().take(1));
+        let is_hit = |name: &str| nodes.iter().any(|node| watch.name(*node) == name);
+        application
+            .front
+            .pinned
+            .replace(application.front.addresses.iter().find(|(name, _)| is_hit(name)).cloned());
         let prepare = async || {
             ordinary.begin().await?;
             ordinary.perform(exchange, &ordinary.request()).await?;

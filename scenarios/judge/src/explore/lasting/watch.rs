@@ -19,7 +19,7 @@ use std::time::Duration;
 const EXITS_MAX: usize = 3;
 /// How long a broker may take to give the job of a dead worker to the next.
 const REDELIVERY: Duration = Duration::from_secs(70);
-/// A program spins if it is busy for most of this time, or makes so many calls in it beyond the usual, or logs ten times as many lines.
+/// A program spins if it makes so many calls in this time beyond the usual, or logs ten times as many lines.
 const WINDOW: Duration = Duration::from_secs(5);
 const CALLS_MAX: usize = 1500;
 
@@ -141,22 +141,22 @@ impl<'a> Watch<'a> {
     async fn until_spinning(&self) -> (NodeIndex, String) {
         let servers = self.nodes.iter().copied().filter(|node| programs::kind(*node) == Some(Kind::Server));
         loop {
-            let before = Vec::from_iter(
-                servers.clone().map(|node| (node, control::cpu_time(node), programs::logged(node))),
-            );
+            let before = Vec::from_iter(servers.clone().map(|node| (node, programs::logged(node))));
             let (end, calls, seconds) = (now() + WINDOW, self.application.logged(), WINDOW.as_secs());
             while now() < end {
                 sleep(TICK / 2).await;
                 self.loops().into_iter().for_each(control::crash);
                 let wire = self.application.wire.borrow();
                 let caller = wire.steps.get(calls + self.calls_max).map(|step| step.from.as_str());
-                for (node, busy, lines) in before.iter().copied() {
+                for (node, lines) in before.iter().copied() {
+                    // A start may be that busy.
+                    if self.exits().iter().any(|exit| exit.node == node) {
+                        continue;
+                    }
                     if caller == Some(wire.role(node)) {
                         return (node, format!("makes over {} calls within {seconds} s", self.calls_max));
                     } else if programs::logged(node) > lines + 10 * self.calls_max {
                         return (node, format!("logs over {} lines within {seconds} s", 10 * self.calls_max));
-                    } else if control::cpu_time(node) > busy + WINDOW * 4 / 5 {
-                        return (node, "keeps a core busy".to_owned());
                     }
                 }
             }
@@ -164,7 +164,7 @@ impl<'a> Watch<'a> {
     }
 
     /// The nodes whose programs keep ending.
-    fn loops(&self) -> BTreeSet<NodeIndex> {
+    pub(super) fn loops(&self) -> BTreeSet<NodeIndex> {
         let all = Vec::from_iter(self.exits().iter().map(|exit| exit.node));
         all.iter()
             .copied()
