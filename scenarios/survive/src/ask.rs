@@ -319,7 +319,8 @@ impl Work<'_> {
     /// A run that the user stopped answers nothing.
     fn answered(&self, mut answer: Answer) {
         let stories = answer.broken.iter_mut().flat_map(|broken| &mut broken.story);
-        stories.for_each(|story| story.locate_error(&self.system.plan));
+        let sources = crate::change::Sources { plan: &self.system.plan, added: &[], checkout: None };
+        stories.for_each(|story| story.locate_error(|role, clues| sources.failing_line(role, clues)));
         if !self.system.is_stopped() {
             (self.on)(&answer);
             self.lock().answers.push(answer);

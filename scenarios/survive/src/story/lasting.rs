@@ -1,12 +1,11 @@
 //! The story of an aftermath: how its cause has spread, what to remove, and what P^N would have said.
 
-use super::{Kind, Step, Story, Weight, fixes};
-use crate::change::Sources;
+use super::{Kind, Location, Step, Story, Weight, fixes};
 use crate::logs::short;
 use invariants::effects::Damage;
 use invariants::outcomes::{Circumstance, Comparison, Disturbance, FILES, Harm, Lasting, Verdict};
+use judge::change::Clues;
 use judge::timeline::{Hop, Leftover, Trail};
-use sim::plan::Plan;
 use sim::text::counted;
 
 /// The most events that are told of a trail's start and of its end, and the most leftovers.
@@ -140,11 +139,11 @@ pub(super) fn story(comparison: &Comparison, verdict: &Verdict, trail: &Trail, q
 }
 
 impl Story {
-    /// Finds the line of its error, by the stack in the log of a program of `plan`.
-    pub(crate) fn locate_error(&mut self, plan: &Plan) {
+    /// Gives its error the `line` that the log of its role shows.
+    pub(crate) fn locate_error(&mut self, line: impl FnOnce(&str, &Clues) -> Option<Location>) {
         let Some(clues) = self.clues.take() else { return };
         let Some(role) = &clues.role else { return };
-        let location = Sources { plan, added: &[], checkout: None }.failing_line(role, &clues);
+        let location = line(role, &clues);
         match self.steps.iter_mut().find(|step| step.weight == Weight::Cause).zip(location) {
             Some((step, location)) => step.location = Some(location),
             None => self.no_lines = Some(format!("{role} logs no stack")),
