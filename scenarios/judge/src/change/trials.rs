@@ -2,6 +2,7 @@
 
 use super::script::Cuts;
 use super::{Change, Hook, Kind, Question, Stage, StageKind, Unit, Update, Version};
+use crate::aftermath::Phase;
 use Version::{New, Old};
 
 pub(super) const FINISHED: &str = "after the rollout";
@@ -24,9 +25,8 @@ pub(super) enum Act {
     Wear,
     /// Waits for the jobs that are queued.
     Drain,
-    /// Resets all connections between services.
-    Cut,
-    Restart,
+    /// Begins a phase of the aftermath.
+    Enter(Phase),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -113,7 +113,7 @@ impl Trials<'_> {
     /// Whether programs get over the restart of a store is a question of the survey, and would hide what the change does.
     fn reconnect(&self, units: &[usize]) -> Option<Act> {
         let is_replaced_store = |unit: &Unit| unit.kind == Kind::Store && unit.is_in(Old) && unit.is_in(New);
-        units.iter().any(|unit| is_replaced_store(self.unit(*unit))).then_some(Act::Restart)
+        units.iter().any(|unit| is_replaced_store(self.unit(*unit))).then_some(Act::Enter(Phase::Restarted))
     }
 
     /// Replaces `units` one after the other, while all others serve.
@@ -149,7 +149,8 @@ impl Trials<'_> {
     pub(super) fn first(&self) -> Trial {
         let restart = hold(StageKind::Finished, "once the new version has restarted", true);
         let mut acts = self.rest(0);
-        acts.splice(2..2, [restart, Act::Restart, Act::Read]);
+        // Its connections are new. Whether it gets over their loss is a question of the survey.
+        acts.splice(2..2, [restart, Act::Enter(Phase::Restarted), Act::Read]);
         trial(
             "rollout",
             "the new version is rolled out, serves all requests, and restarts",
@@ -240,8 +241,7 @@ impl Trials<'_> {
             [
                 vec![hold(StageKind::Pushed, "after the push", true)],
                 units.iter().map(|unit| Act::Push(*unit)).collect(),
-                // The first use of a connection that was cut may fail.
-                vec![Act::Send(self.cuts.full), Act::Read, Act::Hold(None), Act::Cut, Act::Read, reconnected],
+                vec![Act::Send(self.cuts.full), Act::Read, reconnected, Act::Enter(Phase::Reconnected)],
                 self.rest(self.cuts.full),
             ],
         )

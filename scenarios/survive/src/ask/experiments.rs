@@ -6,7 +6,7 @@ use crate::question::Question;
 use crate::rounds::{self, Round};
 use crate::seen::Watching;
 use crate::story::Story;
-use invariants::outcomes::{Comparison, Severity, Verdict};
+use invariants::outcomes::{Comparison, Disturbance, Severity, Verdict};
 use sim::history::Fact;
 
 fn unasked(question: &Question) -> Answer {
@@ -42,9 +42,20 @@ pub(super) fn answer(question: &Question, watching: &Watching) -> Answer {
     // A team's own rules are judged as a round.
     let round = watching.rounds.all.iter().find(|round| round.aim == question.id && round.to_ns.is_some());
     let by_rules = || round.map(|round| ruled(round, unasked.clone()));
-    found
+    let mut answer = found
         .or_else(by_rules)
-        .unwrap_or_else(|| Answer { causes: vec!["its run didn't get to it".to_owned()], ..unasked })
+        .unwrap_or_else(|| Answer { causes: vec!["its run didn't get to it".to_owned()], ..unasked });
+    answer.causes.extend(last_poison(watching).filter(|_| answer.outcome == Outcome::Undecided));
+    answer
+}
+
+/// A loop without system calls ends the whole run, and only this names its cause.
+pub(super) fn last_poison(watching: &Watching) -> Option<String> {
+    watching.find_last(|fact| match fact {
+        Fact::Poison { request } => Some(Some(format!("the last request was a {request}"))),
+        Fact::Compare { .. } | Fact::Untested { .. } => Some(None),
+        _ => None,
+    })?
 }
 
 fn ruled(round: &Round, unasked: Answer) -> Answer {
@@ -63,7 +74,8 @@ fn ruled(round: &Round, unasked: Answer) -> Answer {
 
 fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
     let requests = comparison.trial.observed.answers.len();
-    let answer = Answer { back_ns: Some(0), is_back_in_time: true, requests, ..unasked };
+    let is_aftermath = matches!(comparison.disturbance, Disturbance::Aftermath { .. });
+    let answer = Answer { back_ns: Some(0), is_back_in_time: true, requests, is_aftermath, ..unasked };
     let verdict = comparison.verdict();
     let unseen = Vec::from_iter(verdict.iter().flat_map(Verdict::unseen));
     let answer = match verdict {
@@ -90,6 +102,7 @@ fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
                 .flat_map(|note| note.evidence)
                 .take(1)
                 .map(|line| format!("harmless: {line}"))
+                .chain(comparison.story.iter().filter(|_| is_aftermath).cloned())
                 .collect(),
             ..answer
         },

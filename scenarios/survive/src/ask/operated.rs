@@ -152,6 +152,10 @@ impl Work<'_> {
 
     /// Asks briefly. If users aren't back by then, or hosts take them down, only a longer run tells for how long.
     fn until_known(&self, plan: &Plan, asked: (&Question, &Concern), is_stored: bool) -> Result<Asked> {
+        // Most clusters fail this one, and errors are costly.
+        if is_stored && asked.1.kind == Kind::RotatedPassword {
+            return self.operate(plan, asked, true, is_stored);
+        }
         let first = self.operate(plan, asked, false, is_stored)?;
         let may_be_slow = matches!(asked.1.kind, Kind::Rollout | Kind::Drain)
             && !first.seen.cluster.is_operated
@@ -183,7 +187,8 @@ impl Work<'_> {
         // Pods with a cure may take longer to get ready.
         let ready_ns = self.start.ready_ns + if is_stored { 0 } else { WAIT_NS };
         // hogwash's own clients of a store keep the old password too. That is no fault of the application.
-        let (mut base, is_rotation) = (base.clone(), concern.kind == Kind::RotatedSecret);
+        let (mut base, is_rotation) =
+            (base.clone(), matches!(concern.kind, Kind::RotatedSecret | Kind::RotatedPassword));
         if is_rotation && !stores::has_app_users(&base) {
             stores::stop_probes(&mut base, &[concern.role.clone()].into());
         }
