@@ -19,6 +19,7 @@ use scenarios::{describe, library, planner};
 use serde_json::json;
 use sim::text::counted;
 use sim::text::harmless;
+use std::cell::Cell;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -39,10 +40,21 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
     };
     let stop = interrupt::flag("the smallest plan so far is kept")?;
     let steps = Steps::new(program.common.quiet);
+    let faults = Cell::new(recorded.plan.faults.len());
     let report = |event: &Event<'_>| match event {
         Event::Begun { size: left, .. } => steps.step(&format!("shrinking {}", size(left))),
         Event::Smaller { size: left, runs, .. } => {
-            steps.step(&format!("{} left after {}", size(left), counted(*runs, "run")));
+            let text = format!("{} left after {}", size(left), counted(*runs, "run"));
+            // Runs of programs are slow, and this may be all that the user waits for.
+            if left.faults < faults.replace(left.faults)
+                && recorded.plan.is_programs()
+                && !program.common.quiet
+            {
+                steps.clear();
+                eprintln!("{text}");
+            } else {
+                steps.step(&text);
+            }
         }
         // The first answers to why it fails, long before the last.
         Event::Tried { without, holds } if !program.common.quiet => {

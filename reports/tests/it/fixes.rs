@@ -132,9 +132,75 @@ fn a_client_stays_with_a_node_that_is_cut_off_unless_the_plan_is_older() {
 fn followers_may_refuse_or_redirect() {
     needs_programs!();
     let folder = Folder::new(CLUSTER, STORE);
-    for env in ["REFUSE=503", "REFUSE=409", "REFUSE=302", "MISSING=200nothing"] {
+    for env in ["REFUSE=503", "REFUSE=409", "REFUSE=302", "REFUSE=303", "MISSING=200nothing"] {
         folder.expect(&format!("run x.toml --strict --set db.env={env}"), 0, &["100 % succeeded"]);
     }
+}
+
+/// [`STORE`], which runs `line` before each answer, `age` seconds after its start.
+fn store_with(line: &str) -> String {
+    let before = format!(
+        "age, me = time.time() - begun, socket.gethostname()\n        {line}\n        answer = apply"
+    );
+    format!("import time; begun = time.time(){}", STORE.replace("answer = apply", &before))
+}
+
+#[test]
+fn followers_may_refuse_after_a_failover_at_a_call_and_during_the_last_election() {
+    needs_programs!();
+    let store = store_with("is_first = me == ('db-1' if age < 4 else '' if 7.9 < age < 9.5 else 'db-2')");
+    let at_call = pause(3, 1).replace("at = '3s'", "after = { call = 'accept', from = '3s' }");
+    let folder = Folder::new(&format!("{CLUSTER}env = 'REFUSE=409'{at_call}"), &store);
+    // Its next leader lacks the data.
+    let run = folder.json("run x.toml", 1).pop().unwrap();
+    assert_eq!(run["verdicts"]["recovers"], "held", "{run}");
+}
+
+#[test]
+fn a_replica_that_stays_silent_fails_if_the_drain_allows_one_look_at_it() {
+    needs_programs!();
+    let store = store_with("if me == 'db-3' and age > 4: time.sleep(99)");
+    Folder::new(&CLUSTER.replace("'5s'", "'10s'"), &store).expect("run x.toml", 1, &["db-3 doesn't say"]);
+}
+
+#[test]
+fn a_search_minds_neither_expected_violations_nor_the_outages_of_its_longer_faults() {
+    needs_programs!();
+    let folder = Folder::watchdog("6s", &format!("\nexpect.checks = 'violated'{}", pause(1, 4)));
+    folder.write(
+        "db",
+        &WATCHDOG.replace("fflush(stdout);", r#"fflush(stdout); if (!is_ok && getenv("HOT")) abort();"#),
+    );
+    folder.compile();
+    let scenario = std::fs::read_to_string(folder.0.path().join("x.toml")).unwrap();
+    folder.write("x.toml", &scenario.replace("LIMIT=2", "LIMIT=2 HOT=1"));
+    folder.expect("run x.toml", 1, &["processes"]);
+    folder.expect("fuzz latest --around --seeds 2 --set db.env=LIMIT=2", 0, &["the plan holds; 0 of 2"]);
+
+    let single = CLUSTER.replace("count = 3", "");
+    let folder = Folder::new(&format!("objectives.errors-for = '2s'\n{single}{}", pause(3, 1)), STORE);
+    folder.expect("run x.toml", 0, &[]);
+    folder.expect("fuzz latest --around --seeds 5", 0, &["the plan holds; 0 of"]);
+}
+
+#[test]
+fn a_run_that_was_stored_without_asynchronous_io_replays_without_it() {
+    needs_programs!();
+    let folder = Folder::watchdog("1s", "");
+    folder.write("db", &WATCHDOG.replace("took <=", "syscall(206, 1, &(long){0}) == 0 && took <="));
+    folder.compile();
+    folder.expect("run x.toml", 0, &[]);
+    folder.expect("replay latest", 0, &[]);
+    let run = folder.json("run x.toml --set workload.async-io=false", 1).pop().unwrap();
+    // The plans of 0.7.0 have no such setting.
+    let path = run["plan"].as_str().unwrap();
+    let plan = std::fs::read_to_string(folder.0.path().join(path)).unwrap();
+    let (before, after) = plan.split_once(r#""workload.async-io" = "false", "#).unwrap();
+    folder.write(path, &[before, after].concat());
+    assert_eq!(
+        folder.json("replay latest", 1).iter().find_map(|line| line.get("digest")),
+        Some(&run["digest"])
+    );
 }
 
 #[test]
@@ -154,6 +220,8 @@ fn a_longer_timeout_is_told_from_a_fix() {
         &["one run shows no fix", "--around --set"],
     );
     let around = format!("fuzz {plan} --around --strict");
+    // So short a search must not become the rate before the change.
+    folder.expect(&format!("{around} --fail-fast"), 1, &["FAILS", "1 of"]);
     folder.expect(
         &format!("{around} --set db.env=LIMIT=9 --fail-fast"),
         1,
@@ -183,8 +251,10 @@ fn the_fault_that_lost_a_write_is_named_and_tried_first() {
     let text = folder.expect("replay latest", 1, &["  damage    done between"]);
     assert!(text.lines().find(|line| line.starts_with("  fault ")).unwrap().contains("is killed"), "{text}");
     let folder = Folder::watchdog("22s", &[pause(2, 1), pause(6, 1), pause(10, 4), pause(18, 1)].concat());
-    let shrunk =
-        folder.json(&format!("shrink x.toml --jobs 1 --no-explain {}", crate::NO_LIMIT), 0).pop().unwrap();
+    let shrink = format!("shrink x.toml --jobs 1 --no-explain --message-format json {}", crate::NO_LIMIT);
+    let text = folder.expect(&shrink, 0, &[]);
+    assert!(text.lines().any(|line| line.starts_with("1 fault") && line.ends_with("after 2 runs")), "{text}");
+    let shrunk: Value = text.lines().rev().find_map(|line| serde_json::from_str(line).ok()).unwrap();
     assert!(
         shrunk["after"]["faults"] == 1 && shrunk["after"]["duration-ns"].as_u64() < Some(10_000_000_000),
         "{shrunk}"
@@ -243,7 +313,12 @@ fn gdb_breaks_steps_and_continues_to_the_same_failure() {
     }
     let folder = Folder::watchdog("6s", &pause(2, 3));
     folder.expect("run x.toml", 1, &[]);
-    folder.write("steps", "break check if took > 2\ncontinue\nnext\nprint is_ok\nnext\nnext\ncontinue\n");
+    // A terminal sends Ctrl-C to hogwash too, which is gdb's parent.
+    let interrupt = "shell kill -INT $(cut -d' ' -f4 /proc/$PPID/stat)";
+    folder.write(
+        "steps",
+        &format!("break check if took > 2\ncontinue\n{interrupt}\nnext\nprint is_ok\nnext\nnext\ncontinue\n"),
+    );
     let parts = ["Breakpoint 1, check", "$1 = 0", "with the same history", "the check `in time` fails"];
     folder.expect("inspect latest --at 1s --gdb -- -batch -x steps", 0, &parts);
 }

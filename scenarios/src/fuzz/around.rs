@@ -29,6 +29,8 @@ const FOLDER: &str = ".around";
 const FAILURES_ENOUGH: u64 = 8;
 /// Fewer variations have too few long faults to show a fix.
 pub const RUNS_LEAST: u64 = 20;
+/// A rare failure gets up to this many times the variations.
+const RARE_TIMES: u64 = 3;
 /// The most probability that an unchanged rate looks like a fix.
 const SIGNIFICANCE: f64 = 0.01;
 
@@ -40,7 +42,7 @@ pub struct Search<'a> {
     pub store: &'a Store,
     /// The number of the first variation.
     pub base: u64,
-    /// The most variations.
+    /// The number of variations. A rare failure gets more, if these are enough to show a fix.
     pub runs: u64,
     /// Whether the first failure ends it.
     pub fail_fast: bool,
@@ -83,6 +85,20 @@ impl Rate {
     /// Whether the plan has no verdict, or over a quarter of its variations. The failure may have become a hang.
     pub fn lacks_verdicts(&self) -> bool {
         self.plan_fails.is_none() || 3 * self.unjudged.values().sum::<u64>() > self.runs
+    }
+
+    /// Whether a search of `asked` variations needs another one, if the version before the change has had `before`.
+    fn needs_more(&self, asked: u64, before: u64) -> bool {
+        let tried = self.runs + self.unjudged.values().sum::<u64>();
+        let is_open = if self.failed > 0 {
+            // Too few failures make no fix significant.
+            self.plan_fails == Some(true)
+        } else {
+            self.plan_fails == Some(false) && self.others == 0 && self.runs < asked.max(before)
+        };
+        let may_go_on =
+            asked >= RUNS_LEAST && tried < asked.saturating_mul(RARE_TIMES) && !self.lacks_verdicts();
+        tried < asked || is_open && may_go_on
     }
 }
 
@@ -250,14 +266,21 @@ impl Search<'_> {
         if new != *old
             && before.as_ref().is_none_or(|before| before.settings != settings(old) || is_weak(&before.rate))
         {
-            let searched = self.measure(old, failure.clone(), FAILURES_ENOUGH, end(2))?;
+            let searched = self.measure(old, failure.clone(), FAILURES_ENOUGH, 0, end(2))?;
             searched.rate.example.iter().try_for_each(|_| keep(&searched))?;
             before = Some(searched);
         }
         if let Some(before) = before.as_ref().filter(|_| failure.is_empty()) {
             failure.clone_from(&before.failure);
         }
-        let now = self.measure(&new, failure, if self.fail_fast { 1 } else { FAILURES_ENOUGH }, end(1))?;
+        let runs_before = before.as_ref().map_or(0, |before| before.rate.runs);
+        let now = self.measure(
+            &new,
+            failure,
+            if self.fail_fast { 1 } else { FAILURES_ENOUGH },
+            runs_before,
+            end(1),
+        )?;
         let changed = before.as_ref().map(|before| now.changes(before)).unwrap_or_default();
         // The version whose plan fails is the one before the change. A longer search of it gives a better rate.
         let worth = |rate: &Rate| (rate.plan_fails, if changed.is_empty() { rate.failed } else { 0 });
@@ -276,6 +299,7 @@ impl Search<'_> {
         plan: &Plan,
         failure: BTreeMap<String, String>,
         enough: u64,
+        runs_before: u64,
         end: Option<Instant>,
     ) -> Result<Searched, ScenarioError> {
         let (mut searched, exact) =
@@ -294,16 +318,13 @@ impl Search<'_> {
                 base.expect.insert(law.to_owned(), "any".to_owned());
             }
         }
-        let mut plans = (0..self.runs).map(|number| vary::variation(&base, self.base.wrapping_add(number)));
-        loop {
-            let some = Vec::from_iter(plans.by_ref().take(self.jobs.max(1)));
-            if some.is_empty()
-                || self.stop.load(Ordering::Relaxed)
-                || end.is_some_and(|end| Instant::now() >= end)
-            {
-                searched.rate.is_cut = !some.is_empty();
-                return Ok(searched);
+        let mut plans = (0..).map(|number| vary::variation(&base, self.base.wrapping_add(number)));
+        while searched.rate.needs_more(self.runs, runs_before) {
+            if self.stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end) {
+                searched.rate.is_cut = true;
+                break;
             }
+            let some = Vec::from_iter(plans.by_ref().take(self.runs.min(self.jobs.max(1) as u64) as usize));
             let runs = std::thread::scope(|scope| {
                 let runs = Vec::from_iter(some.iter().map(|plan| scope.spawn(|| self.run(plan))));
                 Vec::from_iter(runs.into_iter().map(|run| run.join().expect("a sandbox catches panics")))
@@ -315,11 +336,12 @@ impl Search<'_> {
                     Err(why) => *rate.unjudged.entry(why).or_default() += 1,
                 }
                 (self.progress)(rate);
-                if rate.failed >= enough {
+                if rate.failed >= enough || !rate.needs_more(self.runs, runs_before) {
                     return Ok(searched);
                 }
             }
         }
+        Ok(searched)
     }
 
     fn run(&self, plan: &Plan) -> Result<Ran, ScenarioError> {
@@ -390,5 +412,35 @@ impl Search<'_> {
         std::fs::create_dir_all(&folder).map_err(|error| store::cannot("write", &folder, &error))?;
         let name = store::target_in_name(&plan.scenario, plan.variant.as_deref());
         Ok(folder.join(format!("{name}-{}.{extension}", &store::plan_digest(plan)[..12])))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rate(plan_fails: bool, failed: u64, runs: u64, unjudged: u64) -> Rate {
+        let unjudged = [("it hangs".to_owned(), unjudged)].into();
+        Rate { plan_fails: Some(plan_fails), runs, failed, unjudged, ..Rate::default() }
+    }
+
+    #[test]
+    fn a_fix_needs_verdicts_and_enough_failures_before_it() {
+        let after = |failed, now| {
+            Around { now, before: Some(rate(true, failed, 36, 0)), changed: Vec::new() }.conclusion()
+        };
+        assert_eq!(after(8, rate(false, 0, 36, 0)), Conclusion::Fixed);
+        assert_eq!(after(3, rate(false, 0, 36, 0)), Conclusion::Unproven);
+        assert_eq!(after(8, rate(false, 0, 36, 13)), Conclusion::Unproven);
+        assert_eq!(after(8, Rate { plan_fails: None, ..rate(false, 0, 36, 0) }), Conclusion::Unproven);
+    }
+
+    #[test]
+    fn a_rare_failure_gets_more_variations_before_and_after_a_change() {
+        assert!(rate(true, 3, 36, 0).needs_more(36, 0) && !rate(true, 7, 108, 0).needs_more(36, 0));
+        assert!(rate(false, 0, 69, 0).needs_more(36, 70) && !rate(false, 0, 70, 0).needs_more(36, 70));
+        assert!(rate(false, 0, 19, 1).needs_more(20, 8), "one without a verdict is replaced");
+        assert!(!rate(false, 1, 36, 0).needs_more(36, 70), "it is known to be hidden");
+        assert!(!rate(true, 1, 3, 0).needs_more(3, 0), "a short search stays short");
     }
 }

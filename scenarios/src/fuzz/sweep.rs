@@ -15,6 +15,7 @@ mod files;
 mod hurry;
 mod journal;
 mod mixes;
+mod opening;
 mod pairs;
 mod points;
 mod queue;
@@ -34,13 +35,12 @@ use super::tally::Tally;
 use super::work::{Made, Work, lock};
 use super::{Batch, Events, Run, RunResult, Struck, Summary, Target};
 use crate::error::ScenarioError;
-use crate::partitions::Cluster;
 use crate::{describe, plan_file, planner, store};
 use blame::Blamed;
 use census::{Census, Counter, Until};
 use journal::{Header, Journal, Line};
+use opening::first_jobs;
 use pairs::{Pairs, Seconds};
-use points::Point;
 use queue::{Job, Queue};
 use serde::{Deserialize, Serialize};
 use shards::Dealer;
@@ -223,34 +223,6 @@ pub fn sweep(
     Ok((Summary { lost: work.lost.into_inner(), ..summary }, all))
 }
 
-/// The jobs that need no earlier result. `cold` are the strikes of the first start.
-fn first_jobs(
-    system: &System,
-    clusters: &[Cluster],
-    points: &[Point<'_>],
-    cold: Vec<Strike>,
-    pace_ns: Option<u64>,
-) -> Queue {
-    let (mut queue, hurried) =
-        (Queue::new(system.is_cluster), |strikes| hurry::all(system, strikes, pace_ns));
-    let at_points = [cold, points::steady(system, points)];
-    let at_times = [hurried(timed::all(system)), clocks::all(system, points), hurried(mixes::all(system))];
-    let mut of_clusters = hurried(clusters::all(system, clusters));
-    let second = of_clusters.len().min(1);
-    of_clusters.splice(second..second, timed::blackouts(system));
-    // Runs of a service in Rust are cheap, so no family needs a head start.
-    let opens = |strike: &Strike| strike.rank == 0 && system.is_cluster;
-    let (opening, later): (Vec<Strike>, Vec<Strike>) = of_clusters.into_iter().partition(opens);
-    opening.into_iter().for_each(|strike| queue.open_with(strike));
-    for strike in [later].into_iter().chain(at_times).chain(at_points).flatten() {
-        queue.add(Job::Strike(strike));
-    }
-    for cluster in clusters.iter().filter(|_| system.is_cluster) {
-        clusters::failover(system, cluster).into_iter().for_each(|cut| queue.add(Job::Count(cut)));
-    }
-    queue
-}
-
 /// The sweep of one plan.
 struct Sweep<'a> {
     work: &'a Work<'a>,
@@ -306,7 +278,7 @@ impl Sweep<'_> {
         let mut system = System::of(warm, &start, &census);
         let clusters = clusters::find(&system, &counter)?;
         system.is_cluster = !clusters.is_empty() && system.plan.is_programs();
-        let pace_ns = hurry::pace_ns(&system, &clusters, &counter)?;
+        let pace = hurry::pace(&system, &clusters, start.served_ns, &counter)?;
         // Those runs may have been cut short, which would give other strikes.
         if (self.is_over)() {
             return Ok(swept);
@@ -319,7 +291,7 @@ impl Sweep<'_> {
         let cold =
             if self.plan.disk.warm_ns == 0 { points::first_start(&system, &start) } else { Vec::new() };
         let mut dealer = Dealer::new(self.work.batch.shard);
-        let queue = first_jobs(&system, &clusters, &points, cold, pace_ns).part(|job| dealer.deals(job));
+        let queue = first_jobs(&system, &clusters, &points, cold, pace).part(|job| dealer.deals(job));
         self.strike_all(&system, Pairs::new(&census, &points, dealer), queue, &mut swept, runs);
         Ok(swept)
     }
@@ -409,6 +381,12 @@ impl Sweep<'_> {
                     (Job::Strike(strike), Outcome::Struck(entry, blamed)) => {
                         queue.struck(&strike, blamed.family, &entry);
                         known.extend((system.is_cluster && entry.result.has_failed()).then_some(blamed));
+                        // One failure of a chain may hide another.
+                        let parts = strike
+                            .parts
+                            .iter()
+                            .filter(|_| entry.result.has_failed() || entry.result.is_error());
+                        parts.for_each(|part| queue.add(Job::Strike(part.clone())));
                         pairs.after(system, strike, &entry).into_iter().for_each(|job| queue.add(job));
                     }
                     (Job::Count(first), Outcome::Counted(seconds)) => {
@@ -498,6 +476,26 @@ impl Sweep<'_> {
         Ok(outcome)
     }
 
+    /// Runs `strike`. If it is a chain with a new failure, the first part that has the same alone takes its place.
+    fn narrowed<'s>(
+        &self,
+        system: &System,
+        strike: &'s Strike,
+        known: &[Blamed],
+    ) -> Result<(&'s Strike, Made), ScenarioError> {
+        let plan = strike.plan(system);
+        let made = self.work.run(&plan)?;
+        let is_new =
+            made.result.has_failed() && !known.iter().any(|known| known.explains(&made.result, &plan.faults));
+        for part in strike.parts.iter().take_while(|_| is_new && !(self.is_over)()) {
+            let alone = self.work.run(&part.plan(system))?;
+            if blame::is_same(&made.result, &alone.result) {
+                return Ok((part, alone));
+            }
+        }
+        Ok((strike, made))
+    }
+
     fn strike(
         &self,
         system: &System,
@@ -505,8 +503,8 @@ impl Sweep<'_> {
         known: &[Blamed],
         batch_index: u64,
     ) -> Result<Outcome, ScenarioError> {
+        let (strike, Made { mut result, mut faults }) = self.narrowed(system, strike, known)?;
         let mut plan = strike.plan(system);
-        let Made { mut result, mut faults } = self.work.run(&plan)?;
         let own = &plan.faults[self.plan.faults.len()..];
         let has_happened = |fault: &&Fault| !faults.idle.contains(&fault.name);
         let mut series = strike.series.iter().map(|series| &own[series.clone()]);
@@ -518,9 +516,11 @@ impl Sweep<'_> {
             || main.is_some_and(|fault| faults.without_effect.contains(&fault.name))
             || series.any(|series| !series.is_empty() && !series.iter().any(|fault| has_happened(&fault)));
         let (first, mut family) = (self.plan.faults.len(), strike.family);
-        let mut suspects = blame::suspects(family, own);
+        let mut suspects = if strike.parts.is_empty() { blame::suspects(family, own) } else { Vec::new() };
         // Several long runs aren't worth explaining a failure again.
-        if let Some(known) = known.iter().find(|known| suspects.len() > 1 && known.explains(&result, own)) {
+        if let Some(known) =
+            known.iter().find(|known| suspects.len() + strike.parts.len() > 1 && known.explains(&result, own))
+        {
             family = known.family;
             suspects.clear();
         }

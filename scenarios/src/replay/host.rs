@@ -1,9 +1,10 @@
 //! A replay on another host, or in another folder: finds the plan's files there, and names what differs.
 
-use crate::store::RunSummary;
+use crate::store::{RunSummary, StoredRun};
+use sim::history::{self, Fact};
 use sim::host;
 use sim::plan::Plan;
-use sim::stack::{FILES, IMAGE, is_image_path};
+use sim::stack::{FILES, IMAGE, is_image_path, program_roles};
 use sim::text::{counted, quoted};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -38,6 +39,17 @@ pub(super) fn located(mut plan: Plan) -> Plan {
     let moved = host::of_plan(&plan, || Vec::from_iter(plan.settings.iter().filter_map(moved)));
     plan.settings.extend(moved);
     plan
+}
+
+/// Lets `io_setup` fail if it did in `run`. Plans of 0.7.0 and before don't say so, but their histories do.
+pub(super) fn keep_kernel(plan: &mut Plan, run: &StoredRun) {
+    let Some(bytes) = program_roles(&plan.settings).next().and_then(|_| run.history().ok()) else { return };
+    let mut events = history::read(&bytes).into_iter().flatten().map_while(Result::ok);
+    if events
+        .any(|event| matches!(event.fact.migrated(), Fact::Unsupported { call, .. } if call == "io_setup"))
+    {
+        plan.settings.entry("workload.async-io".to_owned()).or_insert_with(|| "false".to_owned());
+    }
 }
 
 /// Only the folder before a wildcard can be looked for.

@@ -167,7 +167,10 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
     let mut reported = None;
     loop {
         let is_late = begun.elapsed() > settings.converge;
-        match agree(&settings.replicas, is_late).await {
+        let agreement = agree(&settings.replicas, is_late).await;
+        // A silent replica takes seconds to ask, and the drain may end before the next round does.
+        let is_late = is_late || settings.is_spread && begun.elapsed() > settings.converge;
+        match agreement {
             Ok(true) => return true,
             Ok(false) => {}
             Err(why) if is_late && reported.as_ref() != Some(&why) => {

@@ -170,8 +170,11 @@ impl Staying {
                 let is_on = windows.iter().any(|window| window.contains(&begun.as_nanos()));
                 let has_failed = is_on && self.may_write(is_reading) && !self.write_while_reading().await;
                 is_reading = self.read(self.newest()).await;
-                let next = begun + if is_reading && !has_failed { SELDOM } else { SOON };
-                let changes = windows.iter().flat_map(|window| [window.start + 1, window.end + 1]);
+                let works = is_reading && !has_failed;
+                let next = begun + if works { SELDOM } else { SOON };
+                // A request to the others at each fault's end would always start the catch-up, and hide the bugs of a quiet one.
+                let ends = windows.iter().filter(|_| !works).map(|window| window.end + 1);
+                let changes = windows.iter().map(|window| window.start + 1).chain(ends);
                 let change = changes.map(Instant::from_nanos).filter(|change| *change > begun).min();
                 sleep_until(next.min(change.unwrap_or(next)).min(Instant::from_nanos(duration_ns))).await;
             }

@@ -84,6 +84,8 @@ pub struct Program {
     pub tmpfs: Vec<String>,
     /// Volumes that it shares with other nodes: the name of each, and its folder here.
     pub shared: Vec<(String, String)>,
+    /// Whether `io_setup` and its kin fail, as they did until 0.7.0.
+    pub lacks_async_io: bool,
     /// What its computing costs; by default nothing.
     pub computing: Option<cost::Computing>,
     /// What its disk keeps at a power loss; by default as ext4.

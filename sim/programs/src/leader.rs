@@ -54,15 +54,17 @@ fn windows(plan: Option<&Plan>, role: &str) -> Vec<[Duration; 2]> {
     plan.faults.iter().filter(needs_it).map(|fault| window(fault).map(Duration::from_nanos)).collect()
 }
 
+/// The time until a command that last `took` this long must run for a window; `None` if that is over.
+fn pause(now: Duration, took: Duration, [from, to]: [Duration; 2]) -> Option<Duration> {
+    from.checked_sub(now + MARGIN + 2 * took)
+        .or_else(|| (now + MARGIN < from).then_some(Duration::ZERO))
+        .or_else(|| (now + POLL < to).then_some(POLL))
+}
+
 async fn poll(command: String, role: String, windows: Vec<[Duration; 2]>) {
     let (mut leads, mut took) = (false, POLL / 2);
     loop {
-        let (now, early) = (control::now(), MARGIN + 2 * took);
-        let due = |[from, to]: &[Duration; 2]| {
-            from.checked_sub(now + early)
-                .or_else(|| (now + MARGIN < *from).then_some(Duration::ZERO))
-                .or_else(|| (now + POLL < *to).then_some(POLL))
-        };
+        let due = |window: &[Duration; 2]| pause(control::now(), took, *window);
         let is_known = LED.with_borrow(|(roles, _)| roles.contains(&role));
         let Some(pause) = windows.iter().filter_map(due).chain((!is_known).then_some(POLL)).min() else {
             return;
@@ -86,4 +88,19 @@ fn lead(role: &str) -> Fact {
         *ballot = u64::try_from(control::now().as_nanos()).unwrap_or(0).max(*ballot + 1);
         Fact::Lead { group: 0, ballot: *ballot }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_answer_skips_no_fault() {
+        let ms = Duration::from_millis;
+        let before_fault = |now, took| pause(ms(now), ms(took), [ms(9_000); 2]);
+        assert_eq!(before_fault(5_000, 100), Some(ms(3_750)));
+        assert_eq!(before_fault(5_000, 4_000), Some(ms(0)));
+        assert_eq!(before_fault(9_000, 100), None);
+        assert_eq!(pause(ms(9_000), ms(100), [ms(9_000), ms(20_000)]), Some(POLL));
+    }
 }

@@ -79,7 +79,7 @@ pub struct FuzzArgs {
     /// Run each plan or stored run, then vary its seed and its faults, and compare the rate of its failure with that before your change
     #[arg(long, requires = "scenarios", conflicts_with_all = ["sweep", "shard", "publish", "variant", "exclude", "errors_for", "check_determinism", "require_coverage", "junit"])]
     pub around: bool,
-    /// Seeds per scenario; with --sweep, each is a whole sweep, and the default is 1; with --around, the most variations, by default 36
+    /// Seeds per scenario; with --sweep, each is a whole sweep, and the default is 1; with --around, the variations: 36 by default, and up to three times as many for a rare failure
     #[arg(
         long,
         default_value_t = 20,

@@ -178,7 +178,8 @@ impl Queue {
             return;
         }
         (count.struck, count.failed) = (count.struck + new, count.failed + u64::from(has_failed));
-        for means in strike.means() {
+        // A chain has too many kinds to blame one.
+        for means in strike.means().into_iter().filter(|_| strike.parts.is_empty()) {
             let record = self.records.entry(means).or_default();
             *(if has_failed { &mut record.failed } else { &mut record.held }) += 1;
         }

@@ -1,6 +1,7 @@
 //! A strike: the faults that one run adds to the plan.
 
 use super::census;
+use super::hurry::Pace;
 use super::system::System;
 use super::timed::REPLICAS_MIN;
 use crate::fuzz::RunResult;
@@ -110,6 +111,9 @@ pub(super) struct Strike {
     after_ns: u64,
     /// How much longer the drain may take, since that load was cut short.
     owed_ns: u64,
+    /// The strikes that it has one after another, if it is a chain.
+    #[serde(skip)]
+    pub(super) parts: Vec<Self>,
 }
 
 impl Strike {
@@ -131,6 +135,7 @@ impl Strike {
             series: Vec::new(),
             after_ns,
             owed_ns: 0,
+            parts: Vec::new(),
         }
     }
 
@@ -166,22 +171,23 @@ impl Strike {
         (self.after_ns < after_ns).then(|| Self { rank: 0, after_ns, is_prolonged: true, ..self.clone() })
     }
 
-    /// The same with at most `pace_ns` from each start or end of a fault to the next, if that saves much. Only strikes without a
+    /// The same at this `pace`, if that saves much. Only strikes without a
     /// limit for their outages have one.
-    pub(super) fn hurried(&self, system: &System, pace_ns: u64) -> Option<Self> {
+    pub(super) fn hurried(&self, system: &System, pace: Pace) -> Option<Self> {
         let (first_ns, _) = span(&self.faults).filter(|_| self.is_lasting && self.faults.len() > 1)?;
         let mut faults = self.faults.clone();
         retime(&mut faults, first_ns, |length_ns, active| {
             let most_ns = |fault: &&Fault| match &fault.inject {
-                Inject::Flap(flap) => pace_ns.max(2 * flap.down_ns + flap.up_ns),
-                _ => pace_ns,
+                Inject::Flap(flap) => pace.fault_ns.max(2 * flap.down_ns + flap.up_ns),
+                _ => pace.fault_ns,
             };
-            length_ns.min(active.iter().map(most_ns).max().unwrap_or(system.recovery_ns()))
+            length_ns.min(active.iter().map(most_ns).max().unwrap_or(pace.calm_ns))
         });
         let (at_ns, (_, over_ns), after_ns) =
-            (faults.last()?.start_ns, span(&faults)?, self.after_ns.min(pace_ns));
-        let [short_ns, long_ns] = [over_ns + after_ns, self.over_ns + self.after_ns]
-            .map(|end_ns| end_ns.max(system.plan.duration_ns));
+            (faults.last()?.start_ns, span(&faults)?, self.after_ns.min(pace.fault_ns));
+        // In a chain, it needs no start of its own.
+        let short_ns = over_ns + after_ns - first_ns;
+        let long_ns = (self.over_ns + self.after_ns).max(system.plan.duration_ns);
         (3 * short_ns <= 2 * long_ns).then(|| Self {
             faults,
             at_ns,
@@ -190,6 +196,34 @@ impl Strike {
             owed_ns: self.after_ns - after_ns,
             ..self.clone()
         })
+    }
+
+    /// Adds the faults of `next` after its own, unless that makes more than `most`, or a law would go unjudged.
+    pub(super) fn chain(&mut self, next: &Self, system: &System, most: usize) -> bool {
+        let is_judged = |strike: &Self| {
+            !strike.excused(system).iter().any(|law| [processes::LAW.name, recovers::LAW.name].contains(law))
+        };
+        if self.family != next.family
+            || self.faults.len() + next.faults.len() > most
+            || !is_judged(self)
+            || !is_judged(next)
+        {
+            return false;
+        }
+        if self.parts.is_empty() {
+            self.parts.push(self.clone());
+        }
+        self.parts.push(next.clone());
+        let (mut faults, first) = (next.faults.clone(), self.faults.len());
+        retime(&mut faults, self.over_ns + self.after_ns, |length_ns, _| length_ns);
+        self.series.extend(next.series.iter().map(|series| first + series.start..first + series.end));
+        for fault in faults {
+            (self.at_ns, self.over_ns) = (fault.start_ns, self.over_ns.max(fault.end_ns));
+            self.faults.push(fault);
+        }
+        (self.after_ns, self.owed_ns) = (next.after_ns, self.owed_ns.max(next.owed_ns));
+        (self.role, self.down) = (next.role.clone(), next.down.clone());
+        true
     }
 
     /// Whether it is of a kind after which the calls are counted again, for second strikes.
@@ -215,6 +249,7 @@ impl Strike {
             after_ns: AFTER_NS,
             is_prolonged: false,
             series,
+            parts: Vec::new(),
             ..self.clone()
         }
     }

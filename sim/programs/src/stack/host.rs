@@ -4,6 +4,8 @@ use sim::host;
 use sim::stack::{Setting, SettingKind};
 use std::collections::BTreeMap;
 
+pub(super) const ASYNC_IO: &str = "workload.async-io";
+
 const fn text(name: &'static str, why: &'static str) -> Setting {
     Setting { name, why, default: "", kind: SettingKind::Text }
 }
@@ -25,6 +27,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         host::FOLDER,
         "the folder in which a stored run was made, for files that aren't found in the current one",
     ),
+    Setting {
+        name: ASYNC_IO,
+        why: "whether programs can use `io_setup`; a run that was stored without it, as by 0.7.0, replays without it",
+        default: "true",
+        kind: SettingKind::Flag,
+    },
 ];
 
 pub(super) fn check(changed: &BTreeMap<String, String>) -> Result<(), String> {

@@ -144,6 +144,7 @@ impl Keys<'_> {
             file_system: FileSystem::named(self.get(FILE_SYSTEM)),
             processes: self.get("processes").parse().ok(),
             user: self.get("user").parse().ok(),
+            lacks_async_io: deployment.setting(super::host::ASYNC_IO) == "false",
             ..Program::default()
         }
     }
