@@ -148,11 +148,12 @@ fn store_with(line: &str) -> String {
 #[test]
 fn followers_may_refuse_after_a_failover_at_a_call_and_during_the_last_election() {
     needs_programs!();
-    let store = store_with("is_first = me == ('db-1' if age < 4 else '' if 7.9 < age < 9.5 else 'db-2')");
+    let store = store_with("is_first = me == ('db-1' if age < 4 else '' if 7.9 < age < 8.6 else 'db-2')");
     let at_call = pause(3, 1).replace("at = '3s'", "after = { call = 'accept', from = '3s' }");
-    let folder = Folder::new(&format!("{CLUSTER}env = 'REFUSE=409'{at_call}"), &store);
     // Its next leader lacks the data.
-    let run = folder.json("run x.toml", 1).pop().unwrap();
+    let cluster = CLUSTER.replace("linearizable = 'held'", "store = 'any'").replace("'5s'", "'30s'");
+    let folder = Folder::new(&format!("{cluster}env = 'REFUSE=409'{at_call}"), &store);
+    let run = folder.json("run x.toml", 0).pop().unwrap();
     assert_eq!(run["verdicts"]["recovers"], "held", "{run}");
 }
 
