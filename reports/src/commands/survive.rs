@@ -15,7 +15,10 @@ mod files;
 mod fixes;
 mod progress;
 pub(crate) mod record;
+mod repeat;
 pub(super) mod shards;
+
+pub(super) use repeat::again;
 
 use crate::cli::ComposeArgs;
 use crate::exit::Exit;
@@ -30,6 +33,7 @@ use described::{Described, described};
 use files::{Files, files_of, make_folders, read_baseline, write_files};
 use invariants::outcomes::Severity;
 use render::terminal::Paint;
+use repeat::call;
 use scenarios::fuzz::Shard;
 use scenarios::sandbox::Cut;
 use sim::plan::Plan;
@@ -516,42 +520,6 @@ fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow
         );
     }
     write_files(files, survey)
-}
-
-/// The command that runs hogwash with this store.
-fn call(program: &Program) -> String {
-    let store = program.common.store.display().to_string();
-    if store == scenarios::store::DEFAULT_STORE {
-        program.call()
-    } else {
-        format!("{} --store {}", program.call(), quoted(&store))
-    }
-}
-
-/// The command that asks the same system again.
-pub(super) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -> String {
-    let compose = &arguments.compose;
-    let mut flags: Vec<(&str, String)> =
-        compose.files.iter().map(|file| ("--file", file.display().to_string())).collect();
-    flags.extend(arguments.from.iter().map(|from| ("--from", from.clone())));
-    flags.extend(arguments.dump.iter().map(|path| ("--dump", path.display().to_string())));
-    flags.extend(compose.profile.iter().map(|profile| ("--profile", profile.clone())));
-    flags.extend(compose.without.iter().map(|service| ("--without", service.clone())));
-    flags.extend(compose.hosts.map(|hosts| ("--hosts", hosts.to_string())));
-    flags.extend(compose.zones.map(|zones| ("--zones", zones.to_string())));
-    flags.extend(arguments.set.iter().map(|(key, value)| ("--set", format!("{key}={value}"))));
-    flags.extend(arguments.data_loss.map(|writes| ("--data-loss", writes.to_string())));
-    flags.extend(arguments.back_after.map(|back_ns| ("--back-after", sim::duration_text::format(back_ns))));
-    flags.extend(arguments.errors_for.map(|most_ns| ("--errors-for", sim::duration_text::format(most_ns))));
-    flags.extend(arguments.rules.iter().map(|path| ("--rules", path.display().to_string())));
-    flags.extend(arguments.fail_on.map(|severity| ("--fail-on", severity.word().to_owned())));
-    flags.extend(arguments.costs.iter().map(|path| ("--costs", path.clone())));
-    let cpu_ns = program.common.cpu_limit.and_then(|limit| u64::try_from(limit.as_nanos()).ok());
-    flags.extend(cpu_ns.map(|limit_ns| ("--cpu-limit", sim::duration_text::format(limit_ns))));
-    flags.extend((arguments.seed != 0).then(|| ("--seed", arguments.seed.to_string())));
-    let flags: String = flags.iter().map(|(flag, value)| format!(" {flag} {}", quoted(value))).collect();
-    let build = if compose.build { " --build" } else { "" };
-    format!("{} {command} {}{flags}{build}", call(program), quoted(&arguments.system))
 }
 
 /// Says why the system can't be asked.

@@ -55,7 +55,8 @@ impl Rehearsal {
         };
         let is_doubtful = self.has_asked("change:unapplied")
             || self.has_asked("change:recording")
-            || self.unfinished.is_some();
+            || self.unfinished.is_some()
+            || !change.only.is_empty();
         let rolls_back = match broken.iter().min_by_key(|finding| !finding.fails(change)) {
             Some(finding) => format!("no. {}", words::headline(finding)),
             None if tried.is_empty() || !tried.iter().all(is_judged) || is_doubtful => "not known".to_owned(),
