@@ -2,7 +2,7 @@
 
 mod host;
 
-pub use host::FILE;
+pub use host::{FILE, keep_kernel};
 
 use crate::error::ScenarioError;
 use crate::runner::{self, Options, RunReport};
@@ -95,7 +95,7 @@ pub fn find(path: &str, store: &Store, stack: &dyn Stack) -> Result<Recorded, Sc
         Err(_) if is_plan => return Ok(Recorded { plan, run: None }),
         Err(error) => return Err(error),
     };
-    host::keep_kernel(&mut plan, &run);
+    keep_kernel(&mut plan, &run);
     // Compare the file's text, since this version may write plans differently.
     let unedited = summary.plan_digest == store::digest_of_plan(&bytes);
     Ok(Recorded { plan, run: unedited.then_some((run, summary)) })

@@ -232,7 +232,12 @@ fn regression(path: &Path, stack: &dyn Stack) -> Result<Option<Plan>, ScenarioEr
     if library::is_of_another_stack(&text, stack) {
         return Ok(None);
     }
-    plan_file::read(&text, &path.display().to_string(), stack).map(Some)
+    let mut plan = plan_file::read(&text, &path.display().to_string(), stack)?;
+    scenarios::replay::keep_kernel(
+        &mut plan,
+        &scenarios::store::StoredRun { folder: path.with_file_name("") },
+    );
+    Ok(Some(plan))
 }
 
 /// Whether `name` matches `pattern`, or is in the folder or area that it names. A pattern or a file without a folder matches in any.

@@ -40,30 +40,13 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
     };
     let stop = interrupt::flag("the smallest plan so far is kept")?;
     let steps = Steps::new(program.common.quiet);
-    let faults = Cell::new(recorded.plan.faults.len());
-    let report = |event: &Event<'_>| match event {
-        Event::Begun { size: left, .. } => steps.step(&format!("shrinking {}", size(left))),
-        Event::Smaller { size: left, runs, .. } => {
-            let text = format!("{} left after {}", size(left), counted(*runs, "run"));
-            // Runs of programs are slow, and this may be all that the user waits for.
-            if left.faults < faults.replace(left.faults)
-                && recorded.plan.is_programs()
-                && !program.common.quiet
-            {
-                steps.clear();
-                eprintln!("{text}");
-            } else {
-                steps.step(&text);
-            }
-        }
-        // The first answers to why it fails, long before the last.
-        Event::Tried { without, holds } if !program.common.quiet => {
-            steps.clear();
-            eprintln!("without {without}, {}", if *holds { "it holds" } else { "it still fails" });
-        }
-        Event::Tried { .. } => {}
-    };
-    let shrunk = shrink::shrink(&recorded.plan, &program.stack, &options, &report, &stop);
+    let shrunk = shrink::shrink(
+        &recorded.plan,
+        &program.stack,
+        &options,
+        &progress(program, &recorded, &steps),
+        &stop,
+    );
     steps.clear();
     let shrunk = shrunk?;
     let saved = arguments.save.then(|| shrink::save(&shrunk, Path::new(library::REGRESSIONS))).transpose();
@@ -108,6 +91,33 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
         bail!("the smallest plan isn't stored: {why}");
     }
     Ok(if interrupted { Exit::Interrupted } else { Exit::Success })
+}
+
+/// Shows how far shrinking is.
+fn progress(program: &Program, recorded: &Recorded, steps: &Steps) -> impl Fn(&Event<'_>) {
+    let faults = Cell::new(recorded.plan.faults.len());
+    move |event: &Event<'_>| match event {
+        Event::Begun { size: left, .. } => steps.step(&format!("shrinking {}", size(left))),
+        Event::Smaller { size: left, runs, .. } => {
+            let text = format!("{} left after {}", size(left), counted(*runs, "run"));
+            // Runs of programs are slow, and this may be all that the user waits for.
+            if left.faults < faults.replace(left.faults)
+                && recorded.plan.is_programs()
+                && !program.common.quiet
+            {
+                steps.clear();
+                eprintln!("{text}");
+            } else {
+                steps.step(&text);
+            }
+        }
+        // The first answers to why it fails, long before the last.
+        Event::Tried { without, holds } if !program.common.quiet => {
+            steps.clear();
+            eprintln!("without {without}, {}", if *holds { "it holds" } else { "it still fails" });
+        }
+        Event::Tried { .. } => {}
+    }
 }
 
 /// The plan to shrink.

@@ -198,6 +198,7 @@ fn a_run_that_was_stored_without_asynchronous_io_replays_without_it() {
     let plan = std::fs::read_to_string(folder.0.path().join(path)).unwrap();
     let (before, after) = plan.split_once(r#""workload.async-io" = "false", "#).unwrap();
     folder.write(path, &[before, after].concat());
+    folder.expect(&format!("fuzz {path} --store other"), 1, &["in time"]);
     assert_eq!(
         folder.json("replay latest", 1).iter().find_map(|line| line.get("digest")),
         Some(&run["digest"])

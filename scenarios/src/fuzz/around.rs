@@ -90,14 +90,12 @@ impl Rate {
     /// Whether a search of `asked` variations needs another one, if the version before the change has had `before`.
     fn needs_more(&self, asked: u64, before: u64) -> bool {
         let tried = self.runs + self.unjudged.values().sum::<u64>();
-        let is_open = if self.failed > 0 {
+        let is_open = match self.plan_fails {
             // Too few failures make no fix significant.
-            self.plan_fails == Some(true)
-        } else {
-            self.plan_fails == Some(false) && self.others == 0 && self.runs < asked.max(before)
+            Some(true) => tried < asked.saturating_mul(RARE_TIMES),
+            _ => self.failed + self.others == 0 && self.runs < asked.max(before),
         };
-        let may_go_on =
-            asked >= RUNS_LEAST && tried < asked.saturating_mul(RARE_TIMES) && !self.lacks_verdicts();
+        let may_go_on = asked >= RUNS_LEAST && !self.lacks_verdicts();
         tried < asked || is_open && may_go_on
     }
 }
@@ -260,9 +258,7 @@ impl Search<'_> {
         let mut failure =
             recorded.run.as_ref().map(|(_, summary)| kinds(failures(old, summary))).unwrap_or_default();
         let end = |parts: u32| self.time_limit.and_then(|limit| begun.checked_add(limit / parts));
-        let is_weak = |rate: &Rate| {
-            rate.failed < FAILURES_ENOUGH && rate.runs + rate.unjudged.values().sum::<u64>() < self.runs
-        };
+        let is_weak = |rate: &Rate| rate.failed < FAILURES_ENOUGH && rate.needs_more(self.runs, 0);
         if new != *old
             && before.as_ref().is_none_or(|before| before.settings != settings(old) || is_weak(&before.rate))
         {
@@ -437,8 +433,8 @@ mod tests {
 
     #[test]
     fn a_rare_failure_gets_more_variations_before_and_after_a_change() {
-        assert!(rate(true, 3, 36, 0).needs_more(36, 0) && !rate(true, 7, 108, 0).needs_more(36, 0));
-        assert!(rate(false, 0, 69, 0).needs_more(36, 70) && !rate(false, 0, 70, 0).needs_more(36, 70));
+        assert!(rate(true, 0, 36, 0).needs_more(36, 0) && !rate(true, 7, 108, 0).needs_more(36, 0));
+        assert!(rate(false, 0, 69, 0).needs_more(20, 70) && !rate(false, 0, 70, 0).needs_more(36, 70));
         assert!(rate(false, 0, 19, 1).needs_more(20, 8), "one without a verdict is replaced");
         assert!(!rate(false, 1, 36, 0).needs_more(36, 70), "it is known to be hidden");
         assert!(!rate(true, 1, 3, 0).needs_more(3, 0), "a short search stays short");

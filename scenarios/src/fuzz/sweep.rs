@@ -381,11 +381,10 @@ impl Sweep<'_> {
                     (Job::Strike(strike), Outcome::Struck(entry, blamed)) => {
                         queue.struck(&strike, blamed.family, &entry);
                         known.extend((system.is_cluster && entry.result.has_failed()).then_some(blamed));
-                        // One failure of a chain may hide another.
-                        let parts = strike
-                            .parts
-                            .iter()
-                            .filter(|_| entry.result.has_failed() || entry.result.is_error());
+                        // A chain that fails, or misses a fault, may hide what its other parts do.
+                        let is_missed = entry.run.strike.as_ref().is_some_and(|struck| struck.missed);
+                        let is_void = is_missed || entry.result.has_failed() || entry.result.is_error();
+                        let parts = strike.parts.iter().filter(|_| is_void);
                         parts.for_each(|part| queue.add(Job::Strike(part.clone())));
                         pairs.after(system, strike, &entry).into_iter().for_each(|job| queue.add(job));
                     }

@@ -42,7 +42,7 @@ pub(super) fn located(mut plan: Plan) -> Plan {
 }
 
 /// Lets `io_setup` fail if it did in `run`. Plans of 0.7.0 and before don't say so, but their histories do.
-pub(super) fn keep_kernel(plan: &mut Plan, run: &StoredRun) {
+pub fn keep_kernel(plan: &mut Plan, run: &StoredRun) {
     let Some(bytes) = program_roles(&plan.settings).next().and_then(|_| run.history().ok()) else { return };
     let mut events = history::read(&bytes).into_iter().flatten().map_while(Result::ok);
     if events

@@ -18,7 +18,7 @@ const FAILOVER_MAX_NS: u64 = 9 * SECOND;
 const SERVING_NS: u64 = 3 * SECOND / 2;
 /// By how many ranks the long form is put off, unless it is one of the likeliest.
 const LATER_RANKS: u32 = 4;
-/// Chains up to this rank open a sweep. They take about as long as the long forms of rank 0 would.
+/// Chains up to this rank open a sweep. They take about as long as the long forms of rank 0, which follow them.
 pub(super) const OPENING_RANK: u32 = 2;
 /// The most faults of a chain. More would save little, and make a failure harder to read.
 const CHAIN_FAULTS: usize = 24;
@@ -72,7 +72,7 @@ pub(super) fn chains<'a>(
 ) -> Vec<Strike> {
     let shorten = |strike: &mut Strike| {
         let short = strike.hurried(system, pace)?;
-        strike.rank += if strike.rank == 0 { 1 } else { LATER_RANKS };
+        strike.rank += if strike.rank == 0 { 0 } else { LATER_RANKS };
         Some(short)
     };
     let (mut shorts, mut chains) = (Vec::from_iter(strikes.filter_map(shorten)), Vec::<Strike>::new());
@@ -118,6 +118,6 @@ mod tests {
             Vec::from_iter(faults.iter().map(|fault| [fault.start_ns / SECOND, fault.end_ns / SECOND]));
         assert_eq!(times, [[5, 8], [9, 10], [12, 15], [16, 17]]);
         assert_eq!(chains[0].series, [0..2, 2..4]);
-        assert_eq!(long.map(|strike| strike.rank), [1, 1, 5, 6]);
+        assert_eq!(long.map(|strike| strike.rank), [0, 0, 5, 6]);
     }
 }
