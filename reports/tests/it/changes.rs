@@ -282,9 +282,9 @@ fn the_next_version_of_a_job_is_rehearsed_and_never_ignored() {
     needs_programs!();
     let Some(project) = Project::new("") else { return };
     project.run(
-        "hogwash survive --set migrate.next=false --only upgrade:migrate --costs none",
+        "hogwash survive --set migrate.next=false --only upgrade:migrate --costs none --message-format json",
         1,
-        &["The new migrate fails"],
+        &["The new migrate fails", r#""outcome":"failed""#],
     );
     project.run("hogwash survive --set migrate.next=false --from .", 1, &["The new migrate fails"]);
 }

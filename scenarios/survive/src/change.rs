@@ -39,6 +39,8 @@ pub struct Rehearsal {
     pub unfinished: Option<String>,
     /// The stored run.
     pub run: Option<String>,
+    /// The limit that has ended it.
+    limit: Option<scenarios::sandbox::Cut>,
     answers: Vec<change::Answer>,
     migration: Vec<String>,
     /// The columns that the versions fill differently.
@@ -74,6 +76,7 @@ impl System<'_> {
             let (mut watching, report, cut) = self.run_so_far(&plan, watching, stop, true)?;
             watching.results = None;
             let mut rehearsal = listening.join().unwrap_or_default();
+            rehearsal.limit = cut.filter(|_| !self.is_late());
             let why = cut.map(|cut| cut.to_string()).or(watching.all().error.filter(|_| !self.is_late()));
             rehearsal.unfinished = rehearsal
                 .unfinished

@@ -78,6 +78,10 @@ pub(super) fn ask(
 ) -> Asked {
     let by_id = BTreeMap::from_iter(questions.iter().map(|question| (&question.id, question)));
     let question = |answer: &Answer| by_id.get(&answer.id).copied();
+    // A rehearsal completes the others, and they are shown then.
+    let is_whole = |answer: &&Answer| {
+        question(answer).is_none_or(|own| survive::change::subject(&system.plan, own).is_none())
+    };
     let mut known = journal.answers();
     known.retain(|answer| question(answer).is_some());
     let count = known.len();
@@ -85,7 +89,12 @@ pub(super) fn ask(
         say(program, &format!("continuing after {}; `--fresh` asks all again", counted(count, "answer")));
     }
     if program.json() {
-        start.answer().iter().chain(&known).for_each(|answer| println!("{}", forms::line(answer)));
+        start
+            .answer()
+            .iter()
+            .chain(&known)
+            .filter(is_whole)
+            .for_each(|answer| println!("{}", forms::line(answer)));
     }
     known.extend(earlier.iter().filter(|answer| question(answer).is_some()).cloned());
     let progress = Mutex::new(Progress::new(questions.len(), known.len(), program.common.quiet));
@@ -103,6 +112,9 @@ pub(super) fn ask(
             unkept.get_or_init(|| error.to_string());
         }
         progress.answered(question(answer).is_some_and(|question| !question.is_skipped), |done| {
+            if !is_whole(&answer) {
+                return;
+            }
             if program.json() {
                 println!("{}", forms::line(answer));
             } else if answer.outcome != Outcome::NotTested || answer.has_stand_ins {
@@ -114,7 +126,7 @@ pub(super) fn ask(
         });
     };
     let (answers, error) = system.ask(questions, known, start, &on);
-    for answer in answers.iter().filter(|answer| answer.is_unconfirmed && program.json()) {
+    for answer in answers.iter().filter(is_whole).filter(|answer| answer.is_unconfirmed && program.json()) {
         println!("{}", forms::line(answer));
     }
     Asked { answers, known: count, error, unkept: unkept.into_inner(), is_unserved: false }

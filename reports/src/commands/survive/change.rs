@@ -4,7 +4,7 @@ use super::described::{Described, described_as};
 use super::{SurviveArgs, again, call, despite, files, judge, open, say, show};
 use crate::exit::Exit;
 use crate::program::Program;
-use crate::survive::{Rollout, Survey, UNMATCHED};
+use crate::survive::{Rollout, Survey, UNMATCHED, forms};
 use ::judge::change::{Change, Unit};
 use anyhow::{Context, Result, anyhow, ensure};
 use import::change::{Charts, Checkout, Comparison, Description, compare};
@@ -172,6 +172,7 @@ pub(super) fn amend(
     let client = plan.settings.get(programs::clients::PROTOCOL).map_or("", String::as_str);
     let is_answered =
         |question: &&Question| answers.iter().any(|answer| answer.id == question.id && !answer.has_stand_ins);
+    let ids = BTreeSet::from_iter(asked.iter().filter(|own| subject(plan, own).is_some()).map(|own| &own.id));
     let asked = Vec::from_iter(asked.iter().filter(is_answered));
     for own in BTreeSet::from_iter(asked.iter().filter_map(|question| subject(plan, question))) {
         let old = || Description::new(plan.clone(), described.declared.clone());
@@ -205,6 +206,9 @@ pub(super) fn amend(
                 );
             }
         }
+    }
+    for answer in answers.iter().filter(|answer| program.json() && ids.contains(&answer.id)) {
+        println!("{}", forms::line(answer));
     }
     Ok(())
 }

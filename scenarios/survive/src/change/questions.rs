@@ -123,6 +123,7 @@ impl Rehearsal {
             |own: &&judge::change::Answer| !(is_decided || is_enough && own.question.has("change:recording"));
         let gaps = self.answers.iter().filter(is_gap).filter_map(|own| own.unjudged.clone());
         let unusable = self.unusable.iter().map(|why| format!("the change isn't rehearsed: {why}"));
+        answer.limit = answer.limit.or(self.limit);
         answer.causes.extend(unusable.clone());
         *answer = std::mem::take(answer).with_unseen(unusable.filter(|_| !is_enough).chain(gaps));
     }

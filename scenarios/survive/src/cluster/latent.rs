@@ -55,12 +55,26 @@ pub(super) fn concerns(plan: &Plan, setup: &Setup, links: &BTreeSet<Link>) -> Ve
     all
 }
 
+/// A store of another kind with the password of `database`. Its clients would get the new password too.
+fn sharer<'a>(plan: &'a Plan, database: &str) -> Option<&'a str> {
+    let settings = plan.revealed_settings();
+    let own = Instance::of_role(&settings, database)?.login()?.password;
+    plan.nodes.iter().map(|node| node.role.as_str()).find(|role| {
+        let other =
+            Instance::of_role(&settings, role).filter(|other| other.product.protocol != Protocol::Postgres);
+        other.and_then(|other| other.login()).is_some_and(|login| login.password == own)
+    })
+}
+
 impl Concern {
     /// Adds its faults to `question`. A rollout of the pods that it concerns takes so many `seconds`.
-    pub(super) fn latent(&self, question: Question, plan: &Plan, seconds: u64) -> Question {
+    pub(super) fn latent(&self, mut question: Question, plan: &Plan, seconds: u64) -> Question {
         let own = plan.nodes.iter().filter(|node| node.role == self.role);
         let (mut nodes, id) = (Vec::from_iter(own.map(|node| node.name.clone())), self.other.clone());
         let (question, script) = if self.kind == Kind::RotatedPassword {
+            question.untested = sharer(plan, &self.role)
+                .map(|other| format!("{other} has the same password: give it another"));
+            question.is_skipped = question.untested.is_some();
             nodes.truncate(1);
             let command = Inject::Command(Command { nodes, run: format!("sh -c {}", quoted(ROTATION)) });
             (

@@ -4,12 +4,6 @@ use super::operator::rotated;
 use crate::known_products::{Config, Instance, Login, Product, encoded};
 use sim::stack::Deployment;
 
-/// Words in the names and addresses of other services, which may have the same password in a test.
-const OTHERS: [&str; 13] = [
-    "redis", "valkey", "cache", "amqp", "rabbit", "broker", "mongo", "mysql", "smtp", "mail", "minio", "s3_",
-    "http",
-];
-
 /// That of the database `role`.
 pub(super) fn login(deployment: &Deployment, role: &str) -> Option<Login> {
     let key = |key: &str| deployment.program(role, key).unwrap_or_default();
@@ -18,17 +12,7 @@ pub(super) fn login(deployment: &Deployment, role: &str) -> Option<Login> {
 }
 
 /// The `text` of the variable or file `name`, with the new password.
-pub(super) fn apply(login: &Login, name: &str, text: &str) -> String {
-    let changed = |line: &str| {
-        let label = format!("{name} {}", line.split(':').next().unwrap_or_default()).to_lowercase();
-        let has = |word: &&str| label.contains(word);
-        let is_foreign = OTHERS.iter().any(has) && !["postgres", "db", "database"].iter().any(has);
-        if is_foreign { line.to_owned() } else { in_line(login, name, line) }
-    };
-    text.split_inclusive('\n').map(changed).collect()
-}
-
-fn in_line(Login { user, password, database }: &Login, name: &str, text: &str) -> String {
+pub(super) fn apply(Login { user, password, database }: &Login, name: &str, text: &str) -> String {
     if text.trim_end() == password {
         // In a test, all three may be `postgres`.
         let is_other = [user, database].contains(&password) && sim::secrets::is_harmless(name, "0");
@@ -59,8 +43,6 @@ mod tests {
         let login = Login { user: "app".to_owned(), password: "app".to_owned(), database: "app".to_owned() };
         for (name, old, new) in [
             ("DB_PASSWORD", "app", "newapp"),
-            ("REDIS_PASSWORD", "app", "app"),
-            ("URL", "redis://:app@db", "redis://:app@db"),
             ("a.yaml", "password: 'app'", "password: 'newapp'"),
             (".pgpass", "db:5432:app:app:app\n", "db:5432:app:app:newapp\n"),
             ("DB_USER", "app", "app"),
