@@ -7,7 +7,6 @@ mod merge;
 mod revision;
 mod rollout;
 
-pub use crate::kubernetes::Charts;
 pub use contents::{Line, sources};
 pub use declared::Declared;
 pub(crate) use declared::Document;

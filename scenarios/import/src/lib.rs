@@ -24,7 +24,7 @@ mod variables;
 mod workload;
 mod write;
 
-pub use kubernetes::{STORIES, Story, as_values};
+pub use kubernetes::{Charts, STORIES, Story, as_values};
 pub use shipped::Images;
 
 use anyhow::{Context, Result, bail};
@@ -50,7 +50,7 @@ pub struct Selection {
     /// For the old version of a change, the new one. It takes that one's release name, and leaves its images alone.
     pub successor: Option<PathBuf>,
     /// For either version of a change, what both share.
-    pub change: Option<change::Charts>,
+    pub change: Option<Charts>,
 }
 
 /// The services of a compose file that can run here.

@@ -1,8 +1,7 @@
 //! Flags for compose files.
 
 use clap::Args;
-use import::change::Charts;
-use import::{Images, Project, Selection};
+use import::{Charts, Images, Project, Selection};
 use std::path::{Path, PathBuf};
 
 /// Flags for compose files.

@@ -3,7 +3,8 @@
 use super::{SurviveArgs, costs, say, say_notes};
 use crate::program::Program;
 use anyhow::{Result, bail};
-use import::change::{Charts, Declared};
+use import::Charts;
+use import::change::Declared;
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
