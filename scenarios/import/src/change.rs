@@ -25,7 +25,12 @@ use std::path::{Path, PathBuf};
 const SCRIPTS: &str = "/docker-entrypoint-initdb.d";
 
 /// The key of Compose that only a rehearsal reads.
-pub(crate) const UPDATE_CONFIG: &str = "deploy.update_config";
+const UPDATE_CONFIG: &str = "deploy.update_config";
+
+/// Takes that key out of those that `service` lists as ignored.
+pub(crate) fn use_update_config(service: &mut crate::service::Service) {
+    service.deployment.ignored.retain(|key| key != UPDATE_CONFIG);
+}
 
 /// One version of a system.
 pub struct Description {

@@ -158,9 +158,7 @@ impl Project {
         cluster.iter_mut().try_for_each(|cluster| cluster.fit(&mut services, &mut notes))?;
         service::check_roles(&services)?;
         let whole = files::whole(&path);
-        for service in services.iter_mut().filter(|_| arguments.change.is_some()) {
-            service.deployment.ignored.retain(|key| key != change::UPDATE_CONFIG);
-        }
+        services.iter_mut().filter(|_| arguments.change.is_some()).for_each(change::use_update_config);
         notes.extend(notes::differences(&services, &ignored));
         services.iter().for_each(|service| service.note_env_file(&outside));
         let hidden = outside.hidden(&secrets::project_names(name.as_deref(), &whole));
