@@ -13,8 +13,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 pub(crate) const TICK: Duration = Duration::from_millis(100);
-/// How long requests may fail after a cut or a restart: pools have dead connections, and proxies distrust their servers.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(40);
+/// How long requests may fail after a cut or a restart: pools have dead connections, and proxies have marked servers as down.
+pub(crate) const RECOVERY: Duration = Duration::from_secs(40);
 /// Docker's time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(10);
 /// How long a program must stay up to count as started, and how long it may take to get there.
@@ -46,7 +46,7 @@ impl Phase {
 
 /// Why programs haven't started.
 pub(crate) enum NoStart {
-    /// The end of the last of so many tries.
+    /// The last exit, and the number of tries.
     Ends(Exit, usize),
     Silent(String),
 }

@@ -6,7 +6,7 @@ use super::rig::{Checkpoint, Down, Rig};
 use super::script::{Script, adds_row};
 use super::trials::Act;
 use super::{Kind, Stage, Version, tables};
-use crate::aftermath::{PATIENCE, Phase};
+use crate::aftermath::{Phase, RECOVERY};
 use crate::observe::now;
 use crate::observe::recording::Exchange;
 use crate::observe::step::Kind as StepKind;
@@ -210,7 +210,7 @@ impl Pass {
     /// Cuts all connections, and repeats the reads until pools have replaced theirs. A program may end for that.
     async fn reconnect(&self, rig: &mut Rig, script: &Script) -> Result<(), Down> {
         rig.application.cut_connections().await;
-        let end = now() + PATIENCE;
+        let end = now() + RECOVERY;
         for index in script.reads(self.sent) {
             let recorded = &script.exchanges[index];
             let request = self.player.request(index, &recorded.request);

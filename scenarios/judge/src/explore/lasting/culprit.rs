@@ -3,7 +3,7 @@
 use super::ordinary::Ordinary;
 use super::poison::{Check, Client};
 use super::{Found, Report, Stop, harm_in};
-use crate::aftermath::{PATIENCE, Phase};
+use crate::aftermath::{Phase, RECOVERY};
 use crate::explore::Skip;
 use crate::requests::damage::Poison;
 use invariants::effects::Damage;
@@ -121,7 +121,7 @@ impl Inquiry<'_> {
             ordinary.restore(&lab.exchange(*exchange).before).await?;
             watch.start(None).await?;
             ordinary.begin().await?;
-            ordinary.recovers(PATIENCE, &[]).await
+            ordinary.recovers(RECOVERY, &[]).await
         };
         let health = match recover().await {
             Ok::<_, Stop>(true) => Health::Serves,

@@ -5,7 +5,7 @@
 
 use super::watch::Watch;
 use super::{Stop, harm};
-use crate::aftermath::{PATIENCE, Phase};
+use crate::aftermath::{Phase, RECOVERY};
 use crate::explore::rivals::{PLACES_MAX, texts};
 use crate::explore::scene::{Actor, Scene, elsewhere};
 use crate::explore::{Lab, PAUSES, Skip};
@@ -31,7 +31,7 @@ const EARLIER_MAX: usize = 4;
 const LATER_MAX: usize = 2;
 /// The pause before another look at a request or job.
 const LOOK: Duration = Duration::from_secs(2);
-/// That of many rate limits, which only so many requests reach.
+/// A common window of rate limits. The damaged requests may use one up.
 const LONG_WINDOW: Duration = Duration::from_secs(15 * 60);
 
 /// A request of the recording that shows whether others are served.
@@ -240,7 +240,7 @@ impl<'a> Ordinary<'a> {
     }
 
     pub(super) async fn snapshot(&self) -> Result<Snapshot, Skip> {
-        persist(PATIENCE, async || self.lab.application.snapshot(false).await)
+        persist(RECOVERY, async || self.lab.application.snapshot(false).await)
             .await
             .map_err(Skip::NeedsFreshRun)
     }
@@ -304,8 +304,8 @@ impl<'a> Ordinary<'a> {
         Ok(sent)
     }
 
-    /// Sends all witnesses, but those that name one of the `lost` texts. With a `patience` for errors, they are judged.
-    async fn round(&self, patience: Option<Duration>, lost: &[&String]) -> Result<Vec<Seen>, Stop> {
+    /// Sends all witnesses, but those that name one of the `lost` texts. They are judged if they get a time for `recovery`.
+    async fn round(&self, recovery: Option<Duration>, lost: &[&String]) -> Result<Vec<Seen>, Stop> {
         let (mut trace, mut refused, mut all) = (Trace::default(), BTreeSet::new(), Vec::new());
         for witness @ Witness { exchange, .. } in &self.witnesses {
             let values = vary::values(&self.lab.exchange(*exchange).request);
@@ -313,7 +313,7 @@ impl<'a> Ordinary<'a> {
                 || !self.lab.sources(*exchange).is_disjoint(&refused);
             let seen = match lacks_entity && *exchange != self.exchange {
                 true => Seen::Refused,
-                false => self.ask(witness, &mut trace, patience).await?,
+                false => self.ask(witness, &mut trace, recovery).await?,
             };
             refused.extend((!matches!(seen, Seen::Served(_))).then_some(*exchange));
             all.push(seen);
@@ -326,15 +326,15 @@ impl<'a> Ordinary<'a> {
         &self,
         witness: &Witness,
         trace: &mut Trace,
-        patience: Option<Duration>,
+        recovery: Option<Duration>,
     ) -> Result<Seen, Stop> {
-        let (index, end) = (witness.exchange, now() + patience.unwrap_or_default());
+        let (index, end) = (witness.exchange, now() + recovery.unwrap_or_default());
         let (recorded, name) = (self.lab.exchange(index), &self.lab.operations.names[index]);
         let before = if recorded.has_job() { Some(self.snapshot().await?) } else { None };
         let sent = loop {
             let sent = self.send(index, &trace.apply(&self.varied(index, &witness.unique))).await?;
             // That is also how nginx says that the poison client has used up a rate limit.
-            let may_be_limit = sent.status() == Some(503) && patience.is_some();
+            let may_be_limit = sent.status() == Some(503) && recovery.is_some();
             if !sent.is_error() || now() >= end + if may_be_limit { PAUSES[2] } else { Duration::ZERO } {
                 break sent;
             }
@@ -352,7 +352,7 @@ impl<'a> Ordinary<'a> {
             return Ok(Seen::Served(Some(self.await_job(witness, &sent, &before).await?)));
         }
         self.settle(index).await?;
-        if sent.is_error() && patience.is_some() {
+        if sent.is_error() && recovery.is_some() {
             self.tell(index, &sent);
             self.watch.check()?;
             let sentence =
@@ -435,18 +435,18 @@ impl<'a> Ordinary<'a> {
                 self.restart().await?;
             }
         }
-        self.recovers(PATIENCE, lost).await
+        self.recovers(RECOVERY, lost).await
     }
 
     /// Judges the witnesses after a disturbance. A program may end at a broken connection once, and lose a job with it.
-    pub(super) async fn recovers(&self, patience: Duration, lost: &[&String]) -> Result<bool, Stop> {
+    pub(super) async fn recovers(&self, recovery: Duration, lost: &[&String]) -> Result<bool, Stop> {
         self.watch.revive().await?;
         let state = self.snapshot().await?;
-        let seen = match self.round(Some(patience), lost).await {
+        let seen = match self.round(Some(recovery), lost).await {
             Err(Stop::Harm(found)) if matches!(found.harm.damage, Damage::Crash | Damage::Blocked) => {
                 self.restore(&state).await?;
                 self.watch.revive().await?;
-                self.round(Some(patience), lost).await
+                self.round(Some(recovery), lost).await
             }
             seen => seen,
         };

@@ -2,7 +2,7 @@
 
 use super::ordinary::Ordinary;
 use super::{Kind, Listed, Report, Stop, harm, harm_in};
-use crate::aftermath::PATIENCE;
+use crate::aftermath::RECOVERY;
 use crate::change::{Clues, Kind as Program};
 use crate::explore::rivals::is_new_row;
 use crate::explore::scene::Actor;
@@ -264,7 +264,7 @@ impl Ordinary<'_> {
             None => None,
         };
         self.restore(&state).await?;
-        let is_served = self.recovers(PATIENCE, &[]).await?;
+        let is_served = self.recovers(RECOVERY, &[]).await?;
         mix_up.map_or(Ok(is_served), Err)
     }
 

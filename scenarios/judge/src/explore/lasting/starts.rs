@@ -5,7 +5,7 @@
 use super::ordinary::Ordinary;
 use super::watch::Watch;
 use super::{Memory, Report, Stop, digest, harm, harm_in};
-use crate::aftermath::{PATIENCE, Phase, first};
+use crate::aftermath::{Phase, RECOVERY, first};
 use crate::change::Kind as Program;
 use crate::explore::strikes::AWAY;
 use crate::explore::{Lab, Skip};
@@ -290,7 +290,7 @@ impl Lab {
             let started = watch.start(Some(role)).await;
             application.open_trap();
             started?;
-            ordinary.recovers(PATIENCE, &[]).await?;
+            ordinary.recovers(RECOVERY, &[]).await?;
             Ok::<_, Stop>(writes.first_writes.take().keys().any(|(from, _)| from == role))
         };
         if !control.await.map_err(Stop::into_skip)? {
@@ -301,7 +301,7 @@ impl Lab {
             let count = interruption.hit(application, watch, &nodes).await?;
             // Whether others get over the loss of a store or a peer is another question.
             let state = ordinary.snapshot().await?;
-            if harm_in(ordinary.recovers(PATIENCE, &[]).await)?.is_some() {
+            if harm_in(ordinary.recovers(RECOVERY, &[]).await)?.is_some() {
                 ordinary.judge(Phase::Restarted, &state, &[]).await?;
             }
             Ok(count)

@@ -19,7 +19,7 @@ use std::time::Duration;
 const EXITS_MAX: usize = 3;
 /// How long a broker may take to give the job of a dead worker to the next.
 const REDELIVERY: Duration = Duration::from_secs(70);
-/// A program spins if it makes so many calls in this time beyond the usual, or logs ten times as many lines.
+/// A program spins if it makes this many calls in this time beyond the usual, or logs ten times as many lines.
 const WINDOW: Duration = Duration::from_secs(5);
 const CALLS_MAX: usize = 1500;
 
@@ -36,7 +36,7 @@ pub(super) struct Watch<'a> {
 }
 
 impl<'a> Watch<'a> {
-    /// Ordinary requests make up to so many `calls`.
+    /// Ordinary requests make up to this many `calls`.
     pub(super) fn new(application: &'a Application, calls: usize) -> Self {
         let mut nodes = programs::nodes();
         nodes.retain(|node| programs::is_running(*node) && programs::kind(*node) != Some(Kind::Job));
