@@ -20,12 +20,31 @@ fn sharer<'a>(settings: &BTreeMap<String, String>, roles: &[&'a str], store: &st
     roles.iter().copied().find(|role| *role != store && Role::in_plan(settings, role).shares(&accounts))
 }
 
+/// A server that has a password of `store` without using that. So it is its own, and its clients would lose it.
+fn other_server<'a>(
+    settings: &BTreeMap<String, String>,
+    links: &'a BTreeSet<Link>,
+    store: &str,
+) -> Option<&'a str> {
+    let accounts = Role::in_plan(settings, store).accounts();
+    let is_client = |role: &str| links.contains(&Link::new(role, store));
+    let called = links.iter().filter(|link| is_client(&link.from)).map(|link| link.to.as_str());
+    called
+        .filter(|role| *role != store && !is_client(role))
+        .find(|role| !Role::in_plan(settings, role).places(&accounts).is_empty())
+}
+
+/// Skips the `question` that rotates the passwords of `store`, if another server has one of them.
+pub(crate) fn skip_if_shared(question: &mut Question, plan: &Plan, links: &BTreeSet<Link>, store: &str) {
+    let (settings, roles) = (plan.revealed_settings(), plan.nodes.iter().map(|node| node.role.as_str()));
+    let sharer =
+        sharer(&settings, &Vec::from_iter(roles), store).or_else(|| other_server(&settings, links, store));
+    question.untested = sharer.map(|other| format!("{other} has the same password: give it another"));
+    question.is_skipped = sharer.is_some();
+}
+
 /// `question`, at whose start `store` changes its passwords.
-pub(crate) fn rotating(mut question: Question, plan: &Plan, store: &str) -> Question {
-    let roles = Vec::from_iter(plan.nodes.iter().map(|node| node.role.as_str()));
-    question.untested = sharer(&plan.revealed_settings(), &roles, store)
-        .map(|other| format!("{other} has the same password: give it another"));
-    question.is_skipped = question.untested.is_some();
+pub(crate) fn rotating(question: Question, plan: &Plan, store: &str) -> Question {
     let nodes = nodes(plan, &[store]).into_iter().take(1).collect();
     question.and(0, STEP, Inject::Command(Command { nodes, run: rotation::COMMAND.to_owned() }))
 }
@@ -45,6 +64,7 @@ pub(crate) fn questions(plan: &Plan, links: &BTreeSet<Link>) -> Vec<Question> {
                 format!("the password of {store} is rotated, and its clients restart with the new one");
             let mut question = Question::new(Kind::RotatedPassword, &[store], name).last_if(true);
             question.roles = names.iter().map(|name| (*name).to_owned()).collect();
+            skip_if_shared(&mut question, plan, links, store);
             rotating(question, plan, store).and(STEP, STEP, crate::questions::stop(nodes(plan, &names)))
         })
     };
@@ -56,6 +76,20 @@ pub(crate) fn questions(plan: &Plan, links: &BTreeSet<Link>) -> Vec<Question> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unknown_server_shares_a_password_unless_it_uses_the_store() {
+        let settings = [
+            ("store.image", "redis:7"),
+            ("store.run", "redis-server --requirepass example"),
+            ("search.env", "ADMIN_PASSWORD=example"),
+        ];
+        let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let mut links = BTreeSet::from(["mail", "search", "store"].map(|to| Link::new("app", to)));
+        assert_eq!(other_server(&settings, &links, "store"), Some("search"));
+        links.insert(Link::new("search", "store"));
+        assert_eq!(other_server(&settings, &links, "store"), None);
+    }
 
     #[test]
     fn a_password_is_shared_with_other_stores_and_not_with_clients_or_replicas() {

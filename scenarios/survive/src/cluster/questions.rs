@@ -57,7 +57,14 @@ pub(crate) fn all(plan: &Plan, links: &BTreeSet<Link>, ready_ns: u64) -> Vec<Que
     }
     concerns.extend(super::latent::concerns(plan, &setup, links));
     concerns.sort_by_key(|concern| concern.kind);
-    concerns.iter().filter_map(|concern| concern.question(plan, ready_ns, false)).collect()
+    let question = |concern: &Concern| {
+        let mut question = concern.question(plan, ready_ns, false)?;
+        if concern.kind == Kind::RotatedPassword {
+            crate::passwords::skip_if_shared(&mut question, plan, links, &concern.role);
+        }
+        Some(question)
+    };
+    concerns.iter().filter_map(question).collect()
 }
 
 /// Whether a workload can serve while a new version doesn't.
