@@ -298,6 +298,15 @@ pub fn has_common_start(plan: &Plan) -> bool {
     }
 }
 
+/// Lets the run that begins on this thread wait after its recording, and go on with the [`LATE_SETTINGS`] of the plan that comes.
+pub fn await_plan(coming: std::sync::mpsc::Receiver<Plan>) {
+    use linux::branch::{Next, keep_with};
+    keep_with(Box::new(move || {
+        let plan = sim::world::forked::standing_still(|| coming.recv());
+        plan.map_or(Next::GoOn, |plan| Next::Branch(plan.revealed_settings()))
+    }));
+}
+
 /// Whether replicas start together for the experiments `ids`. Otherwise one of each role comes first.
 fn starts_at_once(ids: &str) -> bool {
     ids.lines().any(|id| [ALL_AIMS, START].contains(&id.trim()))

@@ -21,7 +21,7 @@ use super::targets::Targets;
 use super::{questions, timetable};
 use anyhow::Result;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 
 /// About how long a confirmation of an earlier call has taken.
 const CONFIRMATION: std::time::Duration = std::time::Duration::from_secs(5);
@@ -56,6 +56,13 @@ impl Job {
     fn confirms(&self) -> bool {
         matches!(self, Self::Alone(_, Some(before)) | Self::Confirm(_, before) if before.has_failed())
     }
+}
+
+/// Why a job asks no more.
+#[derive(PartialEq, Eq)]
+enum Leave {
+    Done,
+    ForLines,
 }
 
 struct State {
@@ -95,7 +102,6 @@ impl System<'_> {
         start: &Start,
         on: &(dyn Fn(&Answer) + Sync),
     ) -> (Vec<Answer>, Option<anyhow::Error>) {
-        let places = BTreeMap::from_iter(questions.iter().enumerate().map(|(index, one)| (&one.id, index)));
         let answered = BTreeSet::from_iter(known.iter().map(|answer| &answer.id));
         let is_open = |index: &usize| !answered.contains(&questions[*index].id);
         let (skipped, open): (Vec<usize>, Vec<usize>) =
@@ -127,24 +133,21 @@ impl System<'_> {
         if !self.is_late() {
             self.studied.pace.is_asking.store(true, std::sync::atomic::Ordering::Relaxed);
         }
-        std::thread::scope(|scope| {
-            for _ in 0..self.jobs.max(1) {
-                scope.spawn(|| work.take_jobs());
-            }
-        });
-        self.end_trunks();
-        let state = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
-        let mut answers = state.answers;
-        for aimed::Screened { failure, .. } in state.screened.into_values() {
-            if answers.iter().all(|answer| answer.id != failure.id) {
-                answers.push(aimed::unconfirmed(failure));
-            }
-        }
-        let index = |answer: &Answer| places.get(&answer.id).copied();
-        answers.retain(|answer| index(answer).is_some());
-        answers.sort_by_key(index);
-        together(questions, &mut answers);
-        (answers, state.error)
+        let (order, ordered) = mpsc::channel();
+        let ordered = Mutex::new(Some(ordered));
+        std::thread::scope(|outer| {
+            let job = || {
+                if work.take_jobs() == Leave::ForLines {
+                    let ordered = ordered.lock().unwrap_or_else(PoisonError::into_inner).take();
+                    outer.spawn(move || self.watch_early(ordered));
+                }
+            };
+            std::thread::scope(|scope| (0..self.jobs.max(1)).for_each(|_| drop(scope.spawn(job))));
+            self.end_trunks();
+            let (answers, error) = work.finish();
+            self.order_lines(&answers, order);
+            (answers, error)
+        })
     }
 }
 
@@ -173,8 +176,29 @@ pub(crate) fn together(questions: &[Question], answers: &mut [Answer]) {
 }
 
 impl Work<'_> {
-    fn take_jobs(&self) {
-        while let Some(job) = self.take() {
+    fn finish(self) -> (Vec<Answer>, Option<anyhow::Error>) {
+        let State { mut answers, screened, error, .. } =
+            self.state.into_inner().unwrap_or_else(PoisonError::into_inner);
+        for aimed::Screened { failure, .. } in screened.into_values() {
+            if answers.iter().all(|answer| answer.id != failure.id) {
+                answers.push(aimed::unconfirmed(failure));
+            }
+        }
+        let places =
+            BTreeMap::from_iter(self.questions.iter().enumerate().map(|(index, one)| (&one.id, index)));
+        let index = |answer: &Answer| places.get(&answer.id).copied();
+        answers.retain(|answer| index(answer).is_some());
+        answers.sort_by_key(index);
+        together(self.questions, &mut answers);
+        (answers, error)
+    }
+
+    fn take_jobs(&self) -> Leave {
+        loop {
+            let job = match self.take() {
+                Ok(job) => job,
+                Err(leave) => return leave,
+            };
             self.announce(&Activity::own(), job.first());
             let result = match job.clone() {
                 Job::Shared(indexes) => self.shared(&indexes),
@@ -204,12 +228,14 @@ impl Work<'_> {
         activity.set(format!("asking: {}", self.questions[index].name));
     }
 
-    /// The next job; `None` if none is left. Jobs that are under way may add others.
-    fn take(&self) -> Option<Job> {
+    /// The next job. Jobs that are under way may add others.
+    fn take(&self) -> Result<Job, Leave> {
         let mut state = self.lock();
         loop {
             if self.system.is_stopped() || state.error.is_some() {
-                return None;
+                return Err(Leave::Done);
+            } else if self.system.takes_lines() {
+                return Err(Leave::ForLines);
             }
             // Confirmations may leave time for more.
             let is_late = self.system.is_late();
@@ -223,10 +249,10 @@ impl Work<'_> {
                     state.confirming.insert(*index, Answer::clone(answer));
                 }
                 state.open += 1;
-                return Some(job);
+                return Ok(job);
             }
             if state.open == 0 {
-                return None;
+                return Err(Leave::Done);
             }
             state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
         }

@@ -12,10 +12,12 @@ use crate::{finding, roles};
 use judge::timeline::{Event, Timelines, Write};
 use programs::stacks::{Sent, Watch};
 use sim::history::Fact;
+use sim::plan::Plan;
 use sources::{Sources, Stack};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::mpsc::{Receiver, Sender};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// How long the stand-in for outside services may take to pass a call on.
 const PASSING_NS: u64 = 20_000_000;
@@ -23,23 +25,49 @@ const UNENDED: &str = "a second run with probes didn't end";
 const STOPPED: &str = "the survey ended before they were found; its `--check` shows them";
 const DIFFERS: &str = "a second run with probes doesn't make these calls";
 
+/// A run with probes, and all that the application's programs have sent in it.
+pub(crate) struct Watched {
+    watching: Watching,
+    sent: Vec<Sent>,
+}
+
+impl Watched {
+    fn timelines(&self, ids: &[&str]) -> BTreeMap<String, Timelines> {
+        let timelines = |id: &&str| {
+            self.watching.find(|fact| match fact {
+                Fact::Compare { experiment, json } if experiment == id => {
+                    Some((experiment.clone(), serde_json::from_str(json).ok()?))
+                }
+                _ => None,
+            })
+        };
+        ids.iter().filter_map(timelines).collect()
+    }
+}
+
+/// The IDs of the questions whose stories need lines.
+fn with_calls(answers: &[Answer]) -> Vec<String> {
+    let findings = finding::findings(answers);
+    let told = findings.iter().filter(|finding| finding.story.as_ref().is_some_and(Story::has_calls));
+    told.map(|finding| finding.answers[0].id.clone()).collect()
+}
+
 impl System<'_> {
     /// Gives the story of each finding its lines, or the reason why it has none. `project` is the folder with the sources.
     pub fn locate(&self, answers: &mut [Answer], project: &Path) {
-        let findings = finding::findings(answers);
-        let told = findings.iter().filter(|finding| finding.story.as_ref().is_some_and(Story::has_calls));
-        let ids = Vec::from_iter(told.map(|finding| finding.answers[0].id.clone()));
+        let ids = with_calls(answers);
         let (sources, mut left) =
             (Sources::new(&self.plan, project), Vec::from_iter(ids.iter().map(String::as_str)));
+        let mut early = self.studied.watched.lock().unwrap_or_else(PoisonError::into_inner).take();
         // One start serves all. An experiment that an earlier one has disturbed comes first in the next run.
-        while !left.is_empty() && !self.is_stopped() {
-            let watched = self.watch(&left);
+        while !left.is_empty() && (early.is_some() || !self.is_stopped()) {
+            let watched = early.take().or_else(|| self.watch(&left, None));
             let why = match &watched {
                 _ if self.is_stopped() => STOPPED,
                 Some(_) => DIFFERS,
                 None => UNENDED,
             };
-            let (timelines, sent) = watched.unwrap_or_default();
+            let (timelines, sent) = watched.map(|run| (run.timelines(&left), run.sent)).unwrap_or_default();
             let (first, is_last) = (left[0], self.is_late() || timelines.is_empty());
             left.retain(|id| {
                 let Some(answer) = answers.iter_mut().find(|answer| answer.id == *id) else { return false };
@@ -63,8 +91,21 @@ impl System<'_> {
         }
     }
 
-    /// The timelines of the experiments, and all that the application's programs send.
-    fn watch(&self, ids: &[&str]) -> Option<(BTreeMap<String, Timelines>, Vec<Sent>)> {
+    /// Starts the system with probes in place of one job's, and then makes the experiments that are `ordered`.
+    pub(crate) fn watch_early(&self, ordered: Option<Receiver<Plan>>) {
+        self.end_trunk();
+        self.studied.pace.tell("a job starts the system with probes, to find the lines of code …");
+        let watched = self.watch(&[], ordered);
+        *self.studied.watched.lock().unwrap_or_else(PoisonError::into_inner) = watched;
+    }
+
+    /// Gives that run its experiments, if there is one.
+    pub(crate) fn order_lines(&self, answers: &[Answer], order: Sender<Plan>) {
+        let ids = with_calls(answers);
+        drop(order.send(self.focused(judge::screening, &Vec::from_iter(ids.iter().map(String::as_str)))));
+    }
+
+    fn watch(&self, ids: &[&str], ordered: Option<Receiver<Plan>>) -> Option<Watched> {
         crate::pace::Activity::own().set("looking for the lines of code");
         let plan = self.focused(judge::screening, ids);
         let own = roles::all(&plan).into_iter().filter(|role| role.instance.is_none() && !role.is_once);
@@ -75,21 +116,16 @@ impl System<'_> {
             (Arc::new(Mutex::new(Watching::for_script(&plan, &self.idle))), watch.sent.clone());
         let run = |limits| {
             let observers: Vec<Box<dyn sim::history::Observer>> = vec![Box::new(Watcher(watching.clone()))];
-            sim::world::run_prepared(&plan, self.stack.clone(), observers, limits, Box::new(|| watch.begin()))
+            let prepare = || {
+                watch.begin();
+                ordered.into_iter().for_each(judge::await_plan);
+            };
+            sim::world::run_prepared(&plan, self.stack.clone(), observers, limits, Box::new(prepare))
                 .map(drop)
         };
         self.limited(&Arc::default(), run).ok()?.ok()?;
-        let watching = unshared(watching);
-        let timelines = |id: &&str| {
-            watching.find(|fact| match fact {
-                Fact::Compare { experiment, json } if experiment == id => {
-                    Some((experiment.clone(), serde_json::from_str(json).ok()?))
-                }
-                _ => None,
-            })
-        };
         let sent = std::mem::take(&mut *sent.lock().ok()?);
-        Some((ids.iter().filter_map(timelines).collect(), sent))
+        Some(Watched { watching: unshared(watching), sent })
     }
 
     /// Stores the stories of the findings with their runs, for their pages. Those can do without them.

@@ -32,6 +32,8 @@ struct Needs {
     start: Duration,
     confirmations: Duration,
     lines: Duration,
+    /// Whether a job makes that further start while the others ask on.
+    is_starting: bool,
 }
 
 impl Pace {
@@ -61,10 +63,22 @@ impl Pace {
 
     /// Questions get at least half of the limit.
     fn reserved(&self, jobs: usize) -> Duration {
-        let Needs { start, confirmations, lines } = *lock(&self.needs);
-        let has_lines = self.wants_lines && !(confirmations + lines).is_zero();
-        let lines = if has_lines { start * 5 / 4 + lines + confirmations / 4 } else { Duration::ZERO };
+        let Needs { start, confirmations, lines, is_starting } = *lock(&self.needs);
+        let (start, jobs) = if is_starting { (Duration::ZERO, jobs - 1) } else { (start, jobs) };
+        let lines =
+            if self.needs_lines() { start * 5 / 4 + lines + confirmations / 4 } else { Duration::ZERO };
         (lines + confirmations / u32::try_from(jobs.max(1)).unwrap_or(1)).min(self.limit / 2)
+    }
+
+    fn needs_lines(&self) -> bool {
+        let needs = lock(&self.needs);
+        self.wants_lines && !(needs.confirmations + needs.lines).is_zero()
+    }
+
+    /// Whether one of several `jobs` should turn to the lines, with this time `left`. That is a little before all would have to stop.
+    fn are_lines_due(&self, left: Duration, jobs: usize) -> bool {
+        let Needs { start, is_starting, .. } = *lock(&self.needs);
+        jobs > 1 && !is_starting && self.needs_lines() && left <= self.reserved(jobs) + start / 8
     }
 
     /// Takes note of how long a start with its recording `took`.
@@ -132,6 +146,17 @@ impl System<'_> {
             || is_overrun && (pace.limit >= SHORTEST || pace.is_asking.load(Ordering::Relaxed))
     }
 
+    /// Whether a job should now start the system in which lines are found.
+    pub(crate) fn are_lines_due(&self) -> bool {
+        let left = self.deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+        left.is_some_and(|left| self.studied.pace.are_lines_due(left, self.jobs))
+    }
+
+    /// Whether the calling job is that one.
+    pub(crate) fn takes_lines(&self) -> bool {
+        self.are_lines_due() && !std::mem::replace(&mut lock(&self.studied.pace.needs).is_starting, true)
+    }
+
     /// Whether no further question may begin.
     pub fn is_late(&self) -> bool {
         self.deadline
@@ -157,5 +182,17 @@ mod tests {
         assert_eq!(reserved(&|pace| pace.reserve(seconds(40))), [105, 20]);
         assert_eq!(reserved(&|pace| pace.release(seconds(40))), [0, 0]);
         assert_eq!(reserved(&|pace| pace.reserve_lines(seconds(1000))), [300, 0]);
+    }
+
+    #[test]
+    fn while_one_job_starts_for_the_lines_the_others_ask_on() {
+        let (seconds, pace) = (Duration::from_secs, Pace::new(Some(Duration::from_secs(600)), true, None));
+        pace.has_started(seconds(80));
+        assert!(!pace.are_lines_due(seconds(1), 2), "nothing has failed");
+        pace.reserve_lines(seconds(40));
+        let due = [(131, 2), (130, 2), (130, 1)].map(|(left, jobs)| pace.are_lines_due(seconds(left), jobs));
+        assert_eq!((due, pace.reserved(2)), ([false, true, false], seconds(120)));
+        lock(&pace.needs).is_starting = true;
+        assert_eq!((pace.are_lines_due(seconds(1), 2), pace.reserved(2)), (false, seconds(20)));
     }
 }

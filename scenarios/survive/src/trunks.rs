@@ -72,8 +72,13 @@ impl System<'_> {
         })
     }
 
-    /// Frees their memory.
+    /// Frees the memory of those that aren't in use.
     pub(crate) fn end_trunks(&self) {
         self.trunks().clear();
+    }
+
+    /// The same for one of them.
+    pub(crate) fn end_trunk(&self) {
+        self.trunks().pop();
     }
 }

@@ -115,6 +115,8 @@ impl Work<'_> {
                 Ok(fact) => {
                     stopwatch.hear(&fact, &system.studied.pace);
                     system.note_focus(&fact);
+                    // Between two experiments, nothing is lost.
+                    flag.fetch_or(may_stop && named.is_none() && system.are_lines_due(), Ordering::Relaxed);
                     // A stored run needs its end.
                     may_stop &= named.is_none() || !matches!(fact, Fact::Compare { .. });
                     on(&fact, std::mem::replace(&mut last, Instant::now()).elapsed());

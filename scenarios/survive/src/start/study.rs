@@ -57,6 +57,8 @@ pub struct Studied {
     pub(crate) trunks: Trunks,
     /// By question, where its race has failed.
     pub(crate) focus: Mutex<BTreeMap<String, judge::Focus>>,
+    /// The run for the lines, if a job has made it already.
+    pub(crate) watched: Mutex<Option<crate::lines::Watched>>,
 }
 
 impl Studied {
