@@ -140,7 +140,7 @@ impl Lab {
         let lesson = Lesson {
             api: recording.api.clone(),
             start: start.clone(),
-            failing: recording.server_errors().map(|one| crate::requests::kind(&one.request)).collect(),
+            failing: recording.failures().collect(),
             ..Lesson::default()
         };
         let operations = Operations::new(recording, &mut application);

@@ -26,9 +26,9 @@ pub(crate) struct Lesson {
     /// By operation, the damages that its rules permit, each with its table, column or call.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) unpromised: BTreeMap<String, BTreeSet<(String, String)>>,
-    /// The kinds of the requests that get status 500 or more without faults.
+    /// The kinds of the requests that are refused or fail without faults, each with that status.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) failing: BTreeSet<String>,
+    pub(crate) failing: BTreeSet<(String, u16)>,
     /// By experiment.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) focus: BTreeMap<String, Focus>,

@@ -1,6 +1,6 @@
 //! Poison, interrupted starts and backups. `.ci/lasting` has the other bugs of this system, and the cases with real frameworks.
 
-use super::{edit, run, survive, system};
+use super::{append, edit, run, survive, system};
 use serde_json::Value;
 
 const BULLETINS: &str = "../../../scenarios/survive/systems/bulletins";
@@ -82,6 +82,83 @@ fn a_worker_may_recycle_itself() {
     edit(&folder, "app.py", "while True:", "for _ in range(60):");
     let arguments = [survive(&[POISON]), vec!["--strict"]].concat();
     run(&folder, &[], &arguments, 0, &["no lasting harm"]);
+}
+
+#[test]
+fn a_loop_is_traced_to_its_request_and_is_no_poison_if_any_request_may_start_it() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    let words = ["After one POST /bulletins whose title is empty, worker spins"];
+    run(&folder, &[("BUG", "loop")], &survive(&[POISON]), 1, &words);
+    edit(&folder, "app.py", "    initial = ", "    while number == 5:\n        pass\n    initial = ");
+    run(&folder, &[], &survive(&[POISON]), 0, &["after undamaged requests too, worker computes"]);
+}
+
+#[test]
+fn a_timer_on_the_table_of_jobs_is_no_retry_and_hides_none() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    let timer = "for turn in range(1, 10**9):\n    with suppress(sqlite3.OperationalError):\n        if turn % 15 == 0:\n            \
+        sql(\"UPDATE bulletins SET hour = (hour + 1) % 24 WHERE state = 'published'\")";
+    edit(&folder, "app.py", "while True:", timer);
+    run(&folder, &[], &survive(&[POISON]), 0, &["no lasting harm"]);
+    run(&folder, &[("BUG", "silent-retry")], &survive(&[POISON]), 1, &["worker repeats a job"]);
+}
+
+#[test]
+fn a_list_of_ids_that_outlasts_a_backup_shows_a_new_entity_twice() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    edit(
+        &folder,
+        "app.py",
+        "    initial = ",
+        "    print(number, file=open('/data/index', 'a'))\n    initial = ",
+    );
+    let list = "[sql('SELECT title FROM bulletins WHERE id = ?', int(line)) for line in open('/data/index')]";
+    edit(&folder, "app.py", r#"sql("SELECT id, hour FROM bulletins")"#, list);
+    edit(&folder, "app.py", "    migrate()\n", "    migrate()\n    open('/data/index', 'a')\n");
+    let words = ["GET /bulletins shows the new entity also in place of the lost one"];
+    run(&folder, &[], &survive(&["older backup"]), 1, &words);
+}
+
+#[test]
+fn poison_that_makes_later_jobs_fail_is_a_finding() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    let all = "[title[0] for (title,) in sql('SELECT title FROM bulletins')]";
+    edit(&folder, "app.py", "title[0].upper()", all);
+    let words = ["whose title is empty", "the job of an ordinary POST /bulletins ends with an error"];
+    run(&folder, &[], &survive(&[POISON]), 1, &words);
+}
+
+#[test]
+fn a_field_that_only_a_later_request_has_is_damaged_too() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    edit(&folder, "requests.hurl", r#", "hour": 9"#, "");
+    append(&folder, "\nPOST http://localhost:8000/bulletins\n{\"title\": \"black tea\", \"hour\": 9}\n");
+    let words = ["whose hour is out of range, web no longer starts"];
+    run(&folder, &[("BUG", "no-start")], &survive(&["the new fields of request 2"]), 1, &words);
+}
+
+#[test]
+fn a_signed_body_is_not_judged() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    let checked = r#"json.loads(body if body == b'{"title": "green tea", "hour": 9}' else b"")"#;
+    edit(&folder, "app.py", "json.loads(body)", checked);
+    run(&folder, &[], &survive(&[POISON]), 0, &["1 question not judged", "check of its signature"]);
+}
+
+#[test]
+fn a_retry_carries_the_poison_to_the_next_replica() {
+    needs_programs!();
+    let folder = system(BULLETINS);
+    edit(&folder, "compose.yaml", r#"ports: ["8000:8000"]"#, "ports: [8000]\n    deploy: { replicas: 2 }");
+    edit(&folder, "app.py", "    return 201,", "    title or os._exit(3)\n    return 201,");
+    let words = ["sends retry 1", "reaches web-0", "reaches web-1", "one client ends 2 of 2 replicas of web"];
+    run(&folder, &[], &survive(&[POISON]), 1, &words);
 }
 
 #[test]

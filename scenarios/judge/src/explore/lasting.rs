@@ -14,13 +14,13 @@ pub(crate) use starts::Interruption;
 
 use super::{Lab, Skip};
 use crate::observe::step::Step;
-use crate::requests::damage;
+use crate::requests::damage::{self, Poison};
 use crate::timeline::Trail;
 use crate::{Company, Experiment};
 use invariants::effects::Damage;
 use invariants::outcomes::{Comparison, Disturbance, Harm, Lasting, Outcome, Reference, Trial};
 use sim::history::Digest;
-use std::cell::{OnceCell, RefCell};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -30,7 +30,7 @@ pub(super) struct Memory {
     /// By role and key, the steps of its first start. Only a study watches them.
     first_steps: Rc<RefCell<BTreeMap<(String, String), Step>>>,
     /// The patterns of what programs complain of anyway.
-    complaints: OnceCell<BTreeSet<String>>,
+    complaints: RefCell<Option<BTreeSet<String>>>,
     /// The tables that programs are seen to read when they start.
     read_at_start: RefCell<BTreeSet<String>>,
     /// Whether requests keep failing after any cut. Then only a restart gives new connections.
@@ -38,7 +38,8 @@ pub(super) struct Memory {
 }
 
 enum Kind {
-    Poison,
+    /// With its number among the requests of its operation, unless it is the example.
+    Poison(Option<usize>),
     /// Each with the role of its store.
     Lag(String),
     Failover(String),
@@ -162,12 +163,14 @@ impl Lab {
     fn examples(&self) -> Vec<usize> {
         let (exchanges, mut names) = (&self.operations.exchanges, BTreeSet::new());
         let firsts = self.operations.all.iter().map(|operation| operation.exchanges[0]);
-        let works =
-            |index: &usize| exchanges[*index].response.status < 400 && !exchanges[*index].label.is_setup;
-        let mut all = Vec::from_iter(firsts.chain(0..exchanges.len()).filter(works));
+        let mut all = Vec::from_iter(firsts.chain(0..exchanges.len()).filter(|index| self.is_fit(*index)));
         all.retain(|index| names.insert(&self.operations.names[*index]));
         all.sort_by_key(|index| (!exchanges[*index].has_job(), !exchanges[*index].has_effect()));
         all
+    }
+
+    fn is_fit(&self, exchange: usize) -> bool {
+        self.exchange(exchange).response.status < 400 && !self.exchange(exchange).label.is_setup
     }
 
     fn operation_of(&self, exchange: usize) -> Option<usize> {
@@ -176,7 +179,11 @@ impl Lab {
 
     fn listed(&self, exchange: usize, kind: Kind, is_rare: bool) -> Listed {
         let (id, question) = match &kind {
-            Kind::Poison => ("poison".to_owned(), "a poison client damages each field".to_owned()),
+            Kind::Poison(None) => ("poison".to_owned(), "a poison client damages each field".to_owned()),
+            Kind::Poison(Some(number)) => (
+                format!("poison:{number}"),
+                format!("a poison client damages the new fields of request {number}"),
+            ),
             Kind::Lag(store) => (format!("lag:{store}"), format!("{store} lags behind its primary")),
             Kind::Failover(store) => {
                 (format!("demoted:{store}"), format!("{store} is demoted, and its connections get read-only"))
@@ -197,13 +204,36 @@ impl Lab {
         Listed { experiment, exchange, kind }
     }
 
+    /// The requests of the same operation before `exchange`.
+    fn earlier_like(&self, exchange: usize) -> impl Iterator<Item = usize> {
+        let names = &self.operations.names;
+        (0..exchange).filter(move |other| names[*other] == names[exchange] && self.is_fit(*other))
+    }
+
+    /// The damaged forms of `exchange` by field: all of an example, and else those of the fields that no earlier request has.
+    fn new_damage(&self, exchange: usize) -> Vec<Vec<Poison>> {
+        let of = |index: usize| damage::all(&self.exchange(index).request, &self.operations.names[index]);
+        let mut own = of(exchange);
+        if !self.examples().contains(&exchange) {
+            for earlier in self.earlier_like(exchange).map(|index| of(index).concat()) {
+                own.retain(|field| {
+                    field.iter().any(|one| earlier.iter().all(|other| other.field != one.field))
+                });
+            }
+        }
+        own
+    }
+
     fn with_requests(&self) -> Vec<Listed> {
         let examples = self.examples();
-        let has_fields = |index: &&usize| {
-            !damage::all(&self.exchange(**index).request, &self.operations.names[**index]).is_empty()
+        let later =
+            (0..self.operations.exchanges.len()).filter(|one| self.is_fit(*one) && !examples.contains(one));
+        let poison = |(index, number): (usize, Option<usize>)| {
+            (!self.new_damage(index).is_empty()).then(|| self.listed(index, Kind::Poison(number), false))
         };
-        let poison = examples.iter().filter(has_fields).map(|index| self.listed(*index, Kind::Poison, false));
-        poison.chain(self.rewinds(&examples)).collect()
+        let first = examples.iter().map(|index| (*index, None)).filter_map(poison);
+        let later = later.map(|index| (index, Some(self.earlier_like(index).count() + 1))).filter_map(poison);
+        first.chain(self.rewinds(&examples)).chain(later).collect()
     }
 
     /// All, but for those with an operation that isn't `repeatable`.
@@ -221,7 +251,7 @@ impl Lab {
         self.check_operations(listed.iter().filter_map(|listed| self.operation_of(listed.exchange))).await?;
         let report = match (listed, Interruption::of(id)) {
             (Some(Listed { exchange, kind, .. }), _) => match kind {
-                Kind::Poison => self.with_poison(exchange).await,
+                Kind::Poison(_) => self.with_poison(exchange).await,
                 Kind::Lag(store) => return Ok(self.json(&self.with_lag(exchange, store).await?)),
                 Kind::Failover(store) => self.after_failover(exchange, &store).await,
                 Kind::Backup(store) => self.after_backup(exchange, &store).await,

@@ -120,8 +120,10 @@ pub(crate) struct Recording {
 }
 
 impl Recording {
-    pub(crate) fn server_errors(&self) -> impl Iterator<Item = &Exchange> {
-        self.exchanges.iter().filter(|exchange| exchange.response.status >= 500)
+    /// The kinds of its requests that are refused or fail, each with that status.
+    pub(crate) fn failures(&self) -> impl Iterator<Item = (String, u16)> {
+        let all = self.exchanges.iter().map(|one| (crate::requests::kind(&one.request), one.response.status));
+        all.filter(|(_, status)| *status >= 400)
     }
 
     pub(super) fn add_unanswered(&mut self, name: String, line: Option<Line>, why: String) {

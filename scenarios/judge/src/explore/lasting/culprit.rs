@@ -69,9 +69,7 @@ impl Client<'_> {
         let is_plain = !self.ordinary.watch.loops().is_empty()
             || self.doses.borrow().last().is_some_and(|dose| matches!(dose.status, None | Some(502..=504)));
         let inquiry = Inquiry { client: self, check: self.check.get(), is_plain, health: Cell::new(None) };
-        if self.ordinary.watch.has_computed() {
-            inquiry.health.set(Some(Health::Unknown));
-        }
+        let is_endless = self.ordinary.watch.endless().is_some();
         let habit = found.habit.clone();
         let is_habit = async || {
             habit.clone().is_some_and(|habit| self.ordinary.watch.allow(habit))
@@ -98,6 +96,9 @@ impl Client<'_> {
         if is_innocent {
             report.not_judged(format!("after undamaged requests too, {sentence}"));
             return Ok(false);
+        }
+        if is_endless {
+            inquiry.health.set(Some(Health::Unknown));
         }
         let Some(case) = inquiry.culprit(first, &doses, &earlier).await? else {
             if is_habit().await {

@@ -1,7 +1,9 @@
 //! The ordinary requests of an aftermath, and their reference.
 //!
 //! What came before may rightly change their values. So they fail only by an error, by a [refusal](super::refusals) that nothing
-//! explains, or by a job that stays in its queue.
+//! explains, or by a job that stays undone.
+
+mod jobs;
 
 use super::refusals::{Refusal, Refusals};
 use super::watch::Watch;
@@ -10,17 +12,18 @@ use crate::aftermath::{Phase, Programs, RECOVERY};
 use crate::explore::rivals::{PLACES_MAX, subjects, texts};
 use crate::explore::scene::{Actor, Scene, elsewhere};
 use crate::explore::{Lab, PAUSES, Skip};
-use crate::observe::step::{Kind, Step};
+use crate::observe::step::Kind;
 use crate::observe::{now, retry_until};
 use crate::programs;
 use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};
-use crate::stores::{self, Snapshot};
+use crate::stores::Snapshot;
 use crate::timeline;
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Damage;
 use invariants::logs::{Repeated, Severity};
 use invariants::outcomes::{Change, Entry};
+use jobs::Job;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -46,19 +49,6 @@ struct Witness {
     is_reliable: bool,
     /// That of its last reference.
     wording: RefCell<BTreeSet<u16>>,
-}
-
-/// What has come of the job of a request.
-#[derive(Clone)]
-struct Job {
-    /// The lasting steps of the request, and those of the job.
-    queueing: BTreeSet<String>,
-    work: BTreeSet<String>,
-    /// The role of its first step.
-    worker: Option<String>,
-    is_taken: bool,
-    /// The tables in which all that the request has written is still as it was then.
-    untouched: BTreeSet<String>,
 }
 
 /// A request that has been sent.
@@ -103,6 +93,8 @@ pub(super) struct Ordinary<'a> {
     pub(super) accumulates: bool,
     witnesses: Vec<Witness>,
     pub(super) refusals: Refusals,
+    /// Whether an error of a job counts. After a cut, each dead connection may cost one.
+    judges_errors: Cell<bool>,
     turn: Cell<u32>,
 }
 
@@ -111,14 +103,26 @@ impl<'a> Ordinary<'a> {
     pub(super) async fn learn(lab: &'a Lab, exchange: usize) -> Result<Self, Skip> {
         let calls = lab.operations.exchanges.iter().map(|one| one.path.len()).max().unwrap_or(0);
         let (watch, turn) = (Watch::new(&lab.application, calls), Cell::new(1));
-        let (witnesses, refusals) = Default::default();
-        let mut own =
-            Self { lab, exchange, watch, unique: None, accumulates: false, witnesses, refusals, turn };
+        let (witnesses, refusals, judges_errors) = Default::default();
+        let mut own = Self {
+            lab,
+            exchange,
+            watch,
+            unique: None,
+            accumulates: false,
+            witnesses,
+            refusals,
+            judges_errors,
+            turn,
+        };
         own.learn_repeats().await.map_err(Stop::into_skip)?;
         own.witnesses = own.candidates();
         own.learn_references().await.map_err(Stop::into_skip)?;
         let all = || programs::complaints(Duration::ZERO, &lab.application.deployment.nodes);
-        lab.lasting.complaints.get_or_init(|| all().into_iter().map(|line| line.pattern).collect());
+        lab.lasting
+            .complaints
+            .borrow_mut()
+            .get_or_insert_with(|| all().into_iter().map(|line| line.pattern).collect());
         own.watch.learn_habits();
         Ok(own)
     }
@@ -253,12 +257,7 @@ impl<'a> Ordinary<'a> {
                 Some((Seen::Served(job), Seen::Refused) | (Seen::Refused, Seen::Served(job))) => [job, None],
                 _ => return false,
             };
-            witness.job = jobs.into_iter().flatten().reduce(|one, other| Job {
-                queueing: &one.queueing & &other.queueing,
-                work: &one.work & &other.work,
-                untouched: &one.untouched | &other.untouched,
-                ..one
-            });
+            witness.job = jobs.into_iter().flatten().reduce(Job::and);
             true
         });
         Ok(())
@@ -312,7 +311,7 @@ impl<'a> Ordinary<'a> {
     pub(super) fn complaints(&self, since: Duration) -> Vec<Repeated> {
         let mut all = programs::complaints(since, &self.lab.application.deployment.nodes);
         all.retain(|line| {
-            self.lab.lasting.complaints.get().is_none_or(|usual| !usual.contains(&line.pattern))
+            self.lab.lasting.complaints.borrow().as_ref().is_none_or(|usual| !usual.contains(&line.pattern))
         });
         all
     }
@@ -435,16 +434,23 @@ impl<'a> Ordinary<'a> {
             response = requests::unmasked_by(&witness.wording.borrow(), response);
         }
         let status = sent.response.insert(response).status;
-        (!self.is_served(index, sent)).then(|| {
-            let rows = |index| {
-                BTreeSet::from_iter(subjects(lab.exchange(index)).into_iter().map(|one| (one.table, one.key)))
-            };
-            let shares_entity = !lab.sources(index).is_disjoint(lab.sources(self.exchange))
-                || !rows(index).is_disjoint(&rows(self.exchange))
-                || !self.accumulates
-                    && (index == self.exchange || lab.sources(index).contains(&self.exchange));
-            Refusal { status, is_read, shares_entity, is_logged }
+        (!self.is_served(index, sent)).then(|| Refusal {
+            status,
+            is_read,
+            shares_entity: self.shares_entity(index),
+            is_logged,
         })
+    }
+
+    /// Whether the exchange `index` names an entity that the operation names too.
+    fn shares_entity(&self, index: usize) -> bool {
+        let lab = self.lab;
+        let rows = |index| {
+            BTreeSet::from_iter(subjects(lab.exchange(index)).into_iter().map(|one| (one.table, one.key)))
+        };
+        !lab.sources(index).is_disjoint(lab.sources(self.exchange))
+            || !rows(index).is_disjoint(&rows(self.exchange))
+            || !self.accumulates && (index == self.exchange || lab.sources(index).contains(&self.exchange))
     }
 
     pub(super) fn tell(&self, exchange: usize, sent: &Sent) {
@@ -454,54 +460,10 @@ impl<'a> Ordinary<'a> {
         self.watch.add(timeline::Hop { at: sent.at, kind, actor, to: String::new(), text });
     }
 
-    /// Waits for the job of a request that has been `sent` in the state `before`.
-    async fn await_job(&self, witness: &Witness, sent: &Sent, before: &Snapshot) -> Result<Job, Stop> {
-        let (queued, mut pause) = (self.snapshot().await?, LOOK);
-        let written = stores::touched(before, &queued);
-        loop {
-            self.settle(witness.exchange).await?;
-            let moved = &stores::touched(&queued, &self.snapshot().await?) & &written;
-            let [written, moved] =
-                [&written, &moved].map(|rows| BTreeSet::from_iter(rows.iter().map(|row| row.0.clone())));
-            let job = Job::of(&self.lab.application.path(0, sent.answered), &written - &moved);
-            let Some(usual) = witness.job.as_ref().filter(|usual| self.waits(&job, usual, sent)) else {
-                return Ok(job);
-            };
-            if now() > sent.at + self.lab.within || self.watch.check().is_err() {
-                self.tell(witness.exchange, sent);
-                self.watch.check()?;
-                let (name, worker) = (&self.lab.operations.names[witness.exchange], usual.worker.as_deref());
-                let place =
-                    job.untouched.difference(&usual.untouched).next().map(|table| format!(" in {table}"));
-                let (place, seconds) = (place.unwrap_or_default(), self.lab.within.as_secs());
-                let sentence = format!("the job of an ordinary {name} still waits{place} after {seconds} s");
-                let clues = self.watch.clues(worker, self.watch.begun.get());
-                return Err(self.watch.found(harm(Damage::Blocked, worker.unwrap_or(name), sentence), clues));
-            }
-            self.watch.during(sleep(pause)).await?;
-            pause = (pause * 2).min(LOOK * 8);
-        }
-    }
-
-    /// Whether `job` is queued, and not begun. One that only does less may follow a setting that has changed.
-    fn waits(&self, job: &Job, usual: &Job, sent: &Sent) -> bool {
-        let left = &job.untouched - &usual.untouched;
-        // A queue in a broker or in memory can't be read, and one in SQLite isn't known. Its worker is idle, and has had an error before.
-        let is_ignored = || {
-            (job.worker.is_none() || !job.is_taken && !left.is_empty())
-                && self
-                    .complaints(self.watch.begun.get())
-                    .iter()
-                    .any(|line| Duration::from_nanos(line.first_ns) < sent.at)
-        };
-        job.queueing.is_superset(&usual.queueing)
-            && !job.work.is_superset(&usual.work)
-            && (!left.is_disjoint(&self.lab.operations.queues) || is_ignored())
-    }
-
     /// Judges one phase of the aftermath, which begins in `state`. Returns whether the operation itself is served.
     pub(super) async fn judge(&self, phase: Phase, state: &Snapshot, lost: &[&String]) -> Result<bool, Stop> {
         phase.event().into_iter().for_each(|event| self.watch.fault(event.to_owned()));
+        self.judges_errors.set(phase != Phase::Reconnected);
         if phase == Phase::AtOnce {
             return Ok(self.serves(&self.round(Some(Duration::ZERO), lost).await?));
         }
@@ -560,17 +522,5 @@ impl Programs for &Ordinary<'_> {
         let reads = steps.iter().filter(|step| step.kind != Kind::Take);
         lasting.read_at_start.borrow_mut().extend(reads.flat_map(|step| step.checks(&operations.catalogue)));
         Ok(())
-    }
-}
-
-impl Job {
-    fn of(path: &[Step], untouched: BTreeSet<String>) -> Self {
-        let [queueing, work] = [false, true].map(|is_background| {
-            let own = path.iter().filter(|step| step.is_lasting && step.is_background == is_background);
-            own.map(|step| step.statement().to_owned()).collect()
-        });
-        let worker = path.iter().find(|step| step.is_background).map(|step| step.from.clone());
-        let is_taken = path.iter().any(|step| step.kind == Kind::Take);
-        Self { queueing, work, worker, is_taken, untouched }
     }
 }

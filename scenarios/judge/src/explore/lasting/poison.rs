@@ -2,6 +2,7 @@
 
 use super::ordinary::{Ordinary, Sent};
 use super::refusals::{Counted, Damaged};
+use super::retries::Tries;
 use super::{Found, Report, Stop};
 use crate::aftermath::{Phase, TICK};
 use crate::change::Kind as Program;
@@ -13,7 +14,7 @@ use crate::observe::wire::USER_HEADER;
 use crate::observe::{now, now_ns};
 use crate::programs;
 use crate::requests::Trace;
-use crate::requests::damage::{self, Poison};
+use crate::requests::damage::Poison;
 use crate::secrets;
 use crate::stores::{self, Snapshot};
 use crate::timeline::{Hop, Kind, Leftover};
@@ -86,6 +87,16 @@ pub(super) struct Client<'a> {
     pub(super) check: Cell<Option<Check>>,
     /// The requests of earlier trials since ordinary ones were last served.
     pub(super) unjudged: RefCell<Vec<Dose>>,
+    /// What looks like its job in a period without poison.
+    pub(super) timers: RefCell<Tries>,
+}
+
+/// A search without a harm.
+#[derive(Default)]
+struct Searched {
+    kept: usize,
+    /// The number of those that a start would read, and that none has seen.
+    unstarted: usize,
 }
 
 impl Lab {
@@ -97,7 +108,7 @@ impl Lab {
         if !ordinary.has_witnesses() {
             report.not_judged("no ordinary request works after one like it".to_owned());
         }
-        let mut fields = damage::all(&self.exchange(exchange).request, name);
+        let mut fields = self.new_damage(exchange);
         if fields.drain(FIELDS_MAX.min(fields.len())..).count() > 0 {
             report.not_judged(format!("only its first {FIELDS_MAX} fields are damaged"));
         }
@@ -107,7 +118,7 @@ impl Lab {
             crate::requests::is_read(&self.exchange(*later).request)
                 && self.sources(*later).contains(&exchange)
         });
-        let (is_logged_out, doses, left, check, unjudged) = Default::default();
+        let (is_logged_out, doses, left, check, unjudged, timers) = Default::default();
         let client = Client {
             ordinary,
             follower,
@@ -118,7 +129,11 @@ impl Lab {
             left,
             check,
             unjudged,
+            timers,
         };
+        if client.checks().contains(&Check::Retries) {
+            client.learn_timers().await.map_err(Stop::into_skip)?;
+        }
         let mut all = fields.concat();
         if self.forgetting([exchange]) >= Some(Forgetting::Restart) && all.len() > RESTARTS_MAX[0] {
             all = all.iter().step_by(all.len().div_ceil(RESTARTS_MAX[0])).cloned().collect();
@@ -128,30 +143,56 @@ impl Lab {
             ));
         }
         programs::judge_loops(true);
+        client.judge(all, report).await
+    }
+}
+
+impl Client<'_> {
+    async fn judge(&self, mut all: Vec<Poison>, mut report: Report) -> Result<Report, Skip> {
+        let is_harmed = &self.ordinary.lab.is_harmed;
         loop {
-            match client.search(&all).await {
-                Ok(kept) => {
+            match self.search(&all).await {
+                Ok(Searched { kept, unstarted }) => {
                     let sent = counted(all.len(), "damaged request");
                     report.comparison.story = vec![format!("it keeps {kept} of {sent}")];
-                    if client.is_logged_out.get() {
+                    if kept == 0 && self.is_signed().await.map_err(Stop::into_skip)? {
+                        let why =
+                            "even a space after its body is refused: turn the check of its signature off";
+                        report.not_judged(why.to_owned());
+                    }
+                    if unstarted > 0 {
+                        let requests = counted(unstarted, "damaged request");
+                        report
+                            .not_judged(format!("a start reads what it writes, but none follows {requests}"));
+                    }
+                    if self.is_logged_out.get() {
                         report.not_judged("ordinary requests are refused after a restart".to_owned());
-                        self.is_harmed.set(true);
+                        is_harmed.set(true);
                     }
                 }
                 Err(Stop::Skip(skip)) => return Err(skip),
                 Err(Stop::Harm(found)) => {
-                    if client.explain(*found, &mut report, &mut all).await? {
+                    if self.explain(*found, &mut report, &mut all).await? {
                         continue;
                     }
-                    self.is_harmed.set(true);
+                    is_harmed.set(true);
                 }
             }
             return Ok(report);
         }
     }
-}
 
-impl Client<'_> {
+    /// Whether the same JSON in other bytes is refused. No damage then gets further.
+    async fn is_signed(&self) -> Result<bool, Stop> {
+        let (ordinary, mut request) = (&self.ordinary, self.ordinary.request());
+        if serde_json::from_slice::<serde_json::Value>(&request.body).is_err() {
+            return Ok(false);
+        }
+        request.body.push(b' ');
+        ordinary.begin().await?;
+        Ok(!ordinary.is_served(ordinary.exchange, &ordinary.perform(ordinary.exchange, &request).await?))
+    }
+
     /// The step that gives the operation's job to a broker which no restore empties.
     pub(super) fn broker(&self) -> Option<&Step> {
         self.steps().find(|step| step.kind == StepKind::Message && step.words.starts_with("publish"))
@@ -174,8 +215,8 @@ impl Client<'_> {
         all
     }
 
-    /// Tries each of `all` alone. Those that are kept then share one aftermath. Returns their number.
-    async fn search(&self, all: &[Poison]) -> Result<usize, Stop> {
+    /// Tries each of `all` alone. Those that are kept then share one aftermath.
+    async fn search(&self, all: &[Poison]) -> Result<Searched, Stop> {
         let Ordinary { lab, exchange, accumulates, .. } = self.ordinary;
         let (shares, mut kept) = (accumulates && self.broker().is_none(), Vec::new());
         for poison in all.chunks(1) {
@@ -190,7 +231,7 @@ impl Client<'_> {
         if !self.trial(&[], &[AT_ONCE]).await? {
             return Err(Skip::NeedsFreshRun(elsewhere("it is refused even without damage")).into());
         } else if kept.is_empty() {
-            return Ok(0);
+            return Ok(Searched::default());
         }
         let is_served =
             self.trial(&Vec::from_iter(kept.iter().map(|dose| dose.poison.clone())), &self.checks()).await?;
@@ -205,20 +246,24 @@ impl Client<'_> {
         let is_read =
             !lab.lasting.read_at_start.borrow().is_disjoint(&lab.operations.accesses[exchange].writes);
         let affordable = usize::try_from(RESTARTS_COST_MAX / lab.start_cost.max(1)).unwrap_or(usize::MAX);
+        let mut unstarted = 0;
         for (place, dose) in hidden.into_iter().enumerate() {
             if self.is_logged_out.get() {
                 break;
             }
             let poison = std::slice::from_ref(&dose.poison);
             if is_read && place < RESTARTS_MAX[0].min(affordable)
-                || dose.is_suspect && place < RESTARTS_MAX[1]
+                || dose.is_suspect && place < RESTARTS_MAX[1].min(affordable.max(1))
             {
                 self.trial(poison, &self.checks()).await?;
-            } else if shares {
+                continue;
+            }
+            unstarted += usize::from(is_read);
+            if shares {
                 self.trial(poison, &[AT_ONCE]).await?;
             }
         }
-        Ok(kept.len())
+        Ok(Searched { kept: kept.len(), unstarted })
     }
 
     /// Sends `all` in the state before the operation. Returns whether ordinary requests are served in the first of `checks`.

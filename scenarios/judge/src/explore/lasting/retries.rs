@@ -20,10 +20,30 @@ const TRIES_MAX: usize = 300;
 const QUIET_MAX: u32 = 2;
 const SPARSE_PERIODS_MIN: u32 = 30;
 
+/// By role and statement, how often it is made. A delivery of a message has no statement.
+pub(super) type Tries = BTreeMap<(String, String), usize>;
+
 impl Client<'_> {
-    /// How often one write or call of the operation's job is in the log of steps, or one role is among the `receivers` of messages.
-    fn silent_tries(&self, receivers: impl Iterator<Item = String>) -> Option<(usize, String)> {
-        let (wire, mut counts) = (self.ordinary.lab.application.wire.borrow(), BTreeMap::new());
+    /// Watches a period without poison: a timer may use the queue of the operation's job, or complain.
+    pub(super) async fn learn_timers(&self) -> Result<(), Stop> {
+        let begun = now();
+        self.timers.replace(self.period().await?);
+        let patterns = self.ordinary.complaints(begun).into_iter().map(|line| line.pattern);
+        self.ordinary.lab.lasting.complaints.borrow_mut().get_or_insert_default().extend(patterns);
+        Ok(())
+    }
+
+    /// Waits for a period, and counts its deliveries, and the writes and calls that are like those of the operation's job.
+    async fn period(&self) -> Result<Tries, Stop> {
+        let (wire, watch, deliveries) =
+            (&self.ordinary.lab.application.wire, &self.ordinary.watch, self.follow_deliveries());
+        wire.borrow_mut().clear();
+        watch.during(sleep(PERIOD)).await?;
+        watch.check()?;
+        wire.borrow_mut().probe = None;
+        let (wire, mut counts) = (wire.borrow(), Tries::new());
+        let receivers =
+            deliveries.take().into_iter().filter(|one| one.is_message).map(|one| watch.role(one.ends[1]));
         // A poll may well keep finding a row that isn't due.
         let is_of_job = |step: &&Step| {
             let is_alike = |own: &Step| {
@@ -33,8 +53,10 @@ impl Client<'_> {
             (step.is_write || step.is_http()) && self.steps().any(is_alike)
         };
         let calls = wire.steps.iter().filter(is_of_job).map(|step| (step.from.clone(), step.statement()));
-        calls.chain(receivers.map(|role| (role, ""))).for_each(|kind| *counts.entry(kind).or_insert(0) += 1);
-        counts.into_iter().map(|((role, _), count)| (count, role)).max()
+        for (role, statement) in calls.chain(receivers.map(|role| (role, ""))) {
+            *counts.entry((role, statement.to_owned())).or_default() += 1;
+        }
+        Ok(counts)
     }
 
     /// Waits until no job is tried any more, or only seldom.
@@ -44,18 +66,13 @@ impl Client<'_> {
         let is_control = self.doses.borrow().iter().all(|dose| dose.poison == Poison::none());
         let quiet_max =
             if !is_control && ordinary.complaints(watch.begun.get()).is_empty() { 0 } else { QUIET_MAX };
-        let (deliveries, mut tries, mut busy, mut last) = (self.follow_deliveries(), 0, 0, 0);
+        let (mut tries, mut busy, mut last) = (0, 0, 0);
         for periods in 1.. {
-            let begun = now();
-            ordinary.lab.application.wire.borrow_mut().clear();
-            watch.during(sleep(PERIOD)).await?;
-            watch.check()?;
+            let (begun, counts) = (now(), self.period().await?);
             let logged = ordinary.complaints(begun).into_iter().next().map(|line| (line.count, line.role));
-            let receivers =
-                deliveries.take().into_iter().filter(|one| one.is_message).map(|one| watch.role(one.ends[1]));
             let (verb, habit) =
                 if logged.is_some() { ("fails", None) } else { ("repeats a job", Some(Habit::Works)) };
-            let silent = || self.silent_tries(receivers).filter(|_| !watch.may_have(&Habit::Works));
+            let silent = || beyond(counts, &self.timers.borrow()).filter(|_| !watch.may_have(&Habit::Works));
             let Some((count, role)) = logged.or_else(silent) else {
                 if periods > last + quiet_max {
                     break;
@@ -72,7 +89,12 @@ impl Client<'_> {
                 return Err(watch.found(harm, watch.clues(Some(&role), begun)).unless(habit));
             }
         }
-        ordinary.lab.application.wire.borrow_mut().probe = None;
         Ok(())
     }
+}
+
+/// The most `tries` that the `timers` don't explain, and their role. A timer's count varies, so only many periods in a row tell.
+fn beyond(tries: Tries, timers: &Tries) -> Option<(usize, String)> {
+    let more = |(kind, count): (_, usize)| (count.saturating_sub(*timers.get(&kind).unwrap_or(&0)), kind);
+    tries.into_iter().map(more).filter(|(count, _)| *count > 0).map(|(count, (role, _))| (count, role)).max()
 }

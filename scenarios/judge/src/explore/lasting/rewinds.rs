@@ -11,9 +11,9 @@ use crate::explore::{Lab, Skip};
 use crate::observe::retry_until;
 use crate::observe::step::{Kind as StepKind, Step};
 use crate::requests::{self, Trace, vary};
-use crate::{programs, timeline};
+use crate::{programs, stores, timeline};
 use clients::query::{Language, Store};
-use decode::HttpRequest;
+use decode::{HttpRequest, HttpResponse};
 use futures_util::future::join;
 use invariants::effects::Damage;
 use invariants::outcomes::{Circumstance, Comparison, Entry, Harm, Lasting};
@@ -48,8 +48,16 @@ struct Entity {
     mark: Option<String>,
     /// The reads that name it, each with its exchange.
     reads: Vec<(usize, HttpRequest)>,
+    /// The keys of its rows that its answer gives.
+    ids: BTreeSet<String>,
+    /// By exchange, how often each other read has shown its mark.
+    listed: BTreeMap<usize, usize>,
     /// The names of its calls, each with its idempotency key.
     calls: BTreeMap<String, Option<String>>,
+}
+
+fn mentions(response: &HttpResponse, mark: &str) -> usize {
+    String::from_utf8_lossy(&response.body).to_lowercase().matches(&mark.to_lowercase()).count()
 }
 
 async fn ask(server: &mut Store, query: &str) -> Result<String, Skip> {
@@ -192,8 +200,14 @@ impl Lab {
             ));
             sleep(AWAY).await;
             ordinary.settle(exchange).await?;
-            // That outlasts the usual lifetime of five minutes of a pooled connection.
-            ordinary.recovers(self.within * 8 / 3, &[]).await
+            // A retry at another replica would hide one that stays read-only.
+            let mut is_served = false;
+            for replica in self.application.replicas(self.exchange(exchange).server.as_ref()) {
+                self.application.front.pinned.replace(replica);
+                // That outlasts the usual lifetime of five minutes of a pooled connection.
+                is_served |= ordinary.recovers(self.within * 8 / 3, &[]).await?;
+            }
+            Ok(is_served)
         };
         report.conclude(result.await)?;
         Ok(report)
@@ -204,12 +218,12 @@ impl Lab {
             Report::new(&self.operations.names[exchange], Lasting::Backup(store.to_owned()), &self.accepted);
         self.probe(exchange).await?;
         let ordinary = Ordinary::learn(self, exchange).await?;
-        let mut result = ordinary.through_restart(Some(store)).await;
+        let mut result = ordinary.through_restart(Some(store), &mut report).await;
         if let Err(Stop::Harm(found)) = &result {
             self.is_harmed.set(true);
             ordinary.restore(&self.exchange(exchange).before).await?;
             ordinary.watch.revive().await.map_err(Stop::into_skip)?;
-            if harm_in(ordinary.through_restart(None).await)?
+            if harm_in(ordinary.through_restart(None, &mut report).await)?
                 .is_some_and(|own| own.harm.damage == found.harm.damage)
             {
                 report.not_judged(format!("after any restart, {}", found.harm.sentence));
@@ -246,7 +260,7 @@ impl Ordinary<'_> {
     async fn create(&self) -> Result<Option<Entity>, Stop> {
         let (lab, recorded, mut trace) = (self.lab, self.lab.exchange(self.exchange), Trace::default());
         let request = self.varied(self.exchange, &lab.known_texts(self.exchange));
-        let sent = self.perform(self.exchange, &request).await?;
+        let (before, sent) = (self.snapshot().await?, self.perform(self.exchange, &request).await?);
         self.watch.during(sleep(if recorded.has_job() { OUTAGE } else { AWAY })).await?;
         self.tell(self.exchange, &sent);
         let Some(live) = sent.response.as_ref().filter(|_| self.is_served(self.exchange, &sent)) else {
@@ -261,18 +275,30 @@ impl Ordinary<'_> {
             .iter()
             .map(|one| (one.name.clone(), one.call.key.clone()))
             .collect();
-        let own = self.users().into_iter().filter(|read| {
-            requests::is_read(&lab.exchange(*read).request) && lab.sources(*read).contains(&self.exchange)
+        let (mut rows, given) = (stores::touched(&before, &self.snapshot().await?), requests::given(live));
+        rows.retain(|(table, key)| {
+            given.contains(key) && before.get(table).is_none_or(|table| !table.rows.contains_key(key))
         });
-        let reads = Vec::from_iter(own.map(|read| (read, trace.apply(&lab.exchange(read).request))));
+        let all = self.users().into_iter().filter(|read| requests::is_read(&lab.exchange(*read).request));
+        let (own, lists): (Vec<_>, Vec<_>) =
+            all.partition(|read| lab.sources(*read).contains(&self.exchange));
+        let reads =
+            Vec::from_iter(own.into_iter().map(|read| (read, trace.apply(&lab.exchange(read).request))));
         for (read, request) in &reads {
             self.perform(*read, request).await?;
         }
-        Ok(Some(Entity { mark: vary::mark(&request, &lab.known_texts(self.exchange)), reads, calls }))
+        let (mark, mut listed) = (vary::mark(&request, &lab.known_texts(self.exchange)), BTreeMap::new());
+        for list in lists {
+            let response = self.perform(list, &lab.exchange(list).request).await?.response;
+            listed.extend(
+                response.zip(mark.as_ref()).map(|(response, mark)| (list, mentions(&response, mark))),
+            );
+        }
+        Ok(Some(Entity { mark, reads, ids: rows.into_iter().map(|(_, key)| key).collect(), listed, calls }))
     }
 
     /// Makes one entity before a restart of all programs, and one after it. In between, `store` returns from its backup.
-    async fn through_restart(&self, store: Option<&str>) -> Result<bool, Stop> {
+    async fn through_restart(&self, store: Option<&str>, report: &mut Report) -> Result<bool, Stop> {
         self.begin().await?;
         let mut sequences = None;
         if let Some(mut server) = store.and_then(|store| self.lab.postgres(store)) {
@@ -291,6 +317,14 @@ impl Ordinary<'_> {
         let (state, new) = (self.snapshot().await?, self.create().await?);
         let mix_up = match lost.zip(new) {
             Some((lost, new)) => {
+                if lost.mark == new.mark
+                    && new.reads.iter().any(|read| lost.reads.contains(read))
+                    && self.accumulates
+                {
+                    report.not_judged(
+                        "a new entity gets the ID of the lost one, and no text tells them apart".to_owned(),
+                    );
+                }
                 self.mix_up(&lost, &new).await.map(|harm| self.watch.found(harm, Clues::default()))
             }
             None => None,
@@ -300,26 +334,45 @@ impl Ordinary<'_> {
         mix_up.map_or(Ok(is_served), Err)
     }
 
+    /// The harm if the answer to a `request` like the exchange `read` `is_wrong`, as the `words` say.
+    async fn misread(
+        &self,
+        (read, request): (usize, &HttpRequest),
+        words: &str,
+        is_wrong: impl Fn(&HttpResponse) -> bool,
+    ) -> Option<Harm> {
+        let (lab, name) = (self.lab, &self.lab.operations.names[read]);
+        let look = async || match lab.application.send(request).await {
+            Ok(response) if is_wrong(&response) => Err(()),
+            _ => Ok(()),
+        };
+        look().await.err()?;
+        self.watch.tell(timeline::Kind::Answer, "user", format!("sends {name}, and gets {words}"));
+        let has_expired = retry_until(lab.within * 8 / 3, look).await.is_ok();
+        Some(Harm {
+            has_expired,
+            ..harm(Damage::ReusedId, name, format!("{name} shows {words} with the same ID"))
+        })
+    }
+
     /// The worst way in which the `new` entity is taken for the `lost` one.
     async fn mix_up(&self, lost: &Entity, new: &Entity) -> Option<Harm> {
-        let (lab, mut all) = (self.lab, Vec::new());
-        for (read, request) in new.reads.iter().filter(|read| lost.reads.contains(read)) {
-            let Some(mark) = lost.mark.as_ref().filter(|_| lost.mark != new.mark) else { break };
-            let look = async || {
-                let answer = lab.application.send(request).await;
-                if answer.is_ok_and(|response| requests::shows(&response, mark)) { Err(()) } else { Ok(()) }
-            };
-            if look().await.is_err() {
-                let name = &lab.operations.names[*read];
-                self.watch.tell(
-                    timeline::Kind::Answer,
-                    "user",
-                    format!("reads its new entity, and gets \"{mark}\""),
-                );
-                let sentence =
-                    format!("{name} shows the lost entity in place of the new one with the same ID");
-                let has_expired = retry_until(lab.within * 8 / 3, look).await.is_ok();
-                all.push(Harm { has_expired, ..harm(Damage::ReusedId, name, sentence) });
+        const LOST: &str = "the lost entity in place of the new one";
+        let (mut all, reused) = (Vec::new(), &lost.ids & &new.ids);
+        if let Some((old, own)) = lost.mark.as_ref().zip(new.mark.as_ref()).filter(|(old, own)| old != own) {
+            for (read, request) in new.reads.iter().filter(|read| lost.reads.contains(read)) {
+                all.extend(self.misread((*read, request), LOST, |answer| requests::shows(answer, old)).await);
+            }
+            for (list, usual) in lost.listed.iter().filter(|(_, usual)| **usual > 0 && !reused.is_empty()) {
+                let read = (*list, &self.lab.exchange(*list).request);
+                // Without the ID, it is only a trace of what is lost.
+                let has_old = |answer: &_| {
+                    requests::shows(answer, old)
+                        && requests::given(answer).iter().any(|id| reused.contains(id))
+                };
+                all.extend(self.misread(read, LOST, has_old).await);
+                let words = "the new entity also in place of the lost one";
+                all.extend(self.misread(read, words, |answer| mentions(answer, own) > *usual).await);
             }
         }
         // A request that works only once is about the same entity both times.

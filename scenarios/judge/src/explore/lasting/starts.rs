@@ -14,7 +14,7 @@ use crate::lesson::Lesson;
 use crate::observe::Application;
 use crate::observe::step::{Kind, Step};
 use crate::observe::wire::{Moment, habit};
-use crate::{Company, Experiment, Shell, programs, requests, settings};
+use crate::{Company, Experiment, Shell, programs, settings};
 use invariants::effects::Damage;
 use invariants::outcomes::Lasting;
 use sim::control;
@@ -272,13 +272,12 @@ impl Interruption {
             programs::nodes().into_iter().filter(|node| !programs::is_up(*node)).for_each(programs::launch);
             let recording = application.record(shell, lesson.api).await;
             let recording = recording.map_err(|why| Skip::NeedsFreshRun(format!("afterwards, {why}")))?;
-            let mut errors = recording.server_errors().map(|one| (requests::kind(&one.request), one));
-            let Some((name, failed)) = errors.find(|(name, _)| !lesson.failing.contains(name)) else {
+            let Some((name, status)) = recording.failures().find(|one| !lesson.failing.contains(one)) else {
                 return Ok(hits);
             };
             let watch = Watch::new(&application, 0);
             hops.into_iter().for_each(|hop| watch.add(hop));
-            let sentence = format!("it starts again, but {name} gets status {}", failed.response.status);
+            let sentence = format!("it starts again, but {name} gets status {status}");
             Err(watch.found(harm(Damage::Fails, &name, sentence), watch.clues(None, Duration::ZERO)))
         };
         crate::secrets::record(match self.report(&accepted, result.await) {
@@ -338,7 +337,8 @@ impl Lab {
         if interruption.is_first {
             return Err(Skip::NeedsFreshRun("it must be the only experiment of its run".to_owned()));
         }
-        let example = self.examples().first().copied();
+        let lacks_role = |index: &usize| self.exchange(*index).path.iter().all(|step| step.from != *role);
+        let example = self.examples().into_iter().min_by_key(lacks_role);
         let exchange = example.ok_or_else(|| Skip::NeedsFreshRun("no request works".to_owned()))?;
         self.check_operations(self.operation_of(exchange).into_iter()).await?;
         let ordinary @ Ordinary { watch, .. } = &Ordinary::learn(self, exchange).await?;
@@ -374,11 +374,8 @@ impl Lab {
             return interruption.report(&self.accepted, Ok(Hits::default()));
         }
         // A restart alone may end a login.
-        ordinary.refusals.count(if ordinary.refusals.take_uncounted() {
-            Counted::None
-        } else {
-            Counted::All
-        });
+        let is_logged_out = ordinary.refusals.take_uncounted();
+        ordinary.refusals.count(if is_logged_out { Counted::None } else { Counted::All });
         prepare().await.map_err(Stop::into_skip)?;
         let result = async {
             let hits =
@@ -390,6 +387,12 @@ impl Lab {
             }
             Ok(hits)
         };
-        interruption.report(&self.accepted, result.await)
+        let mut report = interruption.report(&self.accepted, result.await)?;
+        if is_logged_out && report.trail.is_none() {
+            report.not_judged(
+                "it starts again, but ordinary requests are refused after any restart".to_owned(),
+            );
+        }
+        Ok(report)
     }
 }

@@ -41,7 +41,6 @@ pub(super) struct Watch<'a> {
     habits: RefCell<Option<BTreeSet<Habit>>>,
     /// By server, when it was last idle, and its CPU time then.
     idle: RefCell<BTreeMap<NodeIndex, [Duration; 2]>>,
-    has_seen_busy: Cell<bool>,
 }
 
 impl<'a> Watch<'a> {
@@ -50,20 +49,10 @@ impl<'a> Watch<'a> {
         let mut nodes = programs::nodes();
         nodes.retain(|node| programs::is_running(*node) && programs::kind(*node) != Some(Kind::Job));
         let (begun, calm) = (now().into(), now().into());
-        let (hops, habits, has_seen_busy) = Default::default();
+        let (hops, habits) = Default::default();
         let servers = nodes.iter().filter(|node| programs::kind(**node) == Some(Kind::Server));
         let idle = RefCell::new(servers.map(|node| (*node, [now(), control::cpu_time(*node)])).collect());
-        Self {
-            application,
-            nodes,
-            calls_max: CALLS_MAX + 20 * calls,
-            begun,
-            calm,
-            hops,
-            habits,
-            idle,
-            has_seen_busy,
-        }
+        Self { application, nodes, calls_max: CALLS_MAX + 20 * calls, begun, calm, hops, habits, idle }
     }
 
     /// From now on, programs may end with exit code 0, or stay busy, only if they have done so before.
@@ -95,11 +84,6 @@ impl<'a> Watch<'a> {
     /// The node that is in a loop without system calls. Each further one would cost a minute of CPU time.
     pub(super) fn endless(&self) -> Option<NodeIndex> {
         Some(self.exits().into_iter().find(|exit| exit.how == Ending::Endless)?.node)
-    }
-
-    /// Whether a program has spun by computing. That costs too much to be repeated.
-    pub(super) fn has_computed(&self) -> bool {
-        self.has_seen_busy.get() || self.endless().is_some()
     }
 
     /// The server that has been computing for longest, and that time.
@@ -222,7 +206,6 @@ impl<'a> Watch<'a> {
                 if let Some(node) = self.endless() {
                     return (node, Ending::Endless.to_string());
                 } else if let Some((_, node)) = self.busiest().filter(|(time, _)| *time > BUSY_MAX) {
-                    self.has_seen_busy.set(true);
                     return (
                         node,
                         format!("computes for {} s without a pause, and goes on", BUSY_MAX.as_secs()),
@@ -286,6 +269,10 @@ impl<'a> Watch<'a> {
         let (role, how, clues) = match started {
             Ok(()) => {
                 self.calm.set(now());
+                // A start may compute for long.
+                for (node, idle) in self.idle.borrow_mut().iter_mut() {
+                    *idle = [now(), control::cpu_time(*node)];
+                }
                 return Ok(());
             }
             Err(NoStart::Ends(exit, tries)) => {
