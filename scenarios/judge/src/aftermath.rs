@@ -1,15 +1,14 @@
 //! The aftermath of what stays, such as a release or a poisonous row: ordinary requests must work at once, after all connections
 //! were cut, and after all programs have restarted together.
 
-use crate::change::Kind;
-use crate::observe::{Application, now};
+use crate::clock::{first, now};
+use crate::observe::Application;
 use crate::programs::{self, Ending, Exit};
-use futures_util::future::{Either, select};
+use crate::service::Kind;
 use sim::control;
 use sim::history::NodeIndex;
 use sim::net::tap;
 use sim::time::{sleep, timeout};
-use std::pin::pin;
 use std::time::Duration;
 
 pub(crate) const TICK: Duration = Duration::from_millis(100);
@@ -74,12 +73,6 @@ pub(crate) enum NoStart {
     /// The last exit, and the number of tries.
     Ends(Exit, usize),
     Silent(String),
-}
-
-/// The output of whichever ends first.
-pub(crate) async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = T>) -> T {
-    let (Either::Left((output, _)) | Either::Right((output, _))) = select(pin!(one), pin!(other)).await;
-    output
 }
 
 impl Application {

@@ -25,11 +25,12 @@ mod statements;
 mod tables;
 mod trials;
 
-pub use finding::{Answer, Clues, Finding, Harm, News, Question, Stage, StageKind};
-pub use model::{Change, Container, Group, Hook, Kind, Requirement, SETTING, Unit, Update, Version};
+pub use crate::service::{Clues, Kind};
+pub use finding::{Answer, Finding, Harm, News, Question, Stage, StageKind};
+pub use model::{Change, Container, Group, Hook, Requirement, SETTING, Unit, Update, Version};
 pub use platform::{Disk, Platform, Status};
 
-use crate::Shell;
+use crate::observe::Shell;
 use sim::history::Fact;
 use sim::plan::Plan;
 use sim::stack::Deployment;
@@ -46,7 +47,10 @@ pub struct Users {
 
 /// The run that rehearses `change`. `system` has the nodes of all its versions.
 pub fn rehearsing(system: &Plan, change: &Change) -> Plan {
-    Plan { duration_ns: 8 * crate::RUN_NS, ..crate::scripted(system, (SETTING, change.to_setting())) }
+    Plan {
+        duration_ns: 8 * crate::settings::RUN_NS,
+        ..crate::settings::scripted(system, (SETTING, change.to_setting()))
+    }
 }
 
 /// Rehearses `change` on the current node, and records its [`News`]. `users` are those of the old and the new version.

@@ -30,16 +30,19 @@ mod unpromised;
 
 pub(crate) use lasting::Interruption;
 
-use crate::lesson::{Forgetting, Lesson};
-use crate::observe::Application;
+use crate::lesson::{Focus, Forgetting, Lesson};
 use crate::observe::operations::Operations;
+use crate::observe::{Application, Failure, Shell};
 use crate::rules::{self, Rules};
+use crate::settings;
 use crate::stores::Snapshot;
-use crate::{Failure, Focus, Shell, is_alias, settings};
+use crate::study::is_alias;
+use crate::timeline::Timelines;
 use invariants::effects::ALL_AIMS;
 use invariants::outcomes::{Comparison, Part, State};
 use list::{Kind, Listed};
 use rivals::Rivals;
+use serde::Deserialize;
 use sim::history::Fact;
 use sim::net::tap::{self, Stream};
 use sim::stack::{Deployment, Task};
@@ -224,7 +227,7 @@ impl Lab {
                 None => self.make_lasting(id).await,
             };
             let experiment = id.to_owned();
-            crate::secrets::record(match result {
+            record(match result {
                 Ok(json) => Fact::Compare { experiment, json },
                 Err(Skip::NeedsFreshRun(_)) if position > 0 => return,
                 Err(obstacle) => obstacle.fact(experiment),
@@ -353,4 +356,11 @@ impl Skip {
             }
         }
     }
+}
+
+/// Records what came of an experiment.
+fn record(fact: Fact) {
+    crate::secrets::record_with(fact, &|json| {
+        Comparison::deserialize(json).is_ok() && Timelines::deserialize(json).is_ok()
+    });
 }

@@ -114,6 +114,11 @@ fn short(text: &str) -> String {
     }
 }
 
+/// The first `letters` of `text`. A secret that is cut is concealed only before the ellipsis.
+pub(crate) fn cut(text: &str, letters: usize) -> String {
+    text.char_indices().nth(letters).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,6 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use users::Api;
 
+/// The setting with the [`Lesson`].
+pub(crate) const LEARNED: &str = "workload.learned";
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) struct Lesson {
@@ -36,8 +39,7 @@ pub(crate) struct Lesson {
 
 impl Lesson {
     pub(crate) fn teach(&self, plan: &mut sim::plan::Plan) {
-        plan.settings
-            .insert(crate::LEARNED.to_owned(), serde_json::to_string(self).expect("its keys are texts"));
+        plan.settings.insert(LEARNED.to_owned(), serde_json::to_string(self).expect("its keys are texts"));
     }
 }
 

@@ -14,8 +14,10 @@
 
 mod aftermath;
 pub mod change;
+mod clock;
 mod explore;
 mod fields;
+mod host;
 mod ids;
 mod lesson;
 mod load;
@@ -25,28 +27,32 @@ mod requests;
 mod rules;
 mod scripts;
 mod secrets;
+mod service;
 mod settings;
 mod stores;
+mod study;
 pub mod timeline;
 
 pub use explore::released::learned::{Aim, Learned};
 use explore::{Interruption, Lab};
 use invariants::effects::{AIMS, ALL_AIMS};
 pub use lesson::Focus;
-use lesson::Lesson;
+use lesson::{LEARNED, Lesson};
 pub use load::PAUSE;
 pub use observe::report::{self, Report};
-pub use scripts::{matching, recording_variables};
-use serde::{Deserialize, Serialize};
+pub use observe::{Failure, Shell};
+pub use scripts::matching;
+use serde::Serialize;
+pub use settings::{RUN_NS, recording_variables};
+use settings::{scripted, setting};
 use sim::history::Fact;
-use sim::plan::{Plan, Workload};
+use sim::plan::Plan;
 use sim::stack::{Client, Deployment, Task};
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
+use study::START;
+pub use study::{Company, Experiment, Study, is_alias};
 
-/// The setting with the [`Lesson`].
-const LEARNED: &str = "workload.learned";
 /// The value of `workload.learned` in the run that records a [`Study`].
 pub const NOW: &str = "now";
 /// Its value in such a run that ends with its [draft](Study::is_draft).
@@ -57,153 +63,13 @@ const SCREEN: &str = "screen";
 const REPORT: &str = "report";
 /// All of it in the run that only [starts](starting).
 const NOTHING: &str = "nothing";
-/// The ID of the experiment in which all replicas start at once.
-const START: &str = "start";
 /// The settings that a run reads only after its recording, if it [has the common start](has_common_start).
 pub const LATE_SETTINGS: [&str; 2] = [AIMS, LEARNED];
-/// The longest that a run may take in simulated time. It ends when its experiments are made.
-pub const RUN_NS: u64 = 6 * 3_600_000_000_000;
-
-/// Runs a line of `sh` as a program on the current node. An error has its last words.
-pub type Shell = Box<dyn Fn(String) -> Task<Result<(), String>> + Send>;
-
-/// What a recording shows, and what can be tried with it.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Study {
-    /// Each operation that writes, and what it leads to.
-    pub operations: Vec<(String, String)>,
-    /// The likeliest to show a bug come first.
-    pub experiments: Vec<Experiment>,
-    /// The roles that call each other for a request.
-    pub links: Vec<(String, String)>,
-    /// Those that do for a request of the steady load.
-    pub loaded: Vec<(String, String)>,
-    /// The roles that work for those requests. One may call nobody, and share a volume instead.
-    #[serde(default)]
-    pub working: Vec<String>,
-    /// What isn't judged, and why.
-    pub notes: Vec<String>,
-    /// What each operation leads to, as a file that a team can keep.
-    pub rules: String,
-    /// Whether `GET /` gets status 500.
-    pub is_home_broken: bool,
-    /// Whether it gets status 400, so that no visitor finds a page.
-    #[serde(default)]
-    pub is_home_refused: bool,
-    /// The queues whose workers stop to take jobs without faults, with the number of jobs that wait.
-    pub piles: BTreeMap<String, usize>,
-    /// By operation, how its job ends in an error without faults.
-    #[serde(default)]
-    pub failed_jobs: BTreeMap<String, String>,
-    lesson: Lesson,
-}
-
-impl Study {
-    /// Whether it has only what the recording shows. That is enough for experiments, but not for a steady load.
-    pub fn is_draft(&self) -> bool {
-        self.lesson.is_draft
-    }
-
-    /// Whether `role` keeps data that is judged.
-    pub fn is_store(&self, role: &str) -> bool {
-        self.lesson.steady.stores.contains(role)
-    }
-
-    /// Whether it has writes, and they or its reads can be sent again and again. Their effects needn't be countable.
-    pub fn has_repeatable_requests(&self) -> bool {
-        let steady = &self.lesson.steady;
-        !steady.writes.is_empty() || steady.last.is_some() && !steady.reads.is_empty()
-    }
-
-    /// Gives `plan` what later runs need to know.
-    pub fn teach(&self, plan: &mut Plan) {
-        self.lesson.teach(plan);
-    }
-}
-
-/// Some schedules or one fault, for one or two operations.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Experiment {
-    /// Its name in [`AIMS`] and in baselines.
-    pub id: String,
-    /// The IDs of the released questions that it replaces. One that ends in a colon stands for all that begin so.
-    pub aliases: Vec<String>,
-    /// Their sentences.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub former_sentences: Vec<String>,
-    /// The IDs of the experiments which show that its operations break the team's rules. They are made with it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub broken_rules: Vec<String>,
-    /// The experiment as a sentence.
-    pub question: String,
-    /// The role that its fault hits, and the one that it calls then.
-    pub roles: Vec<String>,
-    /// Whether it seldom shows what others don't.
-    pub is_rare: bool,
-    /// A digest of the steps of its operations. It changes with their statements and transactions.
-    pub steps: String,
-    /// The experiments that it may share a run with.
-    #[serde(default)]
-    pub company: Company,
-    /// About how many system calls it takes.
-    #[serde(default)]
-    pub cost: u64,
-    /// Equal for those that share their references if one follows the other.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub references: Option<usize>,
-}
-
-/// Which experiments share runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Company {
-    /// Races, and faults that end.
-    #[default]
-    Passing,
-    /// Those with an aftermath, which restarts all programs.
-    Lasting,
-    /// It needs the start of its run.
-    Alone,
-}
-
-/// Whether one of `aliases` stands for the released question `id`.
-pub fn is_alias(aliases: &[String], id: &str) -> bool {
-    aliases.iter().any(|alias| alias == id || alias.ends_with(':') && id.starts_with(alias))
-}
-
-/// Why there is no recording.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Failure {
-    /// Nothing says which requests the application takes.
-    NoDescription,
-    /// The system doesn't work, even without faults.
-    Down(String),
-    /// The team's command or file doesn't work.
-    Unusable(String),
-    /// The application accepts no login or no write of its description.
-    Refused(String),
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::NoDescription => {
-                "the service serves no OpenAPI description: name a file in `workload.description`"
-            }
-            Self::Down(why) | Self::Unusable(why) | Self::Refused(why) => why,
-        })
-    }
-}
-
-fn setting<'a>(plan: &'a Plan, name: &str) -> &'a str {
-    plan.settings.get(name).map_or("", |value| value.trim())
-}
 
 /// Whether `plan` names a command or a file with requests.
 pub fn has_recording(plan: &Plan) -> bool {
     let file = setting(plan, settings::DESCRIPTION);
-    !setting(plan, settings::TRAFFIC).is_empty() || settings::is_archive(file) || scripts::are_named_by(file)
+    !setting(plan, settings::TRAFFIC).is_empty() || host::is_archive(file) || scripts::are_named_by(file)
 }
 
 /// The Hurl files of `plan` and their uploads; none if one can't be used.
@@ -219,17 +85,6 @@ pub fn recording_files(plan: &Plan) -> Vec<std::path::PathBuf> {
 pub fn has_load(plan: &Plan) -> bool {
     let lesson = serde_json::from_str::<Lesson>(setting(plan, LEARNED));
     lesson.is_ok_and(|lesson| lesson.steady.writes.iter().any(|write| write.is_judged()))
-}
-
-/// A run of `system` without faults by the clock, which its users end.
-fn scripted(system: &Plan, (name, value): (&str, String)) -> Plan {
-    let workload = Workload { clients: 1, rate_per_s: 0.0, ..Workload::default() };
-    let mut plan =
-        Plan { duration_ns: RUN_NS, drain_ns: 1_000_000_000, workload, faults: Vec::new(), ..system.clone() };
-    plan.settings.retain(|name, _| name != AIMS && !name.ends_with("-during"));
-    plan.settings.insert(name.to_owned(), value);
-    plan.settings.insert(clients::PROTOCOL.to_owned(), clients::query::CLIENT.to_owned());
-    plan
 }
 
 /// The run that makes the experiments with these IDs.

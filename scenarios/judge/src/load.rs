@@ -5,12 +5,12 @@ mod poison;
 mod round;
 mod start_over;
 
+use crate::clock::now;
 use crate::lesson::{Lesson, Steady, Write};
 use crate::observe::brisk::successes;
 use crate::observe::recording::Exchange;
-use crate::observe::{Application, now};
+use crate::observe::{Application, Failure, Shell};
 use crate::requests::{self, Trace, vary};
-use crate::{Failure, Shell};
 use clients::restraint::{Restraint, SHED};
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Judge;

@@ -22,6 +22,7 @@ mod versions;
 mod walk;
 pub(crate) mod wire;
 
+use crate::clock::now;
 use crate::fields;
 use crate::requests::vary;
 use crate::stores::{self, Exempt, Snapshot, Stores};
@@ -29,12 +30,14 @@ use decode::{HttpRequest, HttpResponse};
 use front::{Address, Front};
 use futures_util::future::{Either, select};
 use invariants::outcomes::{Change, Entry, Part};
+use serde::{Deserialize, Serialize};
 use sim::history::NodeIndex;
 use sim::net::tap;
-use sim::stack::Deployment;
+use sim::stack::{Deployment, Task};
 use sim::time::{sleep, timeout};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
+use std::fmt;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -48,34 +51,38 @@ const PARKED_MAX: Duration = Duration::from_millis(500);
 /// The longest wait for a system that never gets quiet.
 const BUSY_MAX: Duration = Duration::from_secs(15);
 
-/// True time, which the tap uses too.
-pub(crate) fn now() -> Duration {
-    sim::control::now()
+/// Runs a line of `sh` as a program on the current node. An error has its last words.
+pub type Shell = Box<dyn Fn(String) -> Task<Result<(), String>> + Send>;
+
+/// Why there is no recording.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Failure {
+    /// Nothing says which requests the application takes.
+    NoDescription,
+    /// The system doesn't work, even without faults.
+    Down(String),
+    /// The team's command or file doesn't work.
+    Unusable(String),
+    /// The application accepts no login or no write of its description.
+    Refused(String),
 }
 
-pub(crate) fn now_ns() -> u64 {
-    u64::try_from(now().as_nanos()).unwrap_or(u64::MAX)
+impl fmt::Display for Failure {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::NoDescription => {
+                "the service serves no OpenAPI description: name a file in `workload.description`"
+            }
+            Self::Down(why) | Self::Unusable(why) | Self::Refused(why) => why,
+        })
+    }
 }
 
 /// The simulated CPU time of all programs so far, in µs. That is about the number of their system calls, and the same on all hosts.
 pub(crate) fn work_done() -> u64 {
     let nodes = (0..).map(NodeIndex).take(sim::control::node_names().len());
     u64::try_from(nodes.map(sim::control::cpu_time).sum::<Duration>().as_micros()).unwrap_or(u64::MAX)
-}
-
-/// Repeats `attempt` until it succeeds, for `within` at most.
-pub(crate) async fn retry_until<T, E>(
-    within: Duration,
-    mut attempt: impl AsyncFnMut() -> Result<T, E>,
-) -> Result<T, E> {
-    let (end, mut pause) = (now() + within, Duration::from_millis(500));
-    loop {
-        match attempt().await {
-            Err(_) if now() < end => sleep(pause.min(end - now())).await,
-            result => return result,
-        }
-        pause = (pause * 2).min(Duration::from_secs(16));
-    }
 }
 
 /// Counts a request as open, until it has its answer or its sender gives up.

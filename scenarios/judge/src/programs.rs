@@ -1,8 +1,8 @@
 //! The starts, logs and exits of programs. Whoever runs them reports it here, for aftermaths and
 //! for rehearsals of changes.
 
-use crate::change::{Clues, Kind};
-use crate::observe::{now, now_ns};
+use crate::clock::{now, now_ns};
+use crate::service::{Clues, Kind};
 use invariants::logs::{Lines, Repeated, Severity};
 use sim::control;
 use sim::history::NodeIndex;

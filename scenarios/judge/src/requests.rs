@@ -12,6 +12,7 @@ pub(crate) mod vary;
 
 pub(crate) use trace::Trace;
 
+use crate::fields::cut;
 use base64::Engine;
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::{Answer, Fields, HIDDEN_ERROR};
@@ -198,11 +199,6 @@ pub(crate) fn brief(response: &HttpResponse) -> String {
     let words = Vec::from_iter(text.split_whitespace().take(BRIEF_LETTERS)).join(" ");
     let words = words.strip_prefix(&format!("{} ", response.status)).unwrap_or(&words);
     format!("{} {}", status(response), cut(words, BRIEF_LETTERS)).trim_end().to_owned()
-}
-
-/// The first `letters` of `text`. A secret that is cut is concealed only before the ellipsis.
-pub(crate) fn cut(text: &str, letters: usize) -> String {
-    text.char_indices().nth(letters).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }
 
 /// What the oracle gets of an answer.

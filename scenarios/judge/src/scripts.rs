@@ -1,8 +1,8 @@
 //! Finds and reads the team's Hurl files. The setting names files, folders and patterns, one a line.
 #![expect(clippy::disallowed_methods, reason = "the files and their secrets are on the host")]
 
+use crate::host::{bytes_of, text_of};
 use crate::requests::hurl::{self, Entry};
-use crate::settings::{DESCRIPTION, bytes_of, is_secret_variable, text_of};
 use sim::text::quoted;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -101,16 +101,6 @@ pub(crate) fn read(setting: &str) -> Result<Vec<Script>, String> {
         common.and_then(|folder| path.strip_prefix(folder).ok()).unwrap_or(path).display().to_string()
     };
     paths.iter().map(|path| read_one(path, (paths.len() > 1).then(|| name(path)))).collect()
-}
-
-/// The variables that the Hurl files of `plan` take from the environment. A secret is known only by its check, as in a plan.
-pub fn recording_variables(plan: &sim::plan::Plan) -> BTreeMap<String, String> {
-    let scripts = read(plan.settings.get(DESCRIPTION).map_or("", |files| files.trim())).into_iter().flatten();
-    let checked = |(name, value): (String, String)| match is_secret_variable(&name) {
-        true => (name, sim::secrets::Value::new(value).check()),
-        false => (name, value),
-    };
-    scripts.flat_map(|script| script.variables).map(checked).collect()
 }
 
 fn read_one(file: &Path, name: Option<String>) -> Result<Script, String> {

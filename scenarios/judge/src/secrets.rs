@@ -1,8 +1,5 @@
 //! Keeps secrets out of experiments, and out of the JSON that a run records.
 
-use crate::timeline::Timelines;
-use invariants::outcomes::Comparison;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sim::history::Fact;
@@ -47,14 +44,9 @@ pub(crate) fn hide(name: &str, value: &str, is_password: bool) {
     });
 }
 
-/// Records what came of an experiment.
-pub(crate) fn record(fact: Fact) {
-    record_with(fact, &|json| Comparison::deserialize(json).is_ok() && Timelines::deserialize(json).is_ok());
-}
-
 /// The first `most` letters of `text`. The mask wouldn't know the start of a secret, so it comes first.
 pub(crate) fn cut(text: &str, most: usize) -> String {
-    crate::requests::cut(&with_mask(|mask| mask.conceal(text).into_owned()), most)
+    crate::fields::cut(&with_mask(|mask| mask.conceal(text).into_owned()), most)
 }
 
 /// Records a `fact` whose JSON is a `T`.
@@ -62,7 +54,8 @@ pub(crate) fn record_as<T: DeserializeOwned>(fact: Fact) {
     record_with(fact, &|json| T::deserialize(json).is_ok());
 }
 
-fn record_with(mut fact: Fact, is_valid: &dyn Fn(&Value) -> bool) {
+/// Records `fact` with its secrets masked, such that its JSON still `is_valid`.
+pub(crate) fn record_with(mut fact: Fact, is_valid: &dyn Fn(&Value) -> bool) {
     // The history would mask the text of the JSON, in which a password may be `null`, or end within an escape.
     let mask = with_mask(std::mem::take);
     match &mut fact {
@@ -157,12 +150,26 @@ fn conceal_keys(mask: &Mask, value: &mut Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::timeline::{Event, Kind};
+    use serde::{Deserialize, Serialize};
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(rename_all = "kebab-case")]
+    enum Kind {
+        Request,
+    }
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Event {
+        kind: Kind,
+        text: String,
+        at_ns: u64,
+        end: Option<u64>,
+    }
 
     #[test]
     fn no_password_changes_the_shape_of_json() {
         for password in ["null", "request", "kind", "0", "n", "Invented7\\", "Invented7\"pass9", "\":\""] {
-            let event = Event { kind: Kind::Request, text: password.to_owned(), ..Event::default() };
+            let event = Event { kind: Kind::Request, text: password.to_owned(), at_ns: 0, end: None };
             let (mut mask, mut json) = (Mask::default(), serde_json::to_string(&event).unwrap());
             mask.add("A", password, true);
             conceal_json(&mask, &mut json, &|json| Event::deserialize(json).is_ok());

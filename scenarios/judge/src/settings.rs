@@ -1,11 +1,14 @@
-//! What the plan says about the team's requests and rules.
+//! What the plan says about the team's requests and rules, and the plan of a run that sends them.
 
+use crate::host::{is_archive, is_secret_variable, text_of};
 use crate::rules::{self, Rules};
 use crate::scripts::{self, Script};
 use decode::{HttpRequest, HttpResponse};
+use invariants::effects::AIMS;
 use invariants::outcomes::{ACCEPT, accepting};
+use sim::plan::{Plan, Workload};
 use sim::stack::Deployment;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use users::{Account, Api};
 
@@ -13,6 +16,8 @@ pub(crate) const TRAFFIC: &str = "workload.traffic";
 pub(crate) const PREPARE: &str = "workload.prepare";
 pub(crate) const DESCRIPTION: &str = "workload.description";
 const RULES: &str = "workload.rules";
+/// The longest that a run may take in simulated time. It ends when its experiments are made.
+pub const RUN_NS: u64 = 6 * 3_600_000_000_000;
 /// The media types of what browsers load beside the application's answers.
 const ASSETS: [&str; 5] = ["image/", "font/", "text/css", "text/javascript", "application/javascript"];
 
@@ -89,22 +94,6 @@ pub(crate) fn within(deployment: &Deployment) -> Duration {
     deployment.duration("workload.effects-within")
 }
 
-pub(crate) fn is_archive(path: &str) -> bool {
-    path.to_lowercase().ends_with(".har")
-}
-
-#[expect(clippy::disallowed_methods, reason = "the team's file is on the host")]
-pub(crate) fn bytes_of(path: &str) -> Result<Vec<u8>, String> {
-    let max_bytes = if is_archive(path) { users::har::MAX_BYTES } else { users::MAX_DESCRIPTION_BYTES };
-    std::fs::File::open(path)
-        .and_then(|file| users::load(file, max_bytes))
-        .map_err(|error| format!("`{path}` can't be read: {error}"))
-}
-
-pub(crate) fn text_of(path: &str) -> Result<String, String> {
-    Ok(sim::encoding::decode(&bytes_of(path)?).0.trim_start_matches('\u{feff}').to_owned())
-}
-
 /// The team's Hurl files.
 pub(crate) fn scripts(deployment: &Deployment) -> Result<Vec<Script>, String> {
     scripts::read(deployment.setting(DESCRIPTION))
@@ -175,10 +164,29 @@ fn accepted_in(rules: &str) -> BTreeSet<String> {
     accepted
 }
 
-/// Whether the variable `name` of a Hurl file is a secret, whatever its value.
-#[expect(clippy::disallowed_methods, reason = "secrets come from the host's environment")]
-pub(crate) fn is_secret_variable(name: &str) -> bool {
-    !sim::secrets::is_harmless(name, "0") || std::env::var(format!("HURL_SECRET_{name}")).is_ok()
+pub(crate) fn setting<'a>(plan: &'a Plan, name: &str) -> &'a str {
+    plan.settings.get(name).map_or("", |value| value.trim())
+}
+
+/// A run of `system` without faults by the clock, which its users end.
+pub(crate) fn scripted(system: &Plan, (name, value): (&str, String)) -> Plan {
+    let workload = Workload { clients: 1, rate_per_s: 0.0, ..Workload::default() };
+    let mut plan =
+        Plan { duration_ns: RUN_NS, drain_ns: 1_000_000_000, workload, faults: Vec::new(), ..system.clone() };
+    plan.settings.retain(|name, _| name != AIMS && !name.ends_with("-during"));
+    plan.settings.insert(name.to_owned(), value);
+    plan.settings.insert(clients::PROTOCOL.to_owned(), clients::query::CLIENT.to_owned());
+    plan
+}
+
+/// The variables that the Hurl files of `plan` take from the environment. A secret is known only by its check, as in a plan.
+pub fn recording_variables(plan: &Plan) -> BTreeMap<String, String> {
+    let scripts = scripts::read(setting(plan, DESCRIPTION)).into_iter().flatten();
+    let checked = |(name, value): (String, String)| match is_secret_variable(&name) {
+        true => (name, sim::secrets::Value::new(value).check()),
+        false => (name, value),
+    };
+    scripts.flat_map(|script| script.variables).map(checked).collect()
 }
 
 #[cfg(test)]

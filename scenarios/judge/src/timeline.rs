@@ -15,7 +15,7 @@ pub struct Timelines {
     pub trail: Option<Trail>,
     /// Set for a race.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub focus: Option<crate::Focus>,
+    pub focus: Option<crate::lesson::Focus>,
 }
 
 /// How a cause that stays has spread, and what it has left.
@@ -29,7 +29,7 @@ pub struct Trail {
     /// What happened, in order.
     pub hops: Vec<Hop>,
     /// What the failing program has logged.
-    pub clues: crate::change::Clues,
+    pub clues: crate::service::Clues,
     /// The rows, messages and files that the poison has written.
     pub left: Vec<Leftover>,
     /// The number of replicas of the failing role that have ended, and of all.

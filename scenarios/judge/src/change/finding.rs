@@ -1,6 +1,7 @@
 //! What a rehearsal records in its history, and which of its findings fail.
 
 use super::{Change, Requirement, Unit};
+use crate::service::Clues;
 use serde::{Deserialize, Serialize};
 
 /// What goes wrong.
@@ -84,20 +85,6 @@ pub struct Stage {
     pub when: String,
     /// Whether this team's rollout can get there.
     pub is_reached: bool,
-}
-
-/// What programs say about a failure.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", default)]
-pub struct Clues {
-    /// The error of a database, or else of the log.
-    pub error: Option<String>,
-    /// The statement that fails or waits.
-    pub statement: Option<String>,
-    /// The role that fails.
-    pub role: Option<String>,
-    /// Its last lines.
-    pub log: Vec<String>,
 }
 
 /// What goes wrong in one stage.

@@ -4,7 +4,7 @@
 use super::migrations::Migration;
 use super::statements::{STATEMENTS_MAX, Statement};
 use super::{Clues, Finding, Harm, Question, Version};
-use crate::observe::now;
+use crate::clock::now;
 use clients::query::Store;
 use decode::{Protocol, Verb};
 use serde::Deserialize;

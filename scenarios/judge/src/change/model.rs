@@ -1,5 +1,6 @@
 //! A change as a plan has it: the services of both versions, and how each is replaced.
 
+use crate::service::Kind;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,21 +17,6 @@ pub enum Version {
     New,
     /// A copy of the old one. What fails when this is rolled out isn't due to the change.
     Control,
-}
-
-/// What a service is. Where nothing else orders them, they start in this order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Kind {
-    /// A known product that keeps data.
-    Store,
-    /// It runs to its end, as a migration does.
-    Job,
-    /// A server or worker of the application.
-    #[default]
-    Server,
-    /// A known product that passes requests on.
-    Proxy,
 }
 
 /// How a service gets its new version.

@@ -1,7 +1,7 @@
 //! Compares what a stage gives with what each version gives alone. It knows no names.
 
 use super::{Clues, Harm};
-use crate::requests::cut;
+use crate::fields::cut;
 use invariants::outcomes::Fields;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,7 +7,7 @@ use super::script::{Script, adds_row};
 use super::trials::Act;
 use super::{Kind, Stage, Version, tables};
 use crate::aftermath::{Phase, Programs, RECOVERY};
-use crate::observe::now;
+use crate::clock::now;
 use crate::observe::recording::Exchange;
 use crate::observe::step::Kind as StepKind;
 use crate::requests;

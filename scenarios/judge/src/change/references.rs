@@ -117,7 +117,7 @@ impl Book {
         }
         let mut by_words = BTreeMap::<String, Vec<String>>::new();
         for (name, words) in operations {
-            by_words.entry(crate::requests::cut(&words.join("; "), 200)).or_default().push(name);
+            by_words.entry(crate::fields::cut(&words.join("; "), 200)).or_default().push(name);
         }
         by_words.into_iter().map(|(words, names)| format!("{}: {words}", names.join(", "))).collect()
     }

@@ -10,7 +10,8 @@ use super::{
     Answer, Change, Finding, Harm, Kind, News, Platform, Question, StageKind, Unit, Update, Users, Version,
 };
 use super::{migrations, tables, tell};
-use crate::{Failure, Shell, settings};
+use crate::observe::{Failure, Shell};
+use crate::settings;
 use Version::{New, Old};
 use std::collections::BTreeSet;
 use std::rc::Rc;

@@ -3,7 +3,8 @@
 use super::statements::{Statement, Statements};
 use super::{Change, Clues, Disk, Group, Kind, Platform, Unit, Version};
 use crate::aftermath::Programs;
-use crate::observe::{Application, now};
+use crate::clock::now;
+use crate::observe::Application;
 use crate::programs::{self, Ending};
 use clients::query::{Language, Store};
 use sim::history::NodeIndex;

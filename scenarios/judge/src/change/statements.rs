@@ -109,6 +109,6 @@ impl Statement {
     /// Its text on one line, without lines of comments.
     pub(super) fn text(&self) -> String {
         let lines = self.call.text.lines().filter(|line| !line.trim_start().starts_with("--"));
-        crate::requests::cut(&Vec::from_iter(lines.flat_map(str::split_whitespace)).join(" "), 300)
+        crate::fields::cut(&Vec::from_iter(lines.flat_map(str::split_whitespace)).join(" "), 300)
     }
 }

@@ -5,10 +5,10 @@ use super::rivals::rows;
 use super::scene::{Actor, Order, Scene, is_right};
 use super::schedule::{Hold, SLACK};
 use super::{Lab, Skip};
+use crate::clock::{now, retry_until};
 use crate::observe::operations::Operation;
 use crate::observe::step::{Kind, Step, site};
 use crate::observe::wire::Moment;
-use crate::observe::{now, retry_until};
 use decode::HttpResponse;
 use invariants::outcomes::{
     Answer, Circumstance, Comparison, Delivery, Disturbance, Outcome, Reference, Schedule, Trial,

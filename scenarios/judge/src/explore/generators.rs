@@ -98,7 +98,7 @@ impl Lab {
             earlier.extend(scene.changes().await?);
             scene.settle().await;
         }
-        let body = requests::cut(&String::from_utf8_lossy(&request.body), QUOTED_MOST);
+        let body = crate::fields::cut(&String::from_utf8_lossy(&request.body), QUOTED_MOST);
         let story = vec![format!("the request has unusual text, {body}, and gets {}", answer.words())];
         Ok(Comparison { story, ..self.judge_under(scene, Circumstance::Text, answer, earlier).await? })
     }

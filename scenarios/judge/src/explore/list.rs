@@ -10,10 +10,10 @@ use super::circumstances::Prelude;
 use super::generators::{BURST, TEXTS, later_amounts};
 use super::rivals::{Rivals, texts};
 use super::strikes::Fault;
-use crate::Experiment;
 use crate::observe::operations::Operation;
 use crate::observe::step::{Kind as StepKind, Step};
 use crate::requests::{self, vary};
+use crate::study::Experiment;
 use invariants::outcomes::Change;
 use pairs::Profile;
 use std::cell::RefCell;
@@ -351,8 +351,8 @@ impl Lister<'_> {
         if has_replicas && lab.lesson.start.values().any(|rows| *rows > 0) && self.is_first("start") {
             let start = self.add(Kind::Start, 0, "", "");
             (start.id, start.question) =
-                (crate::START.to_owned(), "all replicas start at the same time".to_owned());
-            start.company = crate::Company::Alone;
+                (crate::study::START.to_owned(), "all replicas start at the same time".to_owned());
+            start.company = crate::study::Company::Alone;
         }
     }
 }

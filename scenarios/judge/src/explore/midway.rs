@@ -3,7 +3,7 @@
 use super::scene::{APART, Actor, Scene, is_right, shown};
 use super::schedule::Hold;
 use super::{Lab, Skip};
-use crate::observe::now;
+use crate::clock::now;
 use crate::observe::step::{Address, Step, site};
 use crate::observe::wire::{Held, Moment};
 use crate::requests::Trace;

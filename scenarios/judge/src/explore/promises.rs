@@ -2,11 +2,12 @@
 
 use super::Lab;
 use super::list::{self, Kind, Listed};
+use crate::observe::Failure;
 use crate::observe::operations::{Operation, Operations};
 use crate::observe::recording::Exchange;
 use crate::requests::{self, vary};
 use crate::rules::{self, Rule};
-use crate::{Experiment, Failure, is_alias};
+use crate::study::{Experiment, is_alias};
 use invariants::effects::{AIMS, Judge};
 use invariants::outcomes::Part;
 use serde_json::Value;

@@ -4,7 +4,7 @@ use super::exact::{Remembered, in_branch};
 use super::scene::{Order, Scene, is_right, letter};
 use super::schedule::Hold;
 use super::{Lab, Skip, released};
-use crate::Focus;
+use crate::lesson::Focus;
 use crate::observe::operations::Access;
 use crate::observe::step::{Address, Kind, Step, site};
 use crate::observe::wire::Moment;

@@ -7,7 +7,7 @@ mod questions;
 pub(super) use questions::add_aliases;
 
 use super::Lab;
-use crate::Failure;
+use crate::observe::Failure;
 use crate::observe::operations::Operation;
 use crate::requests::RUN;
 use std::collections::BTreeSet;

@@ -1,7 +1,8 @@
 //! What the run without faults says to the person who writes a recording.
 
 use super::Lab;
-use crate::{Company, Report, Study};
+use crate::observe::report::Report;
+use crate::study::{Company, Study};
 
 impl Lab {
     pub(crate) async fn report(&self, mut study: Study) -> Report {

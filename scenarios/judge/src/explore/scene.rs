@@ -1,38 +1,32 @@
 //! A scene: some requests, the state in which they are sent, and what each serial order makes of them.
 
+mod jobs;
+mod outcome;
+mod references;
+
 use super::exact::Volatile;
 use super::{Lab, PAUSES, Skip};
+use crate::clock::{first, now};
 use crate::observe::recording::Exchange;
-use crate::observe::step::{Kind, Step};
+use crate::observe::step::Step;
 use crate::observe::wire::Moment;
-use crate::observe::{now, retry_until};
-use crate::requests::{self, Trace, vary};
+use crate::requests::{self, Trace};
 use crate::stores::Snapshot;
 use decode::{HttpRequest, HttpResponse};
-use futures_util::future::{Either, select};
-use invariants::outcomes::{Answer, Change, Comparison, Entry, Outcome, Part, Reference, Sequel, Trial};
+use invariants::outcomes::{Change, Comparison, Entry, Part, Reference, Sequel};
 use sim::net::tap;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
-use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 /// The least time between two repeats of a reference, so that times in whole seconds differ.
 pub(super) const APART: Duration = Duration::from_millis(1100);
-/// How long each call waits in a slow repeat, so that measured durations differ.
-const SLOW: Duration = Duration::from_millis(30);
-/// How long no step must happen until the work of a request is over: without a job, and beyond the longest pause of one.
-const QUIET: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(300)];
 /// How long no step must happen before a restore.
 const AFTER_READS: Duration = Duration::from_millis(100);
-/// The longest that a worker may rest between two jobs.
-const REST_MAX: Duration = Duration::from_secs(7);
 /// The most later reads of a scene.
 const READS_MAX: usize = 2;
-/// The longest value of an answer that may be a number, such as that of an invoice. A token is longer.
-const NUMBER_MAX: usize = 15;
 
 /// A request of a scene.
 #[derive(Clone, PartialEq)]
@@ -196,14 +190,6 @@ impl<'a> Scene<'a> {
         self.usual.durations[actor].max(self.usual.durations[if self.are_equal() { 0 } else { actor }])
     }
 
-    pub(super) fn last_state(&self) -> Rc<Snapshot> {
-        self.last_state.borrow().clone()
-    }
-
-    pub(super) fn has_jobs(&self) -> bool {
-        (0..self.actors.len()).any(|actor| self.recorded(actor).has_job())
-    }
-
     /// Puts its state back, and fills the caches that its actors must invalidate.
     pub(super) async fn begin(&self) -> Result<(), Skip> {
         let Lab { application, operations, pause, .. } = self.lab;
@@ -249,338 +235,6 @@ impl<'a> Scene<'a> {
         Some(response)
     }
 
-    /// What the oracle gets of an answer to one of its actors.
-    pub(super) fn answer(&self, response: Option<&HttpResponse>) -> Answer {
-        let mut answer = requests::answer(response);
-        let sent = Vec::from_iter(self.actors.iter().flat_map(|actor| vary::values(&actor.request)));
-        let values = response.filter(|_| self.actors.len() == 2).into_iter().flat_map(requests::values);
-        let is_number = |(path, value): &(String, String)| {
-            answer.shape.contains(path)
-                && value.len() <= NUMBER_MAX
-                && value.contains(|letter: char| letter.is_ascii_digit())
-                && sent.iter().all(|(_, own)| own != value)
-        };
-        answer.numbers = values.filter_map(|(path, value)| Some((path, value?))).filter(is_number).collect();
-        answer
-    }
-
-    /// How long no step must happen until the work of all actors is over.
-    pub(super) fn quiet(&self) -> Duration {
-        let pauses =
-            (0..self.actors.len()).map(|actor| self.recorded(actor)).filter(|recorded| recorded.has_job());
-        pauses
-            .map(|recorded| recorded.longest_pause + self.lab.application.poll + QUIET[1])
-            .max()
-            .unwrap_or(QUIET[0])
-    }
-
-    /// Lets all jobs run, and waits for their end.
-    pub(super) async fn settle(&self) {
-        self.lab.application.unpark();
-        self.lab.application.until_quiet(self.quiet()).await;
-    }
-
-    /// The same for one undisturbed request, whose steps begin at `sent`. No work follows once it has made all its recorded writes and
-    /// no other, or if it is refused without any.
-    async fn settle_after(&self, actor: usize, sent: usize, response: Option<&HttpResponse>) {
-        let Lab { application, operations, .. } = self.lab;
-        let writes = |steps: &[Step]| {
-            let own =
-                steps.iter().filter(|step| (step.is_write || step.is_http()) && !operations.is_routine(step));
-            let mut keys = Vec::from_iter(own.map(|step| step.key.clone()));
-            keys.sort();
-            keys
-        };
-        let is_refused = response.is_some_and(|response| (400..500).contains(&response.status));
-        let due = if is_refused && self.recorded(actor).response.status < 400 {
-            Vec::new()
-        } else {
-            writes(&self.recorded(actor).path)
-        };
-        // In another state, a worker that polls may find more to do.
-        let poll = if sent == 0 && self.is_in_recorded_state(actor) || due.is_empty() {
-            Duration::ZERO
-        } else {
-            application.poll
-        };
-        let is_seen = application.wire.borrow().undecodable.is_empty();
-        application.unpark();
-        application
-            .until_complete([QUIET[1] + poll, self.quiet()], sent, |steps| is_seen && writes(steps) == due)
-            .await;
-    }
-
-    /// Waits for a job that is still in its queue. The recording doesn't show how long a worker rests before it takes the next.
-    async fn drain(&self) -> Result<(), Skip> {
-        let recorded = (0..self.actors.len()).map(|actor| self.recorded(actor));
-        let steps = recorded.flat_map(|exchange| exchange.path.iter().map(move |step| (exchange, step)));
-        let takes = Vec::from_iter(steps.filter(|(_, step)| step.kind == Kind::Take && !step.is_sql));
-        if takes.is_empty() {
-            return Ok(());
-        }
-        let now = self.now().await?;
-        let rows = |state: &Snapshot, name: &String| state.get(name).map_or(0, |table| table.rows.len());
-        let waits = |(exchange, take): &(&Exchange, &Step)| {
-            take.targets(&now).iter().any(|name| rows(&now, name) > rows(&exchange.after, name))
-        };
-        if takes.iter().any(waits) {
-            self.lab.application.until_quiet(REST_MAX).await;
-        }
-        Ok(())
-    }
-
-    /// Lets workers wait, and the steps that only jobs take. So no job overtakes its request.
-    pub(super) fn park(&self) {
-        let steps = || (0..self.actors.len()).flat_map(|actor| &self.recorded(actor).path);
-        let is_awaited = |key: &String| steps().any(|step| !step.is_background && step.key == *key);
-        self.lab
-            .application
-            .park(steps().map(|step| step.key.clone()).filter(|key| !is_awaited(key)).collect());
-    }
-
-    /// All that has changed since it began.
-    pub(super) async fn changes(&self) -> Result<Vec<Entry>, Skip> {
-        Ok(self.lab.application.entries(&self.state, &self.now().await?))
-    }
-
-    /// The same, with the keys that expire.
-    pub(super) async fn effects(&self) -> Result<Vec<Entry>, Skip> {
-        let (application, now) = (&self.lab.application, Rc::new(self.now().await?));
-        self.last_state.replace(now.clone());
-        let mut entries = application.entries(&self.state, &now);
-        let mut expiring = application.expiring(&self.state, &now);
-        if let Some(volatile) = &self.exact {
-            entries.iter_mut().chain(&mut expiring).for_each(|entry| volatile.mask(entry));
-            application.wire.borrow_mut().recorder.changes(&entries);
-        }
-        Ok([entries, expiring].concat())
-    }
-
-    async fn now(&self) -> Result<Snapshot, Skip> {
-        let application = &self.lab.application;
-        if self.is_limited.get() {
-            return Err(Skip::RateLimited);
-        }
-        retry_until(self.lab.within, async || application.snapshot(false).await)
-            .await
-            .map_err(Skip::NeedsFreshRun)
-    }
-
-    /// What its reads show now.
-    pub(super) async fn read(&self) -> Vec<Entry> {
-        let mut entries = Vec::new();
-        for read in &self.reads {
-            let request = &self.lab.operations.exchanges[*read].request;
-            let traced = self
-                .trace
-                .as_ref()
-                .filter(|_| self.actors.len() == 1)
-                .map(|trace| trace.borrow().apply(request));
-            let answer = self.lab.application.send(traced.as_ref().unwrap_or(request)).await.ok();
-            entries.push(shown(&self.lab.operations.names[*read], answer.as_ref()));
-        }
-        self.lab.application.wire.borrow_mut().recorder.reads(&entries);
-        entries
-    }
-
-    /// The outcome once it `is_right`, or after `within`. A stale read gets longer, which outlasts the usual TTL of five minutes.
-    pub(super) async fn outcome(
-        &self,
-        answers: Vec<Option<Answer>>,
-        within: Duration,
-        with_reads: bool,
-        is_right: impl Fn(&Outcome) -> bool,
-    ) -> Result<Outcome, Skip> {
-        let with = |entries| {
-            let outcome = Outcome { answers: answers.clone(), entries };
-            if is_right(&outcome) { Ok(outcome) } else { Err(Ok(outcome)) }
-        };
-        let stored = retry_until(within, async || with(self.effects().await.map_err(Err)?)).await;
-        let within = if stored.is_ok() { within * 8 / 3 } else { Duration::ZERO };
-        let stored = stored.or_else(|wrong| wrong)?;
-        if !with_reads || self.reads.is_empty() {
-            return Ok(stored);
-        }
-        retry_until(within, async || with([stored.entries.clone(), self.read().await].concat()))
-            .await
-            .or_else(|wrong| wrong)
-    }
-
-    /// The outcome of `order` without faults.
-    pub(super) async fn serial(&mut self, order: &Order) -> Result<Outcome, Skip> {
-        let answers = self.send_in_order(order).await?;
-        self.outcome(answers, Duration::ZERO, true, |_| true).await
-    }
-
-    async fn send_in_order(&mut self, order: &Order) -> Result<Vec<Option<Answer>>, Skip> {
-        self.begin().await?;
-        let (application, mut answers) = (&self.lab.application, vec![None; self.actors.len()]);
-        for (position, actor) in order.actors.iter().copied().enumerate() {
-            self.park();
-            let (begun, sent, response, answered) =
-                (now(), application.logged(), self.send(actor).await, application.logged());
-            self.usual.durations[actor] = self.usual.durations[actor].max(now() - begun);
-            if !order.defers_jobs || position + 1 == order.actors.len() {
-                match order.defers_jobs {
-                    true => self.settle().await,
-                    false => self.settle_after(actor, sent, response.as_ref()).await,
-                }
-                self.drain().await?;
-            }
-            if position == 0 && !order.defers_jobs {
-                self.check(actor, response.as_ref())?;
-                self.usual.paths[actor] = application.path(sent, answered);
-            } else if position == 1 && !order.defers_jobs {
-                self.usual.later_paths[actor] = application.path(sent, answered);
-            }
-            answers[actor] = Some(self.answer(response.as_ref()));
-        }
-        self.usual.failing.extend(application.failed_jobs().into_iter().map(|job| job.role));
-        Ok(answers)
-    }
-
-    /// Checks that an actor that comes first works in this state.
-    fn check(&self, actor: usize, response: Option<&HttpResponse>) -> Result<(), Skip> {
-        let recorded = self.recorded(actor);
-        let (found, usual) = (requests::answer(response), requests::answer(Some(&recorded.response)));
-        let is_in_recorded_state = self.is_in_recorded_state(actor);
-        match found.status {
-            Some(429) => Err(Skip::RateLimited),
-            _ if found.status == usual.status
-                && (found.shape.is_subset(&usual.shape)
-                    || usual.shape.is_subset(&found.shape) && found.shape.len() > 2) =>
-            {
-                Ok(())
-            }
-            // As a PUT that made a row updates it now.
-            Some(200..300)
-                if !is_in_recorded_state
-                    && matches!(usual.status, Some(200..300))
-                    && found.status != usual.status =>
-            {
-                Ok(())
-            }
-            _ if !is_in_recorded_state => {
-                Err(Skip::NotApplicable("the requests never work in the same state".to_owned()))
-            }
-            _ => Err(Skip::NeedsFreshRun(elsewhere(&format!(
-                "it gets {}",
-                response.map_or("no answer".to_owned(), requests::brief)
-            )))),
-        }
-    }
-
-    /// Adds a repeat to the reference of `order`. One that `lasts` is slow, and is read only after that time.
-    pub(super) async fn record_reference(
-        &mut self,
-        order: &Order,
-        lasts: Option<Duration>,
-    ) -> Result<(), Skip> {
-        let known = self.references.iter().position(|(other, ..)| other == order);
-        if self.exact.is_none() {
-            sleep(known.map_or(Duration::ZERO, |at| (self.references[at].2 + APART).saturating_sub(now())))
-                .await;
-        }
-        let outcome = match lasts {
-            _ if self.exact.is_some() => self.serial_in_branch(order).await?,
-            None => self.serial(order).await?,
-            Some(time) => {
-                let undelayed = self.usual.durations.clone();
-                let answers = delayed(self.lab, |_| SLOW, self.send_in_order(order)).await?;
-                self.usual.durations = undelayed;
-                sleep(time + SLOW).await;
-                self.settle().await;
-                self.outcome(answers, Duration::ZERO, true, |_| true).await?
-            }
-        };
-        let at = known.unwrap_or_else(|| {
-            let reference = Reference { order: order.words(self.actors.len()), repeats: Vec::new() };
-            self.references.push((order.clone(), reference, now()));
-            self.references.len() - 1
-        });
-        self.references[at].1.repeats.push(outcome);
-        self.references[at].2 = now();
-        Ok(())
-    }
-
-    /// Repeats the references after an outcome that differs, and adds those of `orders`. So whatever only time has changed
-    /// differs between them too, also in the time that the outcome `took`.
-    pub(super) async fn complete(&mut self, orders: &[Order], took: Duration) -> Result<(), Skip> {
-        let known = Vec::from_iter(self.references.iter().map(|(order, ..)| order.clone()));
-        for order in orders.iter().filter(|order| !known.contains(order)) {
-            self.record_reference(order, None).await?;
-        }
-        for order in Vec::from_iter(self.references.iter().map(|(order, ..)| order.clone())) {
-            let is_fresh = |(slow, at): &(Order, Duration)| {
-                *slow == order && took.is_zero() && now().as_secs() / 60 == at.as_secs() / 60
-            };
-            if !self.slowed.iter().any(is_fresh) {
-                self.record_reference(&order, Some(took)).await?;
-                self.slowed.push((order, now()));
-            }
-        }
-        Ok(())
-    }
-
-    /// The first repeat of `order`.
-    pub(super) fn reference(&self, order: &Order) -> Option<&Outcome> {
-        self.repeats(order).first()
-    }
-
-    pub(super) fn repeats(&self, order: &Order) -> &[Outcome] {
-        self.references.iter().find(|(other, ..)| other == order).map_or(&[], |(_, one, _)| &one.repeats)
-    }
-
-    /// The number of its outgoing calls.
-    pub(super) fn calls(&self, order: &Order) -> usize {
-        let entries = self.reference(order).into_iter().flat_map(|outcome| &outcome.entries);
-        entries.filter(|entry| matches!(entry.part, Part::Call(_))).count()
-    }
-
-    /// Takes the reference of `order` away.
-    pub(super) fn discard(&mut self, order: &Order) {
-        self.references.retain(|(other, ..)| other != order);
-    }
-
-    /// The status of `actor` in the first repeat of `order`.
-    pub(super) fn status(&self, order: &Order, actor: usize) -> Option<u16> {
-        self.reference(order)?.answers[actor].as_ref()?.status
-    }
-
-    /// `observed` with the references of orders whose number of requests `is_wanted`.
-    pub(super) fn trial(&self, observed: &Outcome, is_wanted: impl Fn(usize) -> bool) -> Trial {
-        let wanted = self.references.iter().filter(|(order, ..)| is_wanted(order.actors.len()));
-        let mut references = Vec::from_iter(wanted.map(|(_, reference, _)| reference.clone()));
-        if self.are_equal() {
-            let mut mirrored = references.clone();
-            mirrored
-                .iter_mut()
-                .flat_map(|reference| &mut reference.repeats)
-                .for_each(|repeat| repeat.answers.reverse());
-            references.iter_mut().chain(&mut mirrored).for_each(|reference| {
-                reference.order = reference
-                    .order
-                    .replace("A, then B", "one after the other")
-                    .replace("A alone", "one alone")
-            });
-            references.append(&mut mirrored);
-        }
-        let mut observed = observed.clone();
-        observed.entries.retain(|entry| !self.is_unrepeated(&entry.part));
-        Trial { observed, references }
-    }
-
-    /// Whether its one request has changed the table `part` in the recording, but in no reference. A program remembers that it
-    /// has done that work, and rightly does it again after a restart.
-    fn is_unrepeated(&self, part: &Part) -> bool {
-        let has = |entries: &[Entry]| entries.iter().any(|entry| entry.part == *part);
-        let repeats = self.repeats(&Order::of(&[0]));
-        matches!((part, &self.actors[..], repeats), (Part::Table(_), [_], [_, ..]))
-            && self.is_in_recorded_state(0)
-            && has(&self.recorded(0).entries)
-            && !self.references.iter().flat_map(|(_, one, _)| &one.repeats).any(|repeat| has(&repeat.entries))
-    }
-
     /// Whether `actor` is a recorded request in its recorded state.
     pub(super) fn is_in_recorded_state(&self, actor: usize) -> bool {
         let recorded = self.recorded(actor);
@@ -609,7 +263,7 @@ pub(super) async fn delayed<T>(
             }
         }
     };
-    let (Either::Left((result, _)) | Either::Right((result, _))) = select(pin!(work), pin!(releasing)).await;
+    let result = first(work, releasing).await;
     application.clear_trap().into_iter().for_each(|held| tap::release(held.stream));
     result
 }

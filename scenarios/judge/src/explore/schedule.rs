@@ -2,7 +2,7 @@
 
 use super::Lab;
 use super::scene::{Scene, delayed};
-use crate::observe::now;
+use crate::clock::now;
 use crate::observe::step::{Address, Kind, Step};
 use crate::observe::wire::{Held, Moment};
 use decode::HttpResponse;

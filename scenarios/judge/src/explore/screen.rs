@@ -3,7 +3,7 @@
 use super::Lab;
 use super::scene::Scene;
 use super::strikes::AWAY;
-use crate::observe::now;
+use crate::clock::now;
 use crate::observe::operations::Operations;
 use crate::observe::step::Step;
 use crate::observe::wire::{Held, Moment};

@@ -2,7 +2,7 @@
 
 use super::scene::{Actor, Order, Scene, Usual};
 use super::{Lab, Skip};
-use crate::observe::now;
+use crate::clock::now;
 use crate::observe::recorder::Attempt;
 use invariants::outcomes::Reference;
 use std::time::Duration;

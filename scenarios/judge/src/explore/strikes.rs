@@ -1,7 +1,7 @@
 //! The faults that can hit a step, and how each is carried out.
 
 use super::Lab;
-use crate::observe::now;
+use crate::clock::now;
 use crate::observe::step::Step;
 use crate::observe::wire::{Held, Moment};
 use sim::control;

@@ -3,11 +3,12 @@
 use super::list::{self, Kind, Listed};
 use super::rivals::Rivals;
 use super::{Lab, Skip};
+use crate::clock::now;
 use crate::lesson::{Lesson, Steady};
+use crate::observe::Failure;
 use crate::observe::idle::START;
-use crate::observe::now;
 use crate::observe::operations::{Operation, Operations};
-use crate::{Experiment, Failure, Study};
+use crate::study::{Experiment, Study};
 use decode::QueueCommand;
 use invariants::effects::Damage;
 use invariants::outcomes::accepting;

@@ -3,10 +3,10 @@
 use super::rivals::texts;
 use super::scene::{Actor, Order, Scene};
 use super::{Lab, Skip};
-use crate::Study;
 use crate::observe::operations::Operation;
 use crate::requests::vary;
 use crate::rules::{Count, Rule};
+use crate::study::Study;
 use invariants::effects::Damage;
 use invariants::outcomes::{Change, Entry, Part, accepting};
 use sim::history::Limit;

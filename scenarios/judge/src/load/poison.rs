@@ -47,7 +47,7 @@ pub(super) async fn send(load: Rc<Load>) {
 }
 
 fn quoted(Request { method, target, body, .. }: &Request) -> String {
-    requests::cut(format!("{method} {target} {}", String::from_utf8_lossy(body)).trim(), QUOTED_MOST)
+    fields::cut(format!("{method} {target} {}", String::from_utf8_lossy(body)).trim(), QUOTED_MOST)
 }
 
 /// The requests of a scenario: method, path and body on each line.

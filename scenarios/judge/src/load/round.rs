@@ -1,10 +1,10 @@
 //! A round: the writes whose effects are judged together, once the system is quiet.
 
 use super::{Load, PAUSE};
+use crate::clock::{now, retry_until};
 use crate::lesson::Write;
 use crate::observe::idle::START;
 use crate::observe::step::Step;
-use crate::observe::{now, retry_until};
 use crate::requests::{self, Trace};
 use crate::rules::infer::is_word;
 use crate::rules::{self, Count, Rule};

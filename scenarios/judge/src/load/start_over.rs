@@ -2,8 +2,8 @@
 //! thing from an outage.
 
 use super::Load;
+use crate::clock::now;
 use crate::lesson::Write;
-use crate::observe::now;
 use crate::requests::{self, Trace, vary};
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::HIDDEN_ERROR;

@@ -2,9 +2,10 @@
 
 use super::idle::{RETRY, START};
 use super::recording::{Exchange, Recorder, Recording};
-use super::{Application, now};
+use super::{Application, Failure, Shell};
+use crate::clock::now;
 use crate::lesson::{Lesson, Spot, Steady};
-use crate::{Failure, Shell, requests};
+use crate::requests;
 use decode::{HttpRequest, HttpResponse};
 use sim::time::sleep;
 use std::time::Duration;

@@ -58,7 +58,7 @@ impl Localhost {
 
     /// The next request of `command`; `None` once it has ended well.
     pub(super) async fn next(&mut self, command: &mut Running) -> Result<Option<Asked>, String> {
-        let begun = super::now();
+        let begun = crate::clock::now();
         let next = timeout(command.left, async {
             match select(pin!(self.requests.recv()), &mut command.task).await {
                 Either::Left((asked, _)) => Ok(asked),
@@ -66,7 +66,7 @@ impl Localhost {
             }
         })
         .await;
-        command.left = command.left.saturating_sub(super::now() - begun);
+        command.left = command.left.saturating_sub(crate::clock::now() - begun);
         next.unwrap_or_else(|_| Err("it doesn't end within two minutes".to_owned()))
     }
 }

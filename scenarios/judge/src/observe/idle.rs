@@ -1,7 +1,8 @@
 //! Watches the system without requests, to tell their work from polls, heartbeats and health checks.
 
+use super::Application;
 use super::step::{Kind, Step};
-use super::{Application, now};
+use crate::clock::now;
 use crate::stores::{self, Snapshot};
 use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry};

@@ -1,8 +1,9 @@
 //! Finds the jobs that end in an error. No answer tells of them, only the worker's log.
 
+use super::Application;
 use super::step::{Kind, Step};
 use super::wire::Wire;
-use super::{Application, now_ns};
+use crate::clock::now_ns;
 use invariants::logs::{Lines, Repeated, Severity};
 use sim::history::NodeIndex;
 use sim::plan::NodePlan;

@@ -96,7 +96,7 @@ pub(crate) struct Recorder {
     scripts: BTreeMap<String, String>,
     count: u64,
     /// That of the experiment's result.
-    pub(crate) focus: Option<crate::Focus>,
+    pub(crate) focus: Option<crate::lesson::Focus>,
 }
 
 fn digest<'a>(entries: impl Iterator<Item = &'a Entry>) -> u64 {

@@ -1,11 +1,12 @@
 //! Sends the requests of Hurl files, and answers those for the mailbox.
 
 use super::recording::{Label, Line, Recorder};
-use super::{Application, now};
+use super::{Application, Failure};
+use crate::clock::now;
 use crate::requests::hurl::{Callback, Cause, Entry, Served, Session};
 use crate::requests::{self, mail};
 use crate::scripts::Script;
-use crate::{Failure, secrets, settings};
+use crate::{secrets, settings};
 use decode::{HttpRequest, HttpResponse};
 use sim::text::counted;
 use sim::time::sleep;
@@ -47,7 +48,7 @@ impl Recorder<'_> {
     pub(super) async fn of_scripts(&mut self) -> Result<(), Failure> {
         let scripts = settings::scripts(&self.application.deployment).map_err(Failure::Unusable)?;
         for (name, value) in scripts.iter().flat_map(|script| &script.variables) {
-            let is_secret = settings::is_secret_variable(name);
+            let is_secret = crate::host::is_secret_variable(name);
             secrets::hide(name, value, is_secret);
             if is_secret {
                 secrets::declare(name, value);

@@ -78,3 +78,54 @@ impl Usual {
         });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::stores::tests::table;
+    use invariants::outcomes::Part;
+
+    fn timer() -> Step {
+        Step { is_write: true, is_unasked: true, key: "timer".into(), ..Step::of_sqlite("app", "", "", 0) }
+    }
+
+    fn update(name: &str, paths: &[&str]) -> Entry {
+        let fields = Vec::from_iter(paths.iter().map(|path| ((*path).to_owned(), None)));
+        Entry {
+            part: Part::Table(name.into()),
+            change: Change::Updated("1".into()),
+            before: fields.clone(),
+            fields,
+        }
+    }
+
+    /// What stays of `entry` if `step` has written its table. Requests update only `users.name`.
+    fn kept(step: Step, entry: Entry) -> Option<Entry> {
+        let usual =
+            Usual { keys: ["job".into()].into(), columns: [("users".into(), ["name".into()].into())].into() };
+        let (catalogue, mut entries, mut wire) =
+            (table(entry.part.name(), &[]), vec![entry], Wire::default());
+        wire.steps.push(step);
+        usual.drop_timed(&mut entries, &wire, &catalogue);
+        entries.pop()
+    }
+
+    #[test]
+    fn drops_what_only_a_timer_changes() {
+        assert_eq!(kept(timer(), update("stats", &["count"])), None);
+        assert_eq!(kept(timer(), update("users", &["seen"])), None);
+    }
+
+    #[test]
+    fn keeps_the_columns_that_requests_update() {
+        let paths = ["name", "name.first", "name[0]", "seen"];
+        assert_eq!(kept(timer(), update("users", &paths)), Some(update("users", &paths[..3])));
+    }
+
+    #[test]
+    fn keeps_the_writes_of_requests_and_known_jobs() {
+        for step in [Step { is_unasked: false, ..timer() }, Step { key: "job".into(), ..timer() }] {
+            assert_eq!(kept(step, update("stats", &["count"])), Some(update("stats", &["count"])));
+        }
+    }
+}

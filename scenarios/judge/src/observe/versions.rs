@@ -1,8 +1,7 @@
 //! What an application needs when its programs and disks are replaced within a run.
 
-use super::Application;
 use super::recording::{Exchange, Recording};
-use crate::Shell;
+use super::{Application, Shell};
 use crate::requests::{self, Trace};
 use decode::HttpRequest;
 use std::time::Duration;

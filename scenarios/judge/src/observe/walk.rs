@@ -2,9 +2,9 @@
 //!
 //! Operations share their things where they can, since requests for one thing are those that race.
 
-use super::Application;
 use super::recording::{Label, Recorder};
-use crate::{Failure, settings};
+use super::{Application, Failure};
+use crate::settings;
 use decode::{HttpRequest, HttpResponse};
 use futures_util::future::{Either, select};
 use serde_json::Value;

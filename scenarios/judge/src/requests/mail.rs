@@ -67,7 +67,7 @@ impl Mail {
     fn in_mailpit(&self, id: usize) -> Value {
         let person = |address: &String| json!({"Name": "", "Address": address});
         let to = Vec::from_iter(self.to.iter().map(person));
-        let snippet = super::cut(&Vec::from_iter(self.text.split_whitespace()).join(" "), 200);
+        let snippet = crate::fields::cut(&Vec::from_iter(self.text.split_whitespace()).join(" "), 200);
         json!({"ID": id.to_string(), "From": person(&self.from), "To": to, "Subject": self.subject, "Snippet": snippet, "Text": self.text, "HTML": self.html})
     }
 

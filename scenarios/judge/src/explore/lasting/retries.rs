@@ -2,7 +2,7 @@
 
 use super::poison::Client;
 use super::{Habit, Stop, harm};
-use crate::observe::now;
+use crate::clock::now;
 use crate::observe::step::Step;
 use crate::requests::damage::Poison;
 use invariants::effects::Damage;

@@ -3,14 +3,14 @@
 use super::ordinary::Ordinary;
 use super::{Kind, Listed, Report, Stop, harm, harm_in};
 use crate::aftermath::{Phase, RECOVERY};
-use crate::change::{Clues, Kind as Program};
+use crate::clock::retry_until;
 use crate::explore::rivals::is_new_row;
 use crate::explore::scene::Actor;
 use crate::explore::strikes::{AWAY, OUTAGE};
 use crate::explore::{Lab, Skip};
-use crate::observe::retry_until;
 use crate::observe::step::{Kind as StepKind, Step};
 use crate::requests::{self, Trace, vary};
+use crate::service::{Clues, Kind as Program};
 use crate::{programs, stores, timeline};
 use clients::query::{Language, Store};
 use decode::{HttpRequest, HttpResponse};

@@ -6,15 +6,17 @@ use super::ordinary::Ordinary;
 use super::refusals::Counted;
 use super::watch::Watch;
 use super::{Memory, Report, Stop, digest, harm, harm_in};
-use crate::aftermath::{Phase, RECOVERY, first};
-use crate::change::Kind as Program;
+use crate::aftermath::{Phase, RECOVERY};
+use crate::clock::first;
 use crate::explore::strikes::AWAY;
 use crate::explore::{Lab, Skip};
 use crate::lesson::Lesson;
-use crate::observe::Application;
 use crate::observe::step::{Kind, Step};
 use crate::observe::wire::{Moment, habit};
-use crate::{Company, Experiment, Shell, programs, settings};
+use crate::observe::{Application, Shell};
+use crate::service::Kind as Program;
+use crate::study::{Company, Experiment};
+use crate::{programs, settings};
 use invariants::effects::Damage;
 use invariants::outcomes::Lasting;
 use sim::control;
@@ -204,7 +206,7 @@ impl Interruption {
                     hits.add(step, *repeat, is_whole)
                 }
             });
-            let holding = async { Ok(application.held(Duration::from_nanos(crate::RUN_NS)).await) };
+            let holding = async { Ok(application.held(Duration::from_nanos(settings::RUN_NS)).await) };
             let held = first(holding, async { watch.start(Some(&self.role)).await.map(|()| None) }).await;
             application.clear_trap();
             let held = match held {
@@ -280,7 +282,7 @@ impl Interruption {
             let sentence = format!("it starts again, but {name} gets status {status}");
             Err(watch.found(harm(Damage::Fails, &name, sentence), watch.clues(None, Duration::ZERO)))
         };
-        crate::secrets::record(match self.report(&accepted, result.await) {
+        crate::explore::record(match self.report(&accepted, result.await) {
             Ok(report) => Fact::Compare { experiment: self.id(), json: report.json() },
             Err(skip) => skip.fact(self.id()),
         });

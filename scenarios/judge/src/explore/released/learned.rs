@@ -1,7 +1,8 @@
 //! The Rust types of 0.6.0, as views of a [`Study`].
 
 use crate::explore::strikes::Fault;
-use crate::{Experiment, LEARNED, Study};
+use crate::lesson::LEARNED;
+use crate::study::{Experiment, Study};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -93,7 +94,8 @@ impl Learned {
             let has_fault = !roles.is_empty() && kind != "burst";
             Aim { id, question, operation, roles, has_fault, failure: None, rank }
         };
-        let passing = self.study.experiments.iter().filter(|one| one.company == crate::Company::Passing);
+        let passing =
+            self.study.experiments.iter().filter(|one| one.company == crate::study::Company::Passing);
         passing.cloned().map(aim).collect()
     }
 }

@@ -4,7 +4,7 @@
 //! named afterwards by the tables that it has changed.
 
 use super::{Held, Moment, Wire, habit};
-use crate::observe::now_ns;
+use crate::clock::now_ns;
 use crate::observe::recorder::Access;
 use crate::observe::step::{Kind, Step};
 use crate::stores::files::{self, Id};

@@ -1,9 +1,9 @@
 //! Whether the job of an ordinary request is done as in its references.
 
 use super::{LOOK, Ordinary, Sent, Witness};
+use crate::clock::now;
 use crate::explore::lasting::refusals::Refusal;
 use crate::explore::lasting::{Stop, harm};
-use crate::observe::now;
 use crate::observe::step::{Kind, Step};
 use crate::stores::{self, Snapshot};
 use invariants::effects::Damage;

@@ -1,0 +1,23 @@
+//! Reads the team's files and environment on the host.
+
+pub(crate) fn is_archive(path: &str) -> bool {
+    path.to_lowercase().ends_with(".har")
+}
+
+#[expect(clippy::disallowed_methods, reason = "the team's file is on the host")]
+pub(crate) fn bytes_of(path: &str) -> Result<Vec<u8>, String> {
+    let max_bytes = if is_archive(path) { users::har::MAX_BYTES } else { users::MAX_DESCRIPTION_BYTES };
+    std::fs::File::open(path)
+        .and_then(|file| users::load(file, max_bytes))
+        .map_err(|error| format!("`{path}` can't be read: {error}"))
+}
+
+pub(crate) fn text_of(path: &str) -> Result<String, String> {
+    Ok(sim::encoding::decode(&bytes_of(path)?).0.trim_start_matches('\u{feff}').to_owned())
+}
+
+/// Whether the variable `name` of a Hurl file is a secret, whatever its value.
+#[expect(clippy::disallowed_methods, reason = "secrets come from the host's environment")]
+pub(crate) fn is_secret_variable(name: &str) -> bool {
+    !sim::secrets::is_harmless(name, "0") || std::env::var(format!("HURL_SECRET_{name}")).is_ok()
+}

@@ -1,0 +1,113 @@
+//! What a recording shows, and the experiments that it allows.
+
+use crate::lesson::Lesson;
+use serde::{Deserialize, Serialize};
+use sim::plan::Plan;
+use std::collections::BTreeMap;
+
+/// The ID of the experiment in which all replicas start at once.
+pub(crate) const START: &str = "start";
+
+/// What a recording shows, and what can be tried with it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Study {
+    /// Each operation that writes, and what it leads to.
+    pub operations: Vec<(String, String)>,
+    /// The likeliest to show a bug come first.
+    pub experiments: Vec<Experiment>,
+    /// The roles that call each other for a request.
+    pub links: Vec<(String, String)>,
+    /// Those that do for a request of the steady load.
+    pub loaded: Vec<(String, String)>,
+    /// The roles that work for those requests. One may call nobody, and share a volume instead.
+    #[serde(default)]
+    pub working: Vec<String>,
+    /// What isn't judged, and why.
+    pub notes: Vec<String>,
+    /// What each operation leads to, as a file that a team can keep.
+    pub rules: String,
+    /// Whether `GET /` gets status 500.
+    pub is_home_broken: bool,
+    /// Whether it gets status 400, so that no visitor finds a page.
+    #[serde(default)]
+    pub is_home_refused: bool,
+    /// The queues whose workers stop to take jobs without faults, with the number of jobs that wait.
+    pub piles: BTreeMap<String, usize>,
+    /// By operation, how its job ends in an error without faults.
+    #[serde(default)]
+    pub failed_jobs: BTreeMap<String, String>,
+    pub(crate) lesson: Lesson,
+}
+
+impl Study {
+    /// Whether it has only what the recording shows. That is enough for experiments, but not for a steady load.
+    pub fn is_draft(&self) -> bool {
+        self.lesson.is_draft
+    }
+
+    /// Whether `role` keeps data that is judged.
+    pub fn is_store(&self, role: &str) -> bool {
+        self.lesson.steady.stores.contains(role)
+    }
+
+    /// Whether it has writes, and they or its reads can be sent again and again. Their effects needn't be countable.
+    pub fn has_repeatable_requests(&self) -> bool {
+        let steady = &self.lesson.steady;
+        !steady.writes.is_empty() || steady.last.is_some() && !steady.reads.is_empty()
+    }
+
+    /// Gives `plan` what later runs need to know.
+    pub fn teach(&self, plan: &mut Plan) {
+        self.lesson.teach(plan);
+    }
+}
+
+/// Some schedules or one fault, for one or two operations.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Experiment {
+    /// Its name in [`AIMS`](invariants::effects::AIMS) and in baselines.
+    pub id: String,
+    /// The IDs of the released questions that it replaces. One that ends in a colon stands for all that begin so.
+    pub aliases: Vec<String>,
+    /// Their sentences.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_sentences: Vec<String>,
+    /// The IDs of the experiments which show that its operations break the team's rules. They are made with it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub broken_rules: Vec<String>,
+    /// The experiment as a sentence.
+    pub question: String,
+    /// The role that its fault hits, and the one that it calls then.
+    pub roles: Vec<String>,
+    /// Whether it seldom shows what others don't.
+    pub is_rare: bool,
+    /// A digest of the steps of its operations. It changes with their statements and transactions.
+    pub steps: String,
+    /// The experiments that it may share a run with.
+    #[serde(default)]
+    pub company: Company,
+    /// About how many system calls it takes.
+    #[serde(default)]
+    pub cost: u64,
+    /// Equal for those that share their references if one follows the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub references: Option<usize>,
+}
+
+/// Which experiments share runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Company {
+    /// Races, and faults that end.
+    #[default]
+    Passing,
+    /// Those with an aftermath, which restarts all programs.
+    Lasting,
+    /// It needs the start of its run.
+    Alone,
+}
+
+/// Whether one of `aliases` stands for the released question `id`.
+pub fn is_alias(aliases: &[String], id: &str) -> bool {
+    aliases.iter().any(|alias| alias == id || alias.ends_with(':') && id.starts_with(alias))
+}
