@@ -238,12 +238,13 @@ impl Work<'_> {
                 return Err(Leave::ForLines);
             }
             // Confirmations may leave time for more.
-            let is_late = self.system.is_late();
+            let (is_late, must_yield) = (self.system.is_late(), self.system.studied.pace.are_lines_waiting());
+            let has_time = |job: &Job| !is_late && (!must_yield || matches!(job, Job::Aimed(_)));
             // A run that is under way may confirm the same cause.
             let confirming = Vec::from_iter(state.confirming.values());
             let waits =
                 |job: &Job| matches!(job, Job::Confirm(_, one) if aimed::has_causes_of(one, &confirming));
-            let next = state.jobs.iter().position(|job| !waits(job) && (!is_late || job.confirms()));
+            let next = state.jobs.iter().position(|job| !waits(job) && (has_time(job) || job.confirms()));
             if let Some(job) = next.and_then(|at| state.jobs.remove(at)) {
                 if let Job::Confirm(index, answer) = &job {
                     state.confirming.insert(*index, Answer::clone(answer));

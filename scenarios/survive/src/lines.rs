@@ -97,6 +97,7 @@ impl System<'_> {
         self.studied.pace.tell("a job starts the system with probes, to find the lines of code …");
         let watched = self.watch(&[], ordered);
         *self.studied.watched.lock().unwrap_or_else(PoisonError::into_inner) = watched;
+        self.studied.pace.end_lines();
     }
 
     /// Gives that run its experiments, if there is one.

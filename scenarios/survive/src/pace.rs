@@ -70,6 +70,16 @@ impl Pace {
         (lines + confirmations / u32::try_from(jobs.max(1)).unwrap_or(1)).min(self.limit / 2)
     }
 
+    /// Whether the run for lines waits for the last answers.
+    pub(crate) fn are_lines_waiting(&self) -> bool {
+        lock(&self.needs).is_starting
+    }
+
+    /// From now on it is too late for another start.
+    pub(crate) fn end_lines(&self) {
+        lock(&self.needs).is_starting = false;
+    }
+
     fn needs_lines(&self) -> bool {
         let needs = lock(&self.needs);
         self.wants_lines && !(needs.confirmations + needs.lines).is_zero()
@@ -78,7 +88,10 @@ impl Pace {
     /// Whether one of several `jobs` should turn to the lines, with this time `left`. That is a little before all would have to stop.
     fn are_lines_due(&self, left: Duration, jobs: usize) -> bool {
         let Needs { start, is_starting, .. } = *lock(&self.needs);
-        jobs > 1 && !is_starting && self.needs_lines() && left <= self.reserved(jobs) + start / 8
+        jobs > 1
+            && !is_starting
+            && self.needs_lines()
+            && (start..=self.reserved(jobs) + start / 8).contains(&left)
     }
 
     /// Takes note of how long a start with its recording `took`.
@@ -188,11 +201,12 @@ mod tests {
     fn while_one_job_starts_for_the_lines_the_others_ask_on() {
         let (seconds, pace) = (Duration::from_secs, Pace::new(Some(Duration::from_secs(600)), true, None));
         pace.has_started(seconds(80));
-        assert!(!pace.are_lines_due(seconds(1), 2), "nothing has failed");
+        assert!(!pace.are_lines_due(seconds(100), 2), "nothing has failed");
         pace.reserve_lines(seconds(40));
-        let due = [(131, 2), (130, 2), (130, 1)].map(|(left, jobs)| pace.are_lines_due(seconds(left), jobs));
-        assert_eq!((due, pace.reserved(2)), ([false, true, false], seconds(120)));
+        let due = [(131, 2), (130, 2), (130, 1), (79, 2)]
+            .map(|(left, jobs)| pace.are_lines_due(seconds(left), jobs));
+        assert_eq!((due, pace.reserved(2)), ([false, true, false, false], seconds(120)));
         lock(&pace.needs).is_starting = true;
-        assert_eq!((pace.are_lines_due(seconds(1), 2), pace.reserved(2)), (false, seconds(20)));
+        assert_eq!((pace.are_lines_due(seconds(100), 2), pace.reserved(2)), (false, seconds(20)));
     }
 }

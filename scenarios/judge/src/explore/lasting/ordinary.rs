@@ -487,6 +487,24 @@ impl<'a> Ordinary<'a> {
         Ok(self.serves(&seen?))
     }
 
+    /// Judges the operation at each of several replicas. A retry at another would hide one that stays broken.
+    pub(super) async fn at_each_replica(&self, recovery: Duration) -> Result<(), Stop> {
+        let (application, recorded) = (&self.lab.application, self.lab.exchange(self.exchange));
+        let Some(own) = self.witnesses.iter().find(|one| one.exchange == self.exchange) else {
+            return Ok(());
+        };
+        for replica in application.replicas(recorded.server.as_ref()).into_iter().flatten() {
+            self.restore(&recorded.before).await?;
+            application.front.pinned.replace(Some(replica));
+            match self.ask(own, &mut Trace::default(), Some(recovery)).await {
+                // It may end at its broken connection, or lose a job with it.
+                Err(Stop::Harm(found)) if found.harm.damage != Damage::Fails => self.watch.revive().await?,
+                seen => _ = seen?,
+            }
+        }
+        Ok(())
+    }
+
     fn serves(&self, seen: &[Seen]) -> bool {
         let mut all = self.witnesses.iter().zip(seen);
         all.all(|(witness, seen)| witness.exchange != self.exchange || matches!(seen, Seen::Served(_)))

@@ -93,8 +93,8 @@ impl Client<'_> {
     }
 }
 
-/// The most `tries` that the `timers` don't explain, and their role. A timer's count varies, so only many periods in a row tell.
+/// The most `tries` that the `timers` don't explain, and their role. A timer may fire twice as often in another period.
 fn beyond(tries: Tries, timers: &Tries) -> Option<(usize, String)> {
-    let more = |(kind, count): (_, usize)| (count.saturating_sub(*timers.get(&kind).unwrap_or(&0)), kind);
+    let more = |(kind, count): (_, usize)| (count.saturating_sub(2 * timers.get(&kind).unwrap_or(&0)), kind);
     tries.into_iter().map(more).filter(|(count, _)| *count > 0).map(|(count, (role, _))| (count, role)).max()
 }

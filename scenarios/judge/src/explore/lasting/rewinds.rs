@@ -17,6 +17,7 @@ use decode::{HttpRequest, HttpResponse};
 use futures_util::future::join;
 use invariants::effects::Damage;
 use invariants::outcomes::{Circumstance, Comparison, Entry, Harm, Lasting};
+use serde_json::Value;
 use sim::history::Fact;
 use sim::net::tap::{self, Stream};
 use sim::time::sleep;
@@ -58,6 +59,14 @@ struct Entity {
 
 fn mentions(response: &HttpResponse, mark: &str) -> usize {
     String::from_utf8_lossy(&response.body).to_lowercase().matches(&mark.to_lowercase()).count()
+}
+
+/// Whether one object in `json` has both `mark` and one of `ids`.
+fn has_item(json: &Value, mark: &str, ids: &BTreeSet<String>) -> bool {
+    let members = || json.as_object().into_iter().flat_map(|object| object.values());
+    members().filter_map(Value::as_str).any(|text| text.contains(mark))
+        && members().any(|member| ids.contains(member.to_string().trim_matches('"')))
+        || members().chain(json.as_array().into_iter().flatten()).any(|inner| has_item(inner, mark, ids))
 }
 
 async fn ask(server: &mut Store, query: &str) -> Result<String, Skip> {
@@ -200,13 +209,10 @@ impl Lab {
             ));
             sleep(AWAY).await;
             ordinary.settle(exchange).await?;
-            // A retry at another replica would hide one that stays read-only.
-            let mut is_served = false;
-            for replica in self.application.replicas(self.exchange(exchange).server.as_ref()) {
-                self.application.front.pinned.replace(replica);
-                // That outlasts the usual lifetime of five minutes of a pooled connection.
-                is_served |= ordinary.recovers(self.within * 8 / 3, &[]).await?;
-            }
+            // That outlasts the usual lifetime of five minutes of a pooled connection.
+            let recovery = self.within * 8 / 3;
+            let is_served = ordinary.recovers(recovery, &[]).await?;
+            ordinary.at_each_replica(recovery).await?;
             Ok(is_served)
         };
         report.conclude(result.await)?;
@@ -366,9 +372,8 @@ impl Ordinary<'_> {
             for (list, usual) in lost.listed.iter().filter(|(_, usual)| **usual > 0 && !reused.is_empty()) {
                 let read = (*list, &self.lab.exchange(*list).request);
                 // Without the ID, it is only a trace of what is lost.
-                let has_old = |answer: &_| {
-                    requests::shows(answer, old)
-                        && requests::given(answer).iter().any(|id| reused.contains(id))
+                let has_old = |answer: &HttpResponse| {
+                    has_item(&serde_json::from_slice(&answer.body).unwrap_or_default(), old, &reused)
                 };
                 all.extend(self.misread(read, LOST, has_old).await);
                 let words = "the new entity also in place of the lost one";
@@ -385,5 +390,20 @@ impl Ordinary<'_> {
             }
         }
         all.into_iter().min_by_key(|harm| (harm.damage, harm.has_expired))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_lost_text_counts_only_beside_its_id() {
+        let has = |list| has_item(&list, "old", &["1".to_owned()].into());
+        assert!(
+            has(json!({"items": [{"id": 1, "title": "old"}]})) && has(json!([{"id": "1", "title": "old"}]))
+        );
+        assert!(!has(json!({"page": 1, "items": [{"id": 1, "title": "new"}], "recent": ["old"]})));
     }
 }

@@ -104,9 +104,9 @@ impl Ordinary<'_> {
             && (!left.is_disjoint(&self.lab.operations.queues) || is_ignored())
     }
 
-    /// Whether `job` has ended in an error before its usual work, and no damaged entity of its own explains that.
+    /// Whether `job` has ended in an error before its usual work, and no damaged update of its entity explains that.
     fn is_dropped(&self, exchange: usize, job: &Job, usual: &Job) -> bool {
-        let shares_entity = self.shares_entity(exchange);
+        let shares_entity = !self.accumulates && self.shares_entity(exchange);
         self.judges_errors.get()
             && job.queueing.is_superset(&usual.queueing)
             && !job.work.is_superset(&usual.work)
