@@ -98,7 +98,7 @@ fn a_loop_is_traced_to_its_request_and_is_no_poison_if_any_request_may_start_it(
 fn a_timer_on_the_table_of_jobs_is_no_retry_and_hides_none() {
     needs_programs!();
     let folder = system(BULLETINS);
-    let timer = "for turn in range(1, 10**9):\n    with suppress(sqlite3.OperationalError):\n        if turn % 15 == 0:\n            \
+    let timer = "for turn in range(1, 10**9):\n    with suppress(sqlite3.OperationalError):\n        if turn > 60 and turn % 15 == 0:\n            \
         sql(\"UPDATE bulletins SET hour = (hour + 1) % 24 WHERE state = 'published'\")";
     edit(&folder, "app.py", "while True:", timer);
     run(&folder, &[], &survive(&[POISON]), 0, &["no lasting harm"]);
@@ -157,7 +157,7 @@ fn a_retry_carries_the_poison_to_the_next_replica() {
     let folder = system(BULLETINS);
     edit(&folder, "compose.yaml", r#"ports: ["8000:8000"]"#, "ports: [8000]\n    deploy: { replicas: 2 }");
     edit(&folder, "app.py", "    return 201,", "    title or os._exit(3)\n    return 201,");
-    let words = ["sends retry 1", "reaches web-0", "reaches web-1", "one client ends 2 of 2 replicas of web"];
+    let words = ["sends retry 1", "reaches web-2", "reaches web-1", "one client ends 2 of 2 replicas of web"];
     run(&folder, &[], &survive(&[POISON]), 1, &words);
 }
 

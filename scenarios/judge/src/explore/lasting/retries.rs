@@ -27,7 +27,9 @@ impl Client<'_> {
     /// Watches a period without poison: a timer may use the queue of the operation's job, or complain.
     pub(super) async fn learn_timers(&self) -> Result<(), Stop> {
         let begun = now();
+        self.ordinary.watch.forget_habits();
         self.timers.replace(self.period().await?);
+        self.ordinary.watch.learn_habits();
         let patterns = self.ordinary.complaints(begun).into_iter().map(|line| line.pattern);
         self.ordinary.lab.lasting.complaints.borrow_mut().get_or_insert_default().extend(patterns);
         Ok(())

@@ -65,6 +65,10 @@ impl<'a> Watch<'a> {
             .retain(|node, [_, used]| control::cpu_time(*node).saturating_sub(*used) < BUSY_MAX);
     }
 
+    pub(super) fn forget_habits(&self) {
+        self.habits.take();
+    }
+
     pub(super) fn may_have(&self, habit: &Habit) -> bool {
         self.habits.borrow().as_ref().is_none_or(|all| all.contains(habit))
     }
