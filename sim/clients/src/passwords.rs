@@ -25,6 +25,15 @@ pub(super) fn scram(password: &str, [client, server]: [&str; 2]) -> Option<Strin
     Some(format!("{last},p={}", STANDARD.encode(xor(&key, &signature))))
 }
 
+/// What PostgreSQL stores of `password`, with one round of hashing in place of 4096.
+pub(super) fn quick_verifier(password: &str) -> String {
+    let salt = b"hogwash";
+    let [client, server] = [b"Client Key", b"Server Key"].map(|name| hmac(&salted(password, salt, 1), name));
+    let [salt, stored, server] =
+        [&salt[..], &Sha256::digest(client), &server].map(|bytes| STANDARD.encode(bytes));
+    format!("SCRAM-SHA-256$1:{salt}${stored}:{server}")
+}
+
 /// The answer to PostgreSQL's method `md5`.
 pub(super) fn md5(user: &str, password: &str, salt: &[u8]) -> String {
     let stored = hex(&Md5::digest(format!("{password}{user}")));
@@ -71,6 +80,12 @@ pub(super) fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_quick_verifier_is_that_of_pythons_hashlib() {
+        let expected = "SCRAM-SHA-256$1:aG9nd2FzaA==$W6iy2msbCI14YSnt9W/8rV8gVU+8mn1vS+d3R94XzoE=:fXNrkTGdx1AZeTaK2F1hPlLpKKLOr58zYrA828FqttA=";
+        assert_eq!(quick_verifier("secret"), expected);
+    }
 
     // Python's `hashlib` computed the expected values. `.ci/clients` tries real servers.
     #[test]

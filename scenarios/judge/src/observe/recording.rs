@@ -153,6 +153,9 @@ impl Application {
     /// Waits for the start, and sends the team's requests. `api` has those operations of a description that are known to work.
     pub(crate) async fn record(&mut self, shell: &Shell, api: Option<Api>) -> Result<Recording, Failure> {
         let notes = self.start().await.map_err(Failure::Down)?;
+        for mut store in clients::query::Store::all(&self.deployment) {
+            store.speed_up_logins().await;
+        }
         let tables = self.snapshot(true).await.map_err(Failure::Down)?;
         let start = tables.iter().map(|(name, table)| (name.clone(), table.rows.len())).collect();
         let mut recording = Recording { notes, api, start, start_cost: work_done(), ..Recording::default() };
