@@ -40,7 +40,7 @@ pub(super) struct Watch<'a> {
     hops: RefCell<Vec<Hop>>,
     /// What the system does anyway; `None` until that is known.
     habits: RefCell<Option<BTreeSet<Habit>>>,
-    /// By server, when it was last idle, and its CPU time then.
+    /// By node, when it was last idle, and its CPU time then.
     idle: RefCell<BTreeMap<NodeIndex, [Duration; 2]>>,
 }
 
@@ -51,8 +51,8 @@ impl<'a> Watch<'a> {
         nodes.retain(|node| programs::is_running(*node) && programs::kind(*node) != Some(Kind::Job));
         let (begun, calm) = (now().into(), now().into());
         let (hops, habits) = Default::default();
-        let servers = nodes.iter().filter(|node| programs::kind(**node) == Some(Kind::Server));
-        let idle = RefCell::new(servers.map(|node| (*node, [now(), control::cpu_time(*node)])).collect());
+        let idle =
+            RefCell::new(nodes.iter().map(|node| (*node, [now(), control::cpu_time(*node)])).collect());
         Self { application, nodes, calls_max: CALLS_MAX + 20 * calls, begun, calm, hops, habits, idle }
     }
 
@@ -91,7 +91,7 @@ impl<'a> Watch<'a> {
         Some(self.exits().into_iter().find(|exit| exit.how == Ending::Endless)?.node)
     }
 
-    /// The server that has been computing for longest, and that time.
+    /// The node that has been computing for longest, and that time.
     fn busiest(&self) -> Option<(Duration, NodeIndex)> {
         self.habits.borrow().as_ref()?;
         let mut idle = self.idle.borrow_mut();
@@ -193,7 +193,10 @@ impl<'a> Watch<'a> {
         let spinning = async {
             let (node, how) = self.until_spinning().await;
             let role = self.role(node);
-            let clues = self.clues(Some(&role), self.begun.get());
+            let clues = match programs::kind(node) {
+                Some(Kind::Server) => self.clues(Some(&role), self.begun.get()),
+                _ => programs::clues(node, [self.begun.get(), now()], &self.application.deployment.nodes),
+            };
             self.replicas(&role).into_iter().for_each(control::crash);
             Err(self.found(harm(Damage::Spin, &role, format!("{role} {how}")), clues))
         };
