@@ -1,0 +1,3 @@
+PUT http://localhost/print
+{"copies": 3}
+HTTP 204
