@@ -29,8 +29,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 const FIELDS_MAX: usize = 40;
-/// Of the requests that overwrite each other, the most that get a restart of their own: if a start is seen to read them, and else.
-const RESTARTS_MAX: [usize; 2] = [16, 2];
+/// The most requests that are sent if each needs a restart.
+const RESTARTED_MAX: usize = 16;
+/// Of the requests that overwrite each other and that no start is seen to read, the most that get a restart for their errors.
+const SUSPECTS_MAX: usize = 2;
 /// The most system calls for the restarts of requests that a start reads. A large application gets fewer restarts.
 const RESTARTS_COST_MAX: u64 = 320_000;
 const QUOTED_MAX: usize = 160;
@@ -135,8 +137,8 @@ impl Lab {
             client.learn_timers().await.map_err(Stop::into_skip)?;
         }
         let mut all = fields.concat();
-        if self.forgetting([exchange]) >= Some(Forgetting::Restart) && all.len() > RESTARTS_MAX[0] {
-            all = all.iter().step_by(all.len().div_ceil(RESTARTS_MAX[0])).cloned().collect();
+        if self.forgetting([exchange]) >= Some(Forgetting::Restart) && all.len() > RESTARTED_MAX {
+            all = all.iter().step_by(all.len().div_ceil(RESTARTED_MAX)).cloned().collect();
             report.not_judged(format!(
                 "only {} damaged requests are sent, since each needs a restart",
                 all.len()
@@ -252,8 +254,8 @@ impl Client<'_> {
                 break;
             }
             let poison = std::slice::from_ref(&dose.poison);
-            if is_read && place < RESTARTS_MAX[0].min(affordable)
-                || dose.is_suspect && place < RESTARTS_MAX[1].min(affordable.max(1))
+            if is_read && place < affordable
+                || dose.is_suspect && place < SUSPECTS_MAX.min(affordable.max(1))
             {
                 self.trial(poison, &self.checks()).await?;
                 continue;
