@@ -66,8 +66,10 @@ impl<'a> Lister<'a> {
                 && step.is_lasting
                 && !step.is_background
                 && operations.exchanges[exchange].has_job();
+            let needs_power_loss = self.is_first_answered(path, &hit[position..]);
             let own = faults(step, is_partial, is_last, has_replica)
                 .into_iter()
+                .chain((needs_power_loss && !is_last).then_some((Fault::PowerLoss, 8)))
                 .chain(is_overtaken.then_some((Fault::Late, 1)));
             // Among other neighbours it may go wrong in another way, but steps that nobody has asked about come first.
             let delay = if self.is_first(&format!("step:{}", step.key)) { 0 } else { AGAIN };
@@ -82,6 +84,16 @@ impl<'a> Lister<'a> {
         }
         self.of_lookups(exchange, &hit);
         self.of_links();
+    }
+
+    /// Whether the first of the steps `rest` is its request's last commit, and the first such one of its store. That gets a power
+    /// loss even if its server goes on writing, since some do after each request.
+    fn is_first_answered(&self, path: &[Step], rest: &[usize]) -> bool {
+        let step = &path[rest[0]];
+        step.is_sql
+            && !step.is_background
+            && rest[1..].iter().all(|later| path[*later].is_background)
+            && self.is_first(&format!("power-loss:{}", step.to))
     }
 
     /// A read that fails may be taken for one that finds nothing, and a statement in a transaction for one that is done. `hit`
