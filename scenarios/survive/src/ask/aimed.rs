@@ -72,7 +72,7 @@ impl Work<'_> {
         }
         let (mut open, activity) = (indexes.to_vec(), Activity::own());
         let Ran { watching, cut, has_yielded, .. } =
-            self.run(&self.screening(indexes), None, true, |fact, took| {
+            self.run(&self.plan(judge::screening, indexes), None, true, |fact, took| {
                 let of = |(at, index): (usize, &usize)| Some((at, of_fact(&self.questions[*index], fact)?));
                 if let Some((at, answer)) = open.iter().enumerate().find_map(of) {
                     self.screened(indexes, open.remove(at), answer, took);
@@ -180,15 +180,18 @@ impl Work<'_> {
             return Ok(());
         }
         // What programs remember is part of the state, and only the same run has it again.
-        let needs_same_state = before.is_some_and(|before| !has_fault(before) || alone.outcome.is_untested())
+        let so_far = self.lock().screened.get(&index).map(|one| one.so_far.clone()).unwrap_or_default();
+        let needs_real_faults = before.is_some_and(has_fault) && !alone.outcome.is_untested();
+        let needs_same_state = before.is_some()
+            && (!needs_real_faults || so_far.len() > 1)
             && (!alone.has_failed() || alone.is_tolerated() && !has_fault(&alone))
             && cut.is_none()
             && !self.system.is_stopped();
         if needs_same_state {
             run.into_iter().for_each(StoredRun::discard);
-            let so_far = self.lock().screened[&index].so_far.clone();
+            let planning = if needs_real_faults { judge::experiments } else { judge::screening };
             Ran { watching, stored: run, cut, .. } =
-                self.run(&self.screening(&so_far), Some(index), false, |_, _| {})?;
+                self.run(&self.plan(planning, &so_far), Some(index), false, |_, _| {})?;
         }
         if let Some(cut) = cut {
             self.cut_off_at(index, cut, before, last_poison(&watching));
@@ -231,9 +234,9 @@ impl Work<'_> {
         Ok(())
     }
 
-    fn screening(&self, indexes: &[usize]) -> Plan {
+    fn plan(&self, planning: Planning, indexes: &[usize]) -> Plan {
         let ids = Vec::from_iter(indexes.iter().map(|index| self.questions[*index].id.as_str()));
-        judge::screening(&self.system.plan_for_judge(), &ids)
+        planning(&self.system.plan_for_judge(), &ids)
     }
 }
 
