@@ -1,7 +1,7 @@
 //! What came before a request must not matter: restarts, broken connections, refusals, and the replica that has served it.
 
 use super::rivals::subjects;
-use super::scene::{Actor, Order, Scene, is_right};
+use super::scene::{Actor, Scene, is_right};
 use super::strikes::{AWAY, GRACE, start_again};
 use super::{Lab, Skip};
 use crate::clock::{now, retry_until};
@@ -116,11 +116,7 @@ impl Lab {
             .await?;
         if !is_right(&compared(&scene, &observed)) {
             let took = if self.application.logged() > steps { now() - begun } else { Duration::ZERO };
-            let recovers = async || {
-                let outcome = scene.serial(&Order::of(&[0])).await.map_err(drop)?;
-                is_right(&compared(&scene, &outcome)).then_some(()).ok_or(())
-            };
-            self.is_harmed.set(retry_until(self.within / 4, recovers).await.is_err());
+            self.is_harmed.set(!scene.recovers(self.within / 4, compared).await);
             if !self.is_harmed.get() {
                 scene.complete(&[], took).await?;
                 scene.learn_start(restarted, &observed).await?;

@@ -175,11 +175,8 @@ impl Lab {
                     .await?,
             );
         }
-        let recovers = async || {
-            let outcome = scene.serial(&Order::of(&[0])).await.map_err(drop)?;
-            is_right(&compared(&scene, &outcome, None)).then_some(()).ok_or(())
-        };
-        self.is_harmed.set(retry_until(self.within, recovers).await.is_err());
+        self.is_harmed
+            .set(!scene.recovers(self.within, |scene, outcome| compared(scene, outcome, None)).await);
         if self.is_harmed.get() {
             lasting = self.lasting_harm(&scene).await;
             // Without the reference of two requests, only the failure of a retry can be judged.

@@ -2,6 +2,7 @@
 
 mod jobs;
 mod outcome;
+mod recovery;
 mod references;
 
 use super::exact::Volatile;

@@ -254,8 +254,7 @@ impl Client<'_> {
                 break;
             }
             let poison = std::slice::from_ref(&dose.poison);
-            if is_read && place < affordable
-                || dose.is_suspect && place < SUSPECTS_MAX.min(affordable.max(1))
+            if is_read && place < affordable || dose.is_suspect && place < SUSPECTS_MAX.min(affordable.max(1))
             {
                 self.trial(poison, &self.checks()).await?;
                 continue;
