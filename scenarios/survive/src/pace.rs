@@ -34,6 +34,7 @@ struct Needs {
     lines: Duration,
     /// Whether a job makes that further start while the others ask on.
     is_starting: bool,
+    has_ended: bool,
 }
 
 impl Pace {
@@ -63,7 +64,7 @@ impl Pace {
 
     /// Questions get at least half of the limit.
     fn reserved(&self, jobs: usize) -> Duration {
-        let Needs { start, confirmations, lines, is_starting } = *lock(&self.needs);
+        let Needs { start, confirmations, lines, is_starting, .. } = *lock(&self.needs);
         let (start, jobs) = if is_starting { (Duration::ZERO, jobs - 1) } else { (start, jobs) };
         let lines =
             if self.needs_lines() { start * 5 / 4 + lines + confirmations / 4 } else { Duration::ZERO };
@@ -77,7 +78,8 @@ impl Pace {
 
     /// From now on it is too late for another start.
     pub(crate) fn end_lines(&self) {
-        lock(&self.needs).is_starting = false;
+        let mut needs = lock(&self.needs);
+        (needs.is_starting, needs.has_ended) = (false, true);
     }
 
     fn needs_lines(&self) -> bool {
@@ -87,9 +89,9 @@ impl Pace {
 
     /// Whether one of several `jobs` should turn to the lines, with this time `left`. That is a little before all would have to stop.
     fn are_lines_due(&self, left: Duration, jobs: usize) -> bool {
-        let Needs { start, is_starting, .. } = *lock(&self.needs);
+        let Needs { start, is_starting, has_ended, .. } = *lock(&self.needs);
         jobs > 1
-            && !is_starting
+            && !(is_starting || has_ended)
             && self.needs_lines()
             && (start..=self.reserved(jobs) + start / 8).contains(&left)
     }

@@ -66,6 +66,12 @@ impl Lab {
         if let Disturbance::Fault { tries_ns: own, .. } = &mut comparison.disturbance {
             *own = tries_ns;
         }
+        // Up to 0.7.0, only a role's last write got a power loss.
+        comparison.setup.is_new_check |= fault == Fault::PowerLoss
+            && path[at + 1..].iter().any(|later| {
+                later.from == path[at].from
+                    && (later.is_http() || later.is_lasting && !self.operations.is_routine(later))
+            });
         // A store that forgets a commit does so for any request.
         let is_forgotten =
             fault == Fault::PowerLoss && comparison.verdict().is_some_and(|one| one.damage == Damage::Lost);

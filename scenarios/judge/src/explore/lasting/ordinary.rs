@@ -494,13 +494,19 @@ impl<'a> Ordinary<'a> {
             return Ok(());
         };
         for replica in application.replicas(recorded.server.as_ref()).into_iter().flatten() {
-            self.restore(&recorded.before).await?;
             application.front.pinned.replace(Some(replica));
-            match self.ask(own, &mut Trace::default(), Some(recovery)).await {
-                // It may end at its broken connection, or lose a job with it.
-                Err(Stop::Harm(found)) if found.harm.damage != Damage::Fails => self.watch.revive().await?,
-                seen => _ = seen?,
-            }
+            let ask = async || {
+                self.restore(&recorded.before).await?;
+                self.watch.revive().await?;
+                self.ask(own, &mut Trace::default(), Some(recovery)).await
+            };
+            match ask().await {
+                // It may end at its broken connection once, or lose a job with it.
+                Err(Stop::Harm(found)) if matches!(found.harm.damage, Damage::Crash | Damage::Blocked) => {
+                    ask().await?
+                }
+                seen => seen?,
+            };
         }
         Ok(())
     }

@@ -61,11 +61,16 @@ fn mentions(response: &HttpResponse, mark: &str) -> usize {
     String::from_utf8_lossy(&response.body).to_lowercase().matches(&mark.to_lowercase()).count()
 }
 
+/// Whether `json` has `mark` outside its lists.
+fn has_text(json: &Value, mark: &str) -> bool {
+    json.as_str().is_some_and(|text| text.to_lowercase().contains(&mark.to_lowercase()))
+        || json.as_object().is_some_and(|object| object.values().any(|member| has_text(member, mark)))
+}
+
 /// Whether one object in `json` has both `mark` and one of `ids`.
 fn has_item(json: &Value, mark: &str, ids: &BTreeSet<String>) -> bool {
     let members = || json.as_object().into_iter().flat_map(|object| object.values());
-    members().filter_map(Value::as_str).any(|text| text.contains(mark))
-        && members().any(|member| ids.contains(member.to_string().trim_matches('"')))
+    has_text(json, mark) && members().any(|member| ids.contains(member.to_string().trim_matches('"')))
         || members().chain(json.as_array().into_iter().flatten()).any(|inner| has_item(inner, mark, ids))
 }
 
@@ -402,7 +407,8 @@ mod tests {
     fn a_lost_text_counts_only_beside_its_id() {
         let has = |list| has_item(&list, "old", &["1".to_owned()].into());
         assert!(
-            has(json!({"items": [{"id": 1, "title": "old"}]})) && has(json!([{"id": "1", "title": "old"}]))
+            has(json!({"items": [{"id": 1, "title": "old"}]}))
+                && has(json!([{"id": "1", "attributes": {"title": "OLD"}}]))
         );
         assert!(!has(json!({"page": 1, "items": [{"id": 1, "title": "new"}], "recent": ["old"]})));
     }
