@@ -35,6 +35,8 @@ pub(super) struct Memory {
     read_at_start: RefCell<BTreeSet<String>>,
     /// Whether requests keep failing after any cut. Then only a restart gives new connections.
     never_reconnects: std::cell::Cell<bool>,
+    /// How long the jobs of a reference wait for replicas to catch up, in an experiment with a lag.
+    pub(super) catch_up: std::cell::Cell<Option<std::time::Duration>>,
 }
 
 enum Kind {

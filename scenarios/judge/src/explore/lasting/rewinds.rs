@@ -5,7 +5,7 @@ use super::{Kind, Listed, Report, Stop, harm, harm_in};
 use crate::aftermath::{Phase, RECOVERY};
 use crate::clock::retry_until;
 use crate::explore::rivals::is_new_row;
-use crate::explore::scene::Actor;
+use crate::explore::scene::{Actor, delayed};
 use crate::explore::strikes::{AWAY, OUTAGE};
 use crate::explore::{Lab, Skip};
 use crate::observe::step::{Kind as StepKind, Step};
@@ -22,7 +22,10 @@ use sim::history::Fact;
 use sim::net::tap::{self, Stream};
 use sim::time::sleep;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+/// The time in which a healthy replica has a commit.
+const CATCH_UP: Duration = Duration::from_millis(30);
 /// The most operations of one store whose backup is a default question.
 const BACKUPS_MAX: usize = 2;
 /// Gives the statement that sets all sequences as they are now.
@@ -160,11 +163,21 @@ impl Lab {
 
     /// `replica` gets nothing from its primary while a request and its jobs run.
     pub(super) async fn with_lag(&self, exchange: usize, replica: String) -> Result<Comparison, Skip> {
+        // Any replica lags a little. A reference that showed that would excuse the stale value.
+        self.references.take();
+        self.lasting.catch_up.set(Some(CATCH_UP));
+        let result = self.compare_lag(exchange, replica).await;
+        self.lasting.catch_up.take();
+        self.references.take();
+        result
+    }
+
+    async fn compare_lag(&self, exchange: usize, replica: String) -> Result<Comparison, Skip> {
         let wire = &self.application.wire;
         // Workers that have restarted together poll in step, and would race in the references.
-        self.application.stagger_polls(std::time::Duration::ZERO).await;
+        self.application.stagger_polls(Duration::ZERO).await;
         wire.borrow_mut().recorder.begin_experiment();
-        let scene = self.alone(Actor::recorded(self, exchange)).await?;
+        let scene = delayed(self, |_| CATCH_UP, self.alone(Actor::recorded(self, exchange))).await?;
         scene.begin().await?;
         sleep(AWAY).await;
         let streams =

@@ -27,6 +27,9 @@ impl Scene<'_> {
             let (begun, sent, response, answered) =
                 (now(), application.logged(), self.send(actor).await, application.logged());
             self.usual.durations[actor] = self.usual.durations[actor].max(now() - begun);
+            if let Some(time) = self.lab.lasting.catch_up.get() {
+                sleep(time).await;
+            }
             if !order.defers_jobs || position + 1 == order.actors.len() {
                 match order.defers_jobs {
                     true => self.settle().await,
