@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 use sim::text::{counted, length};
 use std::collections::BTreeMap;
 
+/// The ID of the answer about the run without faults.
+pub(crate) const NO_FAULT: &str = "no-fault";
+
 /// Whether the system survives a question.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -80,7 +80,7 @@ pub struct Start {
 
 impl Start {
     /// The ID of the [answer](Self::answer) about the run without faults.
-    pub const ID: &str = "no-fault";
+    pub const ID: &str = crate::answer::NO_FAULT;
 
     /// What is broken without faults, as an answer, so that it counts wherever answers do.
     pub fn answer(&self) -> Option<Answer> {

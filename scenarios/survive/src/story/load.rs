@@ -1,7 +1,7 @@
 //! The story of a fault under a steady load. It hits many requests at no particular call, so it shows what users see.
 
 use super::{Kind, Step, Story, fixes, steps::USERS};
-use crate::answer::{Answer, Broken, seconds};
+use crate::answer::{Answer, Broken, NO_FAULT, seconds};
 use crate::cause::Cause;
 use crate::question::Spare;
 use invariants::effects::Damage;
@@ -14,11 +14,7 @@ pub(crate) fn under_load(
     broken: Option<&Broken>,
     evidence: &[String],
 ) -> Option<Story> {
-    if answer.is_aimed
-        || answer.requests == 0
-        || answer.capacity.is_some()
-        || answer.id == crate::start::Start::ID
-    {
+    if answer.is_aimed || answer.requests == 0 || answer.capacity.is_some() || answer.id == NO_FAULT {
         return None;
     }
     let damage = broken.and_then(|broken| broken.damage.as_ref());
