@@ -301,8 +301,10 @@ pub struct Context {
     pub failed_jobs: BTreeSet<String>,
     /// The tables whose read stops the second request in serial order.
     pub guards: BTreeSet<String>,
-    /// The tables that both requests write.
+    /// The tables to which each request may add a row.
     pub shared: BTreeSet<String>,
+    /// The changed tables that neither request is seen to query, although all their queries are seen.
+    pub unread: BTreeSet<String>,
     /// The tables to which several operations only append, and on which no write depends.
     pub logs: BTreeSet<String>,
     /// By later read, the tables that it queries.

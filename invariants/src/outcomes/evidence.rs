@@ -82,6 +82,16 @@ impl<'a> Evidence<'a> {
         self.comparison.inputs.contains(part.name()) || !self.comparison.context.unseen.is_empty()
     }
 
+    /// Whether `row` has a text of a request, or may have. Numbers and flags are equal by chance.
+    pub(super) fn has_sent_text(&self, row: &Entry) -> bool {
+        let values = row.fields.iter().filter_map(|(_, value)| value.as_deref());
+        let texts = values.filter(|value| value.len() > 1 && number(Some(value)).is_none());
+        let is_in = |sent: &String| texts.clone().any(|text| sent.contains(text));
+        let requests = &self.comparison.setup.requests;
+        requests.is_empty()
+            || requests.iter().any(|one| is_in(&one.target) || one.body.as_ref().is_none_or(is_in))
+    }
+
     pub(super) fn is_queue(&self, part: &Part) -> bool {
         self.comparison.queues.contains(part.name())
     }

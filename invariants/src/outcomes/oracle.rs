@@ -78,9 +78,18 @@ impl Comparison {
             |sentence: &String| apart((Reason::Unseen, Damage::Fails, sentence.clone()), String::new());
         differences.extend(self.context.unseen.iter().map(unseen));
         differences.sort_by_key(|one| {
-            let is_guard = one.part.as_ref().is_some_and(|part| self.context.guards.contains(part.name()));
+            let [is_guard, is_unread] = [&self.context.guards, &self.context.unread]
+                .map(|tables| one.part.as_ref().is_some_and(|part| tables.contains(part.name())));
             let is_time = one.kind == Mismatch::Changed && one.values.iter().all(Value::is_volatile);
-            (one.rank(), one.part.is_none(), is_time, one.reason, !is_guard, one.damage != Damage::DoneTwice)
+            (
+                one.rank(),
+                one.part.is_none(),
+                is_time,
+                one.reason,
+                !is_guard,
+                is_unread,
+                one.damage != Damage::DoneTwice,
+            )
         });
         let worst = differences.first()?;
         let told = || differences.iter().filter(|one| one.is_finding() == worst.is_finding());

@@ -430,8 +430,11 @@ impl Case<'_> {
             let added = self.rows(&evidence.observed).iter().filter(|row| row.change == Change::Added);
             let is_one_row = !self.is_new() || is_shared && added.count() == 1;
             let is_overwritten = is_one_row && self.value.is_some_and(|value| !value.is_volatile());
+            // A value that nobody has read isn't stale, and a row that no user has sent isn't theirs.
+            let is_read = !evidence.comparison.context.unread.contains(self.part().name());
             let is_gone = self.is_new() && self.is_missing() && self.part().is_lasting();
-            evidence.is_confirmed && (is_overwritten || is_gone)
+            evidence.is_confirmed
+                && (is_overwritten && is_read || is_gone && evidence.has_sent_text(&self.delta.entry))
         } else if self.delivery() == Some(Delivery::Early) {
             self.is_table() && self.value.is_some() && self.lacks_callback()
         } else {

@@ -5,7 +5,7 @@ use super::cause::{Cause, Symptom};
 use super::question::Spare;
 use super::story::{self, Story};
 use invariants::effects::Damage;
-use invariants::outcomes::{Difference, Part, Reason, Severity};
+use invariants::outcomes::{Difference, Mismatch, Part, Reason, Severity};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -96,6 +96,12 @@ impl<'a> Sign<'a> {
         self.story().zip(other.story()).is_some_and(|(own, other)| own.has_cause_of(other))
     }
 
+    /// The part and the columns that a race leaves wrong.
+    fn contested_columns(&self) -> Option<(&'a Part, Vec<&'a str>)> {
+        let worst = self.worst().filter(|one| (one.damage, one.kind) == (Damage::Race, Mismatch::Changed))?;
+        Some((worst.part.as_ref()?, worst.values.iter().map(|value| value.path.as_str()).collect()))
+    }
+
     /// The damage, and the fault that did it. Operations that one fault harms alike share the code that is to blame.
     fn harm(&self) -> Option<Harm<'a>> {
         let ((damage, operation), Answer { question, is_aimed, roles, .. }) = (self.damage()?, self.answer);
@@ -117,6 +123,16 @@ fn harms<'a>(signs: &[Sign<'a>]) -> BTreeSet<Harm<'a>> {
     signs.iter().filter_map(Sign::harm).collect()
 }
 
+/// Whether two groups are races that harm just the same columns. These lack one lock, however many operations write them.
+fn have_same_columns(one: &[Sign<'_>], other: &[Sign<'_>]) -> bool {
+    let [one, other] = [one, other].map(|signs| {
+        let worst = signs.iter().map(Sign::severity).min();
+        let gravest = signs.iter().filter(|sign| Some(sign.severity()) == worst);
+        gravest.map(Sign::contested_columns).collect::<Option<BTreeSet<_>>>()
+    });
+    one.is_some() && one == other
+}
+
 /// The findings of `answers`, ranked. The answers may be to any questions.
 pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
     let mut groups: Vec<Vec<Sign<'_>>> = Vec::new();
@@ -131,8 +147,9 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
         let own = harms(&group);
         // One step that all operations take, such as noting the time of a change, mustn't join their other bugs.
         let is_same = |known: &&mut Vec<Sign<'_>>| {
-            let known = harms(known);
-            !own.is_disjoint(&known) && (own.is_subset(&known) || known.is_subset(&own))
+            let theirs = harms(known);
+            !own.is_disjoint(&theirs) && (own.is_subset(&theirs) || theirs.is_subset(&own))
+                || have_same_columns(known, &group)
         };
         match causes.iter_mut().find(is_same) {
             Some(known) if own.len() > harms(known).len() => drop(known.splice(..0, group)),
@@ -342,6 +359,22 @@ mod tests {
             (("PUT /a", "crash at a file", Some("api")), ("PUT /c", "crash at a row", Some("api")));
         let each_has_its_own = [cut("PUT /a"), file, cut("PUT /c"), row].map(failed);
         assert_eq!(super::findings(&each_has_its_own).len(), 2);
+    }
+
+    #[test]
+    fn races_are_one_finding_only_if_they_harm_the_same_columns() {
+        let race = |(operation, columns): (&str, &[&str])| {
+            let values = Vec::from_iter(columns.iter().map(|path| serde_json::json!({"path": path})));
+            let difference = serde_json::json!({
+                "part": Part::Table("cards".to_owned()), "kind": "changed", "values": values, "damage": "race",
+                "reason": "lost-write", "severity": "high", "sentence": "", "accept": "",
+            });
+            let differences = vec![serde_json::from_value(difference).unwrap()];
+            let broken = vec![Broken { cause: operation.to_owned(), differences, ..Broken::default() }];
+            Answer { question: operation.to_owned(), outcome: Outcome::Failed, broken, ..Answer::default() }
+        };
+        let answers = [("add", &["rank"][..]), ("move", &["lane", "rank"]), ("close", &["rank"])].map(race);
+        assert_eq!(Vec::from_iter(findings(&answers).iter().map(|finding| finding.answers.len())), [2, 1]);
     }
 
     #[test]

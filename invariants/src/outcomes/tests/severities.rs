@@ -50,6 +50,20 @@ fn the_checked_table_leads_and_only_a_log_is_mild() {
 }
 
 #[test]
+fn a_write_is_lost_if_its_table_was_read_or_a_user_has_sent_it() {
+    let mut blind = race(&[updated("totals", "n=0", "n=1")], &[updated("totals", "n=0", "n=2")]);
+    assert_eq!(reason(&blind), Reason::LostWrite);
+    blind.context.unread.insert("totals".to_owned());
+    assert_eq!(reason(&blind), Reason::Unexplained);
+    let missing = |row: &str| {
+        let mut race = race(&[], &[added("notes", row)]);
+        race.setup.requests.push(Request { body: Some("n=10&text=hello".to_owned()), ..Request::default() });
+        reason(&race)
+    };
+    assert_eq!(["n=10 text=hello", "n=10 text=other"].map(missing), [Reason::LostWrite, Reason::Unexplained]);
+}
+
+#[test]
 fn a_file_that_a_race_destroys_is_grave_and_a_spare_one_is_mild() {
     let (row, file) = (updated("logos", "n=1", "n=2"), updated("files:/store", "content=a", "content=b"));
     let gone = Entry { change: Change::Removed("7".to_owned()), ..added("files:/store", "") };

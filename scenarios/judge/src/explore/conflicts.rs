@@ -4,9 +4,9 @@
 
 use super::scene::{Order, Scene};
 use crate::observe::operations::Access;
-use crate::observe::step::Step;
+use crate::observe::step::{Kind, Step};
 use crate::requests::vary;
-use invariants::outcomes::Change;
+use invariants::outcomes::{Change, Trial};
 use sim::history::Digest;
 use std::collections::BTreeSet;
 
@@ -36,6 +36,31 @@ impl Scene<'_> {
         self.lab.operations.access(path, &self.recorded(actor).entries)
     }
 
+    /// The tables to which `actor` may add a row.
+    pub(super) fn extended(&self, actor: usize) -> BTreeSet<String> {
+        let [path, _] = self.both_paths(actor);
+        let may_add = |step: &&Step| step.is_write && !(step.kind == Kind::Sql && step.needs_old_rows());
+        let added = self.recorded(actor).entries.iter().filter(|entry| entry.change == Change::Added);
+        let targets = path.into_iter().filter(may_add).flat_map(|step| self.lab.operations.targets(step));
+        targets.chain(added.map(|entry| entry.part.name().to_owned())).collect()
+    }
+
+    /// See [`Context::unread`](invariants::outcomes::Context::unread).
+    pub(super) fn unread(&self, trial: &Trial) -> BTreeSet<String> {
+        let operations = &self.lab.operations;
+        let steps = || self.usual.paths.iter().chain(&self.usual.later_paths).flatten();
+        let queries = steps().filter(|step| !step.is_write || step.has_query());
+        let read = BTreeSet::from_iter(queries.flat_map(|step| operations.tables(step)));
+        let servers = BTreeSet::from_iter(steps().filter(|step| step.kind == Kind::Sql).map(|step| &step.to));
+        let is_unread = |name: &&str| {
+            !read.contains(*name)
+                && operations.catalogue.get(*name).is_some_and(|table| servers.contains(&table.role))
+        };
+        let outcomes = trial.references.iter().flat_map(|one| &one.repeats).chain([&trial.observed]);
+        let changed = outcomes.flat_map(|one| &one.entries).map(|entry| entry.part.name());
+        changed.filter(is_unread).map(str::to_owned).collect()
+    }
+
     /// The affected reads of `actor` whose tables the other writes.
     fn contested(&self, actor: usize) -> Vec<&Step> {
         let (operations, rival) = (&self.lab.operations, self.whole_access(1 - actor));
@@ -54,17 +79,17 @@ impl Scene<'_> {
         keys(0).chain(keys(1)).collect()
     }
 
-    /// The tables of the last contested read before a write that an actor leaves out if it comes second.
+    /// The tables of the last contested read before each write that an actor leaves out if it comes second.
     pub(super) fn guards(&self) -> BTreeSet<String> {
         let contested = self.contested_reads();
         let check = |actor| {
             let [first, second] = self.both_paths(actor);
-            let skipped = first
-                .iter()
-                .position(|step| step.is_write && second.iter().all(|own| own.key != step.key))?;
-            first[..skipped].iter().copied().rfind(|step| contested.contains(&step.key))
+            let is_skipped =
+                |at: &usize| first[*at].is_write && second.iter().all(|own| own.key != first[*at].key);
+            let read = |at: usize| first[..at].iter().copied().rfind(|step| contested.contains(&step.key));
+            Vec::from_iter((0..first.len()).filter(is_skipped).filter_map(read))
         };
-        [0, 1].into_iter().filter_map(check).flat_map(|step| self.lab.operations.tables(step)).collect()
+        [0, 1].into_iter().flat_map(check).flat_map(|step| self.lab.operations.tables(step)).collect()
     }
 
     /// The tables in which the actors may meet at one row.

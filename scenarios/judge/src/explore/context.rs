@@ -141,7 +141,8 @@ impl Scene<'_> {
             ..Setup::default()
         };
         if disturbance == Disturbance::Race {
-            context.shared = &self.whole_access(0).writes & &self.whole_access(1).writes;
+            context.shared = &self.extended(0) & &self.extended(1);
+            context.unread = self.unread(&trial);
             (context.guards, setup.contested_reads) = (self.guards(), self.contested_reads());
         }
         let operation = names.join(" and ");

@@ -233,6 +233,16 @@ impl Step {
         }
     }
 
+    /// Whether it adds no row of its own.
+    pub(crate) fn needs_old_rows(&self) -> bool {
+        self.is_commit() || self.shape.starts_with("update ") || self.shape.starts_with("delete ")
+    }
+
+    /// Whether a statement reads rows, even if it also locks or writes them.
+    pub(crate) fn has_query(&self) -> bool {
+        self.shape.contains("select ")
+    }
+
     /// Whether what it does depends on what is stored. Only a plain insert or a commit doesn't.
     pub(crate) fn is_reading(&self) -> bool {
         let is_plain_insert = self.shape.starts_with("insert ")
