@@ -190,13 +190,8 @@ impl Work<'_> {
         if needs_same_state {
             run.into_iter().for_each(StoredRun::discard);
             let planning = if needs_real_faults { judge::experiments } else { judge::screening };
-            let again = self.run(&self.plan(planning, &so_far), Some(index), false, |_, _| {})?;
-            // A real crash may end that run before this experiment.
-            if needs_real_faults && !answer(&self.questions[index], &again.watching).has_failed() {
-                run = again.stored;
-            } else {
-                Ran { watching, stored: run, cut, .. } = again;
-            }
+            Ran { watching, stored: run, cut, .. } =
+                self.run(&self.plan(planning, &so_far), Some(index), false, |_, _| {})?;
         }
         if let Some(cut) = cut {
             self.cut_off_at(index, cut, before, last_poison(&watching));

@@ -488,11 +488,13 @@ impl<'a> Ordinary<'a> {
     }
 
     /// Judges the operation at each of several replicas. A retry at another would hide one that stays broken.
-    pub(super) async fn at_each_replica(&self, recovery: Duration) -> Result<(), Stop> {
+    /// `false` if one refuses it.
+    pub(super) async fn at_each_replica(&self, recovery: Duration) -> Result<bool, Stop> {
         let (application, recorded) = (&self.lab.application, self.lab.exchange(self.exchange));
         let Some(own) = self.witnesses.iter().find(|one| one.exchange == self.exchange) else {
-            return Ok(());
+            return Ok(true);
         };
+        let mut is_served = true;
         for replica in application.replicas(recorded.server.as_ref()).into_iter().flatten() {
             application.front.pinned.replace(Some(replica));
             let ask = async || {
@@ -500,15 +502,16 @@ impl<'a> Ordinary<'a> {
                 self.watch.revive().await?;
                 self.ask(own, &mut Trace::default(), Some(recovery)).await
             };
-            match ask().await {
+            let seen = match ask().await {
                 // It may end at its broken connection once, or lose a job with it.
                 Err(Stop::Harm(found)) if matches!(found.harm.damage, Damage::Crash | Damage::Blocked) => {
                     ask().await?
                 }
                 seen => seen?,
             };
+            is_served &= matches!(seen, Seen::Served(_));
         }
-        Ok(())
+        Ok(is_served)
     }
 
     fn serves(&self, seen: &[Seen]) -> bool {
