@@ -38,6 +38,9 @@ const ACCOUNTS: &str = "select group_concat(concat(quote(user), '@', quote(host)
 const PRIVILEGED: &str = "select count(*) from information_schema.processlist where host like '%:%' and command not like 'Binlog%' \
     and host not like concat(substring_index(user(), '@', -1), ':%') \
     and binary user in (select binary user from mysql.user where super_priv = 'Y')";
+/// The judge's other connections. It needs new ones to restore the stores.
+const OWN_SESSIONS: &str = "select group_concat(id) from information_schema.processlist \
+    where host like concat(substring_index(user(), '@', -1), ':%') and id <> connection_id()";
 
 async fn ask(server: &mut Store, query: &str) -> Result<String, Skip> {
     let answer = server.ask(query).await.map(Option::unwrap_or_default);
@@ -61,6 +64,8 @@ async fn demote(mut server: Store, environment: &str) -> Result<(), Skip> {
         // A global privilege reaches only new connections.
         let grant = format!("grant all on *.* to {}", ask(&mut server, ACCOUNTS).await?);
         statements = vec![grant, "set global read_only = on".to_owned()];
+        let own = ask(&mut server, OWN_SESSIONS).await?;
+        statements.extend(own.split_terminator(',').map(|id| format!("kill connection {id}")));
     }
     for statement in statements {
         ask(&mut server, &statement).await?;
