@@ -286,7 +286,7 @@ pub struct Comparison {
     /// Further evidence for grading.
     #[serde(default)]
     pub context: Context,
-    /// How to repeat the experiment. The oracle doesn't read it.
+    /// How to repeat the experiment. The oracle reads only its requests.
     #[serde(default)]
     pub setup: Setup,
 }
@@ -303,7 +303,7 @@ pub struct Context {
     pub guards: BTreeSet<String>,
     /// The tables to which each request may add a row.
     pub shared: BTreeSet<String>,
-    /// The changed tables that neither request is seen to query, although all their queries are seen.
+    /// The changed tables of database servers that neither request is seen to query.
     pub unread: BTreeSet<String>,
     /// The tables to which several operations only append, and on which no write depends.
     pub logs: BTreeSet<String>,

@@ -434,7 +434,7 @@ impl Case<'_> {
             let is_read = !evidence.comparison.context.unread.contains(self.part().name());
             let is_gone = self.is_new() && self.is_missing() && self.part().is_lasting();
             evidence.is_confirmed
-                && (is_overwritten && is_read || is_gone && evidence.has_sent_text(&self.delta.entry))
+                && (is_overwritten && is_read || is_gone && evidence.has_sent_value(&self.delta.entry))
         } else if self.delivery() == Some(Delivery::Early) {
             self.is_table() && self.value.is_some() && self.lacks_callback()
         } else {

@@ -96,10 +96,17 @@ impl<'a> Sign<'a> {
         self.story().zip(other.story()).is_some_and(|(own, other)| own.has_cause_of(other))
     }
 
-    /// The part and the columns that a race leaves wrong.
-    fn contested_columns(&self) -> Option<(&'a Part, Vec<&'a str>)> {
-        let worst = self.worst().filter(|one| (one.damage, one.kind) == (Damage::Race, Mismatch::Changed))?;
-        Some((worst.part.as_ref()?, worst.values.iter().map(|value| value.path.as_str()).collect()))
+    /// The stored columns for which a race fails; `None` if it fails for anything else too, or doesn't fail.
+    fn contested_columns(&self) -> Option<BTreeSet<(&'a Part, &'a str)>> {
+        let mut columns = BTreeSet::new();
+        for one in self.broken?.differences.iter().filter(|one| one.severity.fails()) {
+            let part =
+                one.part.as_ref().filter(|_| (one.damage, one.kind) == (Damage::Race, Mismatch::Changed))?;
+            if !matches!(part, Part::Read(_)) {
+                columns.extend(one.values.iter().map(|value| (part, value.path.as_str())));
+            }
+        }
+        Some(columns).filter(|columns| !columns.is_empty())
     }
 
     /// The damage, and the fault that did it. Operations that one fault harms alike share the code that is to blame.
@@ -126,11 +133,10 @@ fn harms<'a>(signs: &[Sign<'a>]) -> BTreeSet<Harm<'a>> {
 /// Whether two groups are races that harm just the same columns. These lack one lock, however many operations write them.
 fn have_same_columns(one: &[Sign<'_>], other: &[Sign<'_>]) -> bool {
     let [one, other] = [one, other].map(|signs| {
-        let worst = signs.iter().map(Sign::severity).min();
-        let gravest = signs.iter().filter(|sign| Some(sign.severity()) == worst);
-        gravest.map(Sign::contested_columns).collect::<Option<BTreeSet<_>>>()
+        let failing = signs.iter().filter(|sign| sign.severity().fails());
+        failing.map(Sign::contested_columns).collect::<Option<BTreeSet<_>>>()
     });
-    one.is_some() && one == other
+    one == other && one.is_some_and(|columns| !columns.is_empty())
 }
 
 /// The findings of `answers`, ranked. The answers may be to any questions.

@@ -57,10 +57,14 @@ fn a_write_is_lost_if_its_table_was_read_or_a_user_has_sent_it() {
     assert_eq!(reason(&blind), Reason::Unexplained);
     let missing = |row: &str| {
         let mut race = race(&[], &[added("notes", row)]);
-        race.setup.requests.push(Request { body: Some("n=10&text=hello".to_owned()), ..Request::default() });
+        race.setup.requests.push(Request {
+            body: Some("n=1&cents=250&to=Ann%40b.c&new=true".to_owned()),
+            ..Request::default()
+        });
         reason(&race)
     };
-    assert_eq!(["n=10 text=hello", "n=10 text=other"].map(missing), [Reason::LostWrite, Reason::Unexplained]);
+    assert_eq!(["to=ann@b.c", "cents=250"].map(missing), [Reason::LostWrite; 2]);
+    assert_eq!(missing("n=1 to=other new=true"), Reason::Unexplained);
 }
 
 #[test]

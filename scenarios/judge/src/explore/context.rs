@@ -7,6 +7,7 @@ use crate::observe::operations::{Operation, Operations};
 use crate::observe::step::Step;
 use crate::requests::{self, vary};
 use crate::stores::Snapshot;
+use invariants::effects::Damage;
 use invariants::outcomes::{
     Change, Comparison, Context, Difference, Disturbance, Mismatch, Outcome, Reason, Reference, Request,
     Sequel, Setup, State, Trial,
@@ -198,13 +199,18 @@ impl Scene<'_> {
     }
 
     /// The table of `difference`, unless a write may build on the wrong value before anything repairs it.
-    fn repairable(&self, Difference { part, kind, reason, .. }: &Difference) -> Option<String> {
+    fn repairable(&self, Difference { part, row, kind, damage, reason, .. }: &Difference) -> Option<String> {
         let (operations, table) =
             (&self.lab.operations, part.as_ref().filter(|part| part.is_lasting())?.name());
         let mut steps = operations.exchanges.iter().filter(|one| one.has_effect()).flat_map(|one| &one.path);
         let reads = |step: &Step| operations.checks(step).contains(table);
+        let is_shared =
+            || (0..self.actors.len()).all(|actor| self.whole_access(actor).writes.contains(table));
+        let is_overwritten =
+            (*damage, *kind) == (Damage::Race, Mismatch::Changed) && (row.is_some() || is_shared());
         let may_heal = match reason {
             Reason::LostWrite => *kind == Mismatch::Missing || !steps.any(reads),
+            Reason::Unexplained if is_overwritten => !steps.any(reads),
             other => *other == Reason::Unexplained,
         };
         may_heal.then(|| table.to_owned())

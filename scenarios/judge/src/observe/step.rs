@@ -240,7 +240,7 @@ impl Step {
 
     /// Whether a statement reads rows, even if it also locks or writes them.
     pub(crate) fn has_query(&self) -> bool {
-        self.shape.contains("select ")
+        self.shape.contains("select ") || self.needs_old_rows() && self.shape.contains(" returning ")
     }
 
     /// Whether what it does depends on what is stored. Only a plain insert or a commit doesn't.
