@@ -31,11 +31,12 @@ fn world(name: &str) -> World {
 #[test]
 fn nothing_is_left_after_a_run() {
     needs_programs!();
-    let name = format!("{NAME}-run");
-    let mut world = world(&name);
+    // The other test would count a name that contains its own.
+    let name = "hogwash-safety-test-ended-run";
+    let mut world = world(name);
     world.seconds = 2;
     assert_eq!(world.run(1).output("a"), ["begun"]);
-    assert_eq!(processes(&name), 0);
+    assert_eq!(processes(name), 0);
 }
 
 /// Runs in its own process, which [`nothing_is_left_when_hogwash_is_killed`] kills.
