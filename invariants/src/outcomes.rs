@@ -305,6 +305,8 @@ pub struct Context {
     pub shared: BTreeSet<String>,
     /// The changed tables of database servers that neither request is seen to query.
     pub unread: BTreeSet<String>,
+    /// The tables that a request writes just after a count, sum or maximum which the other changes.
+    pub recounted: BTreeSet<String>,
     /// The tables to which several operations only append, and on which no write depends.
     pub logs: BTreeSet<String>,
     /// By later read, the tables that it queries.

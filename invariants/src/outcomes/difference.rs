@@ -74,7 +74,9 @@ impl Difference {
             (Severity::Low, ..) => Class::Decision,
             (_, _, Some(Part::Call(_))) => Class::Call,
             (Severity::High, ..) | (_, Reason::NoBackoff, _) => Class::WrongResult,
-            (_, Reason::Unexplained, Some(part)) if part.is_lasting() => Class::WrongResult,
+            (_, Reason::Unexplained | Reason::SideEffect, Some(part)) if part.is_lasting() => {
+                Class::WrongResult
+            }
             _ => Class::Call,
         }
     }

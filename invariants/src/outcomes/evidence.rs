@@ -82,22 +82,16 @@ impl<'a> Evidence<'a> {
         self.comparison.inputs.contains(part.name()) || !self.comparison.context.unseen.is_empty()
     }
 
-    /// Whether `row` has a value of a request, or may have. Its longest word stands for it, which no encoding changes.
+    /// Whether `row` has a value of a request, or may have.
     pub(super) fn has_sent_value(&self, row: &Entry) -> bool {
-        let values = row.fields.iter().filter_map(|(_, value)| value.as_deref());
-        let words =
-            values.filter(|value| *value != VOLATILE && value.parse::<bool>().is_err()).filter_map(|value| {
-                value.split(|sign: char| !sign.is_alphanumeric()).max_by_key(|word| word.len())
-            });
-        // A single digit or letter is equal by chance.
-        let words = Vec::from_iter(words.filter(|word| word.len() > 1).map(str::to_lowercase));
-        let is_in = |sent: &String| {
-            let sent = sent.to_lowercase();
-            words.iter().any(|word| !word.is_ascii() || sent.contains(word))
-        };
-        let requests = &self.comparison.setup.requests;
-        requests.is_empty()
-            || requests.iter().any(|one| is_in(&one.target) || one.body.as_ref().is_none_or(is_in))
+        let setup = &self.comparison.setup;
+        setup.requests.is_empty()
+            || row.fields.iter().flat_map(|(_, value)| value).any(|value| setup.may_have_sent(value))
+    }
+
+    /// Whether no serial order has the answers of the trial.
+    pub(super) fn is_refused_in_order(&self) -> bool {
+        !self.trial.references.iter().any(|reference| self.trial.fits(reference))
     }
 
     pub(super) fn is_queue(&self, part: &Part) -> bool {

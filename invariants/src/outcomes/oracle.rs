@@ -77,16 +77,22 @@ impl Comparison {
         let unseen =
             |sentence: &String| apart((Reason::Unseen, Damage::Fails, sentence.clone()), String::new());
         differences.extend(self.context.unseen.iter().map(unseen));
-        differences.sort_by_key(|one| {
+        differences.sort_by_cached_key(|one| {
             let [is_guard, is_unread] = [&self.context.guards, &self.context.unread]
                 .map(|tables| one.part.as_ref().is_some_and(|part| tables.contains(part.name())));
             let is_time = one.kind == Mismatch::Changed && one.values.iter().all(Value::is_volatile);
+            // Of the rows that a check should have stopped, the user's own has most of the request.
+            let found = one.values.iter().flat_map(|value| &value.found);
+            let is_stopped = one.reason == Reason::CheckBypassed && one.kind != Mismatch::Changed;
+            let sent =
+                found.filter(|value| is_stopped && is_guard && self.setup.may_have_sent(value)).count();
             (
                 one.rank(),
                 one.part.is_none(),
                 is_time,
                 one.reason,
                 !is_guard,
+                Reverse(sent),
                 is_unread,
                 one.damage != Damage::DoneTwice,
             )

@@ -19,6 +19,30 @@ pub struct Setup {
     pub is_new_check: bool,
 }
 
+impl Setup {
+    /// Whether a request may have `value`. Its longest word stands for it, which no encoding changes.
+    pub(super) fn may_have_sent(&self, value: &str) -> bool {
+        let word =
+            value.split(|sign: char| !sign.is_alphanumeric()).max_by_key(|word| word.len()).unwrap_or("");
+        let is_in = |sent: &String| !word.is_ascii() || words(sent).any(|own| own.eq_ignore_ascii_case(word));
+        // A single digit or letter is equal by chance.
+        word.len() > 1
+            && value.parse::<bool>().is_err()
+            && self.requests.iter().any(|one| is_in(&one.target) || one.body.as_ref().is_none_or(is_in))
+    }
+}
+
+/// The words of a target or body, without escapes such as `%20` and `\n`.
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    let is_sign = |sign: char| !sign.is_alphanumeric();
+    let signs = [""].into_iter().chain(text.matches(is_sign));
+    signs.zip(text.split(is_sign)).filter_map(|(sign, word)| match sign {
+        "%" if word.bytes().take(2).all(|digit| digit.is_ascii_hexdigit()) => word.get(2..),
+        "\\" if word.starts_with(['n', 'r', 't']) => word.get(1..),
+        _ => Some(word),
+    })
+}
+
 /// A state of the stores, by the requests that lead to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]

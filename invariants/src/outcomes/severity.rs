@@ -53,6 +53,8 @@ pub enum Reason {
     OthersFail,
     /// No rule explains it.
     Unexplained,
+    /// A check was bypassed, but only a time, a count, a job or a row without a sent value differs.
+    SideEffect,
     /// A failed call is repeated without backoff.
     NoBackoff,
     /// A request is stored as failed, but keeps a call or an amount.
@@ -89,6 +91,9 @@ impl Reason {
             Self::ProgramDown => (High, "the same cause can take down every replica"),
             Self::OthersFail => (High, "requests fail although nothing is down"),
             Self::Unexplained => (Medium, "nothing shows that it is harmless"),
+            Self::SideEffect => {
+                (Medium, "a check was bypassed, but only a side effect of the request differs")
+            }
             Self::NoBackoff => (Medium, "such retries keep a failing service down"),
             Self::NotUndone => (Medium, "a request that has failed keeps an effect"),
             Self::MayBeRefused => {

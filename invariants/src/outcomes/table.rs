@@ -4,13 +4,13 @@
 
 use super::difference::{Delta, Mismatch, Value};
 use super::evidence::{Evidence, are_other_words};
-use super::mask::{Parts, entries, values_at};
+use super::mask::{Parts, VOLATILE, entries, values_at};
 use super::{Change, Circumstance, Delivery, Disturbance, Entry, Part, Reason};
 
 type Rule = fn(&Case<'_>) -> bool;
 
 /// The first rule that applies gives the reason. Without one, a difference is [`Reason::Unexplained`].
-const TABLE: [(Rule, Reason); 20] = [
+const TABLE: [(Rule, Reason); 21] = [
     (|case| case.is_part_of_giving_up(), Reason::RecordedFailure),
     (|case| case.follows_from_the_experiment(), Reason::Trace),
     (|case| case.is_spare_key(), Reason::Trace),
@@ -27,10 +27,11 @@ const TABLE: [(Rule, Reason); 20] = [
     (|case| case.expires(), Reason::Repaired),
     (|case| case.is_repaired_later(), Reason::Repaired),
     (|case| case.lacks_file(), Reason::MissingFile),
-    (|case| case.bypasses_a_check(), Reason::CheckBypassed),
+    (|case| case.bypasses_a_check() && !case.is_side_effect(), Reason::CheckBypassed),
     (|case| case.is_done_twice(), Reason::DoneTwice),
     (|case| case.loses_a_write(), Reason::LostWrite),
     (|case| case.is_confirmed_work() && case.is_as_at_fault(), Reason::Stuck),
+    (|case| case.bypasses_a_check(), Reason::SideEffect),
 ];
 
 /// One difference from one reference.
@@ -403,14 +404,52 @@ impl Case<'_> {
     }
 
     fn bypasses_a_check(&self) -> bool {
-        let Evidence { comparison, trial, is_confirmed, .. } = self.evidence;
-        let is_guard = comparison.context.guards.contains(self.part().name());
-        let is_refused_in_order = !trial.references.iter().any(|reference| trial.fits(reference));
+        let is_guard = self.evidence.comparison.context.guards.contains(self.part().name());
         let matters =
             self.part().receiver().is_some() || self.is_table() && self.evidence.is_input(self.part());
         self.is_race()
-            && *is_confirmed
-            && (is_guard && self.value.is_none() || is_refused_in_order && matters)
+            && self.evidence.is_confirmed
+            && (is_guard && self.value.is_none()
+                || self.evidence.is_refused_in_order() && matters
+                || self.shares_a_name())
+    }
+
+    /// Whether it only goes with the work of a request: a time, a count, a job, or a row that no user has asked for.
+    fn is_side_effect(&self) -> bool {
+        let evidence = self.evidence;
+        // What a deletion adds is mostly a note about it, or an orphan.
+        let deletes = evidence.comparison.setup.requests.iter().any(|request| request.method == "DELETE");
+        let is_unasked = self.is_table()
+            && self.is_surplus()
+            && !evidence.has_sent_value(&self.delta.entry)
+            && (deletes || !evidence.is_refused_in_order());
+        let is_job = evidence.is_queue(self.part())
+            && !evidence.comparison.context.guards.contains(self.part().name());
+        self.is_touch() || self.is_recounted() || is_job || is_unasked
+    }
+
+    /// Whether two new rows have one text, which the application makes unique in serial order.
+    fn shares_a_name(&self) -> bool {
+        self.value.is_some_and(|value @ Value { path, found, expected, .. }| {
+            let count = |parts, text: &Option<String>| {
+                values_at(parts, self.part(), path)
+                    .into_iter()
+                    .filter(|own| Some(*own) == text.as_deref())
+                    .count()
+            };
+            let (observed, usual) = (&self.evidence.observed, &self.expected[0]);
+            self.is_table()
+                && self.is_new()
+                && !value.is_number()
+                && found.as_deref() != Some(VOLATILE)
+                && [count(observed, found), count(usual, found), count(usual, expected)] == [2, 1, 1]
+        })
+    }
+
+    /// Whether it is a number that a request computes anew from other rows. Those still have each write.
+    fn is_recounted(&self) -> bool {
+        self.value.is_some_and(Value::is_number)
+            && self.evidence.comparison.context.recounted.contains(self.part().name())
     }
 
     fn is_done_twice(&self) -> bool {
@@ -429,7 +468,8 @@ impl Case<'_> {
             // An update of a table without a key shows as a new row too.
             let added = self.rows(&evidence.observed).iter().filter(|row| row.change == Change::Added);
             let is_one_row = !self.is_new() || is_shared && added.count() == 1;
-            let is_overwritten = is_one_row && self.value.is_some_and(|value| !value.is_volatile());
+            let is_overwritten =
+                is_one_row && self.value.is_some_and(|value| !value.is_volatile()) && !self.is_recounted();
             // A value that nobody has read isn't stale, and a row that no user has sent isn't theirs.
             let is_read = !evidence.comparison.context.unread.contains(self.part().name());
             let is_gone = self.is_new() && self.is_missing() && self.part().is_lasting();

@@ -64,7 +64,61 @@ fn a_write_is_lost_if_its_table_was_read_or_a_user_has_sent_it() {
         reason(&race)
     };
     assert_eq!(["to=ann@b.c", "cents=250"].map(missing), [Reason::LostWrite; 2]);
-    assert_eq!(missing("n=1 to=other new=true"), Reason::Unexplained);
+    assert_eq!(["n=1 to=other new=true", "cents=25", "to=40b"].map(missing), [Reason::Unexplained; 3]);
+}
+
+#[test]
+fn a_stale_count_still_fails_but_is_no_lost_write() {
+    let stale = |[found, usual]: [&str; 2]| {
+        let mut race = race(&[updated("posts", "n=0", found)], &[updated("posts", "n=0", usual)]);
+        race.context.recounted.insert("posts".to_owned());
+        reason(&race)
+    };
+    assert_eq!(
+        [["n=1", "n=2"], ["n=draft", "n=public"]].map(stale),
+        [Reason::Unexplained, Reason::LostWrite]
+    );
+}
+
+#[test]
+fn a_name_that_is_unique_in_serial_order_has_a_check_and_a_position_may_not() {
+    let twice = |[first, second]: [&str; 2]| {
+        let rows = |last| [added("pages", first), added("pages", last)];
+        reason(&race(&rows(first), &rows(second)))
+    };
+    assert_eq!(
+        [["slug=tea", "slug=tea-2"], ["at=1", "at=2"]].map(twice),
+        [Reason::CheckBypassed, Reason::Unexplained]
+    );
+}
+
+#[test]
+fn a_second_success_is_grave_for_the_work_of_the_request_and_not_for_its_notes() {
+    let second = |method: &str, found: &[Entry], usual: &[Entry]| {
+        let mut race = race(found, usual);
+        race.trial.references[0] = reference(&[200, 404], usual);
+        let request =
+            Request { method: method.to_owned(), body: Some("tea".to_owned()), ..Request::default() };
+        race.setup.requests.push(request);
+        reason(&race)
+    };
+    let twice = |(method, table, row)| second(method, &vec![added(table, row); 2], &[added(table, row)]);
+    assert_eq!(
+        [("POST", "orders", "n=1"), ("DELETE", "orders", "of=tea")].map(twice),
+        [Reason::CheckBypassed; 2]
+    );
+    assert_eq!([("DELETE", "orders", "n=1"), ("POST", "jobs", "of=tea")].map(twice), [Reason::SideEffect; 2]);
+    let refund = |cents| [updated("wallets", "cents=0", cents)];
+    assert_eq!(second("DELETE", &refund("cents=10"), &refund("cents=5")), Reason::CheckBypassed);
+}
+
+#[test]
+fn of_several_checked_tables_the_one_with_the_request_leads() {
+    let rows = [added("details", "nick=ann"), added("users", "login=ann town=Oslo")];
+    let mut twice = race(&[rows.clone(), rows.clone()].concat(), &rows);
+    twice.context.guards = ["details", "users"].map(str::to_owned).into();
+    twice.setup.requests.push(Request { body: Some("ann%20Oslo".to_owned()), ..Request::default() });
+    assert_eq!(twice.verdict().unwrap().gist, "users has a new row twice");
 }
 
 #[test]

@@ -92,6 +92,34 @@ impl Scene<'_> {
         [0, 1].into_iter().flat_map(check).flat_map(|step| self.lab.operations.tables(step)).collect()
     }
 
+    /// See [`Context::recounted`](invariants::outcomes::Context::recounted).
+    pub(super) fn recounted(&self) -> BTreeSet<String> {
+        let (contested, mut all) = (self.contested_reads(), BTreeSet::new());
+        for [first, second] in [0, 1].map(|actor| self.both_paths(actor)) {
+            for steps in second.split_inclusive(|step| step.is_write) {
+                // A write that only one order has follows from a check.
+                if let [reads @ .., write] = steps
+                    && write.is_write
+                    && !write.is_commit()
+                    && first.iter().any(|own| own.key == write.key)
+                    && reads
+                        .iter()
+                        .rfind(|read| contested.contains(&read.key))
+                        .is_some_and(|read| read.is_aggregate())
+                {
+                    // A function may write any table.
+                    all.extend(
+                        Some(self.lab.operations.targets(write))
+                            .filter(|own| own.len() == 1)
+                            .into_iter()
+                            .flatten(),
+                    );
+                }
+            }
+        }
+        all
+    }
+
     /// The tables in which the actors may meet at one row.
     fn contended(&self) -> BTreeSet<String> {
         let (operations, mut all) = (&self.lab.operations, BTreeSet::new());

@@ -143,7 +143,7 @@ impl Scene<'_> {
         };
         if disturbance == Disturbance::Race {
             context.shared = &self.extended(0) & &self.extended(1);
-            context.unread = self.unread(&trial);
+            (context.unread, context.recounted) = (self.unread(&trial), self.recounted());
             (context.guards, setup.contested_reads) = (self.guards(), self.contested_reads());
         }
         let operation = names.join(" and ");

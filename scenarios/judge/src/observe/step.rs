@@ -243,6 +243,13 @@ impl Step {
         self.shape.contains("select ") || self.needs_old_rows() && self.shape.contains(" returning ")
     }
 
+    /// Whether a query computes a number from many rows.
+    pub(crate) fn is_aggregate(&self) -> bool {
+        let columns = self.shape.strip_prefix("select").and_then(|rest| rest.split(" from ").next());
+        columns
+            .is_some_and(|all| [" count (", " sum (", " max (", " avg ("].iter().any(|one| all.contains(one)))
+    }
+
     /// Whether what it does depends on what is stored. Only a plain insert or a commit doesn't.
     pub(crate) fn is_reading(&self) -> bool {
         let is_plain_insert = self.shape.starts_with("insert ")
