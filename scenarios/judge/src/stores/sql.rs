@@ -85,6 +85,17 @@ pub(super) trait Dialect {
     fn transaction(statements: Vec<String>) -> Vec<String>;
 }
 
+impl Column {
+    /// Some applications keep their texts in binary columns. Keys stay hexadecimal, so that no two become equal.
+    fn readable(&self, value: String) -> String {
+        let text = (self.is_binary && !self.is_key).then(|| super::redis::unhex(&value));
+        let is_letter =
+            |sign: char| sign != char::REPLACEMENT_CHARACTER && (!sign.is_control() || sign == '\n');
+        // A single byte is rather a number.
+        text.filter(|text| text.len() > 1 && text.chars().all(is_letter)).unwrap_or(value)
+    }
+}
+
 /// The table `object` of `role`. Each of its `columns` has whether it is part of the key, and each row its raw form and its values.
 pub(super) fn keyed(
     role: &str,
@@ -280,8 +291,8 @@ impl<D: Dialect> Database<D> {
     fn table(&self, source: &Source, raws: Vec<String>) -> Table {
         let columns = Vec::from_iter(source.columns.iter().map(|column| (&*column.name, column.is_key)));
         let rows = raws.into_iter().map(|raw| {
-            let values = D::values(&raw);
-            (raw, values)
+            let values = source.columns.iter().zip(D::values(&raw));
+            (raw, values.map(|(column, value)| value.map(|value| column.readable(value))).collect())
         });
         keyed(self.server.role(), &source.object, &columns, rows)
     }
