@@ -86,6 +86,9 @@ pub struct Experiment {
     /// The experiments that it may share a run with.
     #[serde(default)]
     pub company: Company,
+    /// Whether a store loses power in it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cuts_power: bool,
     /// About how many system calls it takes.
     #[serde(default)]
     pub cost: u64,

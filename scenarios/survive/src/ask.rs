@@ -120,7 +120,7 @@ impl System<'_> {
             questions,
             on,
             state: Mutex::new(State {
-                jobs: order::jobs(questions, open),
+                jobs: order::jobs(questions, open, self.studied.pace.is_brief()),
                 open: 0,
                 confirming: BTreeMap::new(),
                 screened: BTreeMap::new(),

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 const OVERTIME: (Duration, u32) = (Duration::from_secs(10), 14);
 /// A shorter limit leaves no time for anything, so it asks for the runs before the first question.
 const SHORTEST: Duration = Duration::from_secs(1);
+/// Under this limit, the poison of one operation may take all the time.
+const BRIEF: Duration = Duration::from_secs(300);
 /// The longest that a step says nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
@@ -41,6 +43,10 @@ impl Pace {
     /// For a survey with this time `limit`. `tell` gets lines for the user.
     pub fn new(limit: Option<Duration>, wants_lines: bool, tell: Option<fn(&str)>) -> Self {
         Self { limit: limit.unwrap_or_default(), wants_lines, tell, ..Self::default() }
+    }
+
+    pub(crate) fn is_brief(&self) -> bool {
+        !self.limit.is_zero() && self.limit < BRIEF
     }
 
     pub(crate) fn tell(&self, line: &str) {

@@ -228,6 +228,7 @@ pub struct Question {
     /// See [`judge::Experiment`].
     pub(crate) cost: u64,
     pub(crate) references: Option<usize>,
+    pub(crate) cuts_power: bool,
     /// What it asks of a cluster.
     pub(crate) concern: Option<crate::cluster::Concern>,
     /// Settings of its run.
@@ -289,6 +290,7 @@ impl Question {
             company: judge::Company::default(),
             cost: 0,
             references: None,
+            cuts_power: false,
             concern: None,
             settings: Vec::new(),
             load: 1,
@@ -313,6 +315,7 @@ impl Question {
             company: experiment.company,
             cost: experiment.cost,
             references: experiment.references,
+            cuts_power: experiment.cuts_power,
             is_rare: *is_rare,
             roles,
             link,

@@ -28,8 +28,6 @@ const SPARE: usize = 1000;
 const EARLY: usize = 3;
 /// The rank grows by one for this many experiments of an operation, so its tenth is never before `EARLY`.
 const PER_RANK: usize = 3;
-/// The latest place of the first power loss. A short survey must have it, since it hits all replicas.
-const POWER_LOSS: usize = 11;
 /// The most operations that get a burst without `--all`.
 const BURSTS_MAX: usize = 3;
 
@@ -149,11 +147,6 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
     spread(lab, &mut all);
     costs::weigh(&mut all);
     all.sort_by_key(|listed| listed.rank);
-    let cuts_power =
-        |one: &Listed| matches!(one.kind, Kind::Fault(.., Fault::PowerLoss)) && !one.experiment.is_rare;
-    if let Some(at) = all.iter().position(cuts_power) {
-        all[POWER_LOSS.min(at)..=at].rotate_right(1);
-    }
     super::released::add_aliases(lab, &mut all);
     lab.mark_broken_rules(&mut all);
     all
@@ -188,6 +181,7 @@ impl Lister<'_> {
             references: matches!(kind, Kind::Fault(..) | Kind::After(_) | Kind::Text(_))
                 .then_some(self.index),
             steps: own.digest(other),
+            cuts_power: matches!(kind, Kind::Fault(.., Fault::PowerLoss)),
             ..Experiment::default()
         };
         let at = self.all.len();

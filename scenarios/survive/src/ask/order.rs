@@ -17,9 +17,15 @@ const LASTING_SHARE: (u64, u64) = (2, 9);
 /// The place of the last run.
 const END: usize = 1 << 16;
 
-/// The runs for the questions with the indexes `open`. The team's own bad configurations and new passwords come first, and then experiments, which find most. Questions with a
-/// run of their own are spread among the others, so that no long run keeps one core busy at the end.
-pub(super) fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
+/// The runs for the questions with the indexes `open`. Shared causes come first: the team's bad configurations, a power loss and
+/// poison. Experiments follow, which find most. Questions with a run of their own are spread among the others, so that no long run
+/// keeps one core busy at the end.
+///
+/// If the call `is_brief` or continues another, one run of experiments goes ahead. A long poison could else take all of each call.
+pub(super) fn jobs(questions: &[Question], mut open: Vec<usize>, is_brief: bool) -> VecDeque<Job> {
+    let is_continued = open.len() < questions.iter().filter(|one| !one.is_skipped).count();
+    let power = power_loss(questions).filter(|job| open.contains(&job.first()));
+    open.retain(|index| Some(*index) != power.as_ref().map(Job::first));
     let [mut aimed, mut lasting, mut starts, mut pushes, mut shared] = Default::default();
     let mut alone = Vec::new();
     for index in open {
@@ -45,9 +51,20 @@ pub(super) fn jobs(questions: &[Question], open: Vec<usize>) -> VecDeque<Job> {
     for (number, index) in (1..).zip(starts) {
         lasting.insert(lasting.len().min(2 * number), vec![index]);
     }
-    let passing = growing(&aimed, STRETCHES).flat_map(|stretch| by_references(questions, &stretch)).collect();
-    let experiments = in_turns(questions, passing, lasting).into_iter().map(Job::Aimed);
-    pushes.into_iter().chain(experiments).chain(placed.into_iter().map(|(_, job)| job)).collect()
+    let mut passing = growing(&aimed, STRETCHES).flat_map(|stretch| by_references(questions, &stretch));
+    let ahead = if is_brief || is_continued { passing.next().map(Job::Aimed) } else { None };
+    let experiments = in_turns(questions, passing.collect(), lasting).into_iter().map(Job::Aimed);
+    let rest = placed.into_iter().map(|(_, job)| job);
+    pushes.into_iter().chain(ahead).chain(power).chain(experiments).chain(rest).collect()
+}
+
+/// The power loss that comes before the experiments, if these are many. One under load needs another start, so an experiment is preferred.
+fn power_loss(questions: &[Question]) -> Option<Job> {
+    questions.iter().filter(|one| one.kind == Kind::Aimed).nth(AIMED_MAX)?;
+    let of_kind = |kind| questions.iter().position(|one| one.kind == kind && !one.is_skipped);
+    let under_load = || [Kind::AllLosePower, Kind::PowerLoss].into_iter().find_map(of_kind);
+    let aimed = questions.iter().position(|one| one.cuts_power).map(|index| Job::Aimed(vec![index]));
+    aimed.or_else(|| Some(Job::Alone(under_load()?, None)))
 }
 
 /// The runs of a `stretch`, in which each experiment follows the earlier ones with its references.
@@ -59,23 +76,19 @@ fn by_references(questions: &[Question], stretch: &[usize]) -> Vec<Vec<usize>> {
     Vec::from_iter(sorted.into_iter().map(|(_, index)| index)).chunks(AIMED_MAX).map(Vec::from).collect()
 }
 
-/// The runs of both sorts. One with an aftermath comes once the others have had their share, but the first is the third run at the latest.
+/// The runs of both sorts. One with an aftermath begins, and the next comes once the others have had their share.
 fn in_turns(questions: &[Question], passing: Vec<Vec<usize>>, lasting: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
     let cost = |run: &[usize]| run.iter().map(|index| questions[*index].cost).sum::<u64>();
     // At this ratio, both sorts end together.
     let (least, most) = LASTING_SHARE;
     let ratio = (cost(&passing.concat()) / cost(&lasting.concat()).max(1)).clamp(least, most);
     let (mut all, mut passing, mut had, mut share) = (Vec::new(), VecDeque::from(passing), 0, 0);
-    for (number, run) in lasting.into_iter().enumerate() {
-        share += cost(&run) * if number == 0 { least } else { ratio };
+    for run in lasting {
+        share += cost(&run) * ratio;
         while had < share
-            && (number > 0 || all.len() < 2)
-            && let Some(mut other) = passing.pop_front()
+            && !all.is_empty()
+            && let Some(other) = passing.pop_front()
         {
-            // A first run of costly experiments may take all the time.
-            if let Some(at) = (1..other.len()).find(|at| all.is_empty() && cost(&other[..*at]) >= share) {
-                passing.push_front(other.split_off(at));
-            }
             had += cost(&other);
             all.push(other);
         }
@@ -108,36 +121,51 @@ mod tests {
     }
 
     #[test]
-    fn poison_comes_early_and_then_gets_a_third_of_the_work() {
+    fn poison_comes_first_and_then_gets_a_third_of_the_work() {
         let question = |index| Question {
             company: if index < 84 { Company::Passing } else { Company::Lasting },
             cost: if index < 84 { 1 } else { 9 },
             references: [13, 30].contains(&index).then_some(0),
             ..Question::new(Kind::Aimed, &[], String::new())
         };
-        let all = jobs(&Vec::from_iter((0..91).map(question)), (0..91).collect());
-        assert_eq!(Vec::from_iter(all.iter().map(Job::first)), [0, 12, 84, 23, 36, 48, 85, 60, 72, 87]);
-        assert!(matches!(&all[1], Job::Aimed(run) if run.starts_with(&[12, 13, 30, 14])));
-        let costly = Vec::from_iter((72..85).map(|index| Question { cost: 9, ..question(index) }));
-        assert_eq!(Vec::from_iter(jobs(&costly, (0..13).collect()).iter().map(Job::first)), [0, 12, 2]);
+        let all = jobs(&Vec::from_iter((0..91).map(question)), (0..91).collect(), false);
+        assert_eq!(Vec::from_iter(all.iter().map(Job::first)), [84, 0, 12, 23, 36, 48, 85, 60, 72, 87]);
+        assert!(matches!(&all[2], Job::Aimed(run) if run.starts_with(&[12, 13, 30, 14])));
     }
 
     #[test]
-    fn in_a_large_survey_poison_still_comes_early_and_then_gets_a_tenth() {
+    fn a_power_loss_comes_first_and_once_also_if_no_experiment_has_one() {
+        let firsts = |aimed: Option<usize>, open: std::ops::Range<usize>| {
+            let question = |index| Question {
+                cuts_power: aimed == Some(index),
+                ..Question::new(if index < 14 { Kind::Aimed } else { Kind::AllLosePower }, &[], String::new())
+            };
+            Vec::from_iter(
+                jobs(&Vec::from_iter((0..15).map(question)), open.collect(), false).iter().map(Job::first),
+            )
+        };
+        assert_eq!(firsts(Some(12), 0..15), [12, 0, 13, 14]);
+        assert_eq!(firsts(None, 0..15), [14, 0, 12]);
+        assert_eq!(firsts(Some(12), 13..15), [13, 14]);
+        assert_eq!(firsts(None, 2..15), [2, 14], "a continued call asks experiments first");
+    }
+
+    #[test]
+    fn in_a_large_survey_poison_still_comes_first_and_then_gets_a_tenth() {
         let question = |index| Question {
             company: if index < 1200 { Company::Passing } else { Company::Lasting },
             cost: if index < 1200 { 1 } else { 12 },
             ..Question::new(Kind::Aimed, &[], String::new())
         };
-        let all = jobs(&Vec::from_iter((0..1203).map(question)), (0..1203).collect());
-        assert_eq!(Vec::from_iter((0..all.len()).filter(|at| all[*at].first() >= 1200)), [2, 21]);
+        let all = jobs(&Vec::from_iter((0..1203).map(question)), (0..1203).collect(), false);
+        assert_eq!(Vec::from_iter((0..all.len()).filter(|at| all[*at].first() >= 1200)), [0, 28]);
     }
 
     #[test]
     fn a_bad_configuration_comes_before_all_experiments() {
         let questions = [Kind::Aimed, Kind::AllCrash, Kind::BadConfig]
             .map(|kind| Question::new(kind, &[], String::new()));
-        assert_eq!(Vec::from_iter(jobs(&questions, vec![0, 1, 2]).iter().map(Job::first)), [2, 0, 1]);
+        assert_eq!(Vec::from_iter(jobs(&questions, vec![0, 1, 2], true).iter().map(Job::first)), [2, 0, 1]);
     }
 
     #[test]
@@ -149,7 +177,7 @@ mod tests {
             Job::Alone(index, _) => index,
             _ => unreachable!("there is no other sort"),
         };
-        let order = Vec::from_iter(jobs(&questions, (0..30).collect()).into_iter().map(first));
+        let order = Vec::from_iter(jobs(&questions, (0..30).collect(), false).into_iter().map(first));
         assert_eq!(order, [0, 4, 28, 12, 29, 20]);
     }
 }
