@@ -96,7 +96,7 @@ fn a_name_that_is_unique_in_serial_order_has_a_check_and_a_position_may_not() {
 fn a_second_success_is_grave_for_the_work_of_the_request_and_not_for_its_notes() {
     let second = |method: &str, found: &[Entry], usual: &[Entry]| {
         let mut race = race(found, usual);
-        race.trial.references[0] = reference(&[200, 404], usual);
+        race.trial.references = vec![reference(&[200, 404], usual), reference(&[404, 200], usual)];
         let request =
             Request { method: method.to_owned(), body: Some("tea".to_owned()), ..Request::default() };
         race.setup.requests.push(request);
