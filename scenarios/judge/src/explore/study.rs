@@ -90,7 +90,9 @@ impl Lab {
         study.experiments.extend(list::all(self).into_iter().filter(is_kept).map(|listed| listed.experiment));
         let (lasting, cost) =
             (self.lasting_experiments(|operation| !lost.contains_key(&operation)), self.lasting_cost());
-        study.experiments.extend(lasting.into_iter().map(|experiment| Experiment { cost, ..experiment }));
+        study
+            .experiments
+            .extend(lasting.into_iter().map(|one| Experiment { cost: cost.max(one.cost), ..one }));
         let loaded = self.loaded(&steady);
         study.working = loaded.iter().flat_map(|(from, _)| self.application.twins(from)).collect();
         study.loaded = self.with_twins(loaded);

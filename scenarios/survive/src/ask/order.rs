@@ -49,7 +49,9 @@ pub(super) fn jobs(questions: &[Question], mut open: Vec<usize>, is_brief: bool)
     placed.sort_by_key(|(place, _)| *place);
     let mut lasting = Vec::from_iter(growing(&lasting, LASTING));
     for (number, index) in (1..).zip(starts) {
-        lasting.insert(lasting.len().min(2 * number), vec![index]);
+        // A costly one waits until the others have had as much.
+        let is_due = |at: &usize| cost(questions, &lasting[..*at].concat()) >= questions[index].cost;
+        lasting.insert((2 * number..lasting.len()).find(is_due).unwrap_or(lasting.len()), vec![index]);
     }
     let mut passing = growing(&aimed, STRETCHES).flat_map(|stretch| by_references(questions, &stretch));
     let ahead = if is_brief || is_continued { passing.next().map(Job::Aimed) } else { None };
@@ -76,9 +78,13 @@ fn by_references(questions: &[Question], stretch: &[usize]) -> Vec<Vec<usize>> {
     Vec::from_iter(sorted.into_iter().map(|(_, index)| index)).chunks(AIMED_MAX).map(Vec::from).collect()
 }
 
+fn cost(questions: &[Question], run: &[usize]) -> u64 {
+    run.iter().map(|index| questions[*index].cost).sum()
+}
+
 /// The runs of both sorts. One with an aftermath begins, and the next comes once the others have had their share.
 fn in_turns(questions: &[Question], passing: Vec<Vec<usize>>, lasting: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
-    let cost = |run: &[usize]| run.iter().map(|index| questions[*index].cost).sum::<u64>();
+    let cost = |run: &[usize]| cost(questions, run);
     // At this ratio, both sorts end together.
     let (least, most) = LASTING_SHARE;
     let ratio = (cost(&passing.concat()) / cost(&lasting.concat()).max(1)).clamp(least, most);
@@ -159,6 +165,20 @@ mod tests {
         };
         let all = jobs(&Vec::from_iter((0..1203).map(question)), (0..1203).collect(), false);
         assert_eq!(Vec::from_iter((0..all.len()).filter(|at| all[*at].first() >= 1200)), [0, 28]);
+    }
+
+    #[test]
+    fn a_start_with_many_writes_holds_up_no_poison() {
+        let place = |cost| {
+            let question = |index| Question {
+                company: if index < 15 { Company::Lasting } else { Company::Alone },
+                cost: if index < 15 { 1 } else { cost },
+                ..Question::new(Kind::Aimed, &[], String::new())
+            };
+            let all = jobs(&Vec::from_iter((0..16).map(question)), (0..16).collect(), false);
+            all.iter().position(|job| job.first() == 15)
+        };
+        assert_eq!([1, 7, 40].map(place), [2, 3, 5].map(Some));
     }
 
     #[test]

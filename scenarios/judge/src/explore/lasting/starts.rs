@@ -322,11 +322,14 @@ impl Lab {
                 true => writes || is_migration,
                 false => kind == Some(Program::Server) && (writes || keeps_files),
             };
+            // Each write that is hit needs another start.
+            let starts = own.clone().count().min(COMMITS_MAX) as u64;
             all.extend(Interruption::all(role).filter(is_possible).map(|one| Experiment {
                 id: one.id(),
                 question: one.question(),
                 is_rare: one.is_whole || one.cuts_power && !has_files,
                 steps: digest(own.clone()),
+                cost: if one.is_first { starts * self.start_cost } else { 0 },
                 company: if one.is_first { Company::Alone } else { Company::Lasting },
                 ..Experiment::default()
             }));
