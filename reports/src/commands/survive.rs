@@ -234,8 +234,9 @@ fn ask_all(
         false => opened.system.study(&tell),
     };
     let study = study.map_err(of_start).inspect_err(|_| say_notes(program, &opened.notes()))?;
-    if study.is_some()
-        && opened.rehearse_pushes(program, arguments)?
+    if let Some(study) = &study
+        && (opened.rehearse_pushes(program, arguments)?
+            || arguments.only.is_empty() && opened.system.needs_load_first(study))
         && let Ok(Ok(start)) = opened.start(program, &journal)
         && !opened.is_stopped()
     {

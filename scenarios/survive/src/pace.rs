@@ -178,6 +178,11 @@ impl System<'_> {
         self.are_lines_due() && !std::mem::replace(&mut lock(&self.studied.pace.needs).is_starting, true)
     }
 
+    /// Whether only a steady load can ask about a power loss, which the time limit may leave no time for after the experiments.
+    pub fn needs_load_first(&self, study: &judge::Study) -> bool {
+        self.studied.pace.limit >= BRIEF && study.experiments.iter().all(|one| one.is_rare || !one.cuts_power)
+    }
+
     /// Whether no further question may begin.
     pub fn is_late(&self) -> bool {
         self.deadline
