@@ -2,14 +2,14 @@
 //!
 //! An experiment records its outcome and references, for the [oracle](crate::outcomes). A steady load has no reference, so its users
 //! record [rules](sim::history::Fact::Rule), and then rounds: requests, and what has changed once the system is quiet. A [`Judge`]
-//! compares the two, as it does for a team's own rules and for all histories of 0.6. The amounts in a round's calls go to the oracle.
+//! compares the two, as it does for a team's own rules and for all histories of 0.6. The values of a round's new rows and calls go to the oracle.
 
 mod breach;
 mod judge;
 mod orders;
 
 pub use crate::damage::Damage;
-pub use breach::{Breach, signed};
+pub use breach::{Breach, Total, signed};
 pub use judge::Judge;
 
 use crate::outcomes::Comparison;
@@ -59,7 +59,14 @@ impl Effects {
         }
         if verdict.severity.fails() {
             let (damage, operation) = (verdict.damage, comparison.operation);
-            let breach = Breach { damage, operation, id: None, strike: None, evidence: verdict.evidence };
+            let breach = Breach {
+                damage,
+                operation,
+                id: None,
+                strike: None,
+                evidence: verdict.evidence,
+                totals: Vec::new(),
+            };
             let (shape, message) = (breach.shape(), breach.message());
             self.violations.add_all(
                 at_ns,

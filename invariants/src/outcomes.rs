@@ -55,6 +55,21 @@ pub const EXPIRING: &str = " (expiring)";
 /// How the name of a table ends whose rows are the entries of a stream.
 pub const STREAM: &str = " (stream)";
 
+/// The path of the field with the status of a read.
+pub const STATUS: &str = "(status)";
+
+/// The path of the field with the key of an entry in a key-value store.
+pub const KEY: &str = "(key)";
+
+/// The name of a column or path in sentences.
+pub fn label(path: &str) -> &str {
+    match path {
+        STATUS => "the HTTP status",
+        KEY => "key",
+        _ => path,
+    }
+}
+
 impl Part {
     /// Whether it has keys that expire.
     pub fn expires(&self) -> bool {
@@ -145,8 +160,18 @@ pub struct Outcome {
 pub struct Reference {
     /// The order in words, such as `A, then B`.
     pub order: String,
+    /// The index of the request that comes first, if there are two different ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first: Option<usize>,
     /// Its runs; never empty. What differs between them is volatile.
     pub repeats: Vec<Outcome>,
+}
+
+impl Reference {
+    /// One in which it doesn't matter which request comes first.
+    pub fn new(order: impl Into<String>, repeats: Vec<Outcome>) -> Self {
+        Self { order: order.into(), first: None, repeats }
+    }
 }
 
 /// An outcome, and those that it may equal.
@@ -313,6 +338,21 @@ pub struct Context {
     pub sources: BTreeMap<String, BTreeSet<String>>,
     /// What later requests make of the outcome, if that was tried.
     pub sequel: Option<Sequel>,
+    /// The operations of the requests, each once.
+    pub operations: Vec<String>,
+    /// The changed tables that are keys of a key-value store.
+    pub keyed: BTreeSet<String>,
+}
+
+impl Context {
+    /// The word for a row of `part`.
+    pub fn noun(&self, part: &Part) -> &'static str {
+        match () {
+            () if part.has_files() => "file",
+            () if self.keyed.contains(part.name()) => "key",
+            () => "row",
+        }
+    }
 }
 
 /// The same ordinary requests, sent after the outcome, after its nearest reference, and in the starting state.

@@ -2,6 +2,7 @@
 
 use super::ONE;
 use crate::damage::Damage;
+use serde::{Deserialize, Serialize};
 use sim::history::Id;
 
 /// One violation of the law.
@@ -17,6 +18,32 @@ pub struct Breach {
     pub strike: Option<String>,
     /// Each missing or extra effect.
     pub evidence: Vec<String>,
+    /// The totals that show it, if no single request does.
+    pub totals: Vec<Total>,
+}
+
+/// A count that the requests of a round don't explain together.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Total {
+    /// As in the rules file, such as `rows in db.orders`.
+    pub count: String,
+    /// The operations that move it.
+    pub operations: Vec<String>,
+    /// How far it has moved, in thousandths.
+    pub found: i64,
+    /// The nearest amount that the requests explain.
+    pub expected: i64,
+}
+
+impl Total {
+    pub(super) fn sentence(&self) -> String {
+        format!(
+            "{}: {}, but the requests account for {}",
+            self.count,
+            signed(self.found),
+            signed(self.expected)
+        )
+    }
 }
 
 impl Breach {

@@ -1,7 +1,7 @@
 //! Compares what has changed in a round with what its requests must change.
 
 use super::orders::{Orders, Race};
-use super::{Breach, Damage, FAILURE_RECORD, signed};
+use super::{Breach, Damage, FAILURE_RECORD, Total, signed};
 use crate::storm;
 use sim::history::{Fact, FailureKind, Id, Limit, Manner};
 use std::collections::{BTreeMap, BTreeSet};
@@ -253,7 +253,7 @@ impl Judge {
             round.requests.values().map(|request| request.operation.as_str()).collect();
         let effects: BTreeSet<&String> =
             operations.iter().flat_map(|name| self.promises(name)).map(|rule| rule.0).collect();
-        let mut found: BTreeMap<(Damage, String), Vec<String>> = BTreeMap::new();
+        let mut found: BTreeMap<(Damage, String), Vec<Total>> = BTreeMap::new();
         for effect in effects {
             let Some(range) = self.range(round, effect) else { continue };
             let total = round.total(effect);
@@ -264,15 +264,15 @@ impl Judge {
             };
             let damage = if is_above == (range.sure >= 0) { Damage::DoneTwice } else { Damage::HalfDone };
             let moves = |name: &&str| self.promises(name).any(|rule| rule.0 == effect);
-            let operation = operations.iter().copied().filter(moves).collect::<Vec<_>>().join(" or ");
-            let evidence =
-                format!("{effect}: {}, but the requests account for {}", signed(total), signed(nearest));
-            found.entry((damage, operation)).or_default().push(evidence);
+            let operations = Vec::from_iter(operations.iter().copied().filter(moves).map(str::to_owned));
+            let totals = found.entry((damage, operations.join(" or "))).or_default();
+            totals.push(Total { count: effect.clone(), operations, found: total, expected: nearest });
         }
-        found
-            .into_iter()
-            .map(|((damage, operation), evidence)| round.breach(damage, &operation, None, evidence))
-            .collect()
+        let breach = |((damage, operation), totals): ((Damage, String), Vec<Total>)| {
+            let evidence = totals.iter().map(Total::sentence).collect();
+            Breach { totals, ..round.breach(damage, &operation, None, evidence) }
+        };
+        found.into_iter().map(breach).collect()
     }
 
     /// How far the round's requests may have moved `effect`; `None` if that is unknown.
@@ -472,7 +472,14 @@ impl Round {
     }
 
     fn breach(&self, damage: Damage, operation: &str, id: Option<Id>, evidence: Vec<String>) -> Breach {
-        Breach { damage, operation: operation.to_owned(), id, strike: self.strike.clone(), evidence }
+        Breach {
+            damage,
+            operation: operation.to_owned(),
+            id,
+            strike: self.strike.clone(),
+            evidence,
+            totals: Vec::new(),
+        }
     }
 
     fn storm(&self) -> Option<Breach> {

@@ -1,7 +1,7 @@
 //! How the entries of one part differ from those of a reference, and the words for that.
 
 use super::mask::VOLATILE;
-use super::{Change, Class, Entry, Fields, Part, Reason, Severity};
+use super::{Change, Class, Context, Entry, Fields, Part, Reason, Severity, label};
 use crate::damage::Damage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -87,7 +87,7 @@ impl Difference {
     }
 
     /// Its sentence with one value at most; empty if it has no part.
-    pub(super) fn gist(&self) -> String {
+    pub(super) fn gist(&self, context: &Context) -> String {
         let Some(part) = self.part.clone() else { return String::new() };
         if self.kind == Mismatch::Changed {
             let first = self
@@ -99,7 +99,7 @@ impl Difference {
             return self.sentence.clone();
         }
         let bare = Entry { part, change: Change::Added, fields: Vec::new(), before: Vec::new() };
-        Delta::whole(self.kind, bare).sentence()
+        Delta::whole(self.kind, bare).sentence(context)
     }
 }
 
@@ -231,8 +231,14 @@ impl Delta {
         self.kind == Mismatch::Doubled || self.values.iter().any(Value::is_doubled)
     }
 
-    pub(super) fn graded(self, reason: Reason, damage: Damage, accept: String) -> Difference {
-        let (sentence, row) = (self.sentence(), row(&self.entry).map(str::to_owned));
+    pub(super) fn graded(
+        self,
+        reason: Reason,
+        damage: Damage,
+        accept: String,
+        context: &Context,
+    ) -> Difference {
+        let (sentence, row) = (self.sentence(context), row(&self.entry).map(str::to_owned));
         let Self { kind, entry: Entry { part, fields, .. }, mut values } = self;
         values.extend(fields.into_iter().filter(|_| kind != Mismatch::Changed).map(|(path, value)| {
             let (found, expected) = if kind == Mismatch::Missing { (None, value) } else { (value, None) };
@@ -242,24 +248,26 @@ impl Delta {
         Difference { part: Some(part), row, kind, values, damage, reason, severity, sentence, accept }
     }
 
-    fn sentence(&self) -> String {
+    fn sentence(&self, context: &Context) -> String {
         use Mismatch::{Changed, Doubled, Extra, Missing, Other};
         let Self { kind, entry: Entry { part, change, fields, .. }, values } = self;
-        let (name, is_row) = (part.name(), matches!(part, Part::Table(_)));
+        let (name, noun, is_row) = (part.name(), context.noun(part), matches!(part, Part::Table(_)));
         match (kind, change) {
             (Other, _) => {
                 format!("the request is stored as failed, but {name} isn't undone{}", shown(fields))
             }
-            (Changed, Change::Updated(key)) => format!("{name}, row {}: {}", cut(key), listed(values)),
-            (Changed, _) if is_row => format!("{name}, new row: {}", listed(values)),
+            (Changed, Change::Updated(key)) => format!("{name}, {noun} {}: {}", cut(key), listed(values)),
+            (Changed, _) if is_row => format!("{name}, new {noun}: {}", listed(values)),
             (Changed, _) => format!("{name}: {}", listed(values)),
-            (Missing, Change::Removed(key)) => format!("{name} still has row {}", cut(key)),
-            (_, Change::Removed(key) | Change::Updated(key)) => format!("{name} has lost row {}", cut(key)),
-            (Missing, _) if is_row => format!("{name} lacks a new row{}", shown(fields)),
+            (Missing, Change::Removed(key)) => format!("{name} still has {noun} {}", cut(key)),
+            (_, Change::Removed(key) | Change::Updated(key)) => {
+                format!("{name} has lost {noun} {}", cut(key))
+            }
+            (Missing, _) if is_row => format!("{name} lacks a new {noun}{}", shown(fields)),
             (Missing, _) => format!("{name} is missing{}", shown(fields)),
-            (Doubled, _) if is_row => format!("{name} has a new row twice{}", shown(fields)),
+            (Doubled, _) if is_row => format!("{name} has a new {noun} twice{}", shown(fields)),
             (Doubled, _) => format!("{name} happens twice{}", shown(fields)),
-            (Extra, _) if is_row => format!("{name} has a row too many{}", shown(fields)),
+            (Extra, _) if is_row => format!("{name} has a {noun} too many{}", shown(fields)),
             (Extra, _) => format!("{name} happens, and shouldn't{}", shown(fields)),
         }
     }
@@ -269,8 +277,9 @@ fn listed(values: &[Value]) -> String {
     let mut values = Vec::from_iter(values);
     values.sort_by_key(|value| value.is_volatile());
     values.retain(|value| value.found != value.expected);
-    let sentence =
-        |Value { path, found, expected, before }: &&Value| match (found.as_deref(), expected.as_deref()) {
+    let sentence = |Value { path, found, expected, before }: &&Value| {
+        let path = label(path);
+        match (found.as_deref(), expected.as_deref()) {
             (_, Some(VOLATILE)) if found.is_some() && found == before => format!("{path} has its old value"),
             (Some(VOLATILE), _) if expected.is_some() && expected == before => format!("{path} has changed"),
             (Some(found), Some(expected)) if cut(found) == cut(expected) => {
@@ -282,7 +291,8 @@ fn listed(values: &[Value]) -> String {
                 format!("{path} is \"…{found}\" instead of \"…{expected}\"")
             }
             (found, expected) => format!("{path} is {} instead of {}", quoted(found), quoted(expected)),
-        };
+        }
+    };
     let more = if values.len() > SHOWN_VALUES { "; …" } else { "" };
     format!("{}{more}", Vec::from_iter(values.iter().take(SHOWN_VALUES).map(sentence)).join("; "))
 }
@@ -291,7 +301,9 @@ fn shown(fields: &Fields) -> String {
     let telling = fields
         .iter()
         .filter(|(_, value)| value.as_deref().is_some_and(|text| !["", VOLATILE].contains(&text)));
-    let all = Vec::from_iter(telling.map(|(path, value)| format!("{path} = {}", quoted(value.as_deref()))));
+    let all = Vec::from_iter(
+        telling.map(|(path, value)| format!("{} = {}", label(path), quoted(value.as_deref()))),
+    );
     match all.len() {
         0 => String::new(),
         1..=SHOWN_VALUES => format!(": {}", all.join(", ")),

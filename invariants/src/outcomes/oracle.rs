@@ -103,7 +103,7 @@ impl Comparison {
         Some(Verdict {
             class: worst.class(),
             damage: worst.damage,
-            gist: worst.gist(),
+            gist: worst.gist(&self.context),
             evidence: [sentences(told()), remarks].concat(),
             accepting: accepting.into_iter().cloned().collect(),
             severity: differences.iter().map(|one| one.severity).min()?,
@@ -229,7 +229,7 @@ impl Comparison {
                 graded.remarks = vec!["a restart does that without any request too".to_owned()];
             }
             let mut difference =
-                rest.graded(*reason, damage, accepting(damage.word(), part, &self.operation));
+                rest.graded(*reason, damage, accepting(damage.word(), part, &self.operation), &self.context);
             if *reason == Reason::Unseen {
                 difference.sentence = format!("{part} differs even between runs without faults");
             }

@@ -47,7 +47,7 @@ fn reference(statuses: &[u16], entries: &[Entry]) -> Reference {
         values.for_each(|value| *value = value.replace('#', number));
         outcome
     };
-    Reference { order: "one order".to_owned(), repeats: vec![repeat("1"), repeat("2")] }
+    Reference::new("one order", vec![repeat("1"), repeat("2")])
 }
 
 fn comparison(disturbance: Disturbance, observed: Outcome, references: Vec<Reference>) -> Comparison {

@@ -322,6 +322,7 @@ fn run(
     let (notes, Opened { mut system, described, rehearsed }) = (opened.notes(), opened);
     let unmatched = unmatched(arguments, &all, &system.plan, Some(&start));
     start.warnings.extend(unmatched.iter().cloned());
+    start.unmatched.clone_from(&unmatched);
     let mut answers = Vec::from_iter(start.answer().into_iter().chain(got.answers.clone()));
     let patches =
         answers.iter_mut().flat_map(|answer| &mut answer.safeguards).flat_map(|tried| &mut tried.patch);

@@ -76,9 +76,7 @@ fn operations(body: &mut Markup, survey: &Survey<'_>) {
     let mut all = BTreeMap::<&str, Vec<&Answer>>::new();
     for answer in survey.answers.iter().filter(|answer| answer.is_aimed) {
         all.entry(
-            answer
-                .question
-                .split_once(": ")
+            survive::released::topic(answer)
                 .map_or(if survey.rollout.is_some() { "the change" } else { "the start" }, |(name, _)| name),
         )
         .or_default()
@@ -108,7 +106,7 @@ fn operations(body: &mut Markup, survey: &Survey<'_>) {
                 for answer in &answers {
                     let (class, sign) = look(answer.outcome);
                     let text =
-                        answer.question.split_once(": ").map_or(answer.question.as_str(), |(_, rest)| rest);
+                        survive::released::topic(answer).map_or(answer.question.as_str(), |(_, rest)| rest);
                     details.element("div", &[("class", &class)], |row| {
                         question(row, survey, answer, &format!("{sign} {text}"))
                     });
@@ -193,10 +191,10 @@ fn table(body: &mut Markup, survey: &Survey<'_>, number: usize, group: &Group<'_
             return;
         }
         let says = |column: &usize| {
-            group
-                .answers
-                .iter()
-                .any(|answer| !["–", "not checked"].contains(&words::cells(answer)[*column].as_str()))
+            group.answers.iter().any(|answer| {
+                ![words::NOTHING, survive::answer::NOT_CHECKED]
+                    .contains(&words::cells(answer)[*column].as_str())
+            })
         };
         let columns = Vec::from_iter((0..words::COLUMNS.len()).filter(says));
         table.element("tr", &[], |row| {

@@ -1,6 +1,6 @@
 //! The findings of a survey on the lines of a pull request: SARIF 2.1.0, and GitLab's Code Quality report.
 
-use super::{Survey, UNMATCHED, story, words};
+use super::{Survey, story, words};
 use invariants::outcomes::Severity;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -93,7 +93,7 @@ fn incompleteness(survey: &Survey<'_>) -> Option<String> {
         && survey.answers.len() == 1
     {
         "the system fails even without faults".to_owned()
-    } else if let Some(warning) = survey.start.warnings.iter().find(|one| one.ends_with(UNMATCHED)) {
+    } else if let Some(warning) = survey.start.unmatched.first() {
         warning.clone()
     } else if let Some(why) = survey.answers.iter().find_map(|answer| answer.unseen.first()) {
         format!("{} not judged ({why})", counted(survey.not_judged(), "question"))

@@ -68,14 +68,17 @@ pub(super) fn patch<'a>(finding: &Finding<'a>) -> Option<&'a str> {
     finding.safeguards.iter().find_map(|tried| tried.patch.as_deref())
 }
 
+/// A cell without a value.
+pub(super) const NOTHING: &str = "–";
+
 /// The cells for [`COLUMNS`].
 pub(super) fn cells(answer: &Answer) -> [String; 4] {
     if answer.capacity.is_some() {
-        let back = answer.waited_ns.map_or_else(|| "–".to_owned(), |_| back(answer));
-        return ["–".to_owned(), back, "–".to_owned(), saw(answer)];
+        let back = answer.waited_ns.map_or_else(|| NOTHING.to_owned(), |_| back(answer));
+        return [NOTHING.to_owned(), back, NOTHING.to_owned(), saw(answer)];
     }
     if answer.is_aimed {
-        return [answer.data(), "–".to_owned(), "–".to_owned(), "–".to_owned()];
+        return [answer.data(), NOTHING.to_owned(), NOTHING.to_owned(), NOTHING.to_owned()];
     }
     [answer.data(), back(answer), outage(answer), saw(answer)]
 }
@@ -92,7 +95,7 @@ fn back(answer: &Answer) -> String {
 
 fn outage(answer: &Answer) -> String {
     let over = if answer.back_ns.is_none() { "over " } else { "" };
-    answer.outage.map_or_else(|| "–".to_owned(), |outage| format!("{over}{}", seconds(outage.length_ns)))
+    answer.outage.map_or_else(|| NOTHING.to_owned(), |outage| format!("{over}{}", seconds(outage.length_ns)))
 }
 
 /// The errors that users saw during the longest outage.

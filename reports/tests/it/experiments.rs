@@ -164,6 +164,29 @@ fn a_rare_timer_is_no_part_of_an_outcome_and_a_doubled_audit_event_is_for_the_te
 }
 
 #[test]
+fn a_load_finds_a_value_that_only_its_fault_leaves() {
+    needs_programs!();
+    if is_missing("postgres") {
+        return;
+    }
+    let folder = wallets(&[("call \"wallets/$id.json\" -d", "# "), ("call orders", "# ")]);
+    let ask = |bugs, question| survive(folder.path(), bugs, &[question], &[]);
+    let words = ["[medium, fails]", r#"db.wallets, new row: person is "unknown" instead of "ann""#];
+    assert_has(&ask("fallback", "outside hangs for 10 s"), 1, &words);
+    assert_has(&ask("bonus", "api restarts"), 0, &["no finding", "exactly once"]);
+}
+
+#[test]
+fn what_the_loser_of_a_race_leaves_may_be_repaired_later() {
+    needs_programs!();
+    if is_missing("postgres") {
+        return;
+    }
+    let survey = survive(wallets(&[]).path(), "numbered,events", &["POST /wallets:at-once"], &[]);
+    assert_has(&survey, 0, &["can fail if requests overlap  [low, doesn't fail]"]);
+}
+
+#[test]
 fn a_call_with_other_values_fails_until_the_team_accepts_it() {
     needs_programs!();
     if is_missing("postgres") {

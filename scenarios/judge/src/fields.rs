@@ -69,7 +69,7 @@ fn key(fields: &mut Fields, above: &str, name: &str) -> String {
         return format!("{above}{dot}{name}");
     }
     let path = format!("{above}{dot}{}", decode::pattern(name));
-    fields.push((format!("{path} (key)"), Some(short(name))));
+    fields.push((format!("{path} {}", invariants::outcomes::KEY), Some(short(name))));
     path
 }
 

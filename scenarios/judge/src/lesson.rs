@@ -4,7 +4,7 @@ use crate::requests::vary::Place;
 use crate::rules::{Count, Rule};
 use invariants::outcomes::Entry;
 use serde::{Deserialize, Serialize};
-use sim::history::Limit;
+use sim::history::{Digest, Limit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use users::Api;
@@ -78,6 +78,9 @@ pub(crate) struct Steady {
     pub(crate) reads: BTreeSet<String>,
     /// For each column in which jobs keep a state, all that it has without faults.
     pub(crate) states: Vec<(String, String, BTreeSet<String>)>,
+    /// The tables that workers poll.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) queues: BTreeSet<String>,
     /// The kinds of the requests in whose answers a false `ok` or `success` is data.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) data_flags: BTreeSet<String>,
@@ -101,12 +104,28 @@ pub(crate) struct Write {
     /// The [wording](crate::requests::wording) that all its answers have.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) wording: BTreeSet<u16>,
-    /// Its outgoing calls, each with the numbers that all repeats have.
+    /// The values that all its repeats give to new rows and calls, each as often as they do.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) amounts: Vec<Entry>,
+    pub(crate) values: Vec<Column>,
     /// What can't be seen of its effects.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) unseen: BTreeSet<String>,
+}
+
+/// A short digest of a part, a column or path, and its values in one row or call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Column(u32);
+
+/// Those of `entry`, by their path.
+pub(crate) fn columns(Entry { part, fields, .. }: &Entry) -> BTreeMap<String, Column> {
+    let mut all = BTreeMap::<String, Column>::new();
+    for field @ (path, _) in fields {
+        let digest = Digest::of(serde_json::json!([part, field]).to_string().as_bytes()).to_string();
+        // A sum doesn't depend on the order of a list.
+        let Column(sum) = all.entry(path.clone()).or_insert(Column(0));
+        *sum = sum.wrapping_add(u32::from_str_radix(&digest[..8], 16).unwrap_or_default());
+    }
+    all
 }
 
 impl Write {

@@ -41,6 +41,7 @@ use lesson::{LEARNED, Lesson};
 pub use load::PAUSE;
 pub use observe::report::{self, Report};
 pub use observe::{Failure, Shell};
+pub use rules::counted_columns;
 pub use scripts::matching;
 use serde::Serialize;
 pub use settings::{RUN_NS, recording_variables};
@@ -51,7 +52,7 @@ use sim::stack::{Client, Deployment, Task};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use study::START;
-pub use study::{Company, Experiment, Study, is_alias};
+pub use study::{Company, Experiment, Study, Topic, is_alias};
 
 /// The value of `workload.learned` in the run that records a [`Study`].
 pub const NOW: &str = "now";

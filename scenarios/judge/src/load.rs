@@ -1,9 +1,9 @@
 //! A steady load of the recording's requests, for faults that come by the clock. A round ends in a pause of the load, or with it.
 
-mod amounts;
 mod poison;
 mod round;
 mod start_over;
+mod values;
 
 use crate::clock::now;
 use crate::lesson::{Lesson, Steady, Write};
@@ -31,6 +31,8 @@ use std::time::Duration;
 pub const PAUSE: Duration = Duration::from_secs(8);
 /// One of this many requests writes.
 const WRITES_ONE_IN: u32 = 3;
+/// The variant of its texts that the first write has. Earlier requests of the recording may have the nearest ones.
+const TURN_MIN: u32 = 20;
 
 thread_local! {
     /// The times of all clients' requests. Each world has its own thread.
@@ -194,8 +196,7 @@ impl Load {
     /// Sends the write at `position`, with the texts of `turn`.
     async fn write(&self, id: Id, position: usize, turn: u32) {
         let (index, write) = &self.writes[position];
-        // Earlier requests of the recording may have the nearest other texts.
-        let request = vary::varied(&self.exchanges[*index].request, &write.places, turn + 20);
+        let request = vary::varied(&self.exchanges[*index].request, &write.places, turn + TURN_MIN);
         self.tell(Fact::Perform { id, operation: write.name.clone() });
         let response = self.send(id, &request, Some(write)).await;
         self.round.borrow_mut().sent.push(Sent {

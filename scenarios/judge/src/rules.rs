@@ -190,6 +190,18 @@ impl Count {
     }
 }
 
+/// The columns that a `count` of the rules file reads, such as `db.orders.state`.
+pub fn counted_columns(count: &str) -> Vec<String> {
+    let (table, columns) = match Count::read(count) {
+        Some(Count::Rows { table, having }) => {
+            (table, having.into_iter().map(|(column, _)| column).collect())
+        }
+        Some(Count::Sum { table, column }) => (table, vec![column]),
+        Some(Count::Calls(_)) | None => return Vec::new(),
+    };
+    columns.iter().map(|column| format!("{table}.{}", column.replace("->", "."))).collect()
+}
+
 impl Rule {
     /// Leaves open what the team's `accepted` lines do for `operation`.
     pub(crate) fn relax(&mut self, operation: &str, accepted: &BTreeSet<String>) {

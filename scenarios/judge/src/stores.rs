@@ -54,6 +54,13 @@ pub(crate) struct Table {
     saved: Option<Rc<Saved>>,
 }
 
+impl Row {
+    /// Its key without the number of its database, if it is in Redis.
+    pub(crate) fn redis_key(&self) -> Option<&str> {
+        self.fields.iter().find(|(path, _)| path == invariants::outcomes::KEY)?.1.as_deref()
+    }
+}
+
 impl Table {
     /// Adds `row`, also if another has its `key`.
     fn add(&mut self, mut key: String, row: Row) {

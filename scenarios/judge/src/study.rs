@@ -62,6 +62,15 @@ impl Study {
     }
 }
 
+/// The two halves of an experiment's question.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Topic {
+    /// The operation that it begins with.
+    pub operation: String,
+    /// What is done to that, in words.
+    pub what: String,
+}
+
 /// Some schedules or one fault, for one or two operations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Experiment {
@@ -77,6 +86,9 @@ pub struct Experiment {
     pub broken_rules: Vec<String>,
     /// The experiment as a sentence.
     pub question: String,
+    /// `None` if it is about a start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<Topic>,
     /// The role that its fault hits, and the one that it calls then.
     pub roles: Vec<String>,
     /// Whether it seldom shows what others don't.
@@ -113,4 +125,16 @@ pub enum Company {
 /// Whether one of `aliases` stands for the released question `id`.
 pub fn is_alias(aliases: &[String], id: &str) -> bool {
     aliases.iter().any(|alias| alias == id || alias.ends_with(':') && id.starts_with(alias))
+}
+
+impl Experiment {
+    /// One that does `what` to `operation`. `id` follows the operation in its ID.
+    pub(crate) fn new(operation: &str, id: &str, what: &str) -> Self {
+        Self {
+            id: format!("{operation}:{id}"),
+            question: format!("{operation}: {what}"),
+            topic: Some(Topic { operation: operation.to_owned(), what: what.to_owned() }),
+            ..Self::default()
+        }
+    }
 }

@@ -123,14 +123,14 @@ pub struct Call {
     pub words: String,
     /// What it does, if a queue library makes it.
     pub meaning: Option<String>,
+    /// That library, if it is known.
+    pub library: Option<String>,
     /// The tables or patterns of keys that it writes, or else the first that it reads.
     pub objects: Vec<String>,
     /// Whether it may change something.
     pub is_write: bool,
     /// Whether its effect outlasts a crash of the caller.
     pub is_lasting: bool,
-    /// Whether it goes to a key-value store.
-    pub has_keys: bool,
     /// Whether it ends a transaction.
     pub is_commit: bool,
     /// Whether the experiment has held it, or its answer.
@@ -141,6 +141,14 @@ pub struct Call {
     pub write: Write,
     /// If it stands for several reads of SQLite in a row, the last of the others.
     pub later: Vec<Write>,
+}
+
+impl Call {
+    /// Its meaning, after the name of its library.
+    pub fn purpose(&self) -> Option<String> {
+        let meaning = self.meaning.as_ref()?;
+        Some(self.library.as_ref().map_or(meaning.clone(), |library| format!("{library}: {meaning}")))
+    }
 }
 
 /// What came of a call.

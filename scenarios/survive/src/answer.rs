@@ -7,7 +7,7 @@ use super::roles::Link;
 use super::rounds::Round;
 use super::seen::Seen;
 use super::targets::Targets;
-use invariants::effects::Damage;
+use invariants::effects::{Damage, Total};
 use invariants::outcomes::{Difference, Setup, Severity};
 use serde::{Deserialize, Serialize};
 use sim::text::{counted, length};
@@ -15,6 +15,8 @@ use std::collections::BTreeMap;
 
 /// The ID of the answer about the run without faults.
 pub(crate) const NO_FAULT: &str = "no-fault";
+/// What [`Answer::data`] is if nothing is known.
+pub const NOT_CHECKED: &str = "not checked";
 
 /// Whether the system survives a question.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,6 +85,9 @@ pub struct Broken {
     /// All that differs from the nearest reference, the worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<Difference>,
+    /// Under a load, the totals that are wrong.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub totals: Vec<Total>,
     /// How to repeat it, if an experiment shows it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub setup: Option<Box<Setup>>,
@@ -141,6 +146,9 @@ pub struct Answer {
     pub id: String,
     /// The question as a sentence.
     pub question: String,
+    /// Set for an experiment with an operation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub topic: Option<judge::Topic>,
     /// The roles that the question hit.
     pub roles: Vec<String>,
     /// The link that it is about.
@@ -248,6 +256,7 @@ impl Answer {
         Self {
             id: question.id.clone(),
             question: question.name.clone(),
+            topic: question.topic.clone(),
             roles: question.roles.clone(),
             link: question.link.clone(),
             steps: question.steps.clone(),
@@ -391,7 +400,7 @@ impl Answer {
             None if self.is_aftermath && self.effects.is_some() => "no lasting harm".to_owned(),
             None if self.effects == Some(0) => "all or nothing".to_owned(),
             None if self.effects.is_some() => "exactly once".to_owned(),
-            None if self.kept.is_empty() => "not checked".to_owned(),
+            None if self.kept.is_empty() => NOT_CHECKED.to_owned(),
             None if self.is_all_checked => "kept".to_owned(),
             None if self.kept.iter().all(|store| self.probed.contains(store)) => {
                 format!("kept in {} (probe keys only)", self.kept.join(", "))

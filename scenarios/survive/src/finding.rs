@@ -112,7 +112,8 @@ impl<'a> Sign<'a> {
     /// The damage, and the fault that did it. Operations that one fault harms alike share the code that is to blame.
     fn harm(&self) -> Option<Harm<'a>> {
         let ((damage, operation), Answer { question, is_aimed, roles, .. }) = (self.damage()?, self.answer);
-        let fault = question.strip_prefix(operation.as_str()).unwrap_or(question);
+        let topic = crate::released::topic(self.answer).filter(|(own, _)| own == operation);
+        let fault = topic.map_or(question.as_str(), |(_, what)| what);
         let step = self.broken.map(|broken| broken.step.as_str()).filter(|step| !step.is_empty());
         // A write that is lost as a whole is the fault of its step, whatever hits that.
         let is_by_step = *damage == Damage::Lost && step.is_some();

@@ -202,6 +202,8 @@ pub struct Question {
     pub broken_rules: Vec<String>,
     /// The question as a sentence, such as `db loses power`.
     pub name: String,
+    /// Set for an experiment with an operation.
+    pub(crate) topic: Option<judge::Topic>,
     /// Its kind.
     pub kind: Kind,
     /// The roles that it hits; empty if it is about the whole system.
@@ -287,6 +289,7 @@ impl Question {
             spare: None,
             harms: Vec::new(),
             steps: String::new(),
+            topic: None,
             company: judge::Company::default(),
             cost: 0,
             references: None,
@@ -312,6 +315,7 @@ impl Question {
             former_sentences: experiment.former_sentences.clone(),
             broken_rules: experiment.broken_rules.clone(),
             steps: steps.clone(),
+            topic: experiment.topic.clone(),
             company: experiment.company,
             cost: experiment.cost,
             references: experiment.references,

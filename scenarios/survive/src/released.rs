@@ -85,6 +85,25 @@ fn is_regraded(before: &[Answer], answer: &Answer) -> bool {
         && (was_seen || has_only_new_checks || before.iter().flat_map(|one| &one.unseen).any(was_blind))
 }
 
+/// `comparison` with the data that 0.7.0 had only in its sentences.
+pub(crate) fn completed(mut comparison: Comparison) -> Comparison {
+    if comparison.context.operations.is_empty() {
+        comparison.context.operations = comparison.operation.split(" and ").map(str::to_owned).collect();
+        for reference in &mut comparison.trial.references {
+            reference.first = ['A', 'B'].iter().position(|letter| reference.order.starts_with(*letter));
+        }
+    }
+    comparison
+}
+
+/// The operation of an experiment's `answer`, and what is done to it. Older answers have both only in their question.
+pub fn topic(answer: &Answer) -> Option<(&str, &str)> {
+    match &answer.topic {
+        Some(topic) => Some((&topic.operation, &topic.what)),
+        None => answer.question.split_once(": ").filter(|_| answer.is_aimed),
+    }
+}
+
 /// Whether the judge of 0.6.0 gave `answer`.
 fn is_of_old_judge(answer: &Answer) -> bool {
     answer.is_aimed && answer.steps.is_empty()
@@ -141,7 +160,7 @@ pub fn is_due_to_upgrade(before: &[Answer], answer: &Answer) -> bool {
 fn is_new_experiment(before: &[Answer], answer: &Answer) -> bool {
     let old = || before.iter().filter(|earlier| is_of_old_judge(earlier));
     let was_asked = |operation: &str| old().any(|earlier| earlier.id.starts_with(&format!("{operation}:")));
-    let Some((operation, _)) = answer.question.split_once(": ") else { return false };
+    let Some((operation, _)) = topic(answer) else { return false };
     let kind = answer.id.get(operation.len() + 1..).unwrap_or_default();
     let rival = kind.strip_prefix("with:").or_else(|| kind.strip_prefix("during:"));
     let is_known =

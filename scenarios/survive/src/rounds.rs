@@ -146,6 +146,7 @@ fn broken(mut breaches: Vec<Breach>, operations: &[String]) -> Vec<Broken> {
             is_outage,
             evidence,
             of,
+            totals: breach.totals,
             ..Broken::graded(severity)
         });
     }

@@ -55,6 +55,9 @@ pub struct Start {
     pub(crate) experiments: Vec<judge::Experiment>,
     /// What doesn't work without faults.
     pub warnings: Vec<String>,
+    /// Those of them that say that an `--only` selects nothing.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unmatched: Vec<String>,
     /// What is so broken without faults that it is a finding.
     pub broken: Vec<Broken>,
     /// All links that carry traffic, also that of health checks and polling.
@@ -118,6 +121,8 @@ pub struct Failure {
     /// Whether users may only have gone to the wrong port.
     lacks_http: bool,
     suspects: fallback::Suspects,
+    /// The roles whose programs this machine can't run.
+    refused: BTreeSet<String>,
 }
 
 impl Failure {
@@ -143,7 +148,8 @@ impl Failure {
         }
         reasons.splice(..0, ports::advice(plan, watching));
         let suspects = fallback::of_failure(plan, watching);
-        Self { reasons, missing, run, lacks_http: ports::lacks_http(plan, watching), suspects }
+        let refused = watching.all().cluster.refused.into_iter().map(|(role, _)| role).collect();
+        Self { reasons, missing, run, lacks_http: ports::lacks_http(plan, watching), suspects, refused }
     }
 }
 
@@ -353,6 +359,6 @@ fn last_words(watching: &Watching, seen: &Seen) -> Vec<(String, (&'static str, S
         watching.logs.last_words().into_iter().map(|(node, line)| (node, ("says", line))).collect();
     said.extend(seen.endings.iter().map(|ending| (ending.node.clone(), ("ends", ending.why.clone()))));
     let mut said = Vec::from_iter(said);
-    said.sort_by_key(|(_, (verb, _))| *verb != "ends");
+    said.sort_by_key(|(node, _)| seen.endings.iter().all(|ending| ending.node != *node));
     said
 }

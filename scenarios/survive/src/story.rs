@@ -133,7 +133,7 @@ pub(crate) fn headline<'a>(comparison: &'a Comparison, verdict: &Verdict) -> (&'
         }
         (_, Some(Circumstance::Lag(replica))) => {
             let gist = if verdict.gist.is_empty() { &verdict.evidence[0] } else { &verdict.gist };
-            (operation, format!("{operation} goes wrong while {replica} lags: {}", plain(gist)))
+            (operation, format!("{operation} goes wrong while {replica} lags: {gist}"))
         }
         (Damage::Fails, Some(Circumstance::Restart(role))) => {
             (role, format!("the first request after a restart of {role} fails, though {role} is back"))
@@ -157,11 +157,11 @@ pub(crate) fn headline<'a>(comparison: &'a Comparison, verdict: &Verdict) -> (&'
                 Delivery::OutOfOrder => "out of order",
                 Delivery::Late | Delivery::Again { .. } => "late",
             };
-            (operation, format!("a callback comes {when}, with {operation}: {}", plain(&verdict.gist)))
+            (operation, format!("a callback comes {when}, with {operation}: {}", verdict.gist))
         }
         (Damage::Race, _) => {
             let rivals = match trial.observed.answers.len() {
-                _ if operation.contains(" and ") => operation.clone(),
+                _ if comparison.context.operations.len() > 1 => operation.clone(),
                 ..=2 => format!("two requests to {operation}"),
                 count => format!("{count} requests to {operation}"),
             };
@@ -170,17 +170,12 @@ pub(crate) fn headline<'a>(comparison: &'a Comparison, verdict: &Verdict) -> (&'
             } else {
                 &verdict.gist
             };
-            (operation, format!("race between {rivals}: {}", plain(gist)))
+            (operation, format!("race between {rivals}: {gist}"))
         }
         (damage, _) => (operation, damage.sentence(operation)),
     };
     headline[..1].make_ascii_uppercase();
     (subject, headline)
-}
-
-/// `sentence` with a name for the field that has the status of a read.
-fn plain(sentence: &str) -> String {
-    sentence.replace("(status)", "the HTTP status")
 }
 
 /// What is wrong now, in sentences.
@@ -194,7 +189,7 @@ fn wrong(comparison: &Comparison, verdict: &Verdict) -> Vec<String> {
 impl Story {
     /// The story of a [comparison](sim::history::Fact::Compare) that answers `question`, if it fails.
     pub fn of_json(json: &str, question: &str) -> Option<Self> {
-        let comparison: Comparison = serde_json::from_str(json).ok()?;
+        let comparison = crate::released::completed(serde_json::from_str(json).ok()?);
         let verdict = comparison.verdict().filter(Verdict::is_finding)?;
         Some(Self::of(&comparison, &verdict, &serde_json::from_str(json).ok()?, question))
     }
@@ -206,10 +201,7 @@ impl Story {
         let parts = expected::wrong_parts(verdict);
         let teller = steps::Teller::new(comparison, &parts);
         let events = [&timelines.timeline[..], &timelines.serial_timeline].concat();
-        let (named, worded) = (
-            |line: &str| steps::with_meanings(line, events.iter()),
-            |line: &String| teller.with_nouns(&plain(line), &events),
-        );
+        let named = |line: &str| steps::with_meanings(line, events.iter());
         let (steps, reference) = teller.both(timelines);
         // The steps have the requests and their answers.
         let is_race = comparison.disturbance == Disturbance::Race;
@@ -219,17 +211,14 @@ impl Story {
             all => all,
         };
         Self {
-            headline: worded(&headline(comparison, verdict).1),
+            headline: headline(comparison, verdict).1,
             question: named(question),
             summary: summary.iter().map(|line| named(line)).collect(),
             is_race: steps::has_overlap(comparison),
             steps,
             reference,
-            wrong: wrong(comparison, verdict).iter().map(worded).collect(),
-            expected: expected::sentences(comparison, &parts, &verdict.differences)
-                .iter()
-                .map(worded)
-                .collect(),
+            wrong: wrong(comparison, verdict),
+            expected: expected::sentences(comparison, &parts, &verdict.differences),
             fix: fixes::usual(comparison, verdict.damage, &parts, &timelines.timeline).to_owned(),
             told: comparison.story.len() + verdict.evidence.len(),
             calls: requests_digest(&timelines.timeline),

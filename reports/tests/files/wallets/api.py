@@ -57,6 +57,25 @@ def every(seconds: int, sql: str) -> None:
     threading.Thread(target=repeat, daemon=True).start()
 
 
+def create(db: Database, person: str, title: str, tokens: int) -> Answer:
+    count = int(db.run("select count(*) from wallets")) if {"bonus", "numbered"} & set(BUGS) else 0
+    owner = f"lucky {person}" if "bonus" in BUGS and count > 4 and count % 2 else person
+    if "fallback" in BUGS:
+        try:
+            urllib.request.urlopen(os.environ["BANK_URL"], timeout=1).read()
+        except OSError:
+            owner = "unknown"
+    made = db.run(f"insert into wallets (person, title, tokens) values ('{owner}', '{title}', {tokens}) returning id")
+    if "numbered" in BUGS:
+        try:
+            db.run(f"insert into sessions values ('wallet {count}')")
+        except OSError:
+            threading.Timer(8, lambda: Database().run(f"delete from wallets where id = {made}")).start()
+            raise
+    log(db, "wallet")
+    return 201, {"id": int(made)}
+
+
 def spend(db: Database, wallet: int, amount: int) -> Answer:
     db.run("begin")
     lock = "" if {"lost-update", "overdraft"} & set(BUGS) else " for update"
@@ -115,10 +134,7 @@ class Api(BaseHTTPRequestHandler):
         if not person or not self.headers["Origin"]:
             return 401, {}
         if self.path == "/wallets":
-            values = f"'{person}', '{body['title']}', {body['tokens']}"
-            made = db.run(f"insert into wallets (person, title, tokens) values ({values}) returning id")
-            log(db, "wallet")
-            return 201, {"id": int(made)}
+            return create(db, person, body["title"], body["tokens"])
         if self.path == "/orders":
             return order(db, body["cents"])
         number = self.path.removeprefix("/wallets/").removesuffix(".json")

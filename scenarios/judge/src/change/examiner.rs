@@ -47,7 +47,7 @@ impl Examiner {
     }
 
     pub(super) fn is_accepted(&self, finding: &Finding) -> bool {
-        let lines = [finding.accepting(), finding.accepting().replacen(&finding.harm.word(), "any", 1)];
+        let lines = [finding.accepting(), finding.accepting_as("any")];
         lines.iter().any(|line| self.accepted.contains(line))
     }
 

@@ -85,6 +85,15 @@ pub struct Stage {
     pub when: String,
     /// Whether this team's rollout can get there.
     pub is_reached: bool,
+    /// Whether the rollout itself starts the new replicas in it, and no later restart.
+    #[serde(default)]
+    pub is_rollout: bool,
+}
+
+impl Stage {
+    pub(super) fn new(kind: StageKind, when: impl Into<String>, is_reached: bool) -> Self {
+        Self { kind, when: when.into(), is_reached, is_rollout: false }
+    }
 }
 
 /// What goes wrong in one stage.
@@ -131,12 +140,16 @@ impl Finding {
     /// Whether it keeps the first new replicas from getting ready, while old ones still serve.
     pub fn stops_rollout(&self, change: &Change) -> bool {
         let is_rolled = change.units.iter().any(|unit| unit.name == self.subject && unit.is_rolling());
-        is_rolled && self.stage.when == super::trials::FINISHED
+        is_rolled && self.stage.is_rollout
     }
 
     /// The line of the rules file that accepts it.
     pub fn accepting(&self) -> String {
-        invariants::outcomes::accepting(&self.harm.word(), "the change", &self.subject)
+        self.accepting_as(&self.harm.word())
+    }
+
+    pub(super) fn accepting_as(&self, damage: &str) -> String {
+        invariants::outcomes::accepting(damage, "the change", &self.subject)
     }
 }
 
@@ -223,7 +236,7 @@ mod tests {
             (Harm::Repeated, StageKind::Migrating, true, [true; 3]),
             (Harm::NoResume, StageKind::Migrating, true, [false; 3]),
         ] {
-            let stage = Stage { kind, when: String::new(), is_reached };
+            let stage = Stage::new(kind, "", is_reached);
             let finding =
                 Finding { harm, subject: String::new(), stage, wrong: vec![], clues: Clues::default() };
             assert_eq!(teams.each_ref().map(|team| finding.fails(team)), expected, "{harm:?} {kind:?}");

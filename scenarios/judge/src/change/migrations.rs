@@ -91,7 +91,7 @@ impl Migration<'_> {
     }
 
     pub(super) fn finding(&self, harm: Harm, when: String, is_reached: bool, wrong: Vec<String>) -> Finding {
-        let stage = Stage { kind: StageKind::Migrating, when, is_reached };
+        let stage = Stage::new(StageKind::Migrating, when, is_reached);
         Finding { harm, subject: self.name(), stage, wrong, clues: Clues::default() }
     }
 

@@ -136,8 +136,7 @@ impl Book {
     pub(super) fn emptied(&self) -> impl Iterator<Item = Finding> {
         self.script.reads(self.script.cuts.full).into_iter().filter_map(|request| {
             let Difference { harm, text, .. } = self.references(main_slot(request))?.emptied()?;
-            let stage =
-                Stage { kind: StageKind::Finished, when: "in the new version".to_owned(), is_reached: true };
+            let stage = Stage::new(StageKind::Finished, "in the new version", true);
             Some(Finding {
                 harm,
                 subject: self.script.name(request),

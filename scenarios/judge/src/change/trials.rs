@@ -5,8 +5,6 @@ use super::{Change, Hook, Kind, Question, Stage, StageKind, Unit, Update, Versio
 use crate::aftermath::Phase;
 use Version::{New, Old};
 
-pub(super) const FINISHED: &str = "after the rollout";
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Act {
     /// What follows is judged as this stage; without one, it only prepares the next.
@@ -45,7 +43,7 @@ pub(super) struct Trials<'a> {
 }
 
 fn hold(kind: StageKind, when: &str, is_reached: bool) -> Act {
-    Act::Hold(Some(Stage { kind, when: when.to_owned(), is_reached }))
+    Act::Hold(Some(Stage::new(kind, when, is_reached)))
 }
 
 fn trial<const N: usize>(id: &str, text: impl Into<String>, acts: [Vec<Act>; N]) -> Trial {
@@ -136,8 +134,10 @@ impl Trials<'_> {
     }
 
     fn finish(&self, is_whole: bool) -> Vec<Act> {
-        let when = if self.change.is_push() { "at the next restart" } else { FINISHED };
-        [vec![hold(StageKind::Finished, when, true)], self.rollout([Old, New], is_whole)].concat()
+        let is_rollout = !self.change.is_push();
+        let when = if is_rollout { "after the rollout" } else { "at the next restart" };
+        let stage = Stage { is_rollout, ..Stage::new(StageKind::Finished, when, true) };
+        [vec![Act::Hold(Some(stage))], self.rollout([Old, New], is_whole)].concat()
     }
 
     fn roll_back(&self) -> Vec<Act> {
@@ -258,11 +258,11 @@ impl Trials<'_> {
         };
         let is_reached = left.iter().all(|unit| serves(self.unit(*unit)));
         let when = format!("after {}, and before {}", self.words(done), self.words(&left));
-        (is_felt && !left.is_empty() && !self.change.has_downtime).then_some(Stage {
-            kind: StageKind::Partial,
+        (is_felt && !left.is_empty() && !self.change.has_downtime).then_some(Stage::new(
+            StageKind::Partial,
             when,
             is_reached,
-        })
+        ))
     }
 
     fn words(&self, units: &[usize]) -> String {

@@ -64,7 +64,7 @@ impl Lab {
         }
         let (usual, told) = (scene.recorded(1), scene.reference(&both).cloned().unwrap_or_default());
         // With the IDs of the recording, it would be accepted for nothing.
-        let alone = Reference { order: String::new(), repeats: scene.repeats(&first).to_vec() };
+        let alone = Reference::new("", scene.repeats(&first).to_vec());
         let is_idle = Trial { observed: told, references: vec![alone] }.has_effects_of_a_reference();
         let works = scene.status(&both, 1) == Some(usual.response.status) && !(is_traced && is_idle);
         let why = format!("{} doesn't work just after {}", scene.name(1), scene.name(0));

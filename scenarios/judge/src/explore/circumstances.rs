@@ -237,8 +237,7 @@ impl Lab {
         };
         let mut repeats = Vec::new();
         let compared = |repeats: &[Outcome], observed: &Outcome| {
-            let references =
-                vec![Reference { order: "a read at the same replica".to_owned(), repeats: repeats.to_vec() }];
+            let references = vec![Reference::new("a read at the same replica", repeats.to_vec())];
             let disturbance = Disturbance::Circumstance { what: Circumstance::Replica, earlier: Vec::new() };
             scene.comparison(disturbance, only_reads(Trial { observed: observed.clone(), references }))
         };

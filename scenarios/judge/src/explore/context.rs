@@ -9,8 +9,8 @@ use crate::requests::{self, vary};
 use crate::stores::Snapshot;
 use invariants::effects::Damage;
 use invariants::outcomes::{
-    Change, Comparison, Context, Difference, Disturbance, Mismatch, Outcome, Reason, Reference, Request,
-    Sequel, Setup, State, Trial,
+    Change, Comparison, Context, Difference, Disturbance, Entry, KEY, Mismatch, Outcome, Reason, Reference,
+    Request, Sequel, Setup, State, Trial,
 };
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -81,7 +81,7 @@ impl Lab {
 
     /// The result of an experiment with `operation` that couldn't be made, if what wasn't seen may be the reason.
     pub(super) fn not_judged(&self, operation: &Operation) -> Option<Comparison> {
-        let references = vec![Reference { order: String::new(), repeats: vec![Outcome::default()] }];
+        let references = vec![Reference::new("", vec![Outcome::default()])];
         let trial = Trial { observed: Outcome::default(), references };
         let mut comparison = Comparison::new(operation.name.clone(), Disturbance::Race, trial);
         comparison.context.unseen = self.unseen_in(operation.exchanges.iter().copied());
@@ -133,6 +133,8 @@ impl Scene<'_> {
             unseen: lab.unseen_in(self.actors.iter().map(|actor| actor.exchange)),
             logs: lab.logs.clone(),
             sources: self.reads.iter().map(source).collect(),
+            operations: names.iter().map(ToString::to_string).collect(),
+            keyed: self.keyed(&trial),
             ..Context::default()
         };
         let mut setup = Setup {
@@ -156,6 +158,20 @@ impl Scene<'_> {
             setup,
             ..Comparison::new(operation, disturbance, trial)
         }
+    }
+
+    /// See [`Context::keyed`].
+    fn keyed(&self, trial: &Trial) -> BTreeSet<String> {
+        let outcomes = trial.references.iter().flat_map(|one| &one.repeats).chain([&trial.observed]);
+        let is_keyed = |Entry { part, fields, .. }: &&Entry| {
+            let old = self.state.get(part.name()).and_then(|table| table.rows.values().next());
+            old.map_or(fields, |row| &row.fields).iter().any(|(path, _)| path == KEY)
+        };
+        outcomes
+            .flat_map(|one| &one.entries)
+            .filter(is_keyed)
+            .map(|entry| entry.part.name().to_owned())
+            .collect()
     }
 
     /// The tables that any request like `read` queries. One may have found all in a cache.
@@ -192,8 +208,7 @@ impl Scene<'_> {
             repeats.push(self.continued(self.last_state(), &actors).await?);
         }
         let alone = self.continued(self.state.clone(), &actors).await?;
-        let sequel =
-            Sequel { tables, observed, reference: Reference { order: String::new(), repeats }, alone };
+        let sequel = Sequel { tables, observed, reference: Reference::new("", repeats), alone };
         self.sequels.push((order, sequel.clone()));
         Some(sequel)
     }

@@ -51,7 +51,7 @@ impl Lab {
         scene.begin().await?;
         let compared = |repeats: &[Outcome], observed: Outcome| {
             let order = "the same without those earlier requests".to_owned();
-            let trial = Trial { observed, references: vec![Reference { order, repeats: repeats.to_vec() }] };
+            let trial = Trial { observed, references: vec![Reference::new(order, repeats.to_vec())] };
             scene.comparison(
                 Disturbance::Circumstance { what: Circumstance::Reads, earlier: Vec::new() },
                 trial,

@@ -175,8 +175,7 @@ impl Lab {
         let is_served =
             answers.iter().flatten().all(|answer| answer.status == Some(recorded.response.status));
         let compared = |observed: &Outcome| {
-            let references =
-                vec![Reference { order: "one after the other".to_owned(), repeats: repeats.clone() }];
+            let references = vec![Reference::new("one after the other", repeats.clone())];
             // There is no reference for each choice of failed requests, so only their answers are judged then.
             let entries = if is_served { observed } else { &repeats[0] }.entries.clone();
             let trial =
@@ -212,7 +211,7 @@ impl Lab {
             Outcome { answers: Vec::new(), entries: rows.keys().filter(is_judged).map(entry).collect() }
         };
         let order = "a start at which one replica comes first".to_owned();
-        let references = vec![Reference { order, repeats: vec![outcome(&self.lesson.start)] }];
+        let references = vec![Reference::new(order, vec![outcome(&self.lesson.start)])];
         let disturbance = Disturbance::Circumstance { what: Circumstance::Start, earlier: Vec::new() };
         let trial = Trial { observed: outcome(&self.start), references };
         Comparison {

@@ -125,7 +125,7 @@ struct Report {
 
 impl Report {
     fn new(operation: &str, cause: Lasting, accepted: &BTreeSet<String>) -> Self {
-        let references = vec![Reference { order: String::new(), repeats: vec![Outcome::default()] }];
+        let references = vec![Reference::new("", vec![Outcome::default()])];
         let trial = Trial { observed: Outcome::default(), references };
         let disturbance = Disturbance::Aftermath { cause, harms: Vec::new() };
         let mut comparison = Comparison::new(operation.to_owned(), disturbance, trial);
@@ -196,12 +196,10 @@ impl Lab {
         };
         let name = &self.operations.names[exchange];
         let experiment = Experiment {
-            id: format!("{name}:{id}"),
-            question: format!("{name}: {question}"),
             is_rare,
             steps: digest(self.exchange(exchange).path.iter()),
             company: Company::Lasting,
-            ..Experiment::default()
+            ..Experiment::new(name, &id, &question)
         };
         Listed { experiment, exchange, kind }
     }

@@ -174,15 +174,13 @@ impl Lister<'_> {
         let (name, other) = (&self.operation.name, kind.other().map(|other| &self.profiles[other]));
         let own = &self.profiles[self.index];
         let experiment = Experiment {
-            id: format!("{name}:{id}"),
-            question: format!("{name}: {question}"),
             is_rare: rank >= RARE,
             cost: self.lab.cost(self.index, &kind),
             references: matches!(kind, Kind::Fault(..) | Kind::After(_) | Kind::Text(_))
                 .then_some(self.index),
             steps: own.digest(other),
             cuts_power: matches!(kind, Kind::Fault(.., Fault::PowerLoss)),
-            ..Experiment::default()
+            ..Experiment::new(name, id, question)
         };
         let at = self.all.len();
         self.all.push(Listed { experiment, operation: self.index, kind, rank });
@@ -344,6 +342,7 @@ impl Lister<'_> {
         };
         if has_replicas && lab.lesson.start.values().any(|rows| *rows > 0) && self.is_first("start") {
             let start = self.add(Kind::Start, 0, "", "");
+            start.topic = None;
             (start.id, start.question) =
                 (crate::study::START.to_owned(), "all replicas start at the same time".to_owned());
             start.company = crate::study::Company::Alone;

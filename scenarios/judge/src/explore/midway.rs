@@ -10,7 +10,7 @@ use crate::requests::Trace;
 use decode::HttpRequest;
 use futures_util::future::join;
 use invariants::outcomes::{
-    Circumstance, Comparison, Disturbance, Outcome, Reference, Release, Schedule, Trial,
+    Circumstance, Comparison, Disturbance, Outcome, Reference, Release, STATUS, Schedule, Trial,
 };
 use sim::net::tap;
 use sim::time::sleep;
@@ -45,7 +45,7 @@ struct View {
 impl View {
     fn status(&self) -> u16 {
         let mut fields = self.repeats[0].entries.iter().flat_map(|entry| &entry.fields);
-        let status = fields.find(|(path, _)| path == "(status)");
+        let status = fields.find(|(path, _)| path == STATUS);
         status.and_then(|(_, value)| value.as_ref()?.parse().ok()).unwrap_or(0)
     }
 
@@ -175,7 +175,7 @@ impl Overlap<'_> {
             None => format!("{read} comes meanwhile"),
         });
         let order = "reads that overlap none of its steps".to_owned();
-        let reference = |view: &View| Reference { order: order.clone(), repeats: view.repeats.clone() };
+        let reference = |view: &View| Reference::new(&order, view.repeats.clone());
         let references = views.iter().map(reference).collect();
         let disturbance = Disturbance::Circumstance { what: Circumstance::Midway, earlier: Vec::new() };
         let mut comparison = self.scene.comparison(disturbance, Trial { observed, references });

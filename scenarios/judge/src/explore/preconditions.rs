@@ -8,7 +8,7 @@ use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};
 use crate::stores::Snapshot;
 use decode::HttpRequest;
-use invariants::outcomes::Change;
+use invariants::outcomes::{Change, KEY};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -25,8 +25,7 @@ fn made(exchange: &Exchange) -> Vec<String> {
         }
     }
     let added = exchange.entries.iter().filter(|entry| entry.change == Change::Added);
-    let keys =
-        added.flat_map(|entry| &entry.fields).filter(|(path, _)| path == "(key)").flat_map(|(_, key)| key);
+    let keys = added.flat_map(|entry| &entry.fields).filter(|(path, _)| path == KEY).flat_map(|(_, key)| key);
     let ids = BTreeSet::from_iter(keys.map(|key| last_word(key)).filter(|id| id.len() < DISTINCT));
     made.extend(requests::given(&exchange.response).into_iter().filter(|id| ids.contains(id.as_str())));
     made

@@ -9,13 +9,12 @@ use crate::requests::{self, vary};
 use crate::rules::{self, Rule};
 use crate::study::{Experiment, is_alias};
 use invariants::effects::{AIMS, Judge};
-use invariants::outcomes::Part;
+use invariants::outcomes::{Part, STATUS};
 use serde_json::Value;
 use sim::history::{Fact, Id, Manner};
 use sim::node::record;
 
-/// In a rule about a read: the field for its status, the value of a field with the request's text, and of one that isn't there.
-const STATUS: &str = "(status)";
+/// In a rule about a read: the value of a field with the request's text, and of one that isn't there.
 const AS_SENT: &str = "(as sent)";
 const ABSENT: &str = "(absent)";
 

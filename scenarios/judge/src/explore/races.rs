@@ -9,7 +9,7 @@ use crate::observe::operations::Access;
 use crate::observe::step::{Address, Kind, Step, site};
 use crate::observe::wire::Moment;
 use invariants::effects::Damage;
-use invariants::outcomes::{Class, Comparison, Disturbance, Release, Schedule, Severity};
+use invariants::outcomes::{Class, Comparison, Disturbance, Reason, Release, Schedule, Severity};
 use sim::history::Digest;
 use std::time::Duration;
 
@@ -242,6 +242,13 @@ impl Worst {
     }
 }
 
+/// Whether all is right but the answer of a loser, which no wait changes.
+fn has_right_effects(comparison: &Comparison) -> bool {
+    let mut all = comparison.verdict().into_iter().flat_map(|verdict| verdict.differences);
+    let has_loser = (0..2).any(|actor| !comparison.trial.is_success(actor));
+    all.all(|one| !one.is_finding() || has_loser && one.reason == Reason::AnswerOnly)
+}
+
 /// Tries whether the `further` orders, time or later requests explain an outcome that differs.
 async fn examine(
     scene: &mut Scene<'_>,
@@ -264,7 +271,7 @@ async fn examine(
     });
     if let Some(wait) = wait {
         // Only an outcome that has become right replaces it: other things happen in that time too.
-        comparison = observe(scene, hold, wait).await?.filter(is_right).unwrap_or(comparison);
+        comparison = observe(scene, hold, wait).await?.filter(has_right_effects).unwrap_or(comparison);
     }
     comparison.context.sequel = scene.sequel(&comparison, end).await;
     Ok(comparison)
@@ -347,8 +354,9 @@ async fn observe_here(
         vec![actors, what, format!("A gets {}, and B gets {}", answers[0].words(), answers[1].words())];
     let compared = |outcome: &_| scene.comparison(Disturbance::Race, scene.trial(outcome, |_| true));
     let answers = answers.into_iter().map(Some).collect();
-    let outcome =
-        scene.outcome(answers, wait, true, |outcome| wait.is_zero() || is_right(&compared(outcome))).await?;
+    let outcome = scene
+        .outcome(answers, wait, true, |outcome| wait.is_zero() || has_right_effects(&compared(outcome)))
+        .await?;
     let mut comparison = Comparison { step, story, ..compared(&outcome) };
     (comparison.setup.schedule, comparison.context.failed_jobs) = (schedule, failed_jobs);
     comparison.setup.is_new_check |=

@@ -35,6 +35,7 @@ impl Lab {
         }
         let order = "a receiver that has forgotten the keys of the first".to_owned();
         let references = vec![Reference {
+            first: None,
             order,
             repeats: vec![Outcome { answers: answers.clone(), entries: calls.concat() }],
         }];

@@ -8,7 +8,7 @@ use crate::observe::recording::Exchange;
 use crate::observe::step::Step;
 use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};
-use crate::stores::{Snapshot, Table};
+use crate::stores::{Row, Snapshot, Table};
 use decode::HttpRequest;
 use invariants::outcomes::{Change, Entry, Part};
 use std::collections::BTreeSet;
@@ -70,7 +70,10 @@ pub(super) fn subjects(exchange: &Exchange) -> Vec<Subject<'_>> {
         });
         // A key of Redis has its ID at its end.
         let keyed = exchange.entries.iter().filter(|entry| match &entry.change {
-            Change::Updated(own) | Change::Removed(own) => *own != key && last_word(own) == key,
+            Change::Updated(own) | Change::Removed(own) => {
+                let row = exchange.before.get(entry.part.name()).and_then(|table| table.rows.get(own));
+                *own != key && last_word(row.and_then(Row::redis_key).unwrap_or(own)) == key
+            }
             Change::Added => false,
         });
         let tables = BTreeSet::from_iter(

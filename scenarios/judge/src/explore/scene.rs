@@ -14,7 +14,7 @@ use crate::observe::wire::Moment;
 use crate::requests::{self, Trace};
 use crate::stores::Snapshot;
 use decode::{HttpRequest, HttpResponse};
-use invariants::outcomes::{Change, Comparison, Entry, Part, Reference, Sequel};
+use invariants::outcomes::{Change, Comparison, Entry, Part, Reference, STATUS, Sequel};
 use sim::net::tap;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
@@ -24,6 +24,8 @@ use std::time::Duration;
 
 /// The least time between two repeats of a reference, so that times in whole seconds differ.
 pub(super) const APART: Duration = Duration::from_millis(1100);
+/// How long each call waits in a slow repeat, so that measured durations differ.
+pub(super) const SLOW: Duration = Duration::from_millis(30);
 /// How long no step must happen before a restore.
 const AFTER_READS: Duration = Duration::from_millis(100);
 /// The most later reads of a scene.
@@ -65,12 +67,14 @@ impl Order {
         (0..count).all(|actor| self.actors.contains(&actor) || !is_needed(actor))
     }
 
-    fn words(&self, count: usize) -> String {
+    fn words(&self, count: usize, are_equal: bool) -> String {
         let letters = Vec::from_iter(self.actors.iter().map(|actor| letter(*actor))).join(", then ");
+        let letters = if are_equal { "one after the other".to_owned() } else { letters };
         match (count, self.actors.len()) {
             (_, 0) => "no request".to_owned(),
             (1, 1) => "the request alone, without faults".to_owned(),
             (1, _) => "the request sent twice".to_owned(),
+            (_, 1) if are_equal => "one alone".to_owned(),
             (_, 1) => format!("{letters} alone"),
             _ if self.defers_jobs => format!("{letters}, then their jobs"),
             _ => letters,
@@ -85,7 +89,7 @@ pub(super) fn letter(actor: usize) -> &'static str {
 /// What the request `name` shows.
 pub(super) fn shown(name: &str, response: Option<&HttpResponse>) -> Entry {
     let mut fields = response.map(requests::values).unwrap_or_default();
-    fields.push(("(status)".to_owned(), response.map(|response| response.status.to_string())));
+    fields.push((STATUS.to_owned(), response.map(|response| response.status.to_string())));
     Entry { part: Part::Read(name.to_owned()), change: Change::Added, fields, before: Vec::new() }
 }
 

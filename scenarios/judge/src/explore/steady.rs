@@ -1,9 +1,9 @@
 //! Finds the requests of the recording that can be sent again and again, and the rules by which a steady load of them is judged.
 
 use super::rivals::{is_new_row, texts};
-use super::scene::{Actor, Order, Scene};
+use super::scene::{Actor, Order, SLOW, Scene, delayed};
 use super::{Lab, Skip};
-use crate::lesson::{Spot, Steady, Write};
+use crate::lesson::{Column, Spot, Steady, Write, columns};
 use crate::observe::recording::Exchange;
 use crate::observe::wire::Moment;
 use crate::requests::vary::{self, Place};
@@ -84,6 +84,7 @@ impl Lab {
                 .filter(|one| one.is_read())
                 .map(|one| requests::kind(&one.request))
                 .collect(),
+            queues: self.operations.queues.clone(),
             data_flags: requests::DATA_FLAGS.with_borrow(Clone::clone),
             ..Steady::default()
         };
@@ -184,7 +185,7 @@ impl Lab {
                 rules,
                 view,
                 wording,
-                amounts: amounts(&repeats[position]),
+                values: usual_values(&repeats[position]),
                 unseen: self.unseen_in([index]),
             }));
         }
@@ -194,7 +195,7 @@ impl Lab {
         Ok(())
     }
 
-    /// `None` if it is refused. If it `watches`, it also looks between the steps of the job.
+    /// `None` if it is refused. If it `watches`, its calls are slow, and it also looks between the steps of the job.
     async fn repeat(
         &self,
         (index, places): &Repeatable,
@@ -208,7 +209,9 @@ impl Lab {
         let (mark, before) = (vary::mark(&request, places), snapshot().await?);
         let scene = Scene::new(self, recorded.before.clone(), vec![Actor { exchange: *index, request }]);
         scene.park();
-        let response = scene.send(0).await.filter(|response| response.status < 400);
+        let response =
+            if watches { delayed(self, |_| SLOW, scene.send(0)).await } else { scene.send(0).await };
+        let response = response.filter(|response| response.status < 400);
         let mut stages = vec![snapshot().await?];
         if watches && recorded.has_job() {
             application.wire.borrow_mut().trap =
@@ -216,6 +219,7 @@ impl Lab {
             application.unpark();
             while let Some(held) = application.held(scene.quiet()).await {
                 stages.push(snapshot().await?);
+                sleep(SLOW).await;
                 tap::release(held.stream);
                 if stages.len() > STAGES_MAX {
                     break;
@@ -274,19 +278,33 @@ impl Lab {
     }
 }
 
-/// The calls of the first of `repeats`, with only those numbers that the others have too.
-fn amounts(repeats: &[Repeat]) -> Vec<Entry> {
-    let mut calls = repeats[0].entries.clone();
-    calls.retain(|entry| matches!(entry.part, Part::Call(_)));
-    for Entry { part, fields, .. } in &mut calls {
-        fields.retain(|field| {
-            let has_it = |repeat: &Repeat| {
-                repeat.entries.iter().any(|own| own.part == *part && own.fields.contains(field))
-            };
-            field.1.as_ref().is_some_and(|value| value.parse::<f64>().is_ok()) && repeats.iter().all(has_it)
-        });
-    }
-    calls
+/// See [`Write::values`].
+fn usual_values(repeats: &[Repeat]) -> Vec<Column> {
+    let nodes = sim::control::node_names();
+    // After a fault, another replica may leave its name. A weak secret could be guessed from its digest.
+    let is_left_out = |value: &String| {
+        value
+            .split(|sign: char| !sign.is_alphanumeric() && sign != '-')
+            .any(|word| nodes.iter().any(|node| node == word))
+            || sim::node::with_mask(|mask| mask.conceal(value) != value.as_str())
+    };
+    let of_entry = |entry: &Entry| {
+        let mut all = columns(entry);
+        for (path, value) in &entry.fields {
+            if value.as_ref().is_some_and(is_left_out) {
+                all.remove(path);
+            }
+        }
+        all.into_values()
+    };
+    let of_repeat = |repeat: &Repeat| {
+        Vec::from_iter(repeat.entries.iter().filter(|entry| entry.change == Change::Added).flat_map(of_entry))
+    };
+    let common = |mut all: Vec<Column>, mut own: Vec<Column>| {
+        all.retain(|column| own.iter().position(|one| one == column).map(|at| own.swap_remove(at)).is_some());
+        all
+    };
+    repeats.iter().map(of_repeat).reduce(common).unwrap_or_default()
 }
 
 /// Whether an exchange is a write that takes nothing away, and after which nothing happens by itself.

@@ -1,5 +1,6 @@
 //! A round: the writes whose effects are judged together, once the system is quiet.
 
+use super::values::Odd;
 use super::{Load, PAUSE};
 use crate::clock::{now, retry_until};
 use crate::lesson::Write;
@@ -8,7 +9,7 @@ use crate::observe::step::Step;
 use crate::requests::{self, Trace};
 use crate::rules::infer::is_word;
 use crate::rules::{self, Count, Rule};
-use crate::stores::{Snapshot, Stores};
+use crate::stores::{Snapshot, Stores, changes};
 use crate::{fields, settings};
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Damage;
@@ -52,6 +53,12 @@ pub(super) struct Round {
     pruned: BTreeSet<String>,
 }
 
+impl Round {
+    fn is_pruned(&self, table: &str) -> bool {
+        self.pruned.iter().any(|own| own.eq_ignore_ascii_case(table))
+    }
+}
+
 impl Load {
     /// Begins the first round.
     pub(super) async fn begin(&self) -> Result<(), String> {
@@ -74,7 +81,7 @@ impl Load {
     }
 
     /// All stores as they are now.
-    async fn look(&self) -> Result<Snapshot, String> {
+    pub(super) async fn look(&self) -> Result<Snapshot, String> {
         let known = self.round.borrow_mut().stores.take();
         let mut stores = match known {
             Some(stores) => stores,
@@ -109,7 +116,7 @@ impl Load {
 
     /// Ends the round if all is right, or if it still isn't `within` that time and `must_end`. Returns the state then.
     async fn judge_within(&self, within: Duration, must_end: bool) -> Option<Snapshot> {
-        let (begun, mut pause) = (now(), LOOK[0]);
+        let (begun, mut pause, mut first) = (now(), LOOK[0], None);
         loop {
             let (waited, observed) = (now() - begun, self.observe().await);
             let breaches = observed.as_ref().ok().map(|(facts, _)| {
@@ -117,13 +124,24 @@ impl Load {
                 facts.iter().for_each(|fact| judge.hear(fact));
                 judge.breaches()
             });
-            let is_right = breaches.as_ref().is_some_and(Vec::is_empty);
-            let is_settled =
-                breaches.is_some_and(|all| all.iter().all(|breach| breach.damage == Damage::DoneTwice));
+            let has_counts = breaches.as_ref().is_some_and(Vec::is_empty);
+            let odd = Vec::from_iter(
+                observed
+                    .iter()
+                    .filter(|_| has_counts)
+                    .flat_map(|(_, state)| self.odd_in(first.get_or_insert_with(|| state.clone()), state)),
+            );
+            let is_right = has_counts && odd.is_empty();
+            let is_settled = odd.is_empty()
+                && breaches.is_some_and(|all| all.iter().all(|breach| breach.damage == Damage::DoneTwice));
             let is_late = waited >= if is_settled { within.min(TAKING_BACK) } else { within };
             if is_right || is_late && must_end {
                 let (facts, state, obstacle) = match observed {
-                    Ok((facts, state)) => (facts, Some(state), String::new()),
+                    Ok((facts, state)) => (
+                        [facts, self.compare_values(&state, &odd).await].concat(),
+                        Some(state),
+                        String::new(),
+                    ),
                     Err(obstacle) => (Vec::new(), None, obstacle),
                 };
                 facts.into_iter().chain([Fact::Quiet { obstacle }]).for_each(|fact| self.tell(fact));
@@ -136,6 +154,17 @@ impl Load {
         }
     }
 
+    /// The round's wrong values in `state`. `first` is the state at the first look for them.
+    fn odd_in(&self, first: &Snapshot, state: &Snapshot) -> Vec<Odd> {
+        if self.has_others.get() {
+            return Vec::new();
+        }
+        let (round, since) = (self.round.borrow(), changes(first, state));
+        let mut all = self.odd_values(&round.sent, &changes(&round.before, state), round.calls);
+        all.retain(|odd| !round.is_pruned(odd.part.name()) && !odd.comes_with_age(&since));
+        all
+    }
+
     /// The rules of the round, all that has changed in it, and the state now.
     async fn observe(&self) -> Result<(Vec<Fact>, Snapshot), String> {
         let (shown, state) = (self.read_back().await?, self.look().await?);
@@ -144,9 +173,8 @@ impl Load {
         let calls = self.application.calls(|_| true).split_off(round.calls);
         let has_given_up = self.has_given_up(&state);
         self.has_others.set(self.has_others.get() || round.has_others || has_given_up);
-        facts.extend(self.compare_amounts(round.calls));
         let has_failure = round.sent.iter().any(|sent| sent.response.is_none());
-        let is_pruned = |table: &String| round.pruned.iter().any(|own| own.eq_ignore_ascii_case(table));
+        let is_pruned = |table: &String| round.is_pruned(table);
         let mut counts = BTreeSet::new();
         for (_, write) in &self.writes {
             for (count, limit, amount) in write.counts() {

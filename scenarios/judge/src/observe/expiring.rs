@@ -5,7 +5,7 @@ use super::recording::Exchange;
 use super::step::Step;
 use super::wire::habit;
 use crate::requests::{self, vary};
-use crate::stores::{self, Snapshot};
+use crate::stores::{self, Row, Snapshot};
 use invariants::outcomes::{Change, Entry, Part};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -44,12 +44,10 @@ fn reason(name: &str, exchanges: &[Exchange]) -> Option<&'static str> {
         (requests::is_read(&one.request) || one.response.status >= 400)
             && !changes(name, &one.before, &one.after).is_empty()
     };
-    let keys = BTreeSet::from_iter(tables().flat_map(|table| table.rows.keys()));
+    let keys = BTreeSet::from_iter(tables().flat_map(|table| table.rows.values()).filter_map(Row::redis_key));
     match () {
         () if tables().all(|table| table.lifetime <= Some(BRIEF)) => Some("its keys expire within a minute"),
-        () if keys.iter().filter_map(|key| key.split(' ').next()).any(is_session) => {
-            Some("its keys expire, and are named by sessions")
-        }
+        () if keys.into_iter().any(is_session) => Some("its keys expire, and are named by sessions"),
         () if exchanges.iter().any(is_bystander) => {
             Some("its keys expire, and reads or refusals change them too")
         }

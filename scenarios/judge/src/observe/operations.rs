@@ -10,7 +10,7 @@ use super::unseen::Unseen;
 use super::wire::habit;
 use crate::stores::{Snapshot, Table};
 use crate::{fields, requests};
-use invariants::outcomes::{Change, Entry, FILES, Part};
+use invariants::outcomes::{Change, Entry, FILES, KEY, Part};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -80,7 +80,7 @@ impl Exchange {
             };
             let (count, columns) = counts.entry((part, sign)).or_default();
             *count += 1;
-            let named = fields.iter().filter(|(path, _)| !path.ends_with("(key)"));
+            let named = fields.iter().filter(|(path, _)| !path.ends_with(KEY));
             columns.extend(named.filter_map(|(path, _)| path.split(['.', '[']).next()));
         }
         let words =
@@ -357,8 +357,7 @@ fn counters(exchanges: &[Exchange]) -> Vec<String> {
             let Some(number) = number.filter(|number| number.parse::<u64>().is_ok()) else { continue };
             let others =
                 entries.iter().filter(|entry| entry.part != own.part).flat_map(|entry| &entry.fields);
-            let gives =
-                others.filter(|(path, _)| path.ends_with("(key)")).any(|(_, key)| has_word(key, number));
+            let gives = others.filter(|(path, _)| path.ends_with(KEY)).any(|(_, key)| has_word(key, number));
             // In a script, only the values show it, and once may be chance.
             let is_increase = |step: &Step| {
                 step.kind == Kind::Message

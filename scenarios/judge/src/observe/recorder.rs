@@ -7,7 +7,7 @@ mod text;
 use super::step::{Kind as StepKind, Step};
 use crate::timeline::{Call, Difference, End, Event, Kind, Timelines, Write};
 use decode::{HttpRequest, Protocol, Reply, Verb};
-use invariants::outcomes::{Comparison, Entry, Outcome, Part, Schedule, Verdict};
+use invariants::outcomes::{Comparison, Entry, Mismatch, Outcome, Part, Schedule, Verdict};
 use serde::Serialize;
 use sim::history::NodeIndex;
 use sim::net::tap::{Stream, Written};
@@ -32,7 +32,7 @@ pub(crate) struct Attempt {
     /// By connection, the actor whose transaction is open.
     transactions: BTreeMap<Stream, usize>,
     /// By connection, what a library's calls in that transaction do, and the words of the others.
-    meanings: BTreeMap<Stream, (Vec<String>, Vec<String>)>,
+    meanings: BTreeMap<Stream, (Vec<queues::Meaning>, Vec<String>)>,
     /// Digests of the changes that were seen in it, or of what its read has shown.
     changes: BTreeSet<u64>,
     /// Those of what later reads have shown. Only they tell which attempt has left a cache stale.
@@ -216,13 +216,14 @@ impl Recorder {
         if !is_poll && (self.attempts.is_empty() || is_read) {
             return;
         }
+        let meaning = self.meaning(call, is_poll, written.stream);
         let own = Call {
             key: step.key.clone(),
             from: step.from.clone(),
             to: step.to.clone(),
             words: step.words.clone(),
-            meaning: self.meaning(call, is_poll, written.stream),
-            has_keys: call.protocol == Protocol::Redis,
+            library: meaning.as_ref().and_then(|one| one.library).map(str::to_owned),
+            meaning: meaning.map(|one| one.what),
             objects: step.objects.clone(),
             is_write: step.is_write,
             is_lasting: step.is_lasting,
@@ -258,7 +259,7 @@ impl Recorder {
     }
 
     /// What `call` does, if a queue library makes it. A commit does what its transaction does.
-    fn meaning(&mut self, call: &decode::Call, is_poll: bool, stream: Stream) -> Option<String> {
+    fn meaning(&mut self, call: &decode::Call, is_poll: bool, stream: Stream) -> Option<queues::Meaning> {
         let own = queues::meaning(call, is_poll, self.scripts.get(&call.action));
         let Some(attempt) = self.attempts.last_mut() else { return own };
         if call.verb == Verb::Commit {
@@ -330,7 +331,7 @@ impl Recorder {
             to: step.to.clone(),
             words: step.words.clone(),
             meaning: None,
-            has_keys: false,
+            library: None,
             objects: step.objects.clone(),
             is_write: step.is_write,
             is_lasting: step.is_lasting,
@@ -468,11 +469,14 @@ impl Recorder {
             timelines: Option<Timelines>,
         }
         let timelines = comparison.verdict().filter(Verdict::is_finding).map(|verdict| {
+            let wrong =
+                verdict.differences.iter().filter(|one| one.is_finding() && one.kind == Mismatch::Changed);
+            let columns = Vec::from_iter(wrong.flat_map(|one| &one.values).map(|value| value.path.as_str()));
             let events = |attempt: Option<&Attempt>| {
                 let events = attempt.into_iter().flat_map(|attempt| attempt.events.values().cloned());
                 let is_burst = comparison.trial.observed.answers.len() > 2;
                 let events = if is_burst { burst::folded(events) } else { events.collect() };
-                text::shortened(events, &verdict.evidence.join(" "))
+                text::shortened(events, &columns)
             };
             let outcomes = comparison.trial.references.iter().rev().flat_map(|one| one.repeats.first());
             // The last reference of a read is the one after the write.

@@ -2,13 +2,11 @@
 
 use super::{Pending, Row, Saved, Snapshot, Store, Table, json, unequal};
 use clients::query;
-use invariants::outcomes::{EXPIRING, STREAM};
+use invariants::outcomes::{EXPIRING, KEY, STREAM};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-/// The column with a row's key.
-pub(crate) const KEY: &str = "(key)";
 /// Such keys are judged apart, or else the recording gives a better reason.
 const EXPIRES: &str = "its keys expire, and no request names them";
 /// A message may be there twice if its consumer drops the repeat.

@@ -4,8 +4,8 @@ use super::{Rehearsal, Sources};
 use crate::answer::{Answer, Broken, Outcome};
 use crate::question::{Kind, Question};
 use crate::roles::{self, Role};
-use invariants::effects::Damage;
-use invariants::outcomes::Severity;
+use invariants::effects::{Damage, Total};
+use invariants::outcomes::{Difference, Part, Severity};
 use judge::change::{Change, Finding, StageKind};
 use sim::plan::Plan;
 
@@ -62,22 +62,19 @@ impl Rehearsal {
 
     /// The load expects what the old version stores. That only warns in columns which the new one fills differently by itself.
     fn excuse(&self, broken: &mut Broken) {
-        let is_explained = |line: &String| {
-            let names = |name: &str| line.split([' ', ':', ',']).any(|word| word == name);
-            self.columns
-                .iter()
-                .filter_map(|column| column.rsplit_once('.'))
-                .any(|(table, column)| names(table) && names(column))
+        let is_counted =
+            |total: &Total| judge::counted_columns(&total.count).iter().any(|one| self.columns.contains(one));
+        // Releases store other values and reword their messages. The rehearsal has both versions to compare with.
+        let is_amount = |Difference { part, values, .. }: &Difference| {
+            matches!(part, Some(Part::Call(_)))
+                && values.iter().flat_map(|value| &value.found).any(|text| text.parse::<f64>().is_ok())
         };
-        let mut wrong = broken.evidence.iter().peekable();
-        if matches!(broken.damage, Some((Damage::HalfDone, _)))
-            && wrong.peek().is_some()
-            && wrong.all(is_explained)
+        let is_half_done = matches!(broken.damage, Some((Damage::HalfDone, _)));
+        if is_half_done && !broken.totals.is_empty() && broken.totals.iter().all(is_counted)
+            || !broken.differences.is_empty() && !broken.differences.iter().any(is_amount)
         {
             *broken = as_warning(broken.clone());
-            broken
-                .evidence
-                .push("the new version does that without a rollout too, so it may be intended".to_owned());
+            broken.evidence.push("that is compared with the old version, so it may be intended".to_owned());
         }
     }
 

@@ -6,9 +6,8 @@ pub(super) fn headline(Finding { harm, subject, stage, .. }: &Finding) -> String
     let when = &stage.when;
     match harm {
         Harm::NoStart if stage.kind == StageKind::Pushed => format!("{subject} fails {when}"),
-        Harm::NoStart => {
-            format!("The new {subject} fails {}", when.replace("after the rollout", "in the rollout"))
-        }
+        Harm::NoStart if stage.is_rollout => format!("The new {subject} fails in the rollout"),
+        Harm::NoStart => format!("The new {subject} fails {when}"),
         Harm::Fails => format!("{subject} fails {when}"),
         Harm::JobFails => format!("The job of {subject} fails {when}"),
         Harm::Lost => format!("{subject} loses data {when}"),

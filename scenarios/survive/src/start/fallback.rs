@@ -36,7 +36,8 @@ impl System<'_> {
             // What fails beside the team's own programs may be theirs too, and fail in the same way in its image.
             let (has_own, mut doubts) = (runs_own_programs(&before), Vec::new());
             suspects.retain(|role, why| {
-                let is_kept = !has_own || shows_lack(why);
+                let is_refused = result.as_ref().is_err_and(|failure| failure.refused.contains(role));
+let is_kept = !has_own || is_refused || shows_lack(why);
                 doubts.extend((!is_kept).then(|| {
                     format!("{role} doesn't work: {why}; if it needs its image, `--set {role}.{STAND_IN}=always` replaces it")
                 }));
@@ -72,7 +73,7 @@ fn runs_own_programs(plan: &Plan) -> bool {
 
 /// Whether a program's last words name something that its image would have given it.
 fn shows_lack(why: &str) -> bool {
-    let errors = ["No such file", "not permitted", "isn't installed", "isn't on the"];
+    let errors = ["No such file", "not permitted"];
     Lack::in_line(why).is_some() || errors.iter().any(|words| why.contains(words))
 }
 

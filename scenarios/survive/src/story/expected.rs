@@ -2,7 +2,7 @@
 
 use invariants::outcomes::{
     Change, Circumstance, Comparison, Difference, Disturbance, Entry, Fields, Mismatch, Outcome, Part,
-    Reference, Verdict,
+    Reference, STATUS, Verdict, label,
 };
 use std::collections::BTreeSet;
 
@@ -26,15 +26,14 @@ pub(super) fn sentences(comparison: &Comparison, parts: &[&Part], differences: &
     let references = || comparison.trial.references.iter().filter(|reference| !reference.repeats.is_empty());
     let most = references().map(count).max().unwrap_or(0);
     let (mut orders, mut sentences) = (BTreeSet::new(), Vec::new());
-    for reference in references()
-        .filter(|one| count(one) == most && orders.insert(one.order.split(',').next()))
-        .take(TOLD_MAX)
+    for reference in references().filter(|one| count(one) == most && orders.insert(one.first)).take(TOLD_MAX)
     {
         let when = match &comparison.disturbance {
-            Disturbance::Race if reference.order.starts_with(['A', 'B']) => {
-                format!("if {} comes first", &reference.order[..1])
-            }
-            Disturbance::Race => "one after the other".to_owned(),
+            Disturbance::Race => match reference.first {
+                Some(0) => "if A comes first".to_owned(),
+                Some(_) => "if B comes first".to_owned(),
+                None => "one after the other".to_owned(),
+            },
             Disturbance::Fault { .. } | Disturbance::Aftermath { .. } => "without the fault".to_owned(),
             Disturbance::Repeat { .. } => "if it is sent once".to_owned(),
             Disturbance::Circumstance { what, .. } => without(what).to_owned(),
@@ -54,10 +53,7 @@ pub(super) fn sentences(comparison: &Comparison, parts: &[&Part], differences: &
             [one, rest @ ..] if rest.iter().all(|other| other == one) => Some(format!("all get {one}")),
             _ => None,
         };
-        let told = parts
-            .iter()
-            .take(TOLD_MAX)
-            .map(|part| of_part(part, reference, &comparison.trial.observed, differences));
+        let told = parts.iter().take(TOLD_MAX).map(|part| of_part(part, reference, comparison, differences));
         let all = Vec::from_iter(answers.into_iter().chain(told));
         sentences.extend((!all.is_empty()).then(|| (when, all.join("; "))));
     }
@@ -87,9 +83,15 @@ fn without(circumstance: &Circumstance) -> &'static str {
 }
 
 /// What `reference` has in `part`.
-fn of_part(part: &Part, reference: &Reference, observed: &Outcome, differences: &[Difference]) -> String {
+fn of_part(
+    part: &Part,
+    reference: &Reference,
+    comparison: &Comparison,
+    differences: &[Difference],
+) -> String {
     let own = |outcome| entries(outcome, part);
-    let mut values = values(part, reference, observed);
+    let (mut values, noun) =
+        (values(part, reference, &comparison.trial.observed), comparison.context.noun(part));
     let is_named = |(_, path, _): &Value<'_>| {
         let changed =
             differences.iter().filter(|one| one.kind == Mismatch::Changed && one.part.as_ref() == Some(part));
@@ -100,7 +102,7 @@ fn of_part(part: &Part, reference: &Reference, observed: &Outcome, differences: 
     }
     let has_one_row = values.iter().all(|(row, ..)| values.first().is_some_and(|(first, ..)| first == row));
     let told = |(row, path, value): Value<'_>| match row {
-        Change::Updated(key) if !has_one_row => format!("{} in row {key}", assignment(path, value)),
+        Change::Updated(key) if !has_one_row => format!("{} in {noun} {key}", assignment(path, value)),
         _ => assignment(path, value),
     };
     let values = Vec::from_iter(values.into_iter().take(VALUES_MAX).map(told));
@@ -114,14 +116,10 @@ fn of_part(part: &Part, reference: &Reference, observed: &Outcome, differences: 
         (Part::Call(_), _) => format!("happens {added} times"),
         (Part::Read(_), _) if values.is_empty() => "shows something else".to_owned(),
         (Part::Read(_), _) => {
-            return format!(
-                "{} shows {}",
-                part.name(),
-                values.join(", ").replace("(status) =", "HTTP status")
-            );
+            return format!("{} shows {}", part.name(), values.join(", "));
         }
-        (_, 1..) => format!("gets {}", sim::text::counted(added, "new row")),
-        _ if removed > 0 => format!("loses {}", sim::text::counted(removed, "row")),
+        (_, 1..) => format!("gets {}", sim::text::counted(added, &format!("new {noun}"))),
+        _ if removed > 0 => format!("loses {}", sim::text::counted(removed, noun)),
         _ if count(|_| true) == 0 => "stays as it was".to_owned(),
         _ => "is updated".to_owned(),
     };
@@ -153,7 +151,11 @@ fn values<'a>(part: &'a Part, reference: &'a Reference, observed: &'a Outcome) -
 fn assignment(path: &str, value: &str) -> String {
     let short =
         String::from_iter(value.chars().take(LETTERS_MAX).chain(value.chars().nth(LETTERS_MAX).map(|_| '…')));
-    if value.parse::<f64>().is_ok() { format!("{path} = {short}") } else { format!("{path} = {short:?}") }
+    match label(path) {
+        _ if path == STATUS => format!("HTTP status {short}"),
+        name if value.parse::<f64>().is_ok() => format!("{name} = {short}"),
+        name => format!("{name} = {short:?}"),
+    }
 }
 
 fn entries<'a>(outcome: &'a Outcome, part: &'a Part) -> impl Iterator<Item = &'a Entry> {

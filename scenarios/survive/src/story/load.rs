@@ -28,7 +28,7 @@ pub(crate) fn under_load(
     let has_loss = matches!(cause, Cause::Lost { .. } | Cause::NotDurable { .. } | Cause::OneDisk { .. });
     let loss = (has_loss && !answer.lost.is_empty()).then(|| format!("the system has {}", answer.data()));
     let aimed = |(_, operation): &(_, String)| {
-        let first = operation.split(" or ").next().unwrap_or_default();
+        let first = broken.and_then(|one| one.totals.first()?.operations.first()).unwrap_or(operation);
         format!(
             "this fault hits no particular call; `--only {}` aims faults at each one",
             sim::text::quoted(first)

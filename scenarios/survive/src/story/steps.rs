@@ -1,7 +1,7 @@
 //! Chooses the few events of a timeline that tell a story.
 
 use super::{Kind, Step, Weight};
-use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, FILES, Part, Release, Schedule};
+use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, Part, Release, Schedule};
 use judge::timeline::{Call, Difference, End, Event, Timelines};
 use sim::history::Digest;
 use sim::text::counted;
@@ -56,7 +56,7 @@ pub(super) fn with_meanings<'a>(text: &str, events: impl Iterator<Item = &'a Eve
     let mut calls = Vec::from_iter(events.flat_map(|event| &event.call));
     // One name may begin with another.
     calls.sort_by_key(|call| std::cmp::Reverse(call.words.len()));
-    calls.into_iter().fold(text.to_owned(), |text, call| match &call.meaning {
+    calls.into_iter().fold(text.to_owned(), |text, call| match call.purpose() {
         Some(meaning) if call.words.starts_with("EVALSHA") => {
             text.replace(&call.words, &format!("script \"{meaning}\""))
         }
@@ -119,29 +119,6 @@ impl<'a> Teller<'a> {
             step.text = "gets no answer".to_owned();
         }
         (steps, self.steps(serial_timeline, &BTreeMap::new(), &keys))
-    }
-
-    /// `sentence` with the right word for the rows of a folder or of a key-value store, if it is only about those.
-    pub(super) fn with_nouns(&self, sentence: &str, events: &[Event]) -> String {
-        let noun = |part: &Part| match part.name().starts_with(FILES) {
-            true => " file",
-            false if calls(events).any(|(_, call)| call.has_keys && touches(call, part)) => " key",
-            false => " row",
-        };
-        let named =
-            self.parts.iter().filter(|part| matches!(part, Part::Table(_)) && sentence.contains(part.name()));
-        let [noun] = Vec::from_iter(BTreeSet::from_iter(named.map(|part| noun(part))))[..] else {
-            return sentence.to_owned();
-        };
-        let outside_values = |(index, text): (usize, &str)| match index % 2 {
-            0 => [" new", " has a", ",", " has", " lacks", " lost", " in"]
-                .iter()
-                .fold(text.replace("(key)", "key"), |text, before| {
-                    text.replace(&format!("{before} row"), &format!("{before}{noun}"))
-                }),
-            _ => text.to_owned(),
-        };
-        Vec::from_iter(sentence.split('"').enumerate().map(outside_values)).join("\"")
     }
 
     fn touches_wrong(&self, call: &Call) -> bool {
@@ -363,10 +340,12 @@ fn text(event: &Event, earlier: &[Event], all: &[Event]) -> String {
     // One write may have several calls.
     let is_held = call.is_held || calls(earlier).any(|(_, other)| other.is_held && other.write == call.write);
     let is_hit = is_held && all.iter().any(|event| event.kind == Kind::Fault);
+    let what = match &call.library {
+        Some(library) if is_hit && call.end == End::Open => format!("call {library} to {what}"),
+        Some(library) => format!("{library}: {what}"),
+        None => what,
+    };
     match &call.end {
-        End::Open if is_hit && call.meaning.is_some() && what.contains(": ") => {
-            format!("is about to call {}", what.replacen(": ", " to ", 1))
-        }
         End::Open if is_hit && (call.meaning.is_some() || call.write.access.is_some()) => {
             format!("is about to {what}")
         }

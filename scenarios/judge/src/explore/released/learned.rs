@@ -165,12 +165,8 @@ impl Stored {
 
 fn experiments(operation: &str, path: &[Step]) -> Vec<Experiment> {
     use Fault::{AnswerLost, CrashAfter, CrashBefore, Slow, Unavailable, Unreachable};
-    let experiment = |id: &str, question: &str, roles| Experiment {
-        id: format!("{operation}:{id}"),
-        question: format!("{operation}: {question}"),
-        roles,
-        ..Experiment::default()
-    };
+    let experiment =
+        |id: &str, question: &str, roles| Experiment { roles, ..Experiment::new(operation, id, question) };
     let mut all = vec![
         experiment("plain", "it is read back at each replica", Vec::new()),
         experiment("at-once", "equal requests come at once", Vec::new()),

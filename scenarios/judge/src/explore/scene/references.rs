@@ -1,6 +1,6 @@
 //! Runs a scene in serial order, and keeps the outcomes as references for the oracle.
 
-use super::{APART, Order, Scene, delayed, elsewhere};
+use super::{APART, Order, SLOW, Scene, delayed, elsewhere};
 use crate::clock::now;
 use crate::explore::Skip;
 use crate::requests;
@@ -8,9 +8,6 @@ use decode::HttpResponse;
 use invariants::outcomes::{Answer, Entry, Outcome, Part, Reference, Trial};
 use sim::time::sleep;
 use std::time::Duration;
-
-/// How long each call waits in a slow repeat, so that measured durations differ.
-const SLOW: Duration = Duration::from_millis(30);
 
 impl Scene<'_> {
     /// The outcome of `order` without faults.
@@ -104,7 +101,12 @@ impl Scene<'_> {
             }
         };
         let at = known.unwrap_or_else(|| {
-            let reference = Reference { order: order.words(self.actors.len()), repeats: Vec::new() };
+            let first = order.actors.first().copied().filter(|_| self.actors.len() > 1 && !self.are_equal());
+            let reference = Reference {
+                order: order.words(self.actors.len(), self.are_equal()),
+                first,
+                repeats: Vec::new(),
+            };
             self.references.push((order.clone(), reference, now()));
             self.references.len() - 1
         });
@@ -171,12 +173,6 @@ impl Scene<'_> {
                 .iter_mut()
                 .flat_map(|reference| &mut reference.repeats)
                 .for_each(|repeat| repeat.answers.reverse());
-            references.iter_mut().chain(&mut mirrored).for_each(|reference| {
-                reference.order = reference
-                    .order
-                    .replace("A, then B", "one after the other")
-                    .replace("A alone", "one alone")
-            });
             references.append(&mut mirrored);
         }
         let mut observed = observed.clone();

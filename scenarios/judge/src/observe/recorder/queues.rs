@@ -40,6 +40,13 @@ const KEYS: [(&[&str], [&str; 3]); 8] = [
 ];
 const OF_QUEUE: [&str; 3] = ["look into the queue", "queue a job", "remove a job from the queue"];
 
+/// What a call does, and the library that makes it.
+#[derive(Clone)]
+pub(super) struct Meaning {
+    pub(super) library: Option<&'static str>,
+    pub(super) what: String,
+}
+
 /// What a script says in its first comment that it does, if `bytes` have its text.
 pub(super) fn purpose(bytes: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(&bytes[..bytes.len().min(400)]);
@@ -62,17 +69,16 @@ pub(super) fn of_application(call: &Call) -> Option<String> {
 }
 
 /// What a transaction does whose calls have these `meanings`, beside the application's `own` writes.
-pub(super) fn together((meanings, own): &(Vec<String>, Vec<String>)) -> Option<String> {
-    let (first, mut rest) = (meanings.first()?, Vec::new());
-    for meaning in meanings.iter().chain(own).filter(|meaning| *meaning != first) {
-        let what = meaning.split_once(": ").map_or(meaning.as_str(), |(_, what)| what);
-        rest.extend((!rest.contains(&what)).then_some(what));
+pub(super) fn together((meanings, own): &(Vec<Meaning>, Vec<String>)) -> Option<Meaning> {
+    let mut all = Vec::new();
+    for what in meanings.iter().map(|meaning| &meaning.what).chain(own).map(String::as_str) {
+        all.extend((!all.contains(&what)).then_some(what));
     }
-    Some([vec![first.as_str()], rest].concat().join(", "))
+    Some(Meaning { library: meanings.first()?.library, what: all.join(", ") })
 }
 
 /// What `call` does, if it is one of a queue. `purpose` is that of its script.
-pub(super) fn meaning(call: &Call, is_poll: bool, purpose: Option<&String>) -> Option<String> {
+pub(super) fn meaning(call: &Call, is_poll: bool, purpose: Option<&String>) -> Option<Meaning> {
     let (command, key) = (call.action.split(' ').next()?, call.object.as_str());
     let of_key = LIBRARIES.iter().find(|(start, _)| key.starts_with(start));
     // Only lists and sorted sets are queues, and Sidekiq's `dead` is none.
@@ -82,10 +88,11 @@ pub(super) fn meaning(call: &Call, is_poll: bool, purpose: Option<&String>) -> O
     let library = of_key.or(of_payload).map(|(_, name)| *name);
     let removes =
         ["DEL", "UNLINK", "HDEL", "LREM", "SREM", "ZREM"].iter().any(|one| command.starts_with(one));
+    let plain = |what| Some(Meaning { library: None, what });
     let what = match (call.protocol, command) {
-        (Protocol::Amqp, "publish") => return Some(format!("publish a message to {key}")),
-        (Protocol::Amqp, "deliver") => return Some(format!("take a message from {key}")),
-        (Protocol::Amqp, "ack") => return Some(format!("acknowledge the message from {key}")),
+        (Protocol::Amqp, "publish") => return plain(format!("publish a message to {key}")),
+        (Protocol::Amqp, "deliver") => return plain(format!("take a message from {key}")),
+        (Protocol::Amqp, "ack") => return plain(format!("acknowledge the message from {key}")),
         (Protocol::Redis, _) if purpose.is_some() => purpose?,
         (Protocol::Redis, _) if is_poll && key.ends_with(":marker") => "wake up for a job",
         (Protocol::Redis, _) if is_poll && call.verb != Verb::Read && !removes => "take a job",
@@ -107,7 +114,7 @@ pub(super) fn meaning(call: &Call, is_poll: bool, purpose: Option<&String>) -> O
         }
         _ => return None,
     };
-    Some(library.map_or_else(|| what.to_owned(), |library| format!("{library}: {what}")))
+    Some(Meaning { library, what: what.to_owned() })
 }
 
 #[cfg(test)]
@@ -145,7 +152,12 @@ mod tests {
                 http: None,
                 key: None,
             };
-            assert_eq!(meaning(&call, false, None).unwrap_or_default(), expected);
+            assert_eq!(
+                meaning(&call, false, None)
+                    .map(|one| format!("{}: {}", one.library.unwrap(), one.what))
+                    .unwrap_or_default(),
+                expected
+            );
         }
     }
 

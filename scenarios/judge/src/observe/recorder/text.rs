@@ -40,8 +40,8 @@ fn with_parameters(text: &str) -> String {
     if highest == values.len() { filled } else { statement.to_owned() }
 }
 
-/// `events` with short texts. Columns that the `evidence` names are kept first.
-pub(super) fn shortened(mut events: Vec<Event>, evidence: &str) -> Vec<Event> {
+/// `events` with short texts. The `wrong` columns are kept first.
+pub(super) fn shortened(mut events: Vec<Event>, wrong: &[&str]) -> Vec<Event> {
     let secrets = |text: &str| {
         let fields = password_fields(text).filter(|(name, value)| {
             !name.eq_ignore_ascii_case("key") && !["", "null", "NULL", "true", "false"].contains(value)
@@ -63,7 +63,7 @@ pub(super) fn shortened(mut events: Vec<Event>, evidence: &str) -> Vec<Event> {
             ['"', '\'', '='].into_iter().fold(text, hide)
         };
         let text = own.iter().filter(|secret| secret.len() < SECRET_MIN).fold(text, framed);
-        cut(&statement(&Vec::from_iter(text.split_whitespace()).join(" "), evidence))
+        cut(&statement(&Vec::from_iter(text.split_whitespace()).join(" "), wrong))
     };
     // A fault names its step, and has no values.
     for event in events.iter_mut().filter(|event| event.kind != Kind::Fault) {
@@ -81,7 +81,7 @@ fn cut(text: &str) -> String {
 }
 
 /// An SQL statement without what an ORM adds. Other texts stay as they are.
-fn statement(text: &str, evidence: &str) -> String {
+fn statement(text: &str, wrong: &[&str]) -> String {
     let verb = text.split(' ').next().unwrap_or_default().to_ascii_lowercase();
     // Those of HTTP and MongoDB begin alike.
     let is_other = text[verb.len()..].trim_start().starts_with(['/', '{']);
@@ -108,7 +108,7 @@ fn statement(text: &str, evidence: &str) -> String {
         _ => {
             let list = between(" set ", " where ");
             let all = list.clone().map_or("", |list| &text[list]);
-            (list, assignments(all, evidence))
+            (list, assignments(all, wrong))
         }
     };
     list.map_or(text.clone(), |list| [&text[..list.start], &short, &text[list.end..]].concat())
@@ -128,8 +128,8 @@ fn plain_names(text: &str, has_join: bool) -> String {
     casts.next().into_iter().chain(casts.map(|cast| cast.trim_start_matches(is_name))).collect()
 }
 
-/// Those of `all` whose column the `evidence` names, or else the first.
-fn assignments(all: &str, evidence: &str) -> String {
+/// Those of `all` whose column is `wrong`, or else the first.
+fn assignments(all: &str, wrong: &[&str]) -> String {
     let (mut depth, mut is_quoted) = (0, false);
     let is_end = |letter| {
         is_quoted ^= letter == '\'';
@@ -137,9 +137,7 @@ fn assignments(all: &str, evidence: &str) -> String {
         letter == ',' && depth == 0 && !is_quoted
     };
     let all = Vec::from_iter(all.split(is_end).map(str::trim));
-    let is_named = |one: &&str| {
-        one.split_once('=').is_some_and(|(name, _)| evidence.contains(&format!(" {} ", name.trim())))
-    };
+    let is_named = |one: &&str| one.split_once('=').is_some_and(|(name, _)| wrong.contains(&name.trim()));
     let mut kept = Vec::from_iter(all.iter().copied().filter(is_named));
     kept.extend(all.first().filter(|_| kept.is_empty()));
     kept.extend((kept.len() < all.len()).then_some("…"));
@@ -152,7 +150,7 @@ mod tests {
 
     #[test]
     fn a_statement_keeps_its_condition_and_the_column_that_is_wrong() {
-        let short = |text: &str| statement(&with_parameters(text), "db.t, row 7: stock is 1 instead of 2");
+        let short = |text: &str| statement(&with_parameters(text), &["stock"]);
         let columns = r#""t"."id", "t"."title", "t"."stock", "t"."created_at", "t"."updated_at", "t"."owner_id", "t"."price""#;
         assert_eq!(
             short(&format!(r#"SELECT {columns} FROM "t" WHERE "t"."id" = $1 AND a = $2::text -- 7, x."y""#)),
@@ -179,7 +177,7 @@ mod tests {
             let event = |text: &str| Event { text: text.to_owned(), ..Event::default() };
             let events =
                 [r#"POST /users {"password": "tiger"}"#, "INSERT INTO users VALUES ('ann', 'tiger')"];
-            Vec::from_iter(shortened(events.map(event).into(), "").into_iter().map(|event| event.text))
+            Vec::from_iter(shortened(events.map(event).into(), &[]).into_iter().map(|event| event.text))
         });
         assert_eq!(texts, [r#"POST /users {"password": "***"}"#, "INSERT INTO users VALUES ('ann', '***')"]);
     }
