@@ -338,6 +338,8 @@ pub struct Context {
     pub sources: BTreeMap<String, BTreeSet<String>>,
     /// What later requests make of the outcome, if that was tried.
     pub sequel: Option<Sequel>,
+    /// The changed tables with a value of a request that its [`Setup`] masks, such as a name that equals the password.
+    pub masked: BTreeSet<String>,
     /// The operations of the requests, each once.
     pub operations: Vec<String>,
     /// The changed tables that are keys of a key-value store.

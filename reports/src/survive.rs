@@ -11,6 +11,8 @@ pub(crate) mod page;
 mod picture;
 pub(crate) mod scanning;
 mod story;
+#[cfg(test)]
+mod tests;
 pub(crate) mod text;
 mod words;
 

@@ -86,6 +86,7 @@ impl<'a> Evidence<'a> {
     pub(super) fn has_sent_value(&self, row: &Entry) -> bool {
         let setup = &self.comparison.setup;
         setup.requests.is_empty()
+            || self.comparison.context.masked.contains(row.part.name())
             || row.fields.iter().flat_map(|(_, value)| value).any(|value| setup.may_have_sent(value))
     }
 

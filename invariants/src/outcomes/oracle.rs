@@ -144,7 +144,14 @@ impl Comparison {
         } else if !first.is_right() && !later.fails() {
             // Other users may meet an old row that is half changed.
             let is_visible = evidence.observed.values().flatten().any(alters_old_row);
-            first.regrade(if is_visible { Reason::Repaired } else { Reason::Trace }, Difference::is_finding);
+            let is_repaired = |one: &Difference| {
+                one.is_finding()
+                    && later
+                        .differences
+                        .iter()
+                        .all(|own| own.reason != Reason::Unseen || own.part != one.part)
+            };
+            first.regrade(if is_visible { Reason::Repaired } else { Reason::Trace }, is_repaired);
             first
                 .remarks
                 .extend(is_visible.then(|| "that lasts until the user sends the request again".to_owned()));

@@ -85,6 +85,13 @@ pub enum Schedule {
         /// When it goes on.
         until: Release,
     },
+    /// One actor waits while the other runs to a step. That one waits there until the first and its job are over.
+    Handover {
+        /// Where the first waits.
+        first: Breakpoint,
+        /// Where the other waits.
+        then: Breakpoint,
+    },
     /// A fault hits one step.
     Fault {
         /// That step.

@@ -199,7 +199,13 @@ impl Case<'_> {
         };
         match self.circumstance() {
             Some(Circumstance::Text) => {
-                !(self.is_missing() || self.is_table() && self.value.is_some_and(is_stuck))
+                // More words may give more rows of an index, which look alike without their IDs.
+                let is_doubled = self.delta.kind == Mismatch::Doubled
+                    && (!self.is_table()
+                        || self.evidence.has_sent_value(&self.delta.entry)
+                            && self.rows(&self.expected[0]).len() == 1
+                            && self.rows(&self.evidence.observed).len() == 2);
+                !(self.is_missing() || is_doubled || self.is_table() && self.value.is_some_and(is_stuck))
             }
             Some(Circumstance::Start) => self.value.and_then(Value::excess).is_none_or(|excess| excess < 0.0),
             Some(Circumstance::Midway) => {
@@ -314,7 +320,11 @@ impl Case<'_> {
     fn has_no_promised_order(&self) -> bool {
         match self.delivery() {
             None => *self.disturbance() == Disturbance::Repeat { has_key: false, has_id: false },
-            Some(Delivery::Late) => true,
+            // Whatever it means, it doubles no call and no amount.
+            Some(Delivery::Late) => match self.value {
+                Some(value) => !value.is_doubled(),
+                None => self.is_table() || self.delta.kind != Mismatch::Doubled,
+            },
             // In the other order, there may be nothing to take back.
             Some(Delivery::OutOfOrder) if self.rows(&self.evidence.observed).is_empty() => {
                 self.lacks_callback()

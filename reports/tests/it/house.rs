@@ -194,6 +194,33 @@ fn the_folders_of_a_crate_import_each_other_in_no_cycle() {
 }
 
 #[test]
+fn the_modules_of_the_judge_import_each_other_in_no_cycle() {
+    let (src, mut imports) = (root().join("scenarios/judge/src"), BTreeSet::new());
+    for (path, text) in sources("scenarios/judge/src") {
+        let module = path.strip_prefix(&src).unwrap().with_extension("");
+        let parts = Vec::from_iter(module.iter().map(|part| part.to_str().unwrap()));
+        for level in (0..parts.len()).filter(|_| !parts.contains(&"tests")) {
+            let (parent, depth) = (
+                String::from_iter(parts[..level].iter().map(|part| format!("{part}::"))),
+                parts.len() - level,
+            );
+            // Only paths into the parent count, and they look as if it were the crate.
+            let text = text.replace(&"super::".repeat(depth + 1), "above::");
+            let text = text
+                .replace(&format!("crate::{parent}"), &"super::".repeat(depth))
+                .replace("crate::", "above::");
+            let others = imported_modules(&text, depth).into_iter().filter(|other| other != parts[level]);
+            imports.extend(
+                others.map(|other| (format!("{parent}{}", parts[level]), format!("{parent}{other}"))),
+            );
+        }
+    }
+    assert!(imports.contains(&("explore::races".to_owned(), "explore::schedule".to_owned())));
+    let cycles = Vec::from_iter(imports.iter().filter_map(|(from, to)| chain(&imports, to, from)));
+    assert!(cycles.is_empty(), "{cycles:?}");
+}
+
+#[test]
 fn imports_are_found_in_every_form() {
     let text = "use crate::{a::{x, y}, b};\n// crate::x\nuse super::super::c::X;\nfn f() { super::x(crate::d::y(), z) }";
     let found = imported_modules(text, 2);

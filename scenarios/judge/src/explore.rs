@@ -6,6 +6,7 @@ mod conflicts;
 mod context;
 mod exact;
 mod faults;
+mod first_use;
 mod fresh;
 mod generators;
 mod lasting;
@@ -27,6 +28,7 @@ mod steady;
 mod strikes;
 mod study;
 mod unpromised;
+mod volatile;
 
 pub(crate) use lasting::Interruption;
 
@@ -116,6 +118,14 @@ pub(crate) struct Lab {
 }
 
 impl Lab {
+    /// All experiments, with their released names and the rules that they show broken.
+    fn list(&self) -> Vec<Listed> {
+        let mut all = list::all(self);
+        released::add_aliases(self, &mut all);
+        self.mark_broken_rules(&mut all);
+        all
+    }
+
     /// Starts the system, and records. `api` has those operations of a description that are known to work.
     pub(crate) async fn open(
         deployment: Arc<Deployment>,
@@ -179,7 +189,7 @@ impl Lab {
         lab.add_unseen_operations();
         lab.add_idle_operations();
         lab.logs = lab.find_logs();
-        lab.listed = list::all(&lab);
+        lab.listed = lab.list();
         Ok(lab)
     }
 
@@ -298,7 +308,9 @@ impl Lab {
             Kind::Midway(reads) => return self.read_midway(first, reads).await,
             Kind::Twice => return self.twice(first).await,
             Kind::Again => return self.again(first).await,
-            Kind::Fault(exchange, at, fault) => return self.with_fault(*exchange, Some(*at), *fault).await,
+            Kind::Fault { exchange, at, fault } => {
+                return self.with_fault(*exchange, Some(*at), *fault).await;
+            }
             Kind::Keyless(fault) => return self.with_fault(first, None, *fault).await,
             Kind::After(prelude) => return self.after_prelude(first, prelude).await,
             Kind::Replicas => return self.at_each_replica(first).await,

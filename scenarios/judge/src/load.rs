@@ -8,14 +8,14 @@ mod values;
 use crate::clock::now;
 use crate::lesson::{Lesson, Steady, Write};
 use crate::observe::brisk::successes;
-use crate::observe::recording::Exchange;
+use crate::observe::exchange::Exchange;
 use crate::observe::{Application, Failure, Shell};
 use crate::requests::{self, Trace, vary};
 use clients::restraint::{Restraint, SHED};
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Judge;
 use invariants::outcomes::accepting;
-use round::{Round, Sent};
+use round::Round;
 use sim::history::{Digest, Fact, FailureKind, Id, Then};
 use sim::rng::Stream;
 use sim::stack::{Deployment, Operation, Task};
@@ -37,6 +37,19 @@ const TURN_MIN: u32 = 20;
 thread_local! {
     /// The times of all clients' requests. Each world has its own thread.
     static OPERATIONS: RefCell<Vec<Operation>> = const { RefCell::new(Vec::new()) };
+}
+
+/// A write of a round.
+#[derive(Clone)]
+struct Sent {
+    id: Id,
+    /// Its index among the writes of the load.
+    position: usize,
+    mark: Option<String>,
+    /// Set if it was acknowledged.
+    response: Option<HttpResponse>,
+    /// The things that users had then.
+    things: Rc<Trace>,
 }
 
 struct Load {

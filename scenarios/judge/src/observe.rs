@@ -3,6 +3,7 @@
 pub(crate) mod brisk;
 mod command;
 mod disks;
+pub(crate) mod exchange;
 mod expiring;
 pub(crate) mod front;
 pub(crate) mod idle;
@@ -266,7 +267,7 @@ impl Application {
     }
 
     /// Takes the trap away, and returns what it still holds.
-    pub(crate) fn clear_trap(&self) -> Vec<Held> {
+    pub(crate) fn clear_breakpoint(&self) -> Vec<Held> {
         let mut wire = self.wire.borrow_mut();
         (wire.trap, wire.cut, wire.spared, wire.isolated) = (None, None, None, None);
         wire.disks.traps_all_writes = false;

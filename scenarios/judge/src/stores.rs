@@ -9,6 +9,7 @@ mod mysql;
 mod postgres;
 mod redis;
 mod s3;
+mod server;
 pub(crate) mod services;
 mod sql;
 mod sqlite;
@@ -52,6 +53,12 @@ pub(crate) struct Table {
     digest: Option<sim::history::Digest>,
     new_ids: NewIds,
     saved: Option<Rc<Saved>>,
+}
+
+/// The text that `hex` spells. Other bytes are replaced.
+fn unhex(hex: &str) -> String {
+    let byte = |digits: &[u8]| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok();
+    String::from_utf8_lossy(&Vec::from_iter(hex.as_bytes().chunks(2).filter_map(byte))).into_owned()
 }
 
 impl Row {

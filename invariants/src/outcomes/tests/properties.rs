@@ -21,13 +21,21 @@ fn entries() -> impl Strategy<Value = Vec<Entry>> {
 }
 
 fn comparisons(statuses: &'static [u16]) -> impl Strategy<Value = Comparison> {
-    let parts = (entries(), entries(), entries(), 0..5_usize, prop::sample::select(statuses));
-    parts.prop_map(|(found, usual, earlier, kind, status)| {
-        let (retry, of_refusals, lasting, tries_ns) = Default::default();
+    let parts = (entries(), entries(), entries(), entries(), 0..12_usize, prop::sample::select(statuses));
+    parts.prop_map(|(found, usual, earlier, retried, kind, status)| {
+        let (of_refusals, lasting, tries_ns) = Default::default();
+        let retry = (kind > 9 && status != 200).then(|| Trial {
+            observed: outcome(&[200], &retried),
+            references: vec![reference(&[200], &usual)],
+        });
+        let deliveries =
+            [Delivery::Early, Delivery::Late, Delivery::OutOfOrder, Delivery::Again { is_noticed: false }];
         let disturbance = match kind {
             0 => Disturbance::Race,
             1 => Disturbance::Repeat { has_key: true, has_id: false },
             2 => Disturbance::Circumstance { what: Circumstance::Requests, earlier },
+            3 => Disturbance::Circumstance { what: Circumstance::Text, earlier },
+            4..8 => Disturbance::Circumstance { what: Circumstance::Callback(deliveries[kind - 4]), earlier },
             _ => Disturbance::Fault { earlier, retry, of_refusals, lasting, tries_ns },
         };
         let references = vec![reference(&[200], &usual), reference(&[1], &[])];
@@ -42,7 +50,7 @@ fn severity(comparison: &Comparison) -> Severity {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 500, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 1000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn an_outcome_that_equals_a_reference_holds(mut one in comparisons(&[200]), other in entries()) {

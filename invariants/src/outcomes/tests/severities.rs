@@ -161,3 +161,39 @@ fn a_table_on_which_the_references_disagree_is_not_judged() {
     unsteady.trial.references[0].repeats[1].entries = rows(2);
     assert_eq!(unsteady.verdict().unwrap().severity, Severity::NotJudged);
 }
+
+#[test]
+fn neither_unusual_text_nor_a_late_callback_excuses_a_second_charge() {
+    for what in [Circumstance::Text, Circumstance::Callback(Delivery::Late)] {
+        let disturbance = Disturbance::Circumstance { what, earlier: Vec::new() };
+        let observed = outcome(&[200], &[call("cents=5"), call("cents=5")]);
+        let verdict =
+            comparison(disturbance, observed, vec![reference(&[200], &[call("cents=5")])]).verdict();
+        assert_eq!(verdict.unwrap().severity, Severity::Medium);
+    }
+}
+
+#[test]
+fn a_retry_repairs_nothing_that_cannot_be_judged_after_it() {
+    let wallet = |tokens: &str| [updated("wallets", "tokens=10", tokens)];
+    let mut unsteady = reference(&[200], &wallet("tokens=7"));
+    unsteady.repeats[1].entries.push(added("wallets", "title=spare"));
+    let retry = Some(Trial { observed: outcome(&[200], &wallet("tokens=1")), references: vec![unsteady] });
+    let (earlier, of_refusals, lasting, tries_ns) = Default::default();
+    let fault = Disturbance::Fault { earlier, retry, of_refusals, lasting, tries_ns };
+    let references = vec![reference(&[200], &wallet("tokens=7"))];
+    let verdict = comparison(fault, outcome(&[500], &wallet("tokens=4")), references).verdict();
+    assert_eq!(verdict.unwrap().severity, Severity::Medium);
+}
+
+#[test]
+fn the_rows_of_folders_and_of_key_value_stores_have_their_own_words() {
+    let mut race = spending("cache.wallet:*", &[200, 200], "7");
+    race.context.keyed.insert("cache.wallet:*".to_owned());
+    let sentences = [race, spending("files:/a row", &[200, 200], "7")]
+        .map(|one| one.verdict().unwrap().evidence.remove(0));
+    assert_eq!(
+        sentences,
+        ["cache.wallet:*, key 7: tokens is 7 instead of 4", "files:/a row, file 7: tokens is 7 instead of 4"]
+    );
+}

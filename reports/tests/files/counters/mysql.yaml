@@ -1,7 +1,7 @@
 # MYSQL is a folder with the programs of MySQL 8.
 services:
   api:
-    environment: { CLIENT: "${MYSQL}/mysql --no-defaults --ssl-mode=REQUIRED -h db -u shop -pshop shop -Ne" }
+    environment: { CLIENT: "${MYSQL}/mysql --no-defaults -h db -u shop -pshop shop -Ne" }
     depends_on: [db]
   db:
     image: mysql:8

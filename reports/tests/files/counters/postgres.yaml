@@ -1,6 +1,6 @@
 services:
   api:
-    environment: { CLIENT: "psql postgres://postgres@db?sslmode=require -XAtc" }
+    environment: { CLIENT: "psql postgres://postgres@db -XAtc" }
     depends_on: [db]
   db:
     image: postgres:15

@@ -59,3 +59,19 @@ fn a_lost_write_fails_until_it_is_adopted_and_a_repaired_total_comes_last() {
     ask(&only[1..], "--baseline=known", 0, &["nothing is worse"]);
     ask(&only[..1], "--fail-on=low", 1, &["[low, fails]"]);
 }
+
+#[test]
+fn write_skew_is_found_between_two_operations_and_with_swapped_names() {
+    needs_programs!();
+    if !crate::survive::is_missing("postgres") {
+        let only = [
+            "POST /flags/{id}/parents:with:POST /flags/{id}/archive",
+            "POST /flags/{id}/parents:other-values",
+        ];
+        let words = [
+            "archive: db.links has a row too many  [high, fails]",
+            "parents: db.links has a row too many  [high, fails]",
+        ];
+        run(&system("flags"), &[], &[&survive(&only)[..], &["--no-lines"]].concat(), 1, &words);
+    }
+}

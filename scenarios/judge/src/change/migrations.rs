@@ -127,7 +127,7 @@ impl Migration<'_> {
         if last.is_some() {
             rig.kill(self.unit).await;
         }
-        rig.application.clear_trap().into_iter().for_each(|held| tap::reset(held.stream));
+        rig.application.clear_breakpoint().into_iter().for_each(|held| tap::reset(held.stream));
         started.map(|_| commits.take())
     }
 

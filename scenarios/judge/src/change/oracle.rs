@@ -5,6 +5,8 @@ use crate::fields::cut;
 use invariants::outcomes::Fields;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The place of an answer that has no fields.
+pub(super) const WHOLE: &str = "the answer";
 const NULL: &str = "null";
 const EMPTY: [&str; 4] = [NULL, "", "[]", "{}"];
 /// The most values that a sentence names, and the most letters of each.
@@ -242,7 +244,7 @@ impl References<'_> {
         );
         new.0.iter().find_map(|(place, now)| {
             let is_within = |own: &str| {
-                place == super::pass::WHOLE
+                place == WHOLE
                     || own
                         .strip_prefix(place)
                         .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))

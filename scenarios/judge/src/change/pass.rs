@@ -1,6 +1,6 @@
 //! Performs the acts of a trial, and keeps what comes of each request.
 
-use super::oracle::{Outcome, Places};
+use super::oracle::{Outcome, Places, WHOLE};
 use super::player::Player;
 use super::rig::{Checkpoint, Down, Rig};
 use super::script::{Script, adds_row};
@@ -8,7 +8,7 @@ use super::trials::Act;
 use super::{Kind, Stage, Version, tables};
 use crate::aftermath::{Phase, Programs, RECOVERY};
 use crate::clock::now;
-use crate::observe::recording::Exchange;
+use crate::observe::exchange::Exchange;
 use crate::observe::step::Kind as StepKind;
 use crate::requests;
 use crate::requests::hurl::Served;
@@ -25,9 +25,6 @@ const QUIET: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(2
 const LATE: Duration = Duration::from_secs(10);
 /// The most operations that are repeated, and the most fields that are left out of each.
 const WORN_MAX: usize = 8;
-
-/// The place of an answer that has no fields.
-pub(super) const WHOLE: &str = "the answer";
 
 /// Which request an outcome belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

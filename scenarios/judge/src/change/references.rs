@@ -46,7 +46,7 @@ fn main_slot(request: usize) -> Slot {
 
 impl Book {
     pub(super) fn new(script: Rc<Script>, old: Pass) -> Self {
-        let volatile = |(index, recorded): (usize, &crate::observe::recording::Exchange)| {
+        let volatile = |(index, recorded): (usize, &crate::observe::exchange::Exchange)| {
             let Some(again) = old.outcome(main_slot(index)) else { return BTreeSet::new() };
             let mut places = pass::places(Some(&recorded.response), &recorded.calls).differing(&again.places);
             // All texts of a page have one place. Those that are volatile differ between the versions too.

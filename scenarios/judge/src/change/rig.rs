@@ -379,7 +379,7 @@ impl Rig {
 
     async fn reset(&mut self, checkpoint: Option<&Checkpoint>) {
         self.end(true, |_, _| true).await;
-        self.application.clear_trap().into_iter().for_each(|held| tap::reset(held.stream));
+        self.application.clear_breakpoint().into_iter().for_each(|held| tap::reset(held.stream));
         sleep(POLL).await;
         self.platform.restore(checkpoint.map(|checkpoint| &*checkpoint.disks));
         let group = |unit| Some((unit, self.group(unit, checkpoint?.version)?.clone()));

@@ -1,6 +1,6 @@
 //! A recording, and the places at which trials cut it.
 
-use crate::observe::recording::Exchange;
+use crate::observe::exchange::Exchange;
 use crate::requests;
 use invariants::outcomes::{Change, Entry, Part};
 use std::collections::BTreeSet;

@@ -5,8 +5,8 @@ use super::scene::{Actor, Scene, is_right};
 use super::strikes::{AWAY, GRACE, start_again};
 use super::{Lab, Skip};
 use crate::clock::{now, retry_until};
+use crate::observe::exchange::Exchange;
 use crate::observe::idle::START;
-use crate::observe::recording::Exchange;
 use crate::observe::step::Address;
 use crate::observe::wire::Moment;
 use crate::requests::vary::{self, Place};
@@ -155,7 +155,7 @@ impl Lab {
             self.set_breakpoint(Address::of(path, at), Moment::Call, false);
             let reset = async { application.held(AWAY).await.map(|held| tap::reset(held.stream)) };
             let (response, was_reset) = join(scene.send(0), reset).await;
-            application.clear_trap();
+            application.clear_breakpoint();
             *if was_reset.is_some() { &mut broken } else { &mut missed } += 1;
             // It has tried again by itself, so the next request needs the old state.
             if response.is_some_and(|response| response.status < 400) && scene.begin().await.is_err() {

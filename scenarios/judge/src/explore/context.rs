@@ -23,24 +23,43 @@ const SEQUEL_MAX: usize = 3;
 const BODY_MAX: usize = 1 << 16;
 const SECRET: &str = "{secret}";
 
+/// `text` without `secret`, where that is a whole value.
+fn masked(text: &str, secret: &str) -> String {
+    let mut result = text.to_owned();
+    for (at, _) in text.rmatch_indices(secret) {
+        let end = at + secret.len();
+        if text[..at].ends_with(['"', '\'', '=', ':', ' ', '\n'])
+            && !text[end..].starts_with(char::is_alphanumeric)
+        {
+            result.replace_range(at..end, SECRET);
+        }
+    }
+    result
+}
+
+/// The parts in which `trial` has an entry that `counts`.
+fn parts_with(trial: &Trial, counts: impl Fn(&&Entry) -> bool) -> BTreeSet<String> {
+    let outcomes = trial.references.iter().flat_map(|one| &one.repeats).chain([&trial.observed]);
+    outcomes.flat_map(|one| &one.entries).filter(counts).map(|entry| entry.part.name().to_owned()).collect()
+}
+
 impl Actor {
+    /// Its passwords. The mask of the history leaves one that is a plain word.
+    fn secrets(&self) -> Vec<String> {
+        let mut all = requests::secrets(&self.request);
+        all.extend(sim::secrets::password_fields(&self.request.target).map(|(_, value)| value.to_owned()));
+        all.retain(|secret| !secret.is_empty());
+        all
+    }
+
     pub(super) fn described(&self) -> Request {
         let Self { exchange, request } = self;
         let header = |(name, value): &(String, String)| {
             (name.clone(), if requests::is_credential(name) { SECRET } else { value }.to_owned())
         };
         let body = std::str::from_utf8(&request.body).ok().filter(|body| body.len() <= BODY_MAX);
-        // The mask of the history leaves a password that is a plain word.
-        let mut secrets = requests::secrets(request);
-        secrets.extend(sim::secrets::password_fields(&request.target).map(|(_, value)| value.to_owned()));
-        secrets.retain(|secret| !secret.is_empty());
-        let hide = |text: &str| {
-            let places =
-                secrets.iter().flat_map(|secret| ["\"", "=", ":", " ", "\n"].map(|start| (start, secret)));
-            places.fold(text.to_owned(), |text, (start, secret)| {
-                text.replace(&format!("{start}{secret}"), &format!("{start}{SECRET}"))
-            })
-        };
+        let hide =
+            |text: &str| self.secrets().iter().fold(text.to_owned(), |text, secret| masked(&text, secret));
         Request {
             recorded: *exchange,
             method: request.method.clone(),
@@ -129,12 +148,21 @@ impl Scene<'_> {
         names.sort_by_key(|name| operations.all.iter().position(|operation| operation.name == *name));
         names.dedup();
         let source = |read: &usize| (operations.names[*read].clone(), self.sources(*read));
+        let is_keyed = |Entry { part, fields, .. }: &&Entry| {
+            let old = self.state.get(part.name()).and_then(|table| table.rows.values().next());
+            old.map_or(fields, |row| &row.fields).iter().any(|(path, _)| path == KEY)
+        };
+        let secrets = BTreeSet::from_iter(self.actors.iter().flat_map(Actor::secrets));
+        let has_secret = |entry: &&Entry| {
+            entry.fields.iter().flat_map(|(_, value)| value).any(|value| secrets.contains(value))
+        };
         let mut context = Context {
             unseen: lab.unseen_in(self.actors.iter().map(|actor| actor.exchange)),
             logs: lab.logs.clone(),
             sources: self.reads.iter().map(source).collect(),
             operations: names.iter().map(ToString::to_string).collect(),
-            keyed: self.keyed(&trial),
+            keyed: parts_with(&trial, is_keyed),
+            masked: parts_with(&trial, has_secret),
             ..Context::default()
         };
         let mut setup = Setup {
@@ -158,20 +186,6 @@ impl Scene<'_> {
             setup,
             ..Comparison::new(operation, disturbance, trial)
         }
-    }
-
-    /// See [`Context::keyed`].
-    fn keyed(&self, trial: &Trial) -> BTreeSet<String> {
-        let outcomes = trial.references.iter().flat_map(|one| &one.repeats).chain([&trial.observed]);
-        let is_keyed = |Entry { part, fields, .. }: &&Entry| {
-            let old = self.state.get(part.name()).and_then(|table| table.rows.values().next());
-            old.map_or(fields, |row| &row.fields).iter().any(|(path, _)| path == KEY)
-        };
-        outcomes
-            .flat_map(|one| &one.entries)
-            .filter(is_keyed)
-            .map(|entry| entry.part.name().to_owned())
-            .collect()
     }
 
     /// The tables that any request like `read` queries. One may have found all in a cache.
@@ -267,5 +281,14 @@ impl Scene<'_> {
             scene.settle().await;
         }
         Some(Outcome { answers, entries: self.changes().await.ok()? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_short_password_is_masked_only_as_a_whole_value() {
+        let body = r#"{"amount":5,"password":"a","again":"a"}"#;
+        assert_eq!(super::masked(body, "a"), r#"{"amount":5,"password":"{secret}","again":"{secret}"}"#);
     }
 }

@@ -3,8 +3,8 @@
 use super::scene::{Actor, Scene, is_right, shown};
 use super::strikes::AWAY;
 use super::{Lab, Skip};
+use crate::observe::exchange::Exchange;
 use crate::observe::front::Address;
-use crate::observe::recording::Exchange;
 use crate::requests::{self, Trace, vary};
 use decode::HttpResponse;
 use invariants::outcomes::{Circumstance, Comparison, Disturbance, Outcome, Reference, Trial};

@@ -2,7 +2,7 @@
 
 use super::scene::{Actor, Order, Scene, delayed, is_right};
 use super::{Lab, Skip};
-use crate::observe::recording::Exchange;
+use crate::observe::exchange::Exchange;
 use crate::requests;
 use crate::requests::vary::{self, Place};
 use decode::HttpRequest;

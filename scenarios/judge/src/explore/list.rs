@@ -42,8 +42,12 @@ pub(super) enum Kind {
     Overtaken(usize),
     /// The reads of these exchanges overlap it.
     Midway(Vec<usize>),
-    /// At the step with the second index, of the exchange with the first.
-    Fault(usize, usize, Fault),
+    /// `at` is an index into the steps of the exchange.
+    Fault {
+        exchange: usize,
+        at: usize,
+        fault: Fault,
+    },
     /// At its last write, without its idempotency key.
     Keyless(Fault),
     Again,
@@ -88,7 +92,7 @@ impl Listed {
     /// Equal for experiments that do the same to other requests or steps.
     fn sort(&self, lab: &Lab) -> String {
         match &self.kind {
-            Kind::Fault(exchange, at, fault) => {
+            Kind::Fault { exchange, at, fault } => {
                 let step = &lab.exchange(*exchange).path[*at];
                 format!("{fault:?} {:?} {}", step.kind, step.is_background)
             }
@@ -147,8 +151,6 @@ pub(super) fn all(lab: &Lab) -> Vec<Listed> {
     spread(lab, &mut all);
     costs::weigh(&mut all);
     all.sort_by_key(|listed| listed.rank);
-    super::released::add_aliases(lab, &mut all);
-    lab.mark_broken_rules(&mut all);
     all
 }
 
@@ -176,10 +178,10 @@ impl Lister<'_> {
         let experiment = Experiment {
             is_rare: rank >= RARE,
             cost: self.lab.cost(self.index, &kind),
-            references: matches!(kind, Kind::Fault(..) | Kind::After(_) | Kind::Text(_))
+            references: matches!(kind, Kind::Fault { .. } | Kind::After(_) | Kind::Text(_))
                 .then_some(self.index),
             steps: own.digest(other),
-            cuts_power: matches!(kind, Kind::Fault(.., Fault::PowerLoss)),
+            cuts_power: matches!(kind, Kind::Fault { fault: Fault::PowerLoss, .. }),
             ..Experiment::new(name, id, question)
         };
         let at = self.all.len();

@@ -182,6 +182,10 @@ impl Overlap<'_> {
         comparison.setup.requests.push(Actor::recorded(self.scene.lab, self.read).described());
         let hold = |hold: Hold, until| Schedule::Hold { at: hold.breakpoint(), until };
         comparison.setup.schedule = match (gap, stage) {
+            (Some(gap), Stage::Before(at)) => Schedule::Handover {
+                first: Hold::before(0, self.path, *at).breakpoint(),
+                then: Hold::before(1, steps, gap).breakpoint(),
+            },
             (Some(gap), _) => hold(Hold::before(1, steps, gap), Release::JobDone),
             (None, Stage::Before(at)) => hold(Hold::before(0, self.path, *at), Release::Answered),
             (None, _) => Schedule::Free,

@@ -3,7 +3,7 @@
 use super::rivals::{DISTINCT, PLACES_MAX, last_word, subjects};
 use super::scene::{Actor, Scene};
 use super::{Lab, Skip};
-use crate::observe::recording::Exchange;
+use crate::observe::exchange::Exchange;
 use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};
 use crate::stores::Snapshot;

@@ -1,10 +1,10 @@
 //! Checks the recording against the team's own rules. No reference shows an effect that is always missing.
 
 use super::Lab;
-use super::list::{self, Kind, Listed};
+use super::list::{Kind, Listed};
 use crate::observe::Failure;
+use crate::observe::exchange::Exchange;
 use crate::observe::operations::{Operation, Operations};
-use crate::observe::recording::Exchange;
 use crate::requests::{self, vary};
 use crate::rules::{self, Rule};
 use crate::study::{Experiment, is_alias};
@@ -65,7 +65,7 @@ impl Lab {
         ids: &str,
         mut listed: Vec<Experiment>,
     ) -> Result<String, Failure> {
-        listed.extend(list::all(self).into_iter().map(|one| one.experiment));
+        listed.extend(self.list().into_iter().map(|one| one.experiment));
         let mut all = Vec::from_iter(ids.lines().map(str::trim).filter(|id| !id.is_empty()));
         for id in all.clone() {
             let found = listed

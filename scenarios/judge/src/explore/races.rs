@@ -3,7 +3,7 @@
 use super::exact::{Remembered, in_branch};
 use super::scene::{Order, Scene, is_right, letter};
 use super::schedule::Hold;
-use super::{Lab, Skip, released};
+use super::{Lab, Skip};
 use crate::lesson::Focus;
 use crate::observe::operations::Access;
 use crate::observe::step::{Address, Kind, Step, site};
@@ -17,6 +17,8 @@ use std::time::Duration;
 const HOLDS_MAX: usize = 8;
 /// The most files at which it is held between `open` and `write`.
 const OPENS_MAX: usize = 2;
+/// 0.7.0 may have taken a rival for blocked if it took longer.
+const RELEASED_RIVAL_MAX: Duration = Duration::from_millis(200);
 /// How long a sweeper or the retry of a job gets to repair what a race has left.
 const REPAIR: Duration = Duration::from_secs(30);
 
@@ -360,7 +362,7 @@ async fn observe_here(
     let mut comparison = Comparison { step, story, ..compared(&outcome) };
     (comparison.setup.schedule, comparison.context.failed_jobs) = (schedule, failed_jobs);
     comparison.setup.is_new_check |=
-        hold.is_some_and(|hold| scene.duration(1 - hold.actor) > released::RIVAL_MAX);
+        hold.is_some_and(|hold| scene.duration(1 - hold.actor) > RELEASED_RIVAL_MAX);
     Ok(Some(comparison))
 }
 

@@ -11,10 +11,7 @@ use crate::observe::Failure;
 use crate::observe::operations::Operation;
 use crate::requests::RUN;
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-/// 0.7.0 may have taken a rival for blocked if it took longer.
-pub(super) const RIVAL_MAX: Duration = Duration::from_millis(200);
 /// In the first line of the rules files that 0.6.0 wrote.
 const OLD_HEADER: &str = "Strike what isn't promised";
 

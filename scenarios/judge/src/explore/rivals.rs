@@ -3,8 +3,8 @@
 use super::races::Worst;
 use super::scene::{Actor, Order, Scene};
 use super::{Lab, Skip};
+use crate::observe::exchange::Exchange;
 use crate::observe::operations::Operation;
-use crate::observe::recording::Exchange;
 use crate::observe::step::Step;
 use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};

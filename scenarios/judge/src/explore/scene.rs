@@ -5,10 +5,10 @@ mod outcome;
 mod recovery;
 mod references;
 
-use super::exact::Volatile;
+use super::volatile::Volatile;
 use super::{Lab, PAUSES, Skip};
 use crate::clock::{first, now};
-use crate::observe::recording::Exchange;
+use crate::observe::exchange::Exchange;
 use crate::observe::step::Step;
 use crate::observe::wire::Moment;
 use crate::requests::{self, Trace};
@@ -269,7 +269,7 @@ pub(super) async fn delayed<T>(
         }
     };
     let result = first(work, releasing).await;
-    application.clear_trap().into_iter().for_each(|held| tap::release(held.stream));
+    application.clear_breakpoint().into_iter().for_each(|held| tap::release(held.stream));
     result
 }
 

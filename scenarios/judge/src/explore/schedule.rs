@@ -95,7 +95,7 @@ impl Lab {
     /// Waits for the step at the breakpoint, which is `due` after that time, and clears the breakpoint.
     pub(super) async fn until_held(&self, due: Duration) -> Option<Held> {
         let held = self.application.held(due + SLACK).await;
-        self.application.clear_trap();
+        self.application.clear_breakpoint();
         held
     }
 
@@ -157,7 +157,7 @@ impl Scene<'_> {
             response
         };
         let (own, rest) = join(first, self.overtake(hold, &is_answered)).await;
-        application.clear_trap();
+        application.clear_breakpoint();
         self.settle().await;
         let (other, release) = rest?;
         Some((if hold.actor == 0 { [own, other] } else { [other, own] }, release))
@@ -177,7 +177,7 @@ impl Scene<'_> {
             sleep(TURN).await;
         }
         let (waiting, mut sending) =
-            ([vec![caught], application.clear_trap()].concat(), pin!(self.send(rival)));
+            ([vec![caught], application.clear_breakpoint()].concat(), pin!(self.send(rival)));
         let answered = self.lab.unless_blocked(hold.step(), self.duration(rival), sending.as_mut()).await;
         let release = match (&answered, hold.job_time) {
             (None, _) => Release::Blocked,

@@ -64,7 +64,7 @@ impl Lab {
         while let Some(held) = application.held(end.saturating_sub(now())).await {
             tap::reset(held.stream);
         }
-        application.clear_trap().into_iter().for_each(|held| tap::reset(held.stream));
+        application.clear_breakpoint().into_iter().for_each(|held| tap::reset(held.stream));
         if is_answered.get() {
             let from = rest[0].from.clone();
             let keys = BTreeSet::from_iter(
@@ -79,7 +79,7 @@ impl Lab {
 
     /// Crashes a program that has gone on with a request after its staged crash.
     pub(super) async fn end_staged_crash(&self) {
-        let all = self.application.clear_trap();
+        let all = self.application.clear_breakpoint();
         if let Some(Held { caller, .. }) = all.first() {
             control::crash(*caller);
             all.iter().for_each(|held| tap::reset(held.stream));

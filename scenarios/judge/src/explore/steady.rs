@@ -4,7 +4,7 @@ use super::rivals::{is_new_row, texts};
 use super::scene::{Actor, Order, SLOW, Scene, delayed};
 use super::{Lab, Skip};
 use crate::lesson::{Column, Spot, Steady, Write, columns};
-use crate::observe::recording::Exchange;
+use crate::observe::exchange::Exchange;
 use crate::observe::wire::Moment;
 use crate::requests::vary::{self, Place};
 use crate::requests::{self, Trace};
@@ -225,7 +225,7 @@ impl Lab {
                     break;
                 }
             }
-            application.clear_trap().into_iter().for_each(|held| tap::release(held.stream));
+            application.clear_breakpoint().into_iter().for_each(|held| tap::release(held.stream));
         }
         scene.settle().await;
         let after = snapshot().await?;

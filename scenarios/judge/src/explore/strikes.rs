@@ -144,7 +144,7 @@ impl Lab {
         while let Some(held) = self.application.held(end.saturating_sub(now())).await {
             treat(held);
         }
-        self.application.clear_trap().into_iter().for_each(treat);
+        self.application.clear_breakpoint().into_iter().for_each(treat);
     }
 
     /// Ends when the fault is over, and a job that it hit has had its time to be done again.
@@ -248,7 +248,7 @@ impl Lab {
             let held = self.application.held(LATE).await;
             self.silent
                 .borrow_mut()
-                .extend(held.into_iter().chain(self.application.clear_trap()).map(|held| held.stream));
+                .extend(held.into_iter().chain(self.application.clear_breakpoint()).map(|held| held.stream));
         }
     }
 
@@ -270,7 +270,7 @@ impl Lab {
         tap::release(stream);
         sleep(POLL / 2).await;
         control::crash(callee);
-        self.application.clear_trap().into_iter().for_each(|held| tap::reset(held.stream));
+        self.application.clear_breakpoint().into_iter().for_each(|held| tap::reset(held.stream));
         sleep(AWAY).await;
         control::bring_up(callee);
         sleep(AWAY).await;

@@ -1,6 +1,6 @@
 //! What the run without faults shows: the operations, the experiments with them, and a steady load.
 
-use super::list::{self, Kind, Listed};
+use super::list::{Kind, Listed};
 use super::rivals::Rivals;
 use super::{Lab, Skip};
 use crate::clock::now;
@@ -87,7 +87,7 @@ impl Lab {
             !one.is_spare()
                 && (needs_no_restore || !operations.any(|operation| lost.contains_key(&operation)))
         };
-        study.experiments.extend(list::all(self).into_iter().filter(is_kept).map(|listed| listed.experiment));
+        study.experiments.extend(self.list().into_iter().filter(is_kept).map(|listed| listed.experiment));
         let (lasting, cost) =
             (self.lasting_experiments(|operation| !lost.contains_key(&operation)), self.lasting_cost());
         study

@@ -1,7 +1,7 @@
 //! A round: the writes whose effects are judged together, once the system is quiet.
 
 use super::values::Odd;
-use super::{Load, PAUSE};
+use super::{Load, PAUSE, Sent};
 use crate::clock::{now, retry_until};
 use crate::lesson::Write;
 use crate::observe::idle::START;
@@ -13,10 +13,9 @@ use crate::stores::{Snapshot, Stores, changes};
 use crate::{fields, settings};
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Damage;
-use sim::history::{Fact, Id, Limit, Manner};
+use sim::history::{Fact, Limit, Manner};
 use sim::time::{sleep, timeout};
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 use std::time::Duration;
 
 /// The first and the longest pause between looks.
@@ -25,19 +24,6 @@ const LOOK: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(16)];
 const TAKING_BACK: Duration = Duration::from_secs(10);
 /// The commands by which programs remove rows or keys.
 const REMOVALS: [&str; 4] = ["DELETE", "DEL", "UNLINK", "TRUNCATE"];
-
-/// A write of a round.
-#[derive(Clone)]
-pub(super) struct Sent {
-    pub(super) id: Id,
-    /// Its index among the writes of the load.
-    pub(super) position: usize,
-    pub(super) mark: Option<String>,
-    /// Set if it was acknowledged.
-    pub(super) response: Option<HttpResponse>,
-    /// The things that users had then.
-    pub(super) things: Rc<Trace>,
-}
 
 #[derive(Default)]
 pub(super) struct Round {

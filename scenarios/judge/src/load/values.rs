@@ -1,7 +1,6 @@
 //! Gives the oracle what counts can't show: new rows and calls with other values than without faults, and effects that can't be seen.
 
-use super::Load;
-use super::round::Sent;
+use super::{Load, Sent};
 use crate::clock::now;
 use crate::lesson::{Column, Write, columns};
 use crate::requests::vary;

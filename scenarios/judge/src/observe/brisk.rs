@@ -1,7 +1,8 @@
 //! Sends the start of the recording without a look at its steps, since a steady load only needs what it makes.
 
+use super::exchange::Exchange;
 use super::idle::{RETRY, START};
-use super::recording::{Exchange, Recorder, Recording};
+use super::recording::{Brisk, Recorder, Recording};
 use super::{Application, Failure, Shell};
 use crate::clock::now;
 use crate::lesson::{Lesson, Spot, Steady};
@@ -9,14 +10,6 @@ use crate::requests;
 use decode::{HttpRequest, HttpResponse};
 use sim::time::sleep;
 use std::time::Duration;
-
-pub(super) struct Brisk<'a> {
-    pub(super) steady: &'a Steady,
-    /// Whether a write has come after the last one that is needed.
-    pub(super) is_over: bool,
-    /// Until then, a proxy may serve the home page while the application behind it still starts.
-    starts_until: Duration,
-}
 
 impl Spot {
     /// That of the last of `exchanges`.

@@ -1,7 +1,7 @@
 //! Which disks are watched, and which of their files are the work of requests.
 
 use super::Application;
-use super::recording::Exchange;
+use super::exchange::Exchange;
 use super::step::Kind;
 use super::wire::Wire;
 use crate::requests::{is_read, vary};

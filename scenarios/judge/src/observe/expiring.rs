@@ -1,7 +1,7 @@
 //! Chooses the keys that expire and are data all the same, such as a cart. Locks, sessions, caches and rate limits aren't.
 
 use super::Application;
-use super::recording::Exchange;
+use super::exchange::Exchange;
 use super::step::Step;
 use super::wire::habit;
 use crate::requests::{self, vary};

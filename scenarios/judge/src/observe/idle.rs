@@ -90,7 +90,7 @@ impl Application {
         self.until_up(START).await?;
         sleep(WARM_UP).await;
         // A trap may have watched the start.
-        self.clear_trap();
+        self.clear_breakpoint();
         let (stores, reasons) = self.open_stores().await;
         self.store_roles = stores.roles();
         self.stores.set(stores);

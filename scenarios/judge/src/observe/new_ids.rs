@@ -1,7 +1,7 @@
 //! Finds the [IDs](crate::ids) that a request of the recording has made.
 
 use super::Application;
-use super::recording::Exchange;
+use super::exchange::Exchange;
 use crate::{ids, requests};
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::Change;

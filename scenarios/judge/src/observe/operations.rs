@@ -4,7 +4,8 @@ mod grouping;
 mod tables;
 
 use super::Application;
-use super::recording::{Exchange, Line, Recording, Unanswered};
+use super::exchange::{Exchange, Line};
+use super::recording::{Recording, Unanswered};
 use super::step::{Kind, Step};
 use super::unseen::Unseen;
 use super::wire::habit;

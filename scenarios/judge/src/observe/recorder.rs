@@ -433,11 +433,11 @@ impl Recorder {
             let calls = || events().filter_map(|event| Some((event.actor, event.call.as_ref()?)));
             let held = calls().filter(|(_, call)| call.is_held).min_by_key(|(_, call)| call.write.at_ns);
             let is_at_step = match schedule {
-                Schedule::Hold { at, .. } | Schedule::Fault { at, .. } => {
-                    held.is_some_and(|(actor, call)| {
-                        call.key == at.key && actor.is_none_or(|own| own == at.actor)
-                    })
-                }
+                Schedule::Hold { at, .. }
+                | Schedule::Handover { then: at, .. }
+                | Schedule::Fault { at, .. } => held.is_some_and(|(actor, call)| {
+                    call.key == at.key && actor.is_none_or(|own| own == at.actor)
+                }),
                 Schedule::Turns => {
                     [0, 1].iter().all(|own| calls().any(|(actor, call)| call.is_held && actor == Some(*own)))
                 }

@@ -2,23 +2,20 @@
 //!
 //! Each run makes it anew, so an experiment sends a request as it was, with the IDs and tokens that are valid in that state.
 
-use super::brisk::Brisk;
 use super::command::{Asked, Localhost, Running};
-use super::jobs::FailedJob;
+use super::exchange::{Exchange, Label, Line};
 use super::step::Step;
 use super::timers::Usual;
-use super::unseen::Unseen;
 use super::wire::habit;
 use super::{Application, Failure, Shell, work_done};
 use crate::clock::{now, now_ns};
-use crate::requests::hurl::{Callback, Served};
-use crate::requests::mail::{self, Mail};
+use crate::lesson::Steady;
+use crate::requests::mail;
 use crate::requests::{self, Trace};
 use crate::settings;
 use crate::settings::Source;
 use crate::stores::Snapshot;
 use decode::{HttpRequest, HttpResponse};
-use invariants::outcomes::Entry;
 use sim::history::{Fact, Limit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -32,67 +29,13 @@ const REPEATS_MAX: usize = 400;
 /// next request waits that long, so it stays below the usual timeouts where it can.
 const QUIET: [Duration; 3] = [Duration::from_millis(20), Duration::from_millis(2500), Duration::from_secs(7)];
 
-/// One request of the recording.
-pub(crate) struct Exchange {
-    pub(crate) request: HttpRequest,
-    pub(crate) response: HttpResponse,
-    pub(crate) before: Rc<Snapshot>,
-    pub(crate) after: Rc<Snapshot>,
-    pub(crate) path: Vec<Step>,
-    pub(crate) entries: Vec<Entry>,
-    /// Its changes of those keys that expire and are judged.
-    pub(crate) expiring: Vec<Entry>,
-    /// All its calls. `entries` lack those whose receiver has a store.
-    pub(crate) calls: Vec<Entry>,
-    /// What `entries` lack.
-    pub(crate) unseen: BTreeSet<Unseen>,
-    pub(crate) failed_jobs: Vec<FailedJob>,
-    /// The longest time without a step, from its answer to its last one.
-    pub(crate) longest_pause: Duration,
-    pub(crate) label: Label,
-    /// The role and port behind a proxy that have served it.
-    pub(crate) server: Option<(String, u16)>,
-}
-
-/// What its source says about a request, and what a report needs.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Label {
-    /// Its operation.
-    pub(crate) name: Option<String>,
-    /// The time after which something may happen by itself.
-    pub(crate) timer: Duration,
-    /// Whether it only prepares others, and gets no experiments.
-    pub(crate) is_setup: bool,
-    /// Its line in a Hurl file, the status that it must get, and why it isn't as the file says.
-    pub(super) line: Option<Line>,
-    pub(super) expected: Option<u16>,
-    pub(super) problem: Option<String>,
-    /// The times of its sending, and of the end of its work.
-    pub(super) during_ns: [u64; 2],
-    /// The [work](work_done) that it has taken.
-    pub(crate) cost: u64,
-    pub(super) mails: Vec<Mail>,
-    /// How far the clocks were set ahead just before it, and in all.
-    pub(crate) skipped: Duration,
-    pub(crate) ahead: Duration,
-    /// Its HTTP calls.
-    pub(super) served: Vec<Served>,
-    /// Set if a provider sends it, with the index of the exchange whose call causes that.
-    pub(crate) callback: Option<(usize, Rc<Callback>)>,
-}
-
-/// A line of a Hurl file. The file is named only if there are several.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Line {
-    pub(super) file: Option<String>,
-    pub(super) number: usize,
-}
-
-impl std::fmt::Display for Line {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "line {}", self.number)?;
-        self.file.iter().try_for_each(|file| write!(formatter, " of {file}"))
-    }
+/// The state of a recording that only prepares a steady load.
+pub(super) struct Brisk<'a> {
+    pub(super) steady: &'a Steady,
+    /// Whether a write has come after the last one that is needed.
+    pub(super) is_over: bool,
+    /// Until then, a proxy may serve the home page while the application behind it still starts.
+    pub(super) starts_until: Duration,
 }
 
 /// A request that has no exchange.

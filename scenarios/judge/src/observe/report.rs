@@ -1,8 +1,9 @@
 //! What a recording does and what it misses, for the person who completes it.
 
 use super::Application;
+use super::exchange::Exchange;
 use super::operations::{self, Operations};
-use super::recording::{Exchange, Unanswered};
+use super::recording::Unanswered;
 use crate::requests;
 use crate::requests::hurl::{self, Seen};
 use base64::Engine;

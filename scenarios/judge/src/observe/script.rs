@@ -1,6 +1,7 @@
 //! Sends the requests of Hurl files, and answers those for the mailbox.
 
-use super::recording::{Label, Line, Recorder};
+use super::exchange::{Label, Line};
+use super::recording::Recorder;
 use super::{Application, Failure};
 use crate::clock::now;
 use crate::requests::hurl::{Callback, Cause, Entry, Served, Session};

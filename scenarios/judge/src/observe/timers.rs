@@ -2,7 +2,7 @@
 //!
 //! No watch of the idle system is long enough to see them all.
 
-use super::recording::Exchange;
+use super::exchange::Exchange;
 use super::step::{Kind, Step};
 use super::wire::Wire;
 use crate::stores::Snapshot;

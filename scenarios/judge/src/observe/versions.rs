@@ -1,6 +1,7 @@
 //! What an application needs when its programs and disks are replaced within a run.
 
-use super::recording::{Exchange, Recording};
+use super::exchange::Exchange;
+use super::recording::Recording;
 use super::{Application, Shell};
 use crate::requests::{self, Trace};
 use decode::HttpRequest;

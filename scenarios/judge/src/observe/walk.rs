@@ -2,7 +2,8 @@
 //!
 //! Operations share their things where they can, since requests for one thing are those that race.
 
-use super::recording::{Label, Recorder};
+use super::exchange::Label;
+use super::recording::Recorder;
 use super::{Application, Failure};
 use crate::settings;
 use decode::{HttpRequest, HttpResponse};

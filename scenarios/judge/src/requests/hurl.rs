@@ -14,7 +14,8 @@ mod write;
 
 pub(crate) use callback::{Callback, Cause, Served};
 pub(crate) use parse::parse;
-pub(crate) use write::{Seen, Written, write};
+pub(crate) use sources::Seen;
+pub(crate) use write::{Written, write};
 
 use super::multipart::{self, Part};
 use assertion::Assertion;

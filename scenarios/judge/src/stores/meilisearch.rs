@@ -1,6 +1,6 @@
 //! Meilisearch. An index is a table, and a row's raw form is its document.
 
-use super::services::Server;
+use super::server::Server;
 use super::sql::{ROWS_MAX, TOO_LARGE};
 use super::{Pending, Row, Snapshot, Store, Table, unequal};
 use decode::HttpRequest;

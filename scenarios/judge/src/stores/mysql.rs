@@ -118,7 +118,7 @@ impl Dialect for Mysql {
     }
 
     fn values(raw: &str) -> Vec<Option<String>> {
-        raw.split(',').map(|hex| (hex != NULL).then(|| super::redis::unhex(hex))).collect()
+        raw.split(',').map(|hex| (hex != NULL).then(|| super::unhex(hex))).collect()
     }
 
     fn delete(source: &Source, rows: Option<&[&Row]>) -> String {

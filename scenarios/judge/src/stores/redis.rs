@@ -1,6 +1,6 @@
 //! Redis. The keys of one pattern are a table, and a row's raw form is the arguments of its `RESTORE`.
 
-use super::{Pending, Row, Saved, Snapshot, Store, Table, json, unequal};
+use super::{Pending, Row, Saved, Snapshot, Store, Table, json, unequal, unhex};
 use clients::query;
 use invariants::outcomes::{EXPIRING, KEY, STREAM};
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,12 +80,6 @@ end
 ";
 
 pub(super) struct Redis(pub(super) query::Store);
-
-/// The text that `hex` spells. Other bytes are replaced.
-pub(super) fn unhex(hex: &str) -> String {
-    let byte = |digits: &[u8]| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok();
-    String::from_utf8_lossy(&Vec::from_iter(hex.as_bytes().chunks(2).filter_map(byte))).into_owned()
-}
 
 impl Redis {
     async fn snapshot(&mut self) -> Result<Snapshot, String> {

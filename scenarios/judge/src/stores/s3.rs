@@ -1,6 +1,6 @@
 //! MinIO. A bucket is a table, and a row's raw form is the headers of its object and its content in Base64.
 
-use super::services::Server;
+use super::server::Server;
 use super::{Pending, Row, Snapshot, Store, Table, files};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

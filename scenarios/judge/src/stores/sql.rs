@@ -88,7 +88,7 @@ pub(super) trait Dialect {
 impl Column {
     /// Some applications keep their texts in binary columns. Keys stay hexadecimal, so that no two become equal.
     fn readable(&self, value: String) -> String {
-        let text = (self.is_binary && !self.is_key).then(|| super::redis::unhex(&value));
+        let text = (self.is_binary && !self.is_key).then(|| super::unhex(&value));
         let is_letter =
             |sign: char| sign != char::REPLACEMENT_CHARACTER && (!sign.is_control() || sign == '\n');
         // A single byte is rather a number.

@@ -2,7 +2,6 @@
 
 use super::ordinary::{Ordinary, Sent};
 use super::refusals::{Counted, Damaged};
-use super::retries::Tries;
 use super::{Found, Report, Stop};
 use crate::aftermath::{Phase, TICK};
 use crate::clock::{now, now_ns};
@@ -27,6 +26,9 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
+
+/// By role and statement, how often it is made. A delivery of a message has no statement.
+pub(super) type Tries = BTreeMap<(String, String), usize>;
 
 const FIELDS_MAX: usize = 40;
 /// The most requests that are sent if each needs a restart.

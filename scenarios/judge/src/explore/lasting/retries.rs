@@ -1,13 +1,12 @@
 //! Finds a job that is retried without end: by its errors in the log, or else by its calls and deliveries.
 
-use super::poison::Client;
+use super::poison::{Client, Tries};
 use super::{Habit, Stop, harm};
 use crate::clock::now;
 use crate::observe::step::Step;
 use crate::requests::damage::Poison;
 use invariants::effects::Damage;
 use sim::time::sleep;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A job is retried without end if it is tried in `PERIODS_MIN` periods in a row, and `TRIES_MIN` times in all.
@@ -19,9 +18,6 @@ const TRIES_MAX: usize = 300;
 /// The most periods between two tries of a failing job: Celery waits three minutes. With such gaps, `SPARSE_PERIODS_MIN` applies.
 const QUIET_MAX: u32 = 2;
 const SPARSE_PERIODS_MIN: u32 = 30;
-
-/// By role and statement, how often it is made. A delivery of a message has no statement.
-pub(super) type Tries = BTreeMap<(String, String), usize>;
 
 impl Client<'_> {
     /// Watches a period without poison: a timer may use the queue of the operation's job, or complain.

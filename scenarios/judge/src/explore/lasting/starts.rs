@@ -208,7 +208,7 @@ impl Interruption {
             });
             let holding = async { Ok(application.held(Duration::from_nanos(settings::RUN_NS)).await) };
             let held = first(holding, async { watch.start(Some(&self.role)).await.map(|()| None) }).await;
-            application.clear_trap();
+            application.clear_breakpoint();
             let held = match held {
                 Err(stop) if count == 0 => return Err(stop.into_skip().into()),
                 held => held?,
@@ -368,7 +368,7 @@ impl Lab {
             let writes = Memory::default();
             writes.watch_start(application);
             let started = without_habits(application, role, watch.start(Some(role))).await;
-            application.clear_trap();
+            application.clear_breakpoint();
             started?;
             ordinary.recovers(RECOVERY, &[]).await?;
             Ok::<_, Stop>(

@@ -28,17 +28,18 @@ impl Lab {
             Kind::Race(Rivals::Scarce) => (2 * OF_RACE, 0),
             Kind::Race(_) => (OF_RACE, 0),
             Kind::Burst => (3 * BURST as u64, 0),
-            Kind::Fault(
-                ..,
-                Fault::CrashAfter
-                | Fault::Stop
-                | Fault::ClockAhead
-                | Fault::UnreachableCrash
-                | Fault::CalleeCrashes,
-            )
+            Kind::Fault {
+                fault:
+                    Fault::CrashAfter
+                    | Fault::Stop
+                    | Fault::ClockAhead
+                    | Fault::UnreachableCrash
+                    | Fault::CalleeCrashes,
+                ..
+            }
             | Kind::After(Prelude::LateStore(..))
             | Kind::Start => (OF_FAULT, 1),
-            Kind::Fault(exchange, at, Fault::CrashBefore) => {
+            Kind::Fault { exchange, at, fault: Fault::CrashBefore } => {
                 (OF_FAULT, self.exchange(*exchange).path[*at].is_background.into())
             }
             _ => (OF_FAULT, 0),

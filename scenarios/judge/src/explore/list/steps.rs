@@ -79,7 +79,7 @@ impl<'a> Lister<'a> {
             let spare =
                 faults(step, is_partial, !is_last, has_replica).into_iter().map(|(fault, _)| (fault, SPARE));
             for (fault, rank) in own.chain(self.of_role(path, at)).chain(spare) {
-                self.add_fault(Kind::Fault(exchange, at, fault), (step, &again), fault, rank);
+                self.add_fault(Kind::Fault { exchange, at, fault }, (step, &again), fault, rank);
             }
         }
         self.of_lookups(exchange, &hit);
@@ -108,7 +108,7 @@ impl<'a> Lister<'a> {
                 && self.is_first(&format!("lookup:{}", step.key))
             {
                 self.add_fault(
-                    Kind::Fault(exchange, at, Fault::AnswerLost),
+                    Kind::Fault { exchange, at, fault: Fault::AnswerLost },
                     (step, ""),
                     Fault::AnswerLost,
                     RARE,

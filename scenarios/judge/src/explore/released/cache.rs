@@ -76,7 +76,7 @@ impl Lab {
         };
         application.wire.borrow_mut().cut = Some((from.clone(), to.clone()));
         let found = select(pin!(reads), pin!(resets)).await.factor_first().0;
-        application.clear_trap().into_iter().for_each(|held| tap::reset(held.stream));
+        application.clear_breakpoint().into_iter().for_each(|held| tap::reset(held.stream));
         let (found, id) = (found?, Id::new(0, u32::try_from(index).unwrap_or(0)));
         let kind = found.status.map_or(FailureKind::Timeout, |status| FailureKind::Status(status.into()));
         let detail = format!("it gets {} while {from} can't reach {to}, and other reads work", found.words());

@@ -138,12 +138,14 @@ impl<'a> Former<'a> {
                     has_timer.then(|| format!("{name} comes just as it is due")),
                 );
             }
-            Kind::Fault(exchange, at, Fault::Pause) => {
+            Kind::Fault { exchange, at, fault: Fault::Pause } => {
                 let from = &lab.exchange(*exchange).path[*at].from;
                 let slow = format!("one {from} is so slow that another finds it due too");
                 self.add(own, "slow-worker", has_timer.then_some(slow));
             }
-            Kind::Fault(_, _, Fault::Unreachable) if !own.is_write && lab.cache_fill(own).is_none() => {
+            Kind::Fault { fault: Fault::Unreachable, .. }
+                if !own.is_write && lab.cache_fill(own).is_none() =>
+            {
                 self.ids.insert(format!("{}:without-cache", own.name));
             }
             _ => {}

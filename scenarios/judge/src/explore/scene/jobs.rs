@@ -2,7 +2,7 @@
 
 use super::Scene;
 use crate::explore::{Lab, Skip};
-use crate::observe::recording::Exchange;
+use crate::observe::exchange::Exchange;
 use crate::observe::step::{Kind, Step};
 use crate::stores::Snapshot;
 use decode::HttpResponse;

@@ -13,6 +13,12 @@ use std::time::Duration;
 /// The longest value of an answer that may be a number, such as that of an invoice. A token is longer.
 const NUMBER_MAX: usize = 15;
 
+/// Why the stores get another look.
+enum Unsettled {
+    Wrong(Outcome),
+    Unread(Skip),
+}
+
 impl Scene<'_> {
     /// What the oracle gets of an answer to one of its actors.
     pub(in crate::explore) fn answer(&self, response: Option<&HttpResponse>) -> Answer {
@@ -86,18 +92,20 @@ impl Scene<'_> {
         with_reads: bool,
         is_right: impl Fn(&Outcome) -> bool,
     ) -> Result<Outcome, Skip> {
-        let with = |entries| {
-            let outcome = Outcome { answers: answers.clone(), entries };
-            if is_right(&outcome) { Ok(outcome) } else { Err(Ok(outcome)) }
+        let with = |entries| Outcome { answers: answers.clone(), entries };
+        let checked = |outcome: Outcome| if is_right(&outcome) { Ok(outcome) } else { Err(outcome) };
+        let look = async || {
+            checked(with(self.effects().await.map_err(Unsettled::Unread)?)).map_err(Unsettled::Wrong)
         };
-        let stored = retry_until(within, async || with(self.effects().await.map_err(Err)?)).await;
-        let within = if stored.is_ok() { within * 8 / 3 } else { Duration::ZERO };
-        let stored = stored.or_else(|wrong| wrong)?;
+        let (stored, within) = match retry_until(within, look).await {
+            Ok(right) => (right, within * 8 / 3),
+            Err(Unsettled::Wrong(wrong)) => (wrong, Duration::ZERO),
+            Err(Unsettled::Unread(why)) => return Err(why),
+        };
         if !with_reads || self.reads.is_empty() {
             return Ok(stored);
         }
-        retry_until(within, async || with([stored.entries.clone(), self.read().await].concat()))
-            .await
-            .or_else(|wrong| wrong)
+        let read = async || checked(with([stored.entries.clone(), self.read().await].concat()));
+        Ok(retry_until(within, read).await.unwrap_or_else(|wrong| wrong))
     }
 }

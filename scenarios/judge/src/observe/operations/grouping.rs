@@ -1,7 +1,7 @@
 //! Which requests are one operation, and what tells those of one path apart.
 
 use super::{Operation, Operations};
-use crate::observe::recording::Exchange;
+use crate::observe::exchange::Exchange;
 use crate::observe::step::{Kind, Step};
 use crate::requests::{self, vary};
 use decode::HttpRequest;

@@ -1,16 +1,33 @@
 //! Finds the earlier answer or mail that a value of a request has come from, and the query that captures it there.
 
-use super::write::Seen;
+use super::Callback;
 use crate::fields;
 use crate::requests;
 use crate::requests::html::Page;
+use crate::requests::mail::Mail;
 use crate::requests::trace::{DISTINCT, affinity};
 use decode::cookies::{self, Cookie};
+use decode::{HttpRequest, HttpResponse};
 use regex_lite::Regex;
 use serde_json::Value;
 
 /// The most letters before a value that a pattern has.
 const CONTEXT_MAX: usize = 24;
+
+/// A request that was sent.
+pub(crate) struct Seen<'a> {
+    pub(crate) request: &'a HttpRequest,
+    pub(crate) response: &'a HttpResponse,
+    pub(crate) mails: &'a [Mail],
+    /// What it leads to.
+    pub(crate) comment: String,
+    pub(crate) has_failed: bool,
+    pub(crate) is_setup: bool,
+    /// How far the clocks were set ahead before it.
+    pub(crate) skipped: std::time::Duration,
+    pub(crate) timer: std::time::Duration,
+    pub(crate) callback: Option<&'a Callback>,
+}
 
 /// Where a value is captured.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,14 +1,14 @@
 //! Writes requests as a Hurl file. What an earlier answer gave is captured there, and secrets become variables.
 
-use super::sources::{Source, Sources};
+use super::sources::{Seen, Source, Sources};
 use super::{CLEAR_COOKIES, Callback, template};
-use crate::requests::mail::{self, Mail};
+use crate::requests::mail;
 use crate::requests::trace::DISTINCT;
 use crate::requests::{self, multipart};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use decode::HttpRequest;
 use decode::cookies::{self, Jar, Policy};
-use decode::{HttpRequest, HttpResponse};
 use serde_json::Value;
 use sim::secrets::is_harmless;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,21 +28,6 @@ const IMPLIED: [&str; 10] = [
 ];
 /// What stands between the values in a header or a longer text.
 const SEPARATORS: [char; 9] = [' ', '/', '?', '&', '=', ',', ';', '"', '\n'];
-
-/// A request that was sent.
-pub(crate) struct Seen<'a> {
-    pub(crate) request: &'a HttpRequest,
-    pub(crate) response: &'a HttpResponse,
-    pub(crate) mails: &'a [Mail],
-    /// What it leads to.
-    pub(crate) comment: String,
-    pub(crate) has_failed: bool,
-    pub(crate) is_setup: bool,
-    /// How far the clocks were set ahead before it.
-    pub(crate) skipped: std::time::Duration,
-    pub(crate) timer: std::time::Duration,
-    pub(crate) callback: Option<&'a Callback>,
-}
 
 #[derive(Default)]
 pub(crate) struct Written {
