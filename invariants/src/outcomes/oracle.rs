@@ -331,6 +331,8 @@ impl Comparison {
             _ if shown().any(is_doubled) => Damage::DoneTwice,
             _ if evidence.has_given_up() => Damage::GivenUp,
             _ if matches!(worst, Some((Mismatch::Changed, Part::Call(_)))) => Damage::OtherValues,
+            // A steady load has no answers to compare, and counts what is missing by itself.
+            _ if evidence.trial.observed.answers.is_empty() => Damage::OtherValues,
             _ => Damage::HalfDone,
         }
     }

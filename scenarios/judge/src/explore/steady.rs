@@ -46,10 +46,15 @@ impl Lab {
         let usual = firsts.last().copied();
         firsts.sort_by_key(|index| Reverse((exchanges[*index].has_job(), exchanges[*index].entries.len())));
         let (mut last, mut all) = (usual, self.repeatable(&firsts, usual).await);
+        // A login is left out on purpose, and mustn't displace the writes after it.
+        let is_login = |index: usize| {
+            !exchanges[index].has_job() && !requests::secrets(&exchanges[index].request).is_empty()
+        };
         // A later request may have closed what the main one needs.
         if let Some(main) = firsts
-            .first()
+            .iter()
             .copied()
+            .find(|index| all.is_empty() || !is_login(*index))
             .filter(|main| Some(*main) != usual && all.iter().all(|(own, _)| own != main))
         {
             let earlier = self.repeatable(&firsts, Some(main)).await;

@@ -101,7 +101,9 @@ pub(super) fn general(damage: Damage) -> &'static str {
         }
         Damage::StartedTwice => "write initial data under a lock, or with a unique key and an upsert",
         Damage::RetryStorm => "retry with exponential backoff and jitter, and limit the attempts",
-        Damage::OtherValues => "build the call once, and send the same values in each attempt",
+        Damage::OtherValues => {
+            "build the call once, send the same values in each attempt, and store no fallback as if it were the answer"
+        }
         Damage::Crash | Damage::Spin | Damage::Blocked | Damage::EndlessRetry => {
             "refuse such a request with status 400; catch the error of each request and job, and set a job aside after a few attempts (a dead-letter queue)"
         }

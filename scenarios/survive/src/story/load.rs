@@ -34,6 +34,10 @@ pub(crate) fn under_load(
             sim::text::quoted(first)
         )
     };
+    // The oracle's differences are followed by the lines that accept them.
+    let differences = broken.map(|one| one.differences.iter().filter(|own| own.is_finding()).count());
+    let evidence =
+        differences.filter(|count| *count > 0).and_then(|count| evidence.get(..count)).unwrap_or(evidence);
     Some(Story {
         question: answer.question.clone(),
         is_under_load: true,
