@@ -266,7 +266,7 @@ impl Application {
         timeout(within, next).await.ok()
     }
 
-    /// Takes the trap away, and returns what it still holds.
+    /// Holds no further step, and returns what it still holds.
     pub(crate) fn clear_breakpoint(&self) -> Vec<Held> {
         let mut wire = self.wire.borrow_mut();
         (wire.trap, wire.cut, wire.spared, wire.isolated) = (None, None, None, None);

@@ -45,7 +45,7 @@ fn parts_with(trial: &Trial, counts: impl Fn(&&Entry) -> bool) -> BTreeSet<Strin
 
 impl Actor {
     /// Its passwords. The mask of the history leaves one that is a plain word.
-    fn secrets(&self) -> Vec<String> {
+    pub(super) fn secrets(&self) -> Vec<String> {
         let mut all = requests::secrets(&self.request);
         all.extend(sim::secrets::password_fields(&self.request.target).map(|(_, value)| value.to_owned()));
         all.retain(|secret| !secret.is_empty());

@@ -190,7 +190,7 @@ impl Lab {
                 rules,
                 view,
                 wording,
-                values: usual_values(&repeats[position]),
+                values: usual_values(&repeats[position], &Actor::recorded(self, index).secrets()),
                 unseen: self.unseen_in([index]),
             }));
         }
@@ -284,13 +284,14 @@ impl Lab {
 }
 
 /// See [`Write::values`].
-fn usual_values(repeats: &[Repeat]) -> Vec<Column> {
+fn usual_values(repeats: &[Repeat], secrets: &[String]) -> Vec<Column> {
     let nodes = sim::control::node_names();
     // After a fault, another replica may leave its name. A weak secret could be guessed from its digest.
     let is_left_out = |value: &String| {
         value
             .split(|sign: char| !sign.is_alphanumeric() && sign != '-')
             .any(|word| nodes.iter().any(|node| node == word))
+            || secrets.iter().any(|secret| value.contains(secret))
             || sim::node::with_mask(|mask| mask.conceal(value) != value.as_str())
     };
     let of_entry = |entry: &Entry| {

@@ -111,12 +111,9 @@ impl Load {
                 judge.breaches()
             });
             let has_counts = breaches.as_ref().is_some_and(Vec::is_empty);
-            let odd = Vec::from_iter(
-                observed
-                    .iter()
-                    .filter(|_| has_counts)
-                    .flat_map(|(_, state)| self.odd_in(first.get_or_insert_with(|| state.clone()), state)),
-            );
+            let odd = Vec::from_iter(observed.iter().flat_map(|(_, state)| {
+                self.odd_in(first.get_or_insert_with(|| state.clone()), state, has_counts)
+            }));
             let is_right = has_counts && odd.is_empty();
             let is_settled = odd.is_empty()
                 && breaches.is_some_and(|all| all.iter().all(|breach| breach.damage == Damage::DoneTwice));
@@ -141,12 +138,12 @@ impl Load {
     }
 
     /// The round's wrong values in `state`. `first` is the state at the first look for them.
-    fn odd_in(&self, first: &Snapshot, state: &Snapshot) -> Vec<Odd> {
+    fn odd_in(&self, first: &Snapshot, state: &Snapshot, has_counts: bool) -> Vec<Odd> {
         if self.has_others.get() {
             return Vec::new();
         }
         let (round, since) = (self.round.borrow(), changes(first, state));
-        let mut all = self.odd_values(&round.sent, &changes(&round.before, state), round.calls);
+        let mut all = self.odd_values(&round.sent, &changes(&round.before, state), round.calls, has_counts);
         all.retain(|odd| !round.is_pruned(odd.part.name()) && !odd.comes_with_age(&since));
         all
     }

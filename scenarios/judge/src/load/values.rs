@@ -108,22 +108,29 @@ fn promised(writes: &[&Write], part: &Part) -> usize {
 
 impl Load {
     /// The values for which the oracle fails the writes that were `sent`. They have led to `changes`, and to all but the `earlier` calls.
-    pub(super) fn odd_values(&self, sent: &[Sent], changes: &[Entry], earlier: usize) -> Vec<Odd> {
+    /// Unless the round `has_counts` that are right, a value may lack only because its whole row or call does.
+    pub(super) fn odd_values(
+        &self,
+        sent: &[Sent],
+        changes: &[Entry],
+        earlier: usize,
+        has_counts: bool,
+    ) -> Vec<Odd> {
         let write = |one: &Sent| &self.writes[one.position].1;
         let acknowledged = Vec::from_iter(sent.iter().filter(|one| one.response.is_some()).map(write));
         let (sent, calls) = (Vec::from_iter(sent.iter().map(write)), self.application.calls(|_| true));
         let (effects, earlier) =
             (Effects::new(changes.iter().chain(&calls[earlier..])), Effects::new(&calls[..earlier]));
         let needed = needed(acknowledged.iter().flat_map(|write| &write.values));
+        let lacks = |odd: &Odd| has_counts && effects.lacks(odd.column, &needed);
+        // A request that fails may leave any row, but no call with another amount than all others.
+        let is_only_amount = |odd: &Odd| {
+            sent.iter().flat_map(|write| &write.values).filter(|own| **own == odd.column).count()
+                == promised(&sent, &odd.part)
+        };
         let is_wrong = |odd: &Odd| match odd.is_amount() {
-            // A request that fails may leave any row, but no call with another amount than all others.
-            true => {
-                effects.lacks(odd.column, &needed)
-                    || needed[&odd.column] == promised(&acknowledged, &odd.part)
-            }
-            false => {
-                effects.lacks(odd.column, &needed) && sim::fault::ended() > 0 && !odd.comes_with_age(changes)
-            }
+            true => lacks(odd) || is_only_amount(odd),
+            false => lacks(odd) && sim::fault::ended() > 0 && !odd.comes_with_age(changes),
         };
         // A job counts its attempts in its row, or has a row or a call for each.
         let counts_attempts = |odd: &Odd| {
@@ -189,7 +196,7 @@ impl Load {
             let mut comparison = self.comparison(write, &wrong);
             comparison.context.unseen.extend(others.iter().filter(|_| volatile.is_none()).map(|one| {
                 format!(
-                    "{} has unusual values, and the requests that would show whether that is normal fail",
+                    "{} has unusual values, and the requests that would show whether that is normal fail or are too slow",
                     one.part.name()
                 )
             }));

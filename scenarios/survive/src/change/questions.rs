@@ -60,7 +60,7 @@ impl Rehearsal {
         self.answers.iter().any(|own| !own.findings.is_empty())
     }
 
-    /// The load expects what the old version stores. That only warns in columns which the new one fills differently by itself.
+    /// The load expects what the old version stores. Other values only warn, and so do the counts of columns that the new one fills differently.
     fn excuse(&self, broken: &mut Broken) {
         let is_counted =
             |total: &Total| judge::counted_columns(&total.count).iter().any(|one| self.columns.contains(one));

@@ -37,7 +37,7 @@ impl System<'_> {
             let (has_own, mut doubts) = (runs_own_programs(&before), Vec::new());
             suspects.retain(|role, why| {
                 let is_refused = result.as_ref().is_err_and(|failure| failure.refused.contains(role));
-let is_kept = !has_own || is_refused || shows_lack(why);
+                let is_kept = !has_own || is_refused || shows_lack(why);
                 doubts.extend((!is_kept).then(|| {
                     format!("{role} doesn't work: {why}; if it needs its image, `--set {role}.{STAND_IN}=always` replaces it")
                 }));
