@@ -80,3 +80,25 @@ fn rabbitmq_reads_its_configuration() {
         texts = { '/etc/rabbitmq/conf.d/a.conf' = "management.tcp.port = 7\ndefault_user = own" }"#;
     answers("rabbitmq", keys, "curl -fs -u own:w a:7/api/whoami | grep -o own", "own");
 }
+
+#[test]
+fn nginx_keeps_the_configuration_of_its_image_in_a_power_loss() {
+    needs_programs!();
+    if is_missing("nginx") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    for run in ["''", r#"['sh', '-c', 'exec nginx -g "daemon off;"']"#] {
+        let scenario = format!(
+            "name = 's'\nduration = '10s'\nnodes.a = {{ image = 'nginx', run = {run} }}\n\
+             workload = {{ client = 'web', target = 'a', port = 80, pages = '/', clients = 1, rate-per-s = 5 }}\n\
+             [[fault]]\nat = '2s'\nfor = '1s'\ninject.power-loss = {{ role = 'a' }}"
+        );
+        std::fs::write(folder.path().join("s.toml"), scenario).unwrap();
+        for seed in ["0", "1", "2"] {
+            let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+            let output = command.args(["run", "s.toml", "--seed", seed]).current_dir(&folder).output().unwrap();
+            assert!(output.status.success(), "{output:?}");
+        }
+    }
+}

@@ -314,12 +314,18 @@ impl Product {
     }
 
     /// The command that runs its entrypoint with `words`. Without `starts_server`, a database only makes its files.
-    pub(crate) fn command(&self, config: &Config, words: Vec<String>, starts_server: bool) -> Vec<String> {
+    pub(crate) fn command(&self, config: &Config, words: Vec<String>, starts_server: bool, revision: u64) -> Vec<String> {
         let start = if starts_server { r#"exec "$@""# } else { "exit 0" };
         let own = Vec::from_iter(config.files(self.configuration).iter().map(|path| quoted(path))).join(" ");
         let with_own = format!("with_own() {{ \"$@\" /dev/null {own}; }}\n");
         let with_own = if self.configuration.is_empty() { "" } else { &with_own };
-        let script = format!("start() {{ {start}; }}\n{with_own}{}", self.entrypoint);
+        // A file that an image would ship must outlast a power loss. Plans up to 0.8.0 replay without that sync.
+        let persist = match self.entrypoint.contains("persist /") {
+            true if revision > 2 => "persist() { sync \"$1\"; }\n",
+            true => "persist() { :; }\n",
+            false => "",
+        };
+        let script = format!("start() {{ {start}; }}\n{with_own}{persist}{}", self.entrypoint);
         let start = ["sh", "-c", &script, self.name()].map(str::to_owned);
         start.into_iter().chain((self.completed)(config, words)).collect()
     }

@@ -13,8 +13,10 @@ done
 if [ -f /etc/nginx/nginx.conf ] && ! grep -q sites-enabled /etc/nginx/nginx.conf; then
   sed -E 's/^[[:space:]]*user[[:space:]].*;/user root;/' /etc/nginx/nginx.conf >/etc/nginx/hogwash.conf
 else
-  ls /etc/nginx/conf.d/*.conf >/dev/null 2>&1 ||
+  ls /etc/nginx/conf.d/*.conf >/dev/null 2>&1 || {
     printf 'server { listen 80; location / { root /usr/share/nginx/html; index index.html; } }\n' >/etc/nginx/conf.d/default.conf
+    persist /etc/nginx/conf.d/default.conf
+  }
   printf '%s\n' 'user root;' 'worker_processes 1;' 'error_log /dev/stderr notice;' 'events { worker_connections 1024; }' \
     'http { include /etc/nginx/mime.types; default_type application/octet-stream; access_log off; sendfile on;' \
     'keepalive_timeout 65; include /etc/nginx/conf.d/*.conf; }' >/etc/nginx/hogwash.conf
@@ -25,5 +27,5 @@ case "${1:-}" in
   "") exec nginx -c /etc/nginx/hogwash.conf -g 'daemon off;' ;;
   # A later `-c` counts.
   nginx | nginx-debug | */nginx) shift && exec nginx -c /etc/nginx/hogwash.conf "$@" ;;
-  *) cp /etc/nginx/hogwash.conf /etc/nginx/nginx.conf && exec "$@" ;;
+  *) cp /etc/nginx/hogwash.conf /etc/nginx/nginx.conf && persist /etc/nginx/nginx.conf && exec "$@" ;;
 esac

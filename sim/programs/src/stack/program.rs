@@ -68,6 +68,7 @@ impl Keys<'_> {
                 &Config::of_role(|key| self.get(key)),
                 self.arguments(run)?,
                 extent == Extent::Whole,
+                clients::revision(self.deployment),
             ),
             None => command::read(run, &self.target, self.folders)?,
         };
