@@ -307,3 +307,44 @@ fn a_service_that_publishes_unready_pods_keeps_sending_requests_to_a_lost_zone()
     });
     assert!(published > 2.0 * usual, "{usual} {published}");
 }
+
+#[test]
+fn the_users_balancer_takes_unready_pods_if_their_service_publishes_them() {
+    let [usual, published] = ["", "publishNotReadyAddresses: true, "].map(|field| {
+        let web = workload("web", 3, "web", "").replace("type: ", &format!("{field}type: "));
+        let inputs = format!("safeguards.retries = 0\n{ZONES}");
+        Folder::new(&[web]).answer("web", &inputs, "")["down-hours"]["value"].as_f64().unwrap()
+    });
+    assert!(published > 2.0 * usual, "{usual} {published}");
+}
+
+/// A StatefulSet that speaks HTTP, with a `volume` of this sort, if any.
+fn stateful(name: &str, image: &str, arguments: &str, volume: &str) -> String {
+    let plain = workload(name, 1, image, arguments).replace("6379", "8080");
+    let mounted = format!("volumes: [{{name: a, {volume}}}], containers: [{{volumeMounts: [{{name: a, mountPath: /a}}], ");
+    if volume.is_empty() { plain } else { plain.replace("containers: [{", &mounted) }
+}
+
+#[test]
+fn a_stateful_set_loses_no_data_if_it_has_no_place_for_any_or_leaves_it_to_a_store() {
+    let folder = Folder::new(&[
+        workload("web", 1, "web", "'bare-db:8080', 'front-db:8080', 'lossy-db:8080'"),
+        stateful("bare-db", "bare", "", ""),
+        stateful("front-db", "front", "'safe-db:8080'", "emptyDir: {}"),
+        stateful("lossy-db", "lossy", "", "emptyDir: {}"),
+        stateful("safe-db", "safe", "", "nfs: {server: files, path: /a}"),
+    ]);
+    let [text, _] = folder.review(&ZONES.replace("zone-lost", "store-rollout"), "", 0);
+    has(&text, &["DATA IS LOST", "a volume claim for lossy-db\n"]);
+}
+
+#[test]
+fn of_the_groups_of_one_cluster_only_the_listed_voters_need_a_majority() {
+    let folder = Folder::new(&[
+        workload("web", 1, "web", "'data-db:6379'"),
+        workload("data-db", 5, "opensearch", "'vote-db:6379'"),
+        workload("vote-db", 3, "opensearch", "'vote-db-0,vote-db-1,vote-db-2'"),
+    ]);
+    let [text, _] = folder.review(POISON, "-v", 0);
+    assert!(text.contains("2 of 3 replicas") && !text.contains("3 of 5 replicas"), "{text}");
+}

@@ -16,7 +16,7 @@ use crate::start::Start;
 use crate::system::System;
 use crate::{SECOND_NS, setting, stores, timetable};
 use anyhow::{Result, ensure};
-use programs::cluster::Setup;
+use programs::cluster::{Setup, Workload, needs_majority};
 use scenarios::case::Case;
 use scenarios::diagnostics::nearest;
 use sim::plan::{Arrivals, Plan};
@@ -234,9 +234,21 @@ impl Subject {
         writes && !self.has_stand_ins
     }
 
-    /// The stores on its way, without caches.
+    /// The stores on its way whose data must last.
     fn keepers(&self) -> Vec<String> {
-        self.roles().filter(|role| self.is_store(role) && !self.is_cache(role)).cloned().collect()
+        let keeps = |role: &&String| self.is_store(role) && !self.is_cache(role) && !self.stores_elsewhere(role);
+        self.roles().filter(keeps).cloned().collect()
+    }
+
+    /// Whether `role` has no lasting volume, and leaves its data to a store that it calls and that has one.
+    fn stores_elsewhere(&self, role: &str) -> bool {
+        let Some(Setup { objects, .. }) = Setup::of(&self.plan) else { return false };
+        let Some(own) = objects.workload_of(role).filter(|own| !own.has_lasting_volume()) else { return false };
+        let image = |one: &Workload| setting(&self.plan, &format!("{}.image", one.role));
+        let is_product = own.is_known_store || needs_majority(image(own));
+        // Other stores keep only their metadata in the likes of ZooKeeper.
+        let has_data = |other: &Workload| image(other) == image(own) || !is_product && !needs_majority(image(other));
+        objects.callees(own).any(|other| other.is_store && !other.is_cache && other.has_lasting_volume() && has_data(other))
     }
 
     /// Whether `role` is a store that may start empty.

@@ -490,6 +490,8 @@ object! {
         external: String,
         /// Whether pods count before they are ready.
         publishes_unready: bool,
+        /// Whether they count for the users' balancer too. In plans up to 0.8.0, they don't.
+        balances_unready: bool,
         /// Whether users reach it from outside the cluster.
         is_entrance: bool,
         /// Whether only the API server or monitoring calls it.
@@ -668,6 +670,11 @@ impl Workload {
             u64::from(probe.delay_seconds) + u64::from(probe.period_seconds) * u64::from(probe.successes)
         };
         probes.map(seconds).sum::<u64>().min(UNREADY_SECONDS_MAX)
+    }
+
+    /// Whether one of its volumes outlives its pod.
+    pub fn has_lasting_volume(&self) -> bool {
+        self.has_claim || self.volume != Volume::Pod
     }
 
     /// Whether Argo's controller rolls it out.

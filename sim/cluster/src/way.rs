@@ -85,6 +85,21 @@ impl Objects {
             .min_by_key(|service| (!service.is_entrance, service.roles.len()))
     }
 
+    /// Whether the users' balancer sends requests to pods of `role` that aren't ready. A headless Service has no balancer.
+    pub fn balances_unready(&self, role: &str) -> bool {
+        let own = self.services.iter().filter(|one| {
+            !one.is_headless && !one.is_auxiliary && one.roles.iter().any(|other| other == role)
+        });
+        own.min_by_key(|one| (!one.is_entrance, one.balances_unready)).is_some_and(|one| one.balances_unready)
+    }
+
+    /// The other workloads behind the Services and pods that the settings of `caller` name.
+    pub fn callees<'a>(&'a self, caller: &'a Workload) -> impl Iterator<Item = &'a Workload> {
+        let stops = caller.calls.iter().flat_map(|host| self.at_host(caller, host, Reason::Named));
+        let roles = Vec::from_iter(stops.flat_map(|stop| stop.roles));
+        self.workloads.iter().filter(move |one| one.role != caller.role && roles.contains(&one.role))
+    }
+
     /// The pods of the workload `role`, with those that share its Service.
     pub fn stop_at(&self, role: &str, reason: Reason) -> Stop {
         let service = self.port_of(role).and_then(|port| self.balanced(role, port));

@@ -1,7 +1,7 @@
 //! Fits a team's inputs to its system: checks their names, finds the quorums, and lists what no figure has.
 
 use anyhow::{Result, bail, ensure};
-use programs::cluster::{Fleet, Kind, Quorum, Setup, needs_majority};
+use programs::cluster::{Fleet, Kind, Objects, Quorum, Setup, Workload, needs_majority};
 use review::file::{Inputs, Needed, Review, Unsimulated};
 use scenarios::case::Case;
 use scenarios::diagnostics::{nearest, one_of};
@@ -57,13 +57,24 @@ fn members(subject: &Subject, roles: &[String]) -> u32 {
     subject.replicas(&Stop { roles: roles.to_vec(), pod: String::new(), ..subject.way[0].clone() })
 }
 
+/// Whether `own` only joins a cluster in which another group of its image votes. Settings list the first voters by their pods.
+fn joins_voters(own: &Workload, objects: &Objects, plan: &Plan) -> bool {
+    let setting = |one: &Workload, key: &str| plan.settings.get(&format!("{}.{key}", one.role));
+    let is_listed = |one: &Workload| {
+        let texts = ["env", "entrypoint", "run", "texts"].into_iter().filter_map(|key| setting(one, key));
+        let first = format!("{}-0", one.name);
+        texts.flat_map(|text| text.split(|sign: char| !sign.is_alphanumeric() && sign != '-')).any(|word| word == first)
+    };
+    !is_listed(own) && objects.callees(own).any(|other| setting(other, "image") == setting(own, "image") && is_listed(other))
+}
+
 /// The quorums on the way of `subject`: those that the team states, and those of known products.
 pub(super) fn quorums(subject: &Subject, inputs: &Inputs) -> Vec<Quorum> {
     let objects = Setup::of(subject.plan()).map(|setup| setup.objects).unwrap_or_default();
     let is_known = |role: &String| {
         // Members need names of their own, so the pods of one Deployment or DaemonSet are none.
         objects.workload_of(role).is_some_and(|one| {
-            one.kind == Kind::StatefulSet || one.kind == Kind::Deployment && one.replicas == 1
+            (one.kind == Kind::StatefulSet || one.kind == Kind::Deployment && one.replicas == 1) && !joins_voters(one, &objects, subject.plan())
         }) && subject.plan().settings.get(&format!("{role}.image")).is_some_and(|image| needs_majority(image))
     };
     let quorum = |Stop { roles, .. }: &Stop| {

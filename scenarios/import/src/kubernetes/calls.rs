@@ -3,7 +3,7 @@
 use super::configs::MADE_UP;
 use super::workload::Declared;
 use crate::model::{Container, Volume};
-use programs::cluster::{Check, Kind, Named, Objects, Workload};
+use programs::cluster::{Check, Kind, Named, Objects, Workload, needs_majority};
 use programs::known_products::{self, Config, Instance, PRODUCTS, Product};
 use std::path::Path;
 
@@ -218,12 +218,24 @@ pub(super) fn read(
     );
     let kind = product_kind(containers, &workload.role);
     let is_proxy = kind.map_or_else(|| passes_on(workload, cluster), |kind| !kind.holds_data());
-    workload.is_store =
-        workload.kind == Kind::StatefulSet || !is_proxy && ports.iter().copied().any(is_of_store);
+    let may_keep_data = may_keep_data(declared, cluster, workload, &ports);
     workload.is_known_store = kind.is_some_and(|kind| kind.holds_data());
+    // A StatefulSet may only want stable names.
+    let is_stateful = workload.kind == Kind::StatefulSet
+        && (may_keep_data || has_place_for_data(declared, containers, workload));
+    workload.is_store = is_stateful || !is_proxy && ports.iter().copied().any(is_of_store);
     workload.is_cache =
         kind == Some(known_products::Kind::Cache) || workload.is_store && workload.role.contains("cache");
-    workload.may_keep_data = workload.is_store || may_keep_data(declared, cluster, workload, &ports);
+    workload.may_keep_data = workload.kind == Kind::StatefulSet || workload.is_store || may_keep_data;
+}
+
+/// Whether it has a volume to write to, or the image of a store, which brings its own.
+fn has_place_for_data(declared: &Declared<'_>, containers: &[Container], workload: &Workload) -> bool {
+    let volumes = declared.pod.at("volumes").items().unwrap_or_default();
+    workload.has_lasting_volume()
+        || workload.is_known_store
+        || containers.iter().any(|one| one.name == workload.role && needs_majority(&one.image))
+        || volumes.iter().any(|volume| volume.at("emptyDir").given().is_some())
 }
 
 /// A workload at these `ports` is taken to keep no data if it speaks HTTP, calls others, is scaled, or has no Service.

@@ -104,6 +104,7 @@ pub(super) fn services(context: &mut Context<'_>) -> Result<Vec<Service>> {
             !port.at("port").is("80")
                 && port.at("name").text().is_ok_and(|name| name.is_some_and(|name| name.contains("metrics")))
         };
+        let publishes_unready = spec.at("publishNotReadyAddresses").is("true");
         let mut service = Service {
             is_entrance: false,
             is_auxiliary: is_webhook(object, context)?
@@ -111,7 +112,8 @@ pub(super) fn services(context: &mut Context<'_>) -> Result<Vec<Service>> {
             name: object.name.clone(),
             namespace: object.namespace.clone(),
             is_headless: spec.at("clusterIP").is("None"),
-            publishes_unready: spec.at("publishNotReadyAddresses").is("true"),
+            publishes_unready,
+balances_unready: publishes_unready,
             external: String::new(),
             pod,
             ports,

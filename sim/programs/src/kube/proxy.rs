@@ -176,17 +176,19 @@ impl State {
         let time = self.endpoints.known_to("users", BALANCER_LAG);
         self.endpoints.turns[workload] += 1;
         let role = declared.role.as_str();
+        let takes_unready = self.cluster.objects.balances_unready(role);
+        let counts = |endpoint: &Endpoint| endpoint.is_ready() || takes_unready;
         let ready: Vec<SocketAddr> = match self.cluster.objects.balanced(role, port) {
             // It may lead to other workloads too.
             Some(service) if service.roles.len() > 1 => {
                 let targets = &service.ports.iter().find(|one| one.targets.get(role) == Some(&port))?.targets;
-                let ready = self.selected(service, time).filter(|(_, endpoint)| endpoint.is_ready());
+                let ready = self.selected(service, time).filter(|(_, endpoint)| counts(endpoint));
                 ready
                     .filter_map(|(role, endpoint)| Some((endpoint.address, *targets.get(role)?).into()))
                     .collect()
             }
             _ => {
-                let ready = self.endpoints.at(workload, time).iter().filter(|endpoint| endpoint.is_ready());
+                let ready = self.endpoints.at(workload, time).iter().filter(|endpoint| counts(endpoint));
                 ready.map(|endpoint| (endpoint.address, port).into()).collect()
             }
         };
