@@ -452,6 +452,15 @@ impl StoredRun {
         let _ = fs::remove_dir_all(self.folder);
     }
 
+    /// Lets [`Store::find`] take it for `latest` again.
+    ///
+    /// # Errors
+    /// If its summary can't be rewritten.
+    pub fn make_latest(&self) -> Result<(), ScenarioError> {
+        let path = self.folder.join(SUMMARY);
+        write_file(&path, &fs::read(&path).map_err(|error| cannot("read", &path, &error))?)
+    }
+
     /// Path of the plan.
     pub fn plan_path(&self) -> PathBuf {
         self.folder.join(PLAN)

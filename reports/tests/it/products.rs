@@ -97,7 +97,8 @@ fn nginx_keeps_the_configuration_of_its_image_in_a_power_loss() {
         std::fs::write(folder.path().join("s.toml"), scenario).unwrap();
         for seed in ["0", "1", "2"] {
             let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
-            let output = command.args(["run", "s.toml", "--seed", seed]).current_dir(&folder).output().unwrap();
+            let output =
+                command.args(["run", "s.toml", "--seed", seed]).current_dir(&folder).output().unwrap();
             assert!(output.status.success(), "{output:?}");
         }
     }

@@ -321,7 +321,9 @@ fn the_users_balancer_takes_unready_pods_if_their_service_publishes_them() {
 /// A StatefulSet that speaks HTTP, with a `volume` of this sort, if any.
 fn stateful(name: &str, image: &str, arguments: &str, volume: &str) -> String {
     let plain = workload(name, 1, image, arguments).replace("6379", "8080");
-    let mounted = format!("volumes: [{{name: a, {volume}}}], containers: [{{volumeMounts: [{{name: a, mountPath: /a}}], ");
+    let mounted = format!(
+        "volumes: [{{name: a, {volume}}}], containers: [{{volumeMounts: [{{name: a, mountPath: /a}}], "
+    );
     if volume.is_empty() { plain } else { plain.replace("containers: [{", &mounted) }
 }
 

@@ -1,10 +1,16 @@
-//! Families of questions, which `--only` selects by one word.
+//! Families of questions, which `--only` selects and `accept worse` accepts by one word.
 
-use crate::question::{Kind, Question};
+use crate::question::Question;
 
-/// Each family, with the kinds in the IDs of its questions.
-const FAMILIES: [(&str, &str); 11] = [
+/// Each family, with the kinds in the IDs of its questions. A finding names the first that has its kind.
+const FAMILIES: [(&str, &str); 14] = [
     ("races", "at-once other-values at-once-later scarce with during early overtaken-by midway late start"),
+    ("crashes", "crash-before crash-after crash unreachable-crash callee-crashes"),
+    ("poison", "poison odd-text"),
+    (
+        "dependencies",
+        "down hang delay slow-dependency unreachable answer-lost slow unavailable silent declined without-cache",
+    ),
     ("duplicates", "twice again answer-lost pause"),
     (
         "power-losses",
@@ -35,12 +41,25 @@ const FAMILIES: [(&str, &str); 11] = [
     ),
 ];
 
-/// Their names. `crashes` and `poison` need no list, since the sentences of their questions have these words.
+/// Their names.
 pub fn names() -> Vec<&'static str> {
-    FAMILIES.iter().map(|(name, _)| *name).chain(["crashes", Kind::Poison.word()]).collect()
+    FAMILIES.iter().map(|(name, _)| *name).collect()
+}
+
+/// Those that have the questions of this `kind`.
+pub(crate) fn with(kind: &str) -> impl Iterator<Item = &'static str> {
+    FAMILIES
+        .into_iter()
+        .filter(move |(_, kinds)| kinds.split(' ').any(|own| own == kind))
+        .map(|(name, _)| name)
 }
 
 /// Whether `name` is a family, and `question` is in it.
 pub fn has(name: &str, question: &Question) -> bool {
-    FAMILIES.iter().any(|(own, kinds)| *own == name && kinds.split(' ').any(|own| own == question.sort()))
+    with(question.sort()).any(|own| own == name)
+}
+
+/// The first family of `question`, or else its kind.
+pub(crate) fn of(question: &Question) -> &str {
+    with(question.sort()).next().unwrap_or(question.sort())
 }

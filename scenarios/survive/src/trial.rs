@@ -236,19 +236,25 @@ impl Subject {
 
     /// The stores on its way whose data must last.
     fn keepers(&self) -> Vec<String> {
-        let keeps = |role: &&String| self.is_store(role) && !self.is_cache(role) && !self.stores_elsewhere(role);
+        let keeps =
+            |role: &&String| self.is_store(role) && !self.is_cache(role) && !self.stores_elsewhere(role);
         self.roles().filter(keeps).cloned().collect()
     }
 
     /// Whether `role` has no lasting volume, and leaves its data to a store that it calls and that has one.
     fn stores_elsewhere(&self, role: &str) -> bool {
         let Some(Setup { objects, .. }) = Setup::of(&self.plan) else { return false };
-        let Some(own) = objects.workload_of(role).filter(|own| !own.has_lasting_volume()) else { return false };
+        let Some(own) = objects.workload_of(role).filter(|own| !own.has_lasting_volume()) else {
+            return false;
+        };
         let image = |one: &Workload| setting(&self.plan, &format!("{}.image", one.role));
         let is_product = own.is_known_store || needs_majority(image(own));
         // Other stores keep only their metadata in the likes of ZooKeeper.
-        let has_data = |other: &Workload| image(other) == image(own) || !is_product && !needs_majority(image(other));
-        objects.callees(own).any(|other| other.is_store && !other.is_cache && other.has_lasting_volume() && has_data(other))
+        let has_data =
+            |other: &Workload| image(other) == image(own) || !is_product && !needs_majority(image(other));
+        objects
+            .callees(own)
+            .any(|other| other.is_store && !other.is_cache && other.has_lasting_volume() && has_data(other))
     }
 
     /// Whether `role` is a store that may start empty.

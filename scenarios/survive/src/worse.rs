@@ -20,7 +20,7 @@ use crate::question::{Kind, Question};
 use crate::reach::Reach;
 use crate::start::{Failure, Start};
 use crate::system::System;
-use crate::{questions, roles, setting};
+use crate::{families, questions, roles, setting};
 use anyhow::Result;
 use choice::{Budget, Touch};
 use finding::{Proof, Regression};
@@ -64,6 +64,11 @@ pub struct Order<'a> {
 /// Whether the team has turned these questions off.
 pub fn is_off(plan: &Plan) -> bool {
     setting(plan, programs::effects::REGRESSIONS) == "off"
+}
+
+/// Whether these `words` of `--only` name all these questions, or a family of them.
+pub fn names_several(words: &str) -> bool {
+    words == WORD || families::names().contains(&words)
 }
 
 /// One version, with what its recording shows.
@@ -221,7 +226,10 @@ impl Work<'_, '_> {
                     .is_some_and(|topic| id.starts_with(&format!("{}:", topic.operation)))
                 && same.is_none_or(|same| same.steps != one.question.steps)
         };
-        let siblings = Vec::from_iter(all.iter().filter(is_sibling).take(SIBLINGS_MAX));
+        let mut siblings = Vec::from_iter(all.iter().filter(is_sibling));
+        // A step that the new version lacks is the likeliest counterpart.
+        siblings.sort_by_key(|old| self.new.study.experiments.iter().any(|new| new.id == old.id));
+        siblings.truncate(SIBLINGS_MAX);
         let mut is_open = false;
         for question in same.into_iter().chain(siblings) {
             match ask_one(&self.old.system, question, &start)? {
@@ -234,6 +242,8 @@ impl Work<'_, '_> {
         }
         if is_open {
             one.proof = Proof::Unasked;
+        } else if one.before.is_none() {
+            one.excuse_new_calls(&self.operations);
         } else if let Some(same) = same.filter(|_| one.fails() && one.may_be_chance()) {
             self.on_seeds(1, &mut one, same, [&start, &Start::of(&self.new.study)])?;
         }
@@ -330,6 +340,7 @@ impl Work<'_, '_> {
 
     fn add(&mut self, mut one: Regression, start: &Start) -> Result<()> {
         tracing::info!(id = one.question.id, proof = ?one.proof, is_new = !one.harms.is_empty(), "harm is compared");
+        self.tally.removed += usize::from(one.has_less_harm(&self.operations));
         if !one.is_finding() {
             self.tally.not_judged += usize::from(one.proof == Proof::Unasked && !one.harms.is_empty());
             self.tally.known += usize::from(one.answer.has_failed() && one.harms.is_empty());

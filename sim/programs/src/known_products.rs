@@ -314,7 +314,13 @@ impl Product {
     }
 
     /// The command that runs its entrypoint with `words`. Without `starts_server`, a database only makes its files.
-    pub(crate) fn command(&self, config: &Config, words: Vec<String>, starts_server: bool, revision: u64) -> Vec<String> {
+    pub(crate) fn command(
+        &self,
+        config: &Config,
+        words: Vec<String>,
+        starts_server: bool,
+        revision: u64,
+    ) -> Vec<String> {
         let start = if starts_server { r#"exec "$@""# } else { "exit 0" };
         let own = Vec::from_iter(config.files(self.configuration).iter().map(|path| quoted(path))).join(" ");
         let with_own = format!("with_own() {{ \"$@\" /dev/null {own}; }}\n");

@@ -63,9 +63,14 @@ fn joins_voters(own: &Workload, objects: &Objects, plan: &Plan) -> bool {
     let is_listed = |one: &Workload| {
         let texts = ["env", "entrypoint", "run", "texts"].into_iter().filter_map(|key| setting(one, key));
         let first = format!("{}-0", one.name);
-        texts.flat_map(|text| text.split(|sign: char| !sign.is_alphanumeric() && sign != '-')).any(|word| word == first)
+        texts
+            .flat_map(|text| text.split(|sign: char| !sign.is_alphanumeric() && sign != '-'))
+            .any(|word| word == first)
     };
-    !is_listed(own) && objects.callees(own).any(|other| setting(other, "image") == setting(own, "image") && is_listed(other))
+    !is_listed(own)
+        && objects
+            .callees(own)
+            .any(|other| setting(other, "image") == setting(own, "image") && is_listed(other))
 }
 
 /// The quorums on the way of `subject`: those that the team states, and those of known products.
@@ -74,7 +79,8 @@ pub(super) fn quorums(subject: &Subject, inputs: &Inputs) -> Vec<Quorum> {
     let is_known = |role: &String| {
         // Members need names of their own, so the pods of one Deployment or DaemonSet are none.
         objects.workload_of(role).is_some_and(|one| {
-            (one.kind == Kind::StatefulSet || one.kind == Kind::Deployment && one.replicas == 1) && !joins_voters(one, &objects, subject.plan())
+            (one.kind == Kind::StatefulSet || one.kind == Kind::Deployment && one.replicas == 1)
+                && !joins_voters(one, &objects, subject.plan())
         }) && subject.plan().settings.get(&format!("{role}.image")).is_some_and(|image| needs_majority(image))
     };
     let quorum = |Stop { roles, .. }: &Stop| {

@@ -120,3 +120,42 @@ fn a_variable_of_an_env_file_is_named_too() {
     project.run(&script, 1, &["ATOMIC of web was `1`, and is `0`; with that taken back"]);
     project.run("grep -r horse ../store", 1, &[]);
 }
+
+#[test]
+fn a_family_selects_its_questions_and_no_others() {
+    needs_programs!();
+    let Some(project) = Project::new(WALLETS) else { return };
+    let only = format!("{RACY}; hogwash survive --from HEAD --jobs 1 --no-lines --only");
+    project.run(&format!("{only} races"), 1, &["Can it roll out? no. Race between"]);
+    project.run(&format!("{only} clocks"), 0, &["no fault or race fits"]);
+}
+
+#[test]
+fn a_version_that_fails_under_a_plain_load_is_stopped() {
+    needs_programs!();
+    let Some(project) = Project::new(WALLETS) else { return };
+    let script = r#"sed -i 's/^import json.*/&; quota = iter(range(60))/; s/^    return closing/    next(quota)\n&/' app.py
+        hogwash survive --from HEAD --jobs 1 --no-lines --only worse:crash:web"#;
+    project.run(script, 1, &["Requests now fail under a steady load, without any fault"]);
+}
+
+/// The shop, which takes a session's lock through PgBouncer for each order.
+const POOLED: &str = r#"rm -r ./*; cp "$CONTACTS"/../pools/*.* .
+    sed -i 's/("db", 5432)/("pool", 5432)/
+      s/^def order.*/&\n    with slots:\n        Postgres().rows("SELECT pg_advisory_lock(1), pg_advisory_unlock(1)")/' app.py
+    sed -i 's/^  db:/  pool:\n    image: edoburu\/pgbouncer\n    environment: { DB_HOST: db, AUTH_TYPE: trust, POOL_MODE: session }\n    depends_on: [db]\n&/' compose.yaml"#;
+
+#[test]
+fn a_lock_of_a_session_warns_once_its_pooler_lends_by_transaction() {
+    needs_programs!();
+    if ["postgres", "redis", "pgbouncer"].into_iter().any(crate::survive::is_missing) {
+        return;
+    }
+    let Some(project) = Project::new(POOLED) else { return };
+    let script = "sed -i s/session/transaction/ compose.yaml; hogwash survive --from HEAD --jobs 1 --only change:rollout";
+    project.run(
+        script,
+        0,
+        &["Warning: A session's lock stays on a pooled connection of pool", "pg_advisory_lock(1)"],
+    );
+}

@@ -113,7 +113,7 @@ pub(super) fn services(context: &mut Context<'_>) -> Result<Vec<Service>> {
             namespace: object.namespace.clone(),
             is_headless: spec.at("clusterIP").is("None"),
             publishes_unready,
-balances_unready: publishes_unready,
+            balances_unready: publishes_unready,
             external: String::new(),
             pod,
             ports,

@@ -290,7 +290,8 @@ impl Question {
 
     /// Whether `--only` with these `words` selects it.
     pub fn has(&self, words: &str) -> bool {
-        self.id.contains(words) || self.text.to_lowercase().contains(&words.to_lowercase())
+        let is_in_family = words == "races" && self.id.starts_with("change:race:");
+        is_in_family || self.id.contains(words) || self.text.to_lowercase().contains(&words.to_lowercase())
     }
 }
 

@@ -111,7 +111,7 @@ pub(crate) fn chained(base: &Plan, way: &[Stop], kept: &dyn Fn(usize) -> bool) -
     let balances_unready = objects.balances_unready(&way[0].roles[0]);
     let service = |(index, stop): (usize, &Stop)| Service {
         publishes_unready: publishes_unready(stop),
-balances_unready: index == 0 && balances_unready,
+        balances_unready: index == 0 && balances_unready,
         name: format!("stop-{index}"),
         is_entrance: index == 0,
         pod: stop.pod.clone(),

@@ -2,20 +2,11 @@
 
 use super::operations::Operations;
 use super::{Order, WORD, settings};
+use crate::families;
 use crate::question::{Kind, Question, Spare};
 use judge::Study;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The words of `accept` lines, each with its sorts of question, the likeliest first. The others are `dependencies`.
-const GROUPS: [(&str, &str); 7] = [
-    ("races", "at-once with other-values during at-once-later scarce early overtaken-by midway late start"),
-    ("piles", "pile leak burst"),
-    ("power-losses", "power-loss all-lose-power zeros start-power-cut first-start-power-cut"),
-    ("stops", "stop rollout rolling-restart restart"),
-    ("crashes", "crash-before crash-after crash gone start-killed first-start-killed"),
-    ("repeats", "twice again plain after-reads before after-refusals partly-refused"),
-    ("poison", "poison odd-text"),
-];
 /// The questions under load that a setting may change, the likeliest first.
 const UNDER_LOAD: [Kind; 11] = [
     Kind::Rollout,
@@ -30,11 +21,6 @@ const UNDER_LOAD: [Kind; 11] = [
     Kind::Crash,
     Kind::Hang,
 ];
-
-pub(super) fn group(question: &Question) -> &'static str {
-    let own = GROUPS.iter().find(|(_, sorts)| sorts.split(' ').any(|sort| sort == question.sort()));
-    own.map_or("dependencies", |(name, _)| name)
-}
 
 /// Work, in about system calls, so that the host's speed decides nothing.
 #[derive(Clone, Copy)]
@@ -72,6 +58,27 @@ impl Budget {
     }
 }
 
+/// The words of `--only`.
+#[derive(Default)]
+struct Only(Vec<String>);
+
+impl Only {
+    /// The IDs that it names. Those are asked even if the change doesn't touch them.
+    fn ids(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|words| words.strip_prefix(WORD)?.strip_prefix(':'))
+    }
+
+    /// Whether it selects the touched questions of this `kind`.
+    fn has(&self, kind: &str) -> bool {
+        self.0.is_empty()
+            || self.0.iter().any(|words| words == WORD || families::with(kind).any(|name| name == words))
+    }
+
+    fn selects(&self, question: &Question, is_touched: bool) -> bool {
+        is_touched && self.has(question.sort()) || self.ids().any(|id| id == question.id)
+    }
+}
+
 /// What a change touches, as far as that is known without recordings.
 #[derive(Default)]
 pub(super) struct Touch {
@@ -84,8 +91,7 @@ pub(super) struct Touch {
     pub(super) lines: Vec<settings::Changed>,
     /// Whether no experiment cuts the power after a changed write, so that a load must.
     pub(super) lacks_power_loss: bool,
-    /// The IDs that `--only` names.
-    only: BTreeSet<String>,
+    only: Only,
 }
 
 impl Touch {
@@ -103,11 +109,9 @@ impl Touch {
                 && settings.iter().all(|setting| setting.role != *role)
         };
         roles.retain(|role| !is_measured(role));
-        let ids =
-            comparison.change.only.iter().filter_map(|words| words.strip_prefix(WORD)?.strip_prefix(':'));
         Self {
             operations: reach.iter().flat_map(|reach| reach.operations.keys().cloned()).collect(),
-            only: ids.map(str::to_owned).collect(),
+            only: Only(comparison.change.only.clone()),
             lines: settings::of_files(&comparison.files).unwrap_or_default(),
             roles,
             lacks_power_loss: false,
@@ -117,27 +121,22 @@ impl Touch {
 
     /// Whether a whole service may act differently. Changed code that is traced to its operations needs only experiments.
     pub(super) fn needs_load(&self) -> bool {
-        let is_under_load =
-            |id: &String| UNDER_LOAD.iter().any(|kind| id.split(':').next() == Some(kind.word()));
-        match self.only.is_empty() {
-            true => !self.roles.is_empty(),
-            false => self.only.iter().any(is_under_load),
-        }
+        UNDER_LOAD.iter().map(|kind| kind.word()).any(|kind| {
+            !self.roles.is_empty() && self.only.has(kind)
+                || self.only.ids().any(|id| id.split(':').next() == Some(kind))
+        })
     }
 
     /// Notes whether the `chosen` experiments leave the power loss to a load.
     pub(super) fn note(&mut self, chosen: &[Question], study: &Study) {
         let writes = study.operations.iter().any(|(name, _)| self.operations.contains(name));
-        self.lacks_power_loss =
-            writes && self.only.is_empty() && !chosen.iter().any(|question| question.cuts_power);
+        self.lacks_power_loss = writes
+            && self.only.has(Kind::PowerLoss.word())
+            && !chosen.iter().any(|question| question.cuts_power);
     }
 
     /// Each sort gets a question before any gets many.
     pub(super) fn experiments(&self, mut all: Vec<Question>, operations: &Operations) -> Vec<Question> {
-        if !self.only.is_empty() {
-            all.retain(|question| self.only.contains(&question.id));
-            return all;
-        }
         let is_direct = |question: &Question| {
             operations
                 .of_question(question)
@@ -147,20 +146,23 @@ impl Touch {
         let is_due = |one: &Question| {
             is_direct(one) && (!one.is_rare || ["pile", "leak", "power-loss", "stop"].contains(&one.sort()))
         };
-        all.retain(|one| one.sort() != "rules" && (is_due(one) || !self.roles.is_empty() && !one.is_rare));
+        let is_touched =
+            |one: &Question| one.sort() != "rules" && (is_due(one) || !self.roles.is_empty() && !one.is_rare);
+        all.retain(|one| self.only.selects(one, is_touched(one)));
         all.sort_by_cached_key(|question| (!is_direct(question), operations.old_id(question).is_none()));
         let has_direct = all.first().is_some_and(is_direct);
-        let mut turns = BTreeMap::<&str, usize>::new();
+        let mut turns = BTreeMap::<String, usize>::new();
         let mut repeats = BTreeMap::<String, usize>::new();
         let mut ranked = Vec::from_iter(all.into_iter().map(|question| {
-            let group = group(&question);
-            let weight = match group {
+            let family = families::of(&question);
+            let weight = match family {
                 "races" if has_direct => 1,
-                "piles" => 1,
-                "poison" | "repeats" | "races" => 4,
-                _ => 2,
+                "overload" => 1,
+                "crashes" | "dependencies" | "power-losses" | "rollouts" => 2,
+                "poison" | "duplicates" | "races" => 4,
+                _ => 10,
             };
-            let turn = turns.entry(group).and_modify(|turn| *turn += 1).or_default();
+            let turn = turns.entry(family.to_owned()).and_modify(|turn| *turn += 1).or_default();
             let repeat =
                 repeats.entry(question.sort().to_owned()).and_modify(|count| *count += 1).or_default();
             let is_far = has_direct && !is_direct(&question) || operations.old_id(&question).is_none();
@@ -178,12 +180,12 @@ impl Touch {
             let ends = question.link.iter().flat_map(|link| [&link.from, &link.to]);
             let is_own = question.roles.iter().chain(ends).any(|role| self.roles.contains(role));
             match question.kind {
-                _ if !self.only.is_empty() => self.only.contains(&question.id),
                 Kind::AllLosePower => true,
                 Kind::PowerLoss => !has_all,
-                _ if !self.needs_load() => false,
+                _ if self.roles.is_empty() => false,
+                // A callee may have changed along with its caller.
                 Kind::Down | Kind::Hang => {
-                    !is_own
+                    self.roles.iter().any(|role| question.subject() != Some(role.as_str()))
                         && question.spare != Some(Spare::Replica)
                         && question.subject().is_some_and(|role| operations.calls(role))
                 }
@@ -192,7 +194,7 @@ impl Touch {
                 _ => is_own && !question.is_rare,
             }
         };
-        all.retain(is_touched);
+        all.retain(|one| self.only.selects(one, is_touched(one)));
         // Nearly all requests need their database in either version.
         let is_of_database =
             |question: &Question| question.subject().is_some_and(|role| operations.is_database(role));
@@ -220,5 +222,33 @@ mod tests {
         };
         assert_eq!(taken(100), [50, 5, 20]);
         assert_eq!(taken(1), [50]);
+    }
+
+    #[test]
+    fn a_callee_goes_down_if_another_service_has_changed_and_only_selects_that() {
+        let mut study = Study::default();
+        let calls = judge::Footprint { callees: ["api".to_owned()].into(), ..Default::default() };
+        study.footprints.insert("GET /".into(), calls);
+        let down =
+            Question { roles: vec!["api".into()], ..Question::new(Kind::Down, &["api"], String::new()) };
+        for (roles, only, count) in [
+            ("web", "worse", 1),
+            ("web api", "worse", 1),
+            ("api", "worse", 0),
+            ("api", "worse:down:api", 1),
+            ("web", "dependencies", 1),
+            ("web", "races", 0),
+        ] {
+            let touch = Touch {
+                roles: roles.split(' ').map(str::to_owned).collect(),
+                only: Only(vec![only.into()]),
+                ..Touch::default()
+            };
+            assert_eq!(
+                touch.under_load(vec![down.clone()], &Operations::of(&study, &study)).len(),
+                count,
+                "{roles}, {only}"
+            );
+        }
     }
 }

@@ -1,10 +1,11 @@
 //! New harm as a finding: what happened before, what happens now, and what has changed.
 
-use super::choice::{Touch, group};
+use super::choice::Touch;
 use super::harms::{Harms, Place, place_of, places};
 use super::operations::Operations;
 use super::{Order, WORD};
 use crate::answer::{Answer, Broken, Outcome};
+use crate::families;
 use crate::question::{Kind, Question};
 use crate::story::Story;
 use invariants::outcomes::{Severity, accepting};
@@ -72,6 +73,14 @@ impl Regression {
         self.proof = Proof::OldLacksIt;
     }
 
+    /// Whether the old version has all its harms in the same experiment, and another that fails.
+    pub(super) fn has_less_harm(&self, operations: &Operations) -> bool {
+        let is_held = self.answer.is_aimed && self.question.sort() != Kind::Burst.word();
+        let id = operations.old_id(&self.question);
+        let old = self.before.as_ref().filter(|old| is_held && Some(&old.id) == id.as_ref());
+        old.is_some_and(|old| Harms::of(&self.answer, operations).is_less_than(&Harms::of(old, operations)))
+    }
+
     /// Keeps what another run of the new version shows too.
     pub(super) fn repeat(&mut self, again: Answer, operations: &Operations) {
         let repeated = Harms::of(&again, operations);
@@ -121,7 +130,7 @@ impl Regression {
 
     fn accepting(&self, is_for_all: bool) -> String {
         let topic = self.question.topic.as_ref().filter(|_| !is_for_all);
-        accepting(WORD, group(&self.question), topic.map_or("any", |topic| &topic.operation))
+        accepting(WORD, families::of(&self.question), topic.map_or("any", |topic| &topic.operation))
     }
 
     pub(super) fn is_accepted(&self, lines: &BTreeSet<String>) -> bool {
@@ -168,7 +177,7 @@ impl Regression {
             cause: self
                 .question
                 .subject()
-                .map_or(self.question.id.clone(), |role| format!("{}:{role}", group(&self.question))),
+                .map_or(self.question.id.clone(), |role| format!("{}:{role}", families::of(&self.question))),
             headline: of_survey
                 .filter(|_| is_risk)
                 .map_or(format!("{what} if {when}"), |finding| finding.headline),
@@ -217,7 +226,7 @@ impl Regression {
         story.told = evidence.len();
         evidence
             .push(format!("if that is intended, add to the rules file: {}", self.accepting(is_one_cause)));
-        let cause = if is_one_cause && self.fails() { group(&self.question) } else { &own.cause };
+        let cause = if is_one_cause && self.fails() { families::of(&self.question) } else { &own.cause };
         let broken = Broken {
             law: WORD.to_owned(),
             cause: format!("{WORD}:{cause}"),

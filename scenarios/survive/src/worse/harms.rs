@@ -85,6 +85,22 @@ fn severity(one: &Difference, is_race: bool) -> Severity {
     }
 }
 
+/// Whether a worse failure of the `old` version has kept it from showing the harm at `place`. Its fix isn't to blame for that.
+fn was_hidden(place: &Place, old: &Answer) -> bool {
+    let mut rows = old.strain.iter().flat_map(|strain| &strain.dependencies);
+    match place {
+        // Nobody could read its data again.
+        Place::Lost(store) => !old.is_back_in_time && !old.kept.contains(store),
+        // A pile that doesn't drain ends before its single requests.
+        Place::Damage(Damage::RetryStorm) => rows.any(|row| old.has_failed() && row.tries.is_none()),
+        // Only an optional call needs a timeout, so a new fallback shows one that was always missing.
+        Place::Damage(Damage::NoTimeout) => {
+            rows.any(|row| old.has_failed() && row.tries.is_none() || row.no_deadline_within_ms.is_some())
+        }
+        _ => false,
+    }
+}
+
 impl Served {
     pub(super) fn is_down(self) -> bool {
         self.failed > 1 && self.failed * DOWN_ONE_IN >= self.sent
@@ -154,8 +170,13 @@ impl Harms {
             (Place::Data(Part::Table(table), column), None) if has_moved => {
                 operations.had(table, column.as_deref())
             }
-            (_, None) => true,
+            (_, None) => !was_hidden(place, old),
         });
+    }
+
+    pub(super) fn is_less_than(&self, old: &Self) -> bool {
+        self.0.keys().all(|place| old.0.contains_key(place))
+            && old.0.iter().any(|(place, severity)| severity.fails() && !self.0.contains_key(place))
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -170,7 +191,9 @@ impl Harms {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::answer::Outcome;
     use invariants::outcomes::Value;
+    use judge::strain::{Dependency, Strain};
 
     fn race(columns: &[&str], reason: Reason) -> Answer {
         let value = |path: &&str| Value { path: (*path).into(), found: None, expected: None, before: None };
@@ -207,6 +230,46 @@ mod tests {
             let mut harms = Harms::of(&race(now, Reason::LostWrite), &operations);
             harms.subtract(&race(&["uses"], before), &operations);
             assert_eq!(!harms.is_empty(), is_worse, "{now:?}");
+        }
+    }
+
+    #[test]
+    fn harm_is_less_only_if_none_is_added() {
+        let harms = |columns: &[&str]| Harms::of(&race(columns, Reason::LostWrite), &Operations::default());
+        let is_less = |now: &[&str]| harms(now).is_less_than(&harms(&["uses", "cents"]));
+        assert!(is_less(&["uses"]) && !is_less(&["uses", "cents"]) && !is_less(&["other"]));
+    }
+
+    #[test]
+    fn a_fix_is_not_blamed_for_what_it_uncovers() {
+        let pile = |outcome, tries, no_deadline_within_ms| {
+            let dependencies = vec![Dependency { tries, no_deadline_within_ms, ..Dependency::default() }];
+            Answer {
+                outcome,
+                strain: Some(Strain { dependencies, ..Strain::default() }),
+                ..Answer::default()
+            }
+        };
+        let back = |is_back_in_time| Answer { is_back_in_time, ..Answer::default() };
+        for (place, hides, shows) in [
+            (Place::Lost("db".into()), back(false), back(true)),
+            (
+                Place::Damage(Damage::RetryStorm),
+                pile(Outcome::Failed, None, None),
+                pile(Outcome::Failed, Some(2), None),
+            ),
+            (
+                Place::Damage(Damage::NoTimeout),
+                pile(Outcome::Survived, Some(1), Some(65_000)),
+                pile(Outcome::Survived, Some(1), None),
+            ),
+        ] {
+            let is_new = |old: &Answer| {
+                let mut harms = Harms([(place.clone(), Severity::High)].into());
+                harms.subtract(old, &Operations::default());
+                !harms.is_empty()
+            };
+            assert!(is_new(&shows) && !is_new(&hides), "{place:?}");
         }
     }
 }

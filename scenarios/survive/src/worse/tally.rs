@@ -31,6 +31,8 @@ pub struct Tally {
     pub not_judged: usize,
     /// The number of those whose harm the old version has too.
     pub known: usize,
+    /// The number of those that have lost a part of their harm. Where none is left, the old version isn't asked.
+    pub removed: usize,
     /// The number of those whose new harm the rules file accepts.
     pub accepted: usize,
     /// The number of further questions that the change touches.
@@ -84,6 +86,7 @@ impl Tally {
         };
         let counts = [
             (self.known, "with harm that the old version has too"),
+            (self.removed, "with less harm than before"),
             (self.accepted, "accepted"),
             (self.not_judged, "not judged"),
             (self.left, "more with `--all`"),

@@ -4,7 +4,6 @@ use crate::commands::survive::{Opened, SurviveArgs, answers, fixes, say};
 use crate::program::Program;
 use import::change::Comparison;
 use judge::change::Unit;
-use scenarios::store::StoredRun;
 use sim::plan::Plan;
 use sim::text::counted;
 use std::cell::RefCell;
@@ -15,17 +14,17 @@ use survive::question::Question;
 use survive::rollout::Whole;
 use survive::start::Start;
 use survive::system::System;
-use survive::worse::{Order, Tally, WORD, is_off};
+use survive::worse::{Order, Tally, WORD, is_off, names_several};
 
-/// Whether these `words` of `--only` name all such questions, or one.
+/// Whether these `words` of `--only` name such questions.
 fn is_named(words: &str) -> bool {
-    words.split(':').next() == Some(WORD)
+    names_several(words) || words.split(':').next() == Some(WORD)
 }
 
 /// Whether those of `whole` have one that they name.
 pub(super) fn has_asked(whole: &Whole, words: &str) -> bool {
     let mut asked = whole.worse.iter().flat_map(|tally| &tally.asked);
-    words == WORD
+    names_several(words)
         || asked.any(|id| words.split_once(':') == Some((WORD, id)))
         || whole.further.iter().any(|answer| answer.id == words)
 }
@@ -72,7 +71,7 @@ pub(super) fn add(
     }
     let answers = whole.rehearsal().answers(change, sources);
     let of_stages = opened.system.store.find("latest");
-    if change.only.is_empty() || change.only.iter().any(|words| words == WORD) {
+    if change.only.is_empty() || change.only.iter().any(|words| names_several(words)) {
         let reach = whole.reach.insert(super::reach::measure(program, &opened.system, comparison));
         whole.further = opened.system.judge_reach(reach, &plans[0], change);
     }
@@ -84,18 +83,10 @@ pub(super) fn add(
         None => ask(program, arguments, opened, (plans.each_ref(), comparison), sources, whole),
     };
     // The runs that only compare the versions mustn't take the place of the rehearsal's.
-    of_stages.iter().for_each(|run| drop(make_latest(run)));
+    of_stages.iter().for_each(|run| drop(run.make_latest()));
     whole.worse = Some(tally);
     whole.further.extend(found);
     journals
-}
-
-#[expect(clippy::disallowed_methods, reason = "`latest` goes by the dates of the host's files")]
-fn make_latest(run: &StoredRun) -> std::io::Result<()> {
-    for file in std::fs::read_dir(run.plan_path().with_file_name(""))? {
-        std::fs::File::open(file?.path())?.set_modified(std::time::SystemTime::now())?;
-    }
-    Ok(())
 }
 
 fn ask(
