@@ -23,6 +23,7 @@ mod ids;
 mod lesson;
 mod load;
 mod observe;
+pub mod poison;
 pub mod programs;
 mod reply;
 mod requests;

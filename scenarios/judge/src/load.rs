@@ -124,7 +124,7 @@ pub(crate) async fn run(
         load.tell(Fact::Quiet { obstacle });
         return Ok(());
     }
-    drop(sim::control::spawn(node, poison::send(load.clone())));
+    drop(sim::control::spawn(node, crate::poison::send(load.application.deployment.clone(), load.clone())));
     let begun = now();
     for (at, id) in operations
         .into_iter()

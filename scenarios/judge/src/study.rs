@@ -43,6 +43,9 @@ pub struct Study {
     /// By table, in such a run.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub columns: BTreeMap<String, BTreeSet<String>>,
+    /// By kind, the targets of the reads that any visitor can send: they need no header and no earlier request.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pages: BTreeMap<String, String>,
     pub(crate) lesson: Lesson,
 }
 
@@ -84,9 +87,9 @@ impl Study {
         !steady.writes.is_empty() || steady.last.is_some() && !steady.reads.is_empty()
     }
 
-    /// The kinds of the reads that can be sent again and again.
-    pub fn reads(&self) -> impl Iterator<Item = &str> {
-        self.lesson.steady.reads.iter().map(String::as_str)
+    /// The kinds of the reads that can be sent again and again, but not as [pages](Self::pages).
+    pub fn private_reads(&self) -> impl Iterator<Item = &str> {
+        self.lesson.steady.reads.iter().map(String::as_str).filter(|kind| !self.pages.contains_key(*kind))
     }
 
     /// Gives `plan` what later runs need to know.

@@ -328,7 +328,7 @@ impl Work<'_> {
         let is_silent = matches!(question.kind, Kind::Hang | Kind::Unreachable) && question.spare.is_none();
         let is_long =
             answer.outage.is_some_and(|outage| self.targets.is_too_long(outage, Some(Spare::Optional)));
-        if is_silent && is_long && seen.times_out() {
+        if is_silent && is_long && seen.times_out() && !self.has_piles_at_calls(question) {
             // By then, the answer about the role being down is likely to be there.
             self.lock().jobs.push_back(Job::Silent(index, answer.into()));
         } else if answer.outcome == Outcome::Survived && self.may_leak(question, seen) {
@@ -336,6 +336,16 @@ impl Work<'_> {
         } else {
             self.answered(answer);
         }
+    }
+
+    /// Whether piles judge the timeout of each call to the subject of `question`. At a store, they only measure it.
+    fn has_piles_at_calls(&self, question: &Question) -> bool {
+        question.subject().is_some_and(|role| {
+            let mut piles = self.questions.iter().filter(|one| one.sort() == "pile");
+            piles.any(|pile| {
+                pile.roles.last().is_some_and(|to| to == role) && !pile.id.ends_with(&format!(">{role}"))
+            })
+        })
     }
 
     fn silent(&self, index: usize, answer: Answer) -> Result<()> {

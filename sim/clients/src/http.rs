@@ -81,6 +81,29 @@ pub(super) struct Answer {
     is_read: bool,
 }
 
+/// The header lines of `question` in the current session, and its body with the token that a form needs.
+pub(super) fn headers_and_body(
+    http: &Http,
+    endpoint: &Endpoint,
+    question: &str,
+    body: &str,
+) -> (Vec<String>, String) {
+    let mut lines = Vec::new();
+    if !http.names("host") {
+        lines.push(format!("host: {}:{}", endpoint.node, endpoint.port));
+    }
+    lines.extend(session::with(|session| session.headers(http)));
+    let body =
+        if kind(body) == FORM { session::with(|session| session.signed(body)) } else { body.to_owned() };
+    if !body.is_empty() || !question.starts_with("GET ") {
+        if !http.names("content-type") {
+            lines.push(format!("content-type: {}", kind(&body)));
+        }
+        lines.push(format!("content-length: {}", body.len()));
+    }
+    (lines, body)
+}
+
 impl Speak for Connection {
     async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
         let wire = Wire::connect(endpoint).await.map_err(Trouble::unavailable)?;
@@ -248,7 +271,7 @@ impl Connection {
     }
 
     /// Logs in, unless another client has since login number `last`.
-    async fn log_in(&mut self, last: u64) -> Result<(), Trouble> {
+    pub(super) async fn log_in(&mut self, last: u64) -> Result<(), Trouble> {
         let is_due = || session::with(|session| session.logins == last);
         if !is_due() {
             return Ok(());
@@ -371,24 +394,11 @@ impl Connection {
         // A fragment is for the client.
         let question = question.split('#').next().unwrap_or_default();
         let mut request = format!("{question} HTTP/1.1\r\n");
-        if !self.settings.names("host") {
-            request.push_str(&format!("host: {}:{}\r\n", self.endpoint.node, self.endpoint.port));
-        }
-        request.extend(
-            session::with(|session| session.headers(&self.settings)).into_iter().map(|line| line + "\r\n"),
-        );
-        let is_read = question.starts_with("GET ");
-        let signed = (kind(body) == FORM).then(|| session::with(|session| session.signed(body)));
-        let body = signed.as_deref().unwrap_or(body);
-        if !body.is_empty() || !is_read {
-            if !self.settings.names("content-type") {
-                request.extend(["content-type: ", kind(body), "\r\n"]);
-            }
-            request.extend(["content-length: ", &body.len().to_string(), "\r\n"]);
-        }
-        request.extend(["\r\n", body]);
+        let (lines, body) = headers_and_body(&self.settings, &self.endpoint, question, body);
+        request.extend(lines.into_iter().map(|line| line + "\r\n"));
+        request.extend(["\r\n", &body]);
         self.wire.send(request.into_bytes()).await.map_err(Trouble::unknown)?;
-        self.answer(is_read).await.map_err(Trouble::unknown)
+        self.answer(question.starts_with("GET ")).await.map_err(Trouble::unknown)
     }
 
     async fn answer(&mut self, is_read: bool) -> io::Result<Answer> {

@@ -46,7 +46,7 @@ mod wire;
 pub use agent::{attend, drained};
 pub use fit::check_settings;
 pub use lines::{fact, notice};
-pub use operations::client;
+pub use operations::{client, client_with};
 pub use settings::{PROTOCOL, SETTINGS};
 pub use staying::{is_revised, revision, stay};
 pub use web::{FAILING_PAGES, HOME_ANSWER, LANDING_PAGE, LOOPING_PAGES, NO_DESCRIPTION};

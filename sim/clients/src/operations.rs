@@ -45,6 +45,11 @@ thread_local! {
 /// Runs one client: each operation reads or writes a random key, publishes a message or is a transaction, at its time, on a
 /// connection of the pool.
 pub fn client(client: Client) -> Task {
+    client_with(client, None)
+}
+
+/// The same with another sender of poison, which the first client runs.
+pub fn client_with(client: Client, poison: Option<Task>) -> Task {
     Box::pin(async move {
         // Clients spread over the stores.
         let mut all = Settings::all(&client.deployment);
@@ -52,8 +57,9 @@ pub fn client(client: Client) -> Task {
             return;
         }
         let settings = all.swap_remove(client.index as usize % all.len());
-        let _poisoning = (client.index == 0)
-            .then(|| sim::task::spawn(poison::send(settings.clone(), client.deployment.clone())));
+        let released =
+            || -> Task { Box::pin(poison::released::send(settings.clone(), client.deployment.clone())) };
+        let _poisoning = (client.index == 0).then(|| sim::task::spawn(poison.unwrap_or_else(released)));
         if client.index == 0 && settings.protocol.is_broker() {
             messages::start_consumer(settings.clone());
         }

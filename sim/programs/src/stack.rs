@@ -275,11 +275,11 @@ impl<S: Stack> Stack for Hosting<S> {
         Box::pin(async move {
             life::all_ready(&client.deployment).await;
             let deployment = client.deployment.clone();
-            match deployment.prepared::<Preparation>().filter(|_| client.index == 0) {
-                Some(Preparation { plan, .. }) => {
-                    clients::stay(&deployment, plan, clients::client(client)).await
-                }
-                None => clients::client(client).await,
+            let prepared = deployment.prepared::<Preparation>().filter(|_| client.index == 0);
+            let work = clients::client_with(client, judge::poison::beside_clients(deployment.clone()));
+            match prepared {
+                Some(Preparation { plan, .. }) => clients::stay(&deployment, plan, work).await,
+                None => work.await,
             }
         })
     }

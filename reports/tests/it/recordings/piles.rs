@@ -164,3 +164,38 @@ fn the_load_has_the_reads_after_a_repeated_write_and_names_those_that_it_lacks()
     );
     run(&folder, &[], &arguments, 0, &[&words[..], &["502"]].concat());
 }
+
+#[test]
+fn the_load_has_the_reads_of_a_recording_without_writes() {
+    needs_programs!();
+    let folder = system(POOLS);
+    std::fs::write(folder.path().join("requests.hurl"), "GET http://localhost:8000/products\n").unwrap();
+    run(
+        &folder,
+        &[],
+        &[survive(&["down:db"]), vec!["--costs=none", "-v"]].concat(),
+        0,
+        &["survived (1)", "500"],
+    );
+}
+
+#[test]
+fn an_error_with_the_usual_status_is_no_work_without_the_callee() {
+    needs_programs!();
+    let folder = system(POOLS);
+    for (id, works) in [("GET /products:pile:web>db", false), (AT_CALL, true)] {
+        assert_eq!(ask(&folder, "masks", id, 0, &[])["dependencies"][0]["works-without"], works);
+    }
+}
+
+#[test]
+fn a_pool_that_serves_waiters_who_have_left_stays_stuck() {
+    needs_programs!();
+    ask(
+        &system(POOLS),
+        "lost-waiter",
+        AT_STORE,
+        1,
+        &["web stays stuck", "given up while they waited for db"],
+    );
+}

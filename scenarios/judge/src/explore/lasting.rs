@@ -271,21 +271,21 @@ impl Lab {
         all
     }
 
-    /// Adds those that restart no application. Piles follow the first poison, and leaks take turns with the others.
+    /// Adds those that restart no application. They follow the first poison, and their sorts take turns.
     fn add_brief(&self, all: &mut Vec<Listed>, mut examples: Vec<usize>) {
         examples.retain(|index| {
             let recorded = self.exchange(*index);
             recorded.request.method != crate::requests::RUN && recorded.label.timer.is_zero()
         });
-        let mut rest = all.split_off(all.len().min(1)).into_iter();
-        all.extend(self.listed_piles(&examples));
-        all.extend(self.listed_zeros(&examples));
-        for index in examples.iter().copied() {
-            all.push(self.brief(index, Kind::Leak, self.has_password(index)));
-            all.extend(rest.next());
-        }
-        all.extend(rest);
-        all.extend(examples.iter().map(|index| self.brief(*index, Kind::Encoding, false)));
+        let (rare, piles): (Vec<_>, Vec<_>) =
+            self.listed_piles(&examples).into_iter().partition(|pile| pile.experiment.is_rare);
+        let leaks = examples.iter().map(|index| self.brief(*index, Kind::Leak, self.has_password(*index)));
+        let encodings = examples.iter().map(|index| self.brief(*index, Kind::Encoding, false));
+        let zeros = Vec::from_iter(self.listed_zeros(&examples));
+        let sorts = [piles, leaks.collect(), encodings.collect(), zeros, all.split_off(all.len().min(1))];
+        let mut turns = Vec::from_iter(sorts.into_iter().flat_map(|sort| sort.into_iter().enumerate()));
+        turns.sort_by_key(|(turn, _)| *turn);
+        all.extend(turns.into_iter().map(|(_, listed)| listed).chain(rare));
     }
 
     fn brief(&self, exchange: usize, kind: Kind, is_rare: bool) -> Listed {

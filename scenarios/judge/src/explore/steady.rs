@@ -24,6 +24,8 @@ use std::time::Duration;
 pub(super) const RULES_HEADER: &str =
     "# What each request must lead to. Delete what isn't promised, and add what is.";
 
+/// The headers that say nothing about a user.
+const OF_ANY_CLIENT: [&str; 4] = ["host", "user-agent", "accept", "connection"];
 /// The most operations that a load writes by.
 const WRITES_MAX: usize = 6;
 /// The most states between the steps of a job that are looked at.
@@ -151,6 +153,26 @@ impl Lab {
             }
         }
         (last, reads)
+    }
+
+    /// See [`Study::pages`](crate::Study::pages).
+    pub(super) fn pages(&self) -> BTreeMap<String, String> {
+        let is_page = |(index, one): &(usize, &Exchange)| {
+            let request = &one.request;
+            let is_plain = |name: &str| OF_ANY_CLIENT.contains(&name) || requests::CARRIAGE.contains(&name);
+            one.is_read()
+                && request.method == "GET"
+                && self.sources(*index).is_empty()
+                && request.headers.iter().all(|(name, _)| is_plain(name))
+                && !crate::secrets::is_altered(&request.target, "")
+        };
+        let first = self
+            .operations
+            .exchanges
+            .iter()
+            .take_while(|one| requests::is_read(&one.request) && !self.has_old_plan());
+        let pages = first.enumerate().filter(is_page);
+        pages.map(|(_, one)| (requests::kind(&one.request), one.request.target.clone())).collect()
     }
 
     /// A sentence about the recorded reads that `steady` doesn't send.

@@ -64,6 +64,7 @@ impl Lab {
         let mut lost = self.unrepeatable(0..self.operations.all.len()).await;
         let steady = self.steady().await;
         overview.notes.extend(self.note_of_dropped_reads(&steady));
+        overview.pages = self.pages();
         // These come last, since sessions may end in their restarts and waits.
         for operation in &self.operations.all {
             self.regain_calls(operation).await;

@@ -26,11 +26,25 @@ pub(crate) struct Front {
 
 impl Front {
     pub(crate) fn new(deployment: &Deployment) -> Self {
-        Self {
-            addresses: clients::query::targets(deployment),
-            pinned: RefCell::default(),
-            turn: Cell::new(0),
-        }
+        Self::at(clients::query::targets(deployment))
+    }
+
+    pub(crate) fn at(addresses: Vec<Address>) -> Self {
+        Self { addresses, pinned: RefCell::default(), turn: Cell::new(0) }
+    }
+
+    fn next(&self) -> Address {
+        let next = || self.addresses[self.turn.replace(self.turn.get() + 1) % self.addresses.len()].clone();
+        self.pinned.borrow().clone().unwrap_or_else(next)
+    }
+
+    /// Sends `request`, and hangs up at the first bytes of its answer, or else after `patience`.
+    pub(crate) async fn abort(&self, request: &HttpRequest, patience: Duration) -> io::Result<()> {
+        let (node, port) = self.next();
+        let mut stream = TcpStream::connect(&node, port).await?;
+        stream.send(bytes(request, self.addresses[0].1).into()).await?;
+        drop(timeout(patience, stream.receive()).await);
+        Ok(())
     }
 
     /// The answer of the next address, and its bytes.
@@ -43,8 +57,7 @@ impl Front {
         request: &HttpRequest,
         within: Duration,
     ) -> io::Result<(HttpResponse, Vec<u8>)> {
-        let next = || self.addresses[self.turn.replace(self.turn.get() + 1) % self.addresses.len()].clone();
-        let (node, port) = self.pinned.borrow().clone().unwrap_or_else(next);
+        let (node, port) = self.next();
         let length = sim::text::length(u64::try_from(within.as_nanos()).unwrap_or(u64::MAX));
         let late = |_| io::Error::new(io::ErrorKind::TimedOut, format!("no answer within {length}"));
         timeout(within, exchange(&node, port, bytes(request, self.addresses[0].1))).await.map_err(late)?

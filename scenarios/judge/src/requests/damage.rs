@@ -3,7 +3,6 @@
 use super::multipart;
 use super::vary::{self, Place};
 use crate::secrets;
-use clients::poison::{ESCAPES, with_path_suffix};
 use decode::HttpRequest;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -19,6 +18,19 @@ const LINES_MAX: usize = 8;
 const ITEMS_MAX: usize = 3;
 /// The most fields of a request whose encoding is damaged. One decoder reads them all.
 const ENCODED_MAX: usize = 3;
+/// The most fields whose values are damaged under load.
+const SAMPLED_MAX: usize = 6;
+/// What a decoder of URLs may fail at, each with its flaw in words.
+const ESCAPES: [(&str, &str); 3] =
+    [("has a broken escape", "%E0%A"), ("has invalid UTF-8", "%C0%AF%FF"), ("has a null byte", "%00")];
+/// Browsers add these to a read, so servers parse them although a smoke test has none.
+const OF_BROWSERS: [(&str, &str); 5] = [
+    ("cookie", "a="),
+    ("accept-language", ""),
+    ("referer", ""),
+    ("if-modified-since", ""),
+    ("range", "bytes="),
+];
 /// Stands in for raw bytes while a request is encoded.
 const PLACEHOLDER: &str = "hogwashraw";
 /// No parser of a header takes it: not as a number, a host, a list, an escape or Base64.
@@ -39,6 +51,8 @@ pub(crate) enum Field {
     Body,
     /// The end of the path, whatever its route.
     Path,
+    /// The path with its query.
+    Target,
     Header(String),
 }
 
@@ -233,7 +247,8 @@ pub(crate) fn of_encoding(request: &HttpRequest, name: &str) -> Vec<Vec<Poison>>
         };
         Some((field, value.as_str().filter(|text| vary::is_text(text)).map(str::to_owned), flaws))
     };
-    let mut all = vec![(Field::Path, None, escapes.clone())];
+    let shapes = vec![set("is too long", "x".repeat(LENGTHS[0])), set("has a further segment", "/x")];
+    let mut all = vec![(Field::Path, None, [escapes.clone(), shapes].concat())];
     all.extend(fields(request, name).into_iter().filter_map(of_field).take(ENCODED_MAX));
     for (name, value) in request.headers.iter().filter(|(name, _)| !super::CARRIAGE.contains(&name.as_str()))
     {
@@ -247,11 +262,33 @@ pub(crate) fn of_encoding(request: &HttpRequest, name: &str) -> Vec<Vec<Poison>>
         let absent = if name == "host" { set("is empty", "") } else { ("is missing", Edit::Remove) };
         all.push((Field::Header(name.clone()), None, vec![set("is malformed", malformed), absent]));
     }
+    if request.method == "GET" {
+        all.push((Field::Target, None, vec![set("is two slashes", "//")]));
+        for (name, start) in OF_BROWSERS.into_iter().filter(|(name, _)| request.header(name).is_none()) {
+            all.push((
+                Field::Header(name.to_owned()),
+                None,
+                vec![set("is malformed", format!("{start}{MALFORMED}"))],
+            ));
+        }
+        let ranges = vec![set("is reversed", "bytes=9-1"), set("is beyond the end", "bytes=9999999999-")];
+        all.push((Field::Header("range".to_owned()), None, ranges));
+    }
     let poisons = |(field, usual, flaws): (Field, Option<String>, Vec<Flaw>)| {
         let poison = |flaw| Poison { field: field.clone(), usual: usual.clone(), flaw, dropped: Vec::new() };
         flaws.into_iter().map(poison).collect()
     };
     all.into_iter().map(poisons).collect()
+}
+
+/// `request` with all kinds of damage, but only in its first fields. A broken body comes first, since a server parses that first.
+pub(crate) fn sample(request: &HttpRequest) -> Vec<HttpRequest> {
+    let mut fields = all(request, "");
+    fields.sort_by_key(|field| !field.iter().any(|one| matches!(one.field, Field::Body | Field::Segment(_))));
+    fields.truncate(SAMPLED_MAX);
+    let mut poisons = [fields, of_encoding(request, "")].concat().concat();
+    poisons.sort_by_key(|one| one.field != Field::Body || one.flaw.1 == Edit::Set("".into()));
+    poisons.iter().map(|poison| poison.apply(request)).collect()
 }
 
 impl Edit {
@@ -299,7 +336,8 @@ impl Edit {
         let mut new = request.clone();
         match (field, multipart::parts(request)) {
             _ if *self == Self::Keep => {}
-            (Field::Path, _) => new.target = with_path_suffix(&request.target, &self.text("")?),
+            (Field::Path, _) => new.target.insert_str(super::path(request).len(), &self.text("")?),
+            (Field::Target, _) => new.target = self.text("")?,
             (Field::Header(name), _) => {
                 new.headers.retain(|(own, _)| own != name);
                 new.headers.extend(self.text("").map(|value| (name.clone(), value)));
@@ -395,7 +433,7 @@ impl Poison {
             Field::Json(pointer) => pointer[1..].replace('/', "."),
             Field::FileName(_) => "file name".to_owned(),
             Field::Body => "body".to_owned(),
-            Field::Path => "path".to_owned(),
+            Field::Path | Field::Target => "path".to_owned(),
             Field::Header(name) => format!("header {name}"),
         };
         format!("{field} {}", self.flaw.0)

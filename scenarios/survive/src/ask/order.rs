@@ -14,11 +14,14 @@ const STRETCHES: (usize, usize) = (12, usize::MAX / 2);
 const AIMED_MAX: usize = 12;
 /// Other experiments get at least and at most this many times the work of those with an aftermath, while there are both.
 const LASTING_SHARE: (u64, u64) = (2, 9);
+/// The most work, in about system calls, of the piles and leaks that come before the other experiments.
+const EARLY_COST_MAX: u64 = 600_000;
 /// The place of the last run.
 const END: usize = 1 << 16;
 
-/// The runs for the questions with the indexes `open`. Shared causes come first: the team's bad configurations, a power loss and
-/// poison. Experiments follow, which find most. Questions with a run of their own are spread among the others, so that no long run
+/// The runs for the questions with the indexes `open`. Shared causes come first: the team's bad configurations, probes that ask
+/// a store, a power loss, piles, leaks and poison.
+/// Experiments follow, which find most. Questions with a run of their own are spread among the others, so that no long run
 /// keeps one core busy at the end.
 ///
 /// If the call `is_brief` or continues another, one run of experiments goes ahead. A long poison could else take all of each call.
@@ -33,7 +36,11 @@ pub(super) fn jobs(questions: &[Question], mut open: Vec<usize>, is_brief: bool)
             Question { company: Company::Lasting, .. } => &mut lasting,
             Question { company: Company::Alone, .. } => &mut starts,
             Question { kind: Kind::Aimed, .. } => &mut aimed,
-            Question { kind: Kind::BadConfig | Kind::RotatedPassword, is_rare: false, .. } => &mut pushes,
+            Question {
+                kind: Kind::BadConfig | Kind::RotatedPassword | Kind::SlowDependency,
+                is_rare: false,
+                ..
+            } => &mut pushes,
             Question { is_last: true, .. } => &mut alone,
             _ => &mut shared,
         };
@@ -47,6 +54,7 @@ pub(super) fn jobs(questions: &[Question], mut open: Vec<usize>, is_brief: bool)
         placed.extend((first..).zip(sort).map(|(place, job)| (place * END / places, job)));
     }
     placed.sort_by_key(|(place, _)| *place);
+    let early = take_early(questions, &mut lasting);
     let mut lasting = Vec::from_iter(growing(&lasting, LASTING));
     for (number, index) in (1..).zip(starts) {
         // A costly one waits until the others have had as much.
@@ -57,7 +65,21 @@ pub(super) fn jobs(questions: &[Question], mut open: Vec<usize>, is_brief: bool)
     let ahead = if is_brief || is_continued { passing.next().map(Job::Aimed) } else { None };
     let experiments = in_turns(questions, passing.collect(), lasting).into_iter().map(Job::Aimed);
     let rest = placed.into_iter().map(|(_, job)| job);
-    pushes.into_iter().chain(ahead).chain(power).chain(experiments).chain(rest).collect()
+    pushes.into_iter().chain(ahead).chain(power).chain(early).chain(experiments).chain(rest).collect()
+}
+
+/// Takes the first piles, leaks and damaged encodings out of `lasting`. They restart nothing, so they answer soon.
+fn take_early(questions: &[Question], lasting: &mut Vec<usize>) -> Vec<Job> {
+    let mut spent = 0;
+    let is_early = |index: &mut usize| {
+        let question = &questions[*index];
+        let is_quick =
+            matches!(question.sort(), "pile" | "leak") || question.id.ends_with(":poison:encoding");
+        spent += if is_quick { question.cost } else { 0 };
+        is_quick && spent <= EARLY_COST_MAX
+    };
+    let early = Vec::from_iter(lasting.extract_if(.., is_early).take(AIMED_MAX));
+    growing(&early, SHARED).map(Job::Aimed).collect()
 }
 
 /// The runs of a rehearsal: stages that begin alike share one, unless that leaves some of the `jobs` idle.
@@ -179,6 +201,18 @@ mod tests {
         };
         let all = jobs(&Vec::from_iter((0..1203).map(question)), (0..1203).collect(), false);
         assert_eq!(Vec::from_iter((0..all.len()).filter(|at| all[*at].first() >= 1200)), [0, 28]);
+    }
+
+    #[test]
+    fn piles_come_before_races_as_far_as_they_are_cheap() {
+        let question = |index| Question {
+            id: if index < 2 { "at-once" } else { "pile" }.to_owned(),
+            company: if index < 1 { Company::Passing } else { Company::Lasting },
+            cost: EARLY_COST_MAX / 2,
+            ..Question::new(Kind::Aimed, &[], String::new())
+        };
+        let all = jobs(&Vec::from_iter((0..5).map(question)), (0..5).collect(), false);
+        assert_eq!(Vec::from_iter(all.iter().map(Job::first)), [2, 1, 0, 4]);
     }
 
     #[test]

@@ -28,7 +28,9 @@ pub(super) fn all(layout: &Layout<'_>) -> Vec<Question> {
                 .combining(each(Kind::Crash)),
         );
     }
-    if matches!(setting(plan, "workload.client"), "http" | "web") {
+    // Experiments send the poison of a recording, but not the team's own.
+    let is_given = crate::stores::has_app_users(plan) && !setting(plan, "workload.poison").is_empty();
+    if is_given || matches!(setting(plan, "workload.client"), "http" | "web") {
         let question = ask(Kind::Poison, "poisonous requests reach all instances").lasting(5);
         all.push(question.set("workload.poison-at".to_owned(), Setting::Start));
     }

@@ -246,11 +246,32 @@ impl System<'_> {
         })
     }
 
+    /// Adds the recorded pages to those that clients have found.
+    pub(super) fn visit_recorded_pages(&mut self) {
+        let last = self.studied.last.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, Learning::Done(study))) = &*last
+            && let Some(pages) =
+                self.plan.settings.get_mut("workload.pages").filter(|pages| !pages.is_empty())
+        {
+            for target in study.pages.values() {
+                if pages.split_whitespace().all(|page| page != target) {
+                    pages.extend([" ", target]);
+                }
+            }
+        }
+    }
+
     /// A sentence about the recorded reads that the load lacks, if it only visits pages.
     pub(super) fn note_of_unvisited(&self, study: &Study) -> Option<String> {
         let pages = Vec::from_iter(setting(&self.plan, "workload.pages").split_whitespace());
         let is_visited = |read: &&str| read.strip_prefix("GET ").is_some_and(|path| pages.contains(&path));
-        let others = Vec::from_iter(study.reads().filter(|read| !is_visited(read))).join(", ");
+        let others = Vec::from_iter(
+            study
+                .private_reads()
+                .chain(study.pages.keys().map(String::as_str).filter(|_| pages.is_empty()))
+                .filter(|read| !is_visited(read)),
+        )
+        .join(", ");
         (!stores::has_app_users(&self.plan) && !others.is_empty()).then(|| {
             format!("the steady load visits pages, and lacks {others}: `--set {CLIENT}=app` sends the recorded reads")
         })
@@ -261,7 +282,9 @@ impl System<'_> {
     pub(super) fn adopt_users(&mut self, study: &Study) -> bool {
         let plan = &mut self.plan;
         let has_probes = stores::stores(plan).iter().any(|store| store.is_probe);
-        let tests_more = study.is_home_refused || study.has_repeatable_requests() && !has_probes;
+        let has_more = study.has_repeatable_requests()
+            || judge::has_recording(plan) && study.private_reads().next().is_some();
+        let tests_more = study.is_home_refused || has_more && !has_probes;
         if !judge::has_load(plan) && !stores::has_app_users(plan) && !tests_more {
             return false;
         }

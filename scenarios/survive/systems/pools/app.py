@@ -47,6 +47,11 @@ class Postgres:
 
 @contextmanager
 def transaction() -> Iterator[Postgres]:
+    if BUG == "lost-waiter":
+        if not slots.acquire(timeout=20):
+            threading.Thread(target=slots.acquire).start()
+            raise OSError("the pool times out, but keeps its waiter")
+        slots.release()
     with slots:
         db = idle.pop() if idle else Postgres()
         db.rows("BEGIN")
@@ -149,10 +154,16 @@ class Handler(BaseHTTPRequestHandler):
                 status = 500
             if not self.leaks(status):
                 admitted.release()
+        body = b""
+        if BUG == "masks":
+            body = b'{"result": false}' if status == 500 else b'{"result": [{"name": "tea"}]}'
+            status = 200 if status == 500 else status
         self.send_response_only(status)
-        self.send_header("content-length", "0")
+        self.send_header("content-length", str(len(body)))
         self.send_header("etag", '"1"')
         self.end_headers()
+        if body:
+            self.wfile.write(body)
         if BUG == "recycles" and next(served) == 30:
             os._exit(0)
 

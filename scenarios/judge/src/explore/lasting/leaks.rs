@@ -36,6 +36,10 @@ const REPEATS_MAX: usize = 1100;
 const THREADS_MAX: usize = 120;
 /// The most damaged requests that are tried for further refusals and errors.
 const DAMAGED_MAX: usize = 12;
+/// The connections that break at least: more than a usual pool has places, which no count shows.
+const BREAKS: usize = 24;
+/// An answer of more bytes takes several writes.
+const DOWNLOAD: usize = 1 << 16;
 /// The time in which a server notices that its user has hung up.
 const NOTICE: Duration = Duration::from_millis(100);
 
@@ -53,8 +57,10 @@ enum Way<'a> {
     Damaged(Poison),
     /// Its user hangs up during the step with this index.
     Abandoned(usize),
-    /// The connection of that step breaks, within a transaction.
-    Broken(usize),
+    /// Its user hangs up once the answer begins, or after this time.
+    Aborted(Duration),
+    /// The connection of that step breaks, and whether that is within a transaction.
+    Broken(usize, bool),
 }
 
 impl Way<'_> {
@@ -67,14 +73,15 @@ impl Way<'_> {
             Self::CallFails(step, Refusal::Status) => format!("get 503 from {}", step.callee()),
             Self::CallFails(step, Refusal::Reset) => format!("lose their connection to {}", step.callee()),
             Self::Damaged(poison) => format!("get {answer} since their {}", poison.words()),
-            Self::Abandoned(_) => "their users give up".to_owned(),
-            Self::Broken(_) => "lose their connection within a transaction".to_owned(),
+            Self::Abandoned(_) | Self::Aborted(_) => "their users give up".to_owned(),
+            Self::Broken(_, true) => "lose their connection within a transaction".to_owned(),
+            Self::Broken(_, false) => "lose their connection to the database".to_owned(),
         }
     }
 
     /// Whether an ordinary request meets a fault.
     fn has_fault(&self) -> bool {
-        matches!(self, Self::CallFails(..) | Self::Abandoned(_) | Self::Broken(_))
+        matches!(self, Self::CallFails(..) | Self::Abandoned(_) | Self::Aborted(_) | Self::Broken(..))
     }
 }
 
@@ -132,8 +139,8 @@ impl<'a> Search<'a> {
         let why = format!("the repeats end early, since {}", found.harm.sentence);
         match way {
             // A program may end at a broken connection, which frees what it holds. That is the last way.
-            Way::Broken(_) => self.report.comparison.story.push(why),
-            Way::Abandoned(_) => {
+            Way::Broken(..) => self.report.comparison.story.push(why),
+            Way::Abandoned(_) | Way::Aborted(_) => {
                 found.harm.sentence += " once a user hangs up before the answer";
                 self.report.add(found);
             }
@@ -159,14 +166,20 @@ impl<'a> Search<'a> {
         let commit = recorded.path.iter().rposition(|step| step.is_commit() && step.kind == StepKind::Sql);
         let within = commit
             .and_then(|end| recorded.path[..end].iter().rposition(|step| step.is_sql && is_awaited(step)));
-        all.extend(within.or(recorded.path.iter().rposition(is_awaited)).map(Way::Abandoned));
+        let awaited = within.or(recorded.path.iter().rposition(is_awaited));
+        all.push(awaited.map_or(Way::Aborted(Duration::ZERO), Way::Abandoned));
+        all.extend((recorded.response.body.len() > DOWNLOAD).then_some(Way::Aborted(lab.terms.within)));
         for step in lab.calls_of(ordinary.exchange).into_iter().map(|at| &recorded.path[at]) {
             if !lab.is_to_store(step) {
                 all.extend(step.is_http().then_some(Way::CallFails(step, Refusal::Status)));
                 all.push(Way::CallFails(step, Refusal::Reset));
             }
         }
-        all.extend(within.map(Way::Broken));
+        let write = recorded
+            .path
+            .iter()
+            .position(|step| step.kind == StepKind::Sql && step.is_lasting && !step.is_background);
+        all.extend(within.or(write).map(|at| Way::Broken(at, within.is_some())));
         all
     }
 
@@ -201,7 +214,9 @@ impl<'a> Search<'a> {
             subject.reset().await;
         }
         let request = match way {
-            Way::Success | Way::CallFails(..) | Way::Abandoned(_) | Way::Broken(_) => ordinary.request(),
+            Way::Success | Way::CallFails(..) | Way::Abandoned(_) | Way::Aborted(_) | Way::Broken(..) => {
+                ordinary.request()
+            }
             Way::Same(request) | Way::Recorded(Exchange { request, .. }) => request.clone(),
             Way::Damaged(poison) => poison.apply(&ordinary.request()),
         };
@@ -210,7 +225,15 @@ impl<'a> Search<'a> {
             Way::CallFails(step, how) => {
                 lab.refusing(step, *how, watch.during(subject.perform(request))).await.0?
             }
-            Way::Abandoned(at) | Way::Broken(at) => watch.during(self.interrupted(request, *at, way)).await?,
+            Way::Abandoned(at) | Way::Broken(at, _) => {
+                watch.during(self.interrupted(request, *at, way)).await?
+            }
+            Way::Aborted(patience) => {
+                drop(watch.during(lab.application.front.abort(&request, *patience)).await?);
+                watch.during(sleep(NOTICE)).await?;
+                ordinary.settle(ordinary.exchange).await?;
+                Performed::default()
+            }
             _ => watch.during(subject.perform(request)).await?,
         };
         if performed.status() == Some(429) { Err(Skip::RateLimited.into()) } else { Ok(performed) }
@@ -256,8 +279,8 @@ impl<'a> Search<'a> {
             self.known.insert((first.status(), first.path.iter().map(|step| step.key.clone()).collect()));
         let is_wanted = match way {
             // Other experiments find a program that never reconnects.
-            Way::Broken(_) => self.reconnects().await,
-            Way::CallFails(..) | Way::Abandoned(_) => true,
+            Way::Broken(..) => self.reconnects().await,
+            Way::CallFails(..) | Way::Abandoned(_) | Way::Aborted(_) => true,
             Way::Damaged(_) => is_new && !subject.is_served(&first),
             _ => is_new,
         };
@@ -305,7 +328,8 @@ impl<'a> Search<'a> {
         let mut before = start.clone();
         let mut peak = self.counts();
         let mut odd = None;
-        while first.response.is_some() || matches!(way, Way::Abandoned(_) | Way::Broken(_)) {
+        while first.response.is_some() || matches!(way, Way::Abandoned(_) | Way::Aborted(_) | Way::Broken(..))
+        {
             let performed = self.send(way).await?;
             if performed.is_error() && performed.status() != first.status() || !self.subject.is_whole() {
                 odd = Some(performed);
@@ -317,6 +341,7 @@ impl<'a> Search<'a> {
             }
             if requests % ROUND == 0 {
                 let most = match rise(&before, &peak, ROUND) {
+                    None if matches!(way, Way::Broken(..)) => BREAKS,
                     None => 2 * ROUND,
                     Some(((_, what), _))
                         if matches!(Gauge::of(&what), Some(Gauge::Threads | Gauge::Processes)) =>

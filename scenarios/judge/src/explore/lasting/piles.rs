@@ -4,6 +4,7 @@
 
 mod budget;
 mod crowd;
+mod endings;
 mod single;
 
 use super::subject::Subject;
@@ -179,6 +180,7 @@ impl Pile<'_> {
         if self.pile_up().await? && !self.step.is_background {
             self.lab.application.front.pinned.take();
             self.single_requests().await;
+            self.other_endings().await;
         }
         Ok(())
     }

@@ -138,6 +138,13 @@ impl<'a> Stall<'a> {
         self.application.clear_breakpoint();
     }
 
+    /// Breaks the connections of the held ones.
+    pub(super) fn fail(mut self) {
+        self.lift();
+        self.calls.drain(..).for_each(|call| tap::reset(call.held.stream));
+        self.release();
+    }
+
     /// Lets the held ones pass too.
     pub(super) fn release(mut self) {
         self.lift();

@@ -167,8 +167,15 @@ impl<'a> Lister<'a> {
             }
             if step.is_sql && !step.is_background && self.is_first(&broken) {
                 let question = format!("the connection of {from} to {to} has broken in many requests");
-                self.add(Kind::After(Prelude::Broken(at)), 6, &broken, &question).roles =
-                    vec![from.clone(), to.clone()];
+                // The search for leaks breaks the connections of each operation without a password.
+                let is_replaced = !self.lab.has_old_plan() && requests::secrets(&exchange.request).is_empty();
+                self.add(
+                    Kind::After(Prelude::Broken(at)),
+                    if is_replaced { RARE } else { 6 },
+                    &broken,
+                    &question,
+                )
+                .roles = vec![from.clone(), to.clone()];
             }
             if !step.is_background && self.is_first("late-stores") {
                 let kind = Kind::After(Prelude::LateStore(from.clone(), to.clone()));

@@ -24,7 +24,7 @@ const PILE_MAX: usize = 256;
 const WITH_PASSWORD_MAX: usize = 12;
 const LOOK: Duration = Duration::from_millis(20);
 /// No more calls arrive if none has for this long.
-const ARRIVAL: Duration = Duration::from_millis(250);
+pub(super) const ARRIVAL: Duration = Duration::from_millis(250);
 /// The new requests that try to get past a pile that stands still, and how often they do.
 const NEWCOMERS: usize = 4;
 const WAVES_MAX: usize = 3;
@@ -268,7 +268,7 @@ impl<'a> Pile<'a> {
     }
 
     /// Waits for all answers. If they stop coming, and new requests wait too, returns the number of old ones that are open.
-    async fn stuck(&self, crowd: &mut Crowd<'_>) -> Option<usize> {
+    pub(super) async fn stuck(&self, crowd: &mut Crowd<'_>) -> Option<usize> {
         let piled = crowd.sent();
         let mut last_wave = now();
         let mut work = Work::begin(self.subject.ordinary.watch.nodes.clone());

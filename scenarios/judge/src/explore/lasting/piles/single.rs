@@ -3,6 +3,8 @@
 use super::{Pile, STUCK, listed, milliseconds};
 use crate::clock::now;
 use crate::explore::lasting::stall::{Crowd, Refusal, Stall, TRIES_MAX};
+use crate::explore::lasting::subject::Performed;
+use crate::requests;
 use invariants::effects::Damage;
 use sim::control;
 use sim::history::NodeIndex;
@@ -56,7 +58,7 @@ impl Pile<'_> {
             return;
         }
         self.row.tries = Some(tries);
-        self.row.works_without = Some(subject.is_served(&performed) && tries < TRIES_MAX);
+        self.row.works_without = Some(self.has_worked(&performed) && tries < TRIES_MAX);
         self.row.fail_with_it = self.names(&self.failing_bystanders(STUCK).await);
         subject.tell("user", format!("gets {} for one {}", performed.words(), subject.name));
         if !self.row.fail_with_it.is_empty() {
@@ -70,6 +72,36 @@ impl Pile<'_> {
                 format!("one request causes {tries} calls {} to {callee}, through all layers", step.words);
             self.note(Damage::RetryStorm, sentence, 0);
         }
+    }
+
+    /// Whether a request has done its work without the callee. Many servers send an error with their usual status.
+    fn has_worked(&self, performed: &Performed) -> bool {
+        let Self { lab, subject, step, .. } = *self;
+        let recorded = subject.recorded;
+        let Some(response) = performed.response.clone() else { return false };
+        let answer = requests::answer(Some(&requests::unmasked_read(&recorded.response, response)));
+        let mut usual = requests::answer(Some(&recorded.response));
+        if subject.is_served(&subject.repeated) {
+            let again = requests::answer(subject.repeated.response.as_ref());
+            usual.wording = &usual.wording & &again.wording;
+            usual.shape.retain(|part| again.shape.contains(part));
+        }
+        let is_sent_away =
+            recorded.response.status >= 300 && usual.shape.iter().any(|part| !answer.shape.contains(part));
+        if answer.status != usual.status || is_sent_away {
+            return false;
+        }
+        let kept = usual.wording.intersection(&answer.wording).count();
+        if !lab.is_to_store(step) {
+            // A fallback may lack all that the service gives.
+            return kept > 0 || usual.wording.is_empty() || answer.wording.is_empty();
+        }
+        let mut writes = recorded.path.iter().filter(|own| own.is_lasting && !own.is_background).peekable();
+        let is_unwritten = !requests::is_read(&recorded.request)
+            && !recorded.entries.is_empty()
+            && writes.peek().is_some()
+            && writes.all(|own| own.to == step.to);
+        !is_unwritten && (usual.wording.is_empty() || 2 * kept > usual.wording.len())
     }
 
     fn processes(&self) -> BTreeSet<(NodeIndex, i32)> {
