@@ -1,9 +1,12 @@
 //! Where repositories keep things: compose files, API descriptions, documents, and what says how they are deployed.
 
 use crate::compose::USUAL;
+use crate::dockerfile::image_name;
 use crate::files::{WORKING_TREE, folder_of, matching, read_text};
 use crate::model::Keys;
 use crate::service::Service;
+use serde::Deserialize;
+use serde_json::Value;
 use std::path::{Path, PathBuf};
 
 /// Folders whose files describe another system than the project's own.
@@ -45,9 +48,13 @@ pub(crate) fn is_code(path: &Path) -> bool {
 /// Whether `path`, from the root of its repository, is for readers or for the forge, and no program is built of it.
 pub(crate) fn is_document(path: &Path) -> bool {
     let top = path.iter().next().unwrap_or_default().to_string_lossy();
+    top.starts_with(".git") || DOCUMENT_FOLDERS.contains(&&*top) && !is_code(path) || is_prose(path)
+}
+
+/// Whether its name alone makes `path` a document.
+pub(crate) fn is_prose(path: &Path) -> bool {
     let stem = path.file_stem().unwrap_or_default();
     match path.extension().and_then(|end| end.to_str()) {
-        _ if top.starts_with(".git") || DOCUMENT_FOLDERS.contains(&&*top) && !is_code(path) => true,
         Some("md" | "rst" | "adoc") => true,
         None | Some("txt") => DOCUMENTS.split(' ').any(|name| stem.eq_ignore_ascii_case(name)),
         Some(_) => false,
@@ -128,7 +135,31 @@ pub(crate) fn description_below(folder: &Path) -> Option<PathBuf> {
     best(files, |file| file.iter().count())
 }
 
-/// Makes the rollout a rolling one if the project of `compose_file` declares a release phase, and `workload` says nothing.
+/// The manifest below `root` with a rolling Deployment of an image that has the name of that folder, or of a service that is built.
+fn rolling_manifest(root: &Path, services: &[Service]) -> Option<PathBuf> {
+    let built = services.iter().filter(|service| service.recipe.is_some() && service.known().is_none());
+    let names =
+        Vec::from_iter(built.flat_map(|service| {
+            [name(root), service.name.clone(), format!("{}-{}", name(root), service.name)]
+        }));
+    let rolls = |object: Value| {
+        let containers = object["spec"]["template"]["spec"]["containers"].as_array().into_iter().flatten();
+        let mut images = containers.filter_map(|container| container["image"].as_str());
+        object["kind"] == "Deployment"
+            && object["spec"]["strategy"]["type"] != "Recreate"
+            && images.any(|image| names.iter().any(|own| own == image_name(image)))
+    };
+    let file = data_files(root, 0).into_iter().find(|file| {
+        let text = read_text(file).unwrap_or_default();
+        text.contains("apps/v1")
+            && yaml_serde::Deserializer::from_str(&text)
+                .map_while(|yaml| Value::deserialize(yaml).ok())
+                .any(rolls)
+    })?;
+    Some(file.strip_prefix(root).ok()?.to_owned())
+}
+
+/// Makes the rollout a rolling one if the project of `compose_file` declares a release phase or a Deployment, and `workload` says nothing.
 pub(crate) fn add_rollout(
     workload: &mut Keys,
     compose_file: &Path,
@@ -146,8 +177,19 @@ pub(crate) fn add_rollout(
                 .is_ok_and(|text| text.lines().any(|line| line.trim_start().starts_with(key)))
         })
     });
-    if let Some((file, key)) = found.filter(|_| workload.iter().all(|(key, _)| key != "rollout")) {
-        notes.push(format!("`{file}` has `{key}`, so old code serves during the migration, unless you say `rollout: downtime`"));
+    let found = found.map(|(file, key)| format!("`{file}` has `{key}`")).or_else(|| {
+        // Manifests of other projects may be further up.
+        let file = rolling_manifest(&folder, services)?;
+        notes.push(format!(
+            "manifests such as `{}` aren't applied: to rehearse them, name their folder as the system",
+            file.display()
+        ));
+        Some(format!("`{}` has a rolling Deployment", file.display()))
+    });
+    if let Some(why) = found.filter(|_| workload.iter().all(|(key, _)| key != "rollout")) {
+        notes.push(format!(
+            "{why}, so old code serves during the migration, unless you say `rollout: downtime`"
+        ));
         workload.push(("rollout".to_owned(), "\"rolling\"".to_owned()));
     }
 }

@@ -282,7 +282,8 @@ fn add_migration(services: &mut Vec<Service>, is_change: bool, notes: &mut Vec<S
         .filter(is_database)
         .map(|service| (service.name.clone(), Condition::Started))
         .collect();
-    if services.iter().any(migrates) {
+    // The scripts in a database's image speak of its own upgrades.
+    if services.iter().any(|service| !(is_change && service.runs_server()) && migrates(service)) {
         return;
     }
     let of = |(index, service): (usize, &Service)| {
@@ -293,14 +294,16 @@ fn add_migration(services: &mut Vec<Service>, is_change: bool, notes: &mut Vec<S
         let is_own = service.known().is_none() && (service.pin.is_none() || service.recipe.is_some());
         let found = MIGRATIONS.iter().find(|(file, _)| is_own && has(file));
         // The team's script has the options that its tool needs.
-        let script = (is_own && is_change).then(|| migration_script(service)).flatten();
+        let script = (is_own && is_change)
+            .then(|| migration_script(service).or_else(|| flask_script(service)))
+            .flatten();
         Some((index, script.or(found.map(|(_, command)| (*command).to_owned()))?))
     };
     let Some((index, command)) = services.iter().enumerate().find_map(of) else { return };
     let service = &mut services[index];
     notes.push(format!("no service runs the migrations of {}, so `{command}` runs before it", service.name));
     notes.extend(is_change.then(|| {
-        "that command is a guess, and counts only if it works with the old version; `-f FILE` can add your own job".to_owned()
+        "that command is a guess, and counts only if it works with the old version on an empty database; `-f FILE` can add your own job".to_owned()
     }));
     let script = format!("{command}{}", judge::change::AFTER_GUESS);
     if databases.is_empty() || uses_sqlite(service) {
@@ -361,6 +364,15 @@ fn migration_script(service: &Service) -> Option<String> {
     let (name, _) =
         manifest["scripts"].as_object()?.iter().filter(applies).min_by_key(|(name, _)| name.len())?;
     Some(format!("npm run {name}"))
+}
+
+/// The command for a Flask project that has its own `manage.py`, and no application where `flask` looks for one.
+fn flask_script(service: &Service) -> Option<String> {
+    let has = |file: &str| service.find(file).is_some();
+    let has_application = service.environment.contains_key("FLASK_APP")
+        || [".flaskenv", "wsgi.py", "app.py", "app/__init__.py"].into_iter().any(has);
+    (has("migrations/alembic.ini") && has("manage.py") && !has_application)
+        .then(|| "python manage.py db upgrade".to_owned())
 }
 
 /// Whether Django's settings name no other database than SQLite.

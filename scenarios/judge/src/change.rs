@@ -15,6 +15,7 @@ mod commands;
 mod dump;
 mod examiner;
 mod finding;
+mod first;
 mod load;
 mod locks;
 mod migrations;

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 
 /// The name of the law that all findings of a rehearsal have.
 pub const LAW: &str = "change";
-const UNCOMPARED: &str = "the rehearsal has ended before its answers and rows were compared";
+pub(crate) const UNCOMPARED: &str = "the rehearsal has ended before its answers and rows were compared";
 
 /// What a rehearsal shows.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -43,6 +43,8 @@ pub struct Rehearsal {
     /// By question, the stored run that shows its failure.
     runs: BTreeMap<String, String>,
     pub(crate) outline: Option<Outline>,
+    /// Whether the rollout has ended well before any recording.
+    pub has_started: bool,
     /// The limit that has ended it.
     limit: Option<scenarios::sandbox::Cut>,
     pub(crate) answers: Vec<change::Answer>,
@@ -59,6 +61,7 @@ impl Rehearsal {
             News::Unusable(why) => self.unusable = Some(why),
             News::Warning(text) if self.warnings.contains(&text) => {}
             News::Warning(text) => self.warnings.push(text),
+            News::Starts { .. } => self.has_started = true,
             News::NoTraffic {} => self.qualifications.push(Qualification::UpgradeOnly),
             News::WrongGuess {} if self.qualifications.contains(&Qualification::Unmigrated) => {}
             News::WrongGuess {} => self.qualifications.push(Qualification::Unmigrated),

@@ -5,7 +5,7 @@
 #![expect(clippy::disallowed_types, reason = "unused images age in real time")]
 
 use crate::layout::{self, Parts};
-use crate::{Config, Digest, Image, Name, Owners, invalid, layer, read};
+use crate::{Config, Digest, Hasher, Image, Name, Owners, invalid, layer, read};
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read};
@@ -31,6 +31,13 @@ const FILES: &str = "files";
 const CONFIG: &str = "config.json";
 const OWNERS: &str = "owners";
 const SEAL: &str = "seal";
+
+/// Who has checked that layers match their digests. Hashing takes longer than unpacking.
+#[derive(Clone, Copy)]
+enum Trust {
+    None,
+    Engine,
+}
 
 /// A folder of images.
 #[derive(Clone, Debug)]
@@ -66,9 +73,9 @@ impl Cache {
         };
         self.keep(COPIED.0, &Digest::of(&[path.as_os_str().as_bytes(), &version].concat()), |work| {
             if path.is_dir() {
-                self.unpack(&layout::read(path)?, work)
+                self.unpack(&layout::read(path)?, work, Trust::None)
             } else {
-                self.unpack_archive(File::open(path)?, work)
+                self.unpack_archive(File::open(path)?, work, Trust::None)
             }
         })
     }
@@ -80,13 +87,16 @@ impl Cache {
         archive: impl Read,
         finish: impl FnOnce() -> io::Result<()>,
     ) -> io::Result<()> {
-        self.keep(COPIED.0, digest, |work| self.unpack_archive(archive, work).and_then(|()| finish()))
-            .map(drop)
+        self.keep(COPIED.0, digest, |work| {
+            self.unpack_archive(archive, work, Trust::Engine).and_then(|()| finish())
+        })
+        .map(drop)
     }
 
     /// Adds the image `digest` from the [blobs](Self::blob) of its configuration and layers.
     pub fn add_pulled(&self, digest: &Digest, config: PathBuf, layers: Vec<PathBuf>) -> io::Result<()> {
-        self.keep(PULLED.0, digest, |work| self.unpack(&Parts { config, layers }, work)).map(drop)
+        self.keep(PULLED.0, digest, |work| self.unpack(&Parts { config, layers }, work, Trust::None))
+            .map(drop)
     }
 
     /// The file for a registry's blob. It may be missing or hold only a beginning, so its digest must be checked before each use.
@@ -257,11 +267,11 @@ pub(crate) fn list_of_owners(root: &Path) -> Option<PathBuf> {
 
 impl Cache {
     /// Unpacks an image or a root file system into the empty folder `work`.
-    fn unpack_archive(&self, archive: impl Read, work: &Path) -> io::Result<()> {
+    fn unpack_archive(&self, archive: impl Read, work: &Path, trust: Trust) -> io::Result<()> {
         let (outer, mut owners) = (work.join("archive"), Owners::default());
-        layer::apply(archive, &outer, &mut owners, None)?;
+        layer::apply(archive, &outer, &mut owners, None, None)?;
         if layout::is_one(&outer) {
-            self.unpack(&layout::read(&outer)?, work)?;
+            self.unpack(&layout::read(&outer)?, work, trust)?;
             return fs::remove_dir_all(outer);
         }
         fs::rename(&outer, work.join(FILES))?;
@@ -269,7 +279,7 @@ impl Cache {
         fs::write(work.join(CONFIG), "{}")
     }
 
-    fn unpack(&self, parts: &Parts, work: &Path) -> io::Result<()> {
+    fn unpack(&self, parts: &Parts, work: &Path, trust: Trust) -> io::Result<()> {
         let (text, files) = (read(&parts.config)?, work.join(FILES));
         // Refuses an image for another processor before its layers take time.
         let config = Config::read(&text)?;
@@ -283,9 +293,20 @@ impl Cache {
                 self.folder(LAYERS)?;
                 fs::rename(named, &shared).or_else(|_| fs::create_dir(&shared))?;
             }
-            let found =
-                layer::apply(File::open(path)?, &files, &mut owners, named.as_ref().map(|_| &*shared))?;
-            if config.layers.get(index).is_some_and(|expected| *expected != found) {
+            let mut hasher = matches!(trust, Trust::None).then(Hasher::default);
+            layer::apply(
+                File::open(path)?,
+                &files,
+                &mut owners,
+                named.as_ref().map(|_| &*shared),
+                hasher.as_mut(),
+            )?;
+            if config
+                .layers
+                .get(index)
+                .zip(hasher)
+                .is_some_and(|(expected, found)| *expected != found.finish())
+            {
                 return Err(invalid(format!("its layer {} doesn't match its digest", index + 1)));
             }
             named.map_or(Ok(()), |named| fs::rename(shared, named))?;
@@ -352,7 +373,7 @@ mod tests {
             fs::write(&config, format!(r#"{{"rootfs": {{"diff_ids": ["{}"]}}}}"#, Digest::of(&layer)))
                 .unwrap();
             fs::write(&blob, layer).unwrap();
-            cache.unpack(&Parts { config, layers: vec![blob] }, &work).unwrap();
+            cache.unpack(&Parts { config, layers: vec![blob] }, &work, Trust::None).unwrap();
             File::open(&work).unwrap().set_modified(SystemTime::UNIX_EPOCH + DAY * used).unwrap();
             work
         };

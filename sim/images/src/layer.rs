@@ -2,12 +2,13 @@
 //!
 //! Nothing is written outside of the folder, whatever paths and links the archive has. Devices, pipes and setuid bits are left out.
 
-use crate::{Digest, Hasher, Owners, invalid, resolve};
+use crate::{Hasher, Owners, invalid, resolve};
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs::{self, File, Permissions};
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -18,8 +19,9 @@ use tar::{Archive, Entry, EntryType};
 const WHITEOUT: &[u8] = b".wh.";
 /// A name that removes all that lower layers have in its directory.
 const OPAQUE: &str = ".wh..wh..opq";
+const BUFFER_BYTES: usize = 1 << 16;
 
-/// Adds `archive` to the folder `root`, which is made if missing. Returns the digest of the uncompressed archive.
+/// Adds `archive` to the folder `root`, which is made if missing. `hasher` gets the uncompressed archive.
 ///
 /// The folder `shared` has hard links to the files of this archive, named by their positions, from earlier images.
 pub(crate) fn apply(
@@ -27,9 +29,10 @@ pub(crate) fn apply(
     root: &Path,
     owners: &mut Owners,
     shared: Option<&Path>,
-) -> io::Result<Digest> {
+    hasher: Option<&mut Hasher>,
+) -> io::Result<()> {
     make_directory(root, root)?;
-    let mut archive = Archive::new(Hashed(decompressed(archive)?, Hasher::default()));
+    let mut archive = Archive::new(Hashed(decompressed(archive)?, hasher));
     let mut layer = Layer { root, shared, owners, written: BTreeSet::new() };
     for entry in archive.entries()? {
         // The library's text would quote the bytes that aren't a header.
@@ -39,18 +42,16 @@ pub(crate) fn apply(
             io::Error::new(error.kind(), format!("its `{}` can't be unpacked ({error})", name.display()))
         })?;
     }
-    let mut rest = archive.into_inner();
-    io::copy(&mut rest, &mut io::sink())?;
-    Ok(rest.1.finish())
+    io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
 }
 
 /// Hashes what is read.
-struct Hashed<R>(R, Hasher);
+struct Hashed<'a, R>(R, Option<&'a mut Hasher>);
 
-impl<R: Read> Read for Hashed<R> {
+impl<R: Read> Read for Hashed<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.0.read(buffer)?;
-        self.1.write(&buffer[..length])
+        self.1.as_mut().map_or(Ok(length), |hasher| hasher.write(&buffer[..length]))
     }
 }
 
@@ -81,7 +82,7 @@ impl<R: BufRead> Read for Frames<R> {
 }
 
 fn decompressed<'a>(archive: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
-    let mut file = BufReader::with_capacity(1 << 16, archive);
+    let mut file = BufReader::with_capacity(BUFFER_BYTES, archive);
     Ok(match file.fill_buf()? {
         [] => return Err(invalid("it is empty")),
         [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(file)),
@@ -101,7 +102,7 @@ struct Layer<'a> {
     shared: Option<&'a Path>,
     owners: &'a mut Owners,
     /// What this layer has written, with the directories above. Its own whiteouts spare these.
-    written: BTreeSet<PathBuf>,
+    written: BTreeSet<OsString>,
 }
 
 impl Layer<'_> {
@@ -123,7 +124,11 @@ impl Layer<'_> {
         if !(kind.is_dir() && is_directory(&path)) {
             self.remove(&path)?;
         }
-        self.written.extend(path.ancestors().take_while(|path| *path != self.root).map(Path::to_owned));
+        for above in path.ancestors().take_while(|path| *path != self.root) {
+            if !self.written.insert(above.into()) {
+                break;
+            }
+        }
         let target = entry.link_name()?.unwrap_or_default().into_owned();
         // The owner can always read, and remove the image.
         let own_rights = match kind {
@@ -159,10 +164,11 @@ impl Layer<'_> {
         if shared.as_ref().filter(is_intact).is_some_and(|known| fs::hard_link(known, path).is_ok()) {
             return Ok(());
         }
-        let mut file = File::create_new(path)?;
+        let mut file = BufWriter::with_capacity(BUFFER_BYTES, File::create_new(path)?);
         if io::copy(entry, &mut file)? < entry.size() {
             return Err(invalid("the archive is cut short"));
         }
+        let file = file.into_inner()?;
         date.map_or(Ok(()), |date| file.set_modified(date))?;
         if let Some(shared) = shared {
             // Without hard links, each image has its own copy.
@@ -196,7 +202,7 @@ impl Layer<'_> {
     }
 
     fn remove_lower(&mut self, path: &Path) -> io::Result<()> {
-        match self.written.contains(path) {
+        match self.written.contains(path.as_os_str()) {
             true if is_directory(path) => self.empty(path),
             true => Ok(()),
             false => self.remove(path),

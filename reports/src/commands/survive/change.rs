@@ -150,7 +150,7 @@ fn exit(
 ) -> Exit {
     let is_done = whole.staged.is_done(arguments.shard.unwrap_or_default());
     let is_changed = whole.staged.change.units.iter().any(Unit::is_changed);
-    let is_rolled_out = whole.staged.upgrade.has_asked("change:rollout");
+    let is_rolled_out = whole.staged.upgrade.has_started || whole.staged.upgrade.has_asked("change:rollout");
     let is_cut_short = !is_done && (arguments.time_limit.is_none() || !is_rolled_out);
     match judge(survey, false, arguments.strict && (arguments.shard.is_none() || !is_done)) {
         // The time limit stops runs too, and leaves the verdict.

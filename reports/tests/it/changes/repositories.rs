@@ -189,3 +189,50 @@ fn a_time_limit_that_ends_before_the_rollout_passes_nothing() {
     let endless = r#"sed -i '1i while python3 -c "sum(range(9999999))"; do :; done' start.sh"#;
     project.run(&format!("{endless}; hogwash survive --from HEAD --jobs 1 --time-limit 10s"), 4, &[]);
 }
+
+#[test]
+fn the_first_answer_comes_before_any_recording_and_is_all_that_a_document_gets() {
+    needs_programs!();
+    let Some(project) = Project::new(SCRIPT) else { return };
+    let call = "hogwash survive --from HEAD --jobs 1";
+    let words =
+        ["first answer: the upgrade itself works", "yes, for the upgrade itself", "only documents differ"];
+    let of_document = project.run(&format!("echo more >README.md; {call}"), 0, &words);
+    let of_failure =
+        project.run(&format!("{BREAK}; {call}"), 1, &["Can it roll out? no", "no such column: title"]);
+    assert!(!of_failure.contains("first answer"), "{of_failure}");
+    for text in [of_document, of_failure] {
+        assert!(!text.contains("serves all requests"), "{text}");
+    }
+}
+
+#[test]
+fn a_deployment_of_the_projects_image_makes_the_rollout_a_rolling_one() {
+    let old = r#"printf 'FROM python\nCOPY . /app\nCMD python3 /app/app.py\n' >Dockerfile; mkdir eks
+        echo 'services: { web: { build: ., ports: [8000] } }' >compose.yaml"#;
+    let Some(project) = Project::new(old) else { return };
+    for (image, strategy, step) in [
+        ("acme/book:1", "RollingUpdate", "step 1: start"),
+        ("acme/book:1", "Recreate", "step 1: stop"),
+        ("redis", "RollingUpdate", "step 1: stop"),
+    ] {
+        let spec = format!(
+            "{{strategy: {{type: {strategy}}}, template: {{spec: {{containers: [image: {image}]}}}}}}"
+        );
+        project.run(
+            &format!("echo '{{apiVersion: apps/v1, kind: Deployment, spec: {spec}}}' >eks/web.yaml; {LIST}"),
+            0,
+            &[step],
+        );
+    }
+}
+
+#[test]
+fn a_flask_project_migrates_by_its_own_script_and_a_databases_upgrade_is_no_migration() {
+    let old = r#"mv app.py web.py; touch manage.py migrations/alembic.ini
+        echo 'services: { db: { image: mariadb, command: --upgrade }, web: { image: python, command: python3 web.py,
+            working_dir: /app, volumes: [.:/app], ports: [80] } }' >compose.yaml"#;
+    let Some(project) = Project::new(old) else { return };
+    project.run(&format!("{BREAK}; {LIST}"), 0, &["`python manage.py db upgrade` runs", "run web-migrate"]);
+    project.run(&format!("touch wsgi.py; {LIST}"), 0, &["`flask db upgrade` runs"]);
+}

@@ -35,6 +35,8 @@ pub struct Diff {
     pub flags: Vec<String>,
     /// The added migrations that reach a service.
     pub migrations: Option<String>,
+    /// Whether it has documents, and nothing else.
+    pub has_only_documents: bool,
 }
 
 /// A changed file of the working tree.
@@ -136,6 +138,10 @@ impl Diff {
         let code = all.iter().filter(|file| !file.is_description && !new.is_document(&file.path)).collect();
         let account = Account { checkout, new, code, tracked: checkout.tracked()? };
         let mut diff = Self { lines: account.lines(&all), ..Self::default() };
+        let is_for_readers = |File { path, roles, is_description }: &File| {
+            !is_description && (repository::is_prose(path) || roles.is_empty() && new.is_document(path))
+        };
+        diff.has_only_documents = !all.is_empty() && all.iter().all(is_for_readers);
         let mut images = BTreeSet::new();
         // The service that users reach speaks for its image.
         let mut services = Vec::from_iter(new.deployed());

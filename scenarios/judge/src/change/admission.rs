@@ -77,11 +77,14 @@ pub(super) fn settles(examiner: &Examiner, script: Option<&Script>) -> bool {
     answer.question.rolls_back = !fails;
     examiner.answer(answer);
     if fails {
-        let question = Question::new("rest", "the stages of the rollout");
-        let unjudged = Some("it breaks a rule of the platform: fix or accept that first".to_owned());
-        examiner.answer(Answer { question, unjudged, ..Answer::default() });
+        skip_rest(examiner, "it breaks a rule of the platform: fix or accept that first");
     }
     true
+}
+
+pub(super) fn skip_rest(examiner: &Examiner, why: &str) {
+    let question = Question::new("rest", "the stages of the rollout");
+    examiner.answer(Answer { question, unjudged: Some(why.to_owned()), ..Answer::default() });
 }
 
 /// Answers once both versions have run, if the platform has anything to judge.

@@ -4,7 +4,7 @@
 
 use super::script::Cuts;
 use super::trials::{Act, Trial, Trials};
-use super::{Change, Kind, Question, Unit, Version};
+use super::{Change, Finding, Harm, Kind, Question, Stage, StageKind, Unit, Version};
 use crate::study::{Company, Experiment};
 use Version::{New, Old};
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 
 /// The most partial rollouts that are tried.
 const PARTIAL_MAX: usize = 16;
+pub(super) const ROLLOUT_FAILS: &str = "the finished rollout fails: fix or accept that first";
 
 /// What the recording and the upgrade have shown. Units are known by their indices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,7 +21,7 @@ const PARTIAL_MAX: usize = 16;
 pub struct Outline {
     /// Whether the new version serves at all.
     pub serves: bool,
-    /// Whether the rules of the platform have given the answer, so that the new version hasn't run.
+    /// Whether the rules of the platform, or the rollout without requests, have given the answer.
     pub is_settled: bool,
     pub(super) cuts: Cuts,
     /// Those of the new version's own recording.
@@ -30,6 +31,12 @@ pub struct Outline {
     /// Whether any can race.
     #[serde(default)]
     pub(super) has_writes: bool,
+    /// Whether the rehearsal [may be brief](Change::is_brief), and its only request is a `GET /` that writes nothing.
+    #[serde(default)]
+    pub(super) is_brief: bool,
+    /// Whether a request calls a store or a service.
+    #[serde(default)]
+    pub(super) has_steps: bool,
     /// The units that end by themselves.
     pub(super) ending: BTreeSet<usize>,
     /// Those that get requests.
@@ -96,16 +103,38 @@ impl Agenda {
             draft.migrations();
         } else {
             let question = Question::new("rest", "the remaining stages, and the faults of migrations");
-            draft.add(
-                question,
-                Probe::Unjudged("the finished rollout fails: fix or accept that first".to_owned()),
-            );
+            draft.add(question, Probe::Unjudged(ROLLOUT_FAILS.to_owned()));
         }
         let mut agenda = draft.agenda;
+        if outline.is_brief {
+            agenda.shorten(&change, outline.has_steps);
+        }
         agenda.choose(&change.only);
         let ids = BTreeSet::from_iter(agenda.items.iter().map(|item| &item.question.id));
         assert_eq!(ids.len(), agenda.items.len(), "answers are found by their IDs");
         agenda
+    }
+
+    /// Keeps the questions that could change the first line, although no request writes.
+    fn shorten(&mut self, change: &Change, has_steps: bool) {
+        let matters = |stage: &Stage| match stage.kind {
+            // The upgrade has been there.
+            _ if stage.is_rollout => false,
+            // These tell whether it needs downtime.
+            StageKind::Partial | StageKind::Both if has_steps => true,
+            _ => Finding::new(Harm::Fails, String::new(), stage.clone(), Vec::new()).fails(change),
+        };
+        self.items.retain(|item| match &item.probe {
+            Probe::Stage(trial) => {
+                trial.acts.iter().any(|act| matches!(act, Act::Hold(Some(stage)) if matters(stage)))
+            }
+            Probe::Migration(unit, MigrationFault::AtOnce) => change.units[*unit].groups[&New].replicas > 1,
+            Probe::Migration(..) => has_steps,
+            _ => true,
+        });
+        if !self.items.iter().any(|item| matches!(item.probe, Probe::Migration(..))) {
+            self.items.retain(|item| !matches!(item.probe, Probe::VariedData));
+        }
     }
 
     fn choose(&mut self, only: &[String]) {
@@ -362,6 +391,29 @@ mod tests {
             Vec::from_iter(again.into_iter().map(|one| one.id)),
             ["change:both:web:old", "change:both:web:new", "change:warm"]
         );
+    }
+
+    #[test]
+    fn a_front_page_gets_only_the_stages_that_could_change_the_first_line() {
+        let ids = |update, has_steps| {
+            let groups =
+                [Old, New].map(|version| (version, Group { replicas: 1, ..Group::default() })).into();
+            let units = vec![Unit { name: "web".to_owned(), groups, update, ..Unit::default() }];
+            let outline = Outline {
+                serves: true,
+                is_brief: true,
+                has_steps,
+                called: [0].into(),
+                migrating: [0].into(),
+                ..Outline::default()
+            };
+            let agenda = Agenda::new(&Change { units, ..Change::default() }, &outline, &BTreeSet::new());
+            String::from_iter(agenda.items.into_iter().map(|item| item.question.id))
+        };
+        let has = |ids: String| ["both", "killed", "rollback", "old-data"].map(|word| ids.contains(word));
+        assert_eq!(ids(Update::Recreate, false), "");
+        assert_eq!(has(ids(Update::Recreate, true)), [true, true, false, false]);
+        assert_eq!(has(ids(Update::Rolling { first: 1, unavailable: 0 }, false)), [true, false, true, false]);
     }
 
     #[test]

@@ -78,6 +78,8 @@ pub(super) struct Commands {
     schema: BTreeSet<String>,
     /// The number of blamed commands that have failed in a control too.
     pub(super) excused: usize,
+    /// Whether a guessed migration has failed in both versions.
+    pub(super) has_wrong_guess: bool,
     disks: Disks,
 }
 
@@ -256,6 +258,7 @@ impl Commands {
         let guess = runs.iter().rfind(|run| run.is_guessed && run.failure.is_some());
         let is_wrong_guess = guess.is_some_and(|run| matches!(usual(run), None | Some(Usual::Fails)));
         if is_wrong_guess {
+            self.has_wrong_guess = true;
             tell(&News::WrongGuess {});
         }
         for (at, run) in runs.iter().enumerate() {

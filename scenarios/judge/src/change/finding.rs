@@ -347,6 +347,11 @@ pub enum News {
     Warning(String),
     /// The team names no requests, and those that hogwash finds don't all work.
     NoTraffic {},
+    /// Before any recording, the rollout has ended well, and the new version answers.
+    Starts {
+        /// Whether it has written to a database.
+        migrates: bool,
+    },
     /// The migration command that hogwash has guessed works with neither version.
     WrongGuess {},
     /// What the versions do differently, each alone.

@@ -150,6 +150,10 @@ pub struct Change {
     pub has_new_requests: bool,
     /// Whether the team names no requests, so that they come from a description that hogwash has found, if from any.
     pub lacks_smoke_test: bool,
+    /// Whether the caller also asks for nothing but the default, so that stages may be left out which could only warn.
+    pub is_brief: bool,
+    /// Whether git's diff has nothing but documents.
+    pub has_only_documents: bool,
     /// The names of the files of the migrations that it adds.
     pub added_migrations: Option<String>,
     /// Whether the stores start from the team's dump.

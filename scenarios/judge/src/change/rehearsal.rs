@@ -7,7 +7,9 @@ use super::references::Book;
 use super::rig::{Down, Rig};
 use super::stages::Stages;
 use super::versions::{record, references};
-use super::{Change, Kind, News, Platform, Users, Version, admission, load, migrations, pooled, race, tell};
+use super::{
+    Change, Kind, News, Platform, Users, Version, admission, first, load, migrations, pooled, race, tell,
+};
 use crate::command::{Command, Depth};
 use crate::lesson::{LEARNED, Lesson};
 use crate::settings;
@@ -35,7 +37,13 @@ pub(super) async fn run(
     tell(&News::Begins("the old version is installed, and its requests are recorded".to_owned()));
     examiner.rig.install(Old).await?;
     examiner.rig.application.seed(&old.shell).await?;
+    let status = first::status(&examiner.rig).await;
     let start = examiner.rig.save(Old).await?;
+    if let Some(status) = status
+        && first::answer(&mut examiner, &start, status).await
+    {
+        return end_early().await;
+    }
     let mut book = record(&mut examiner, &start, &old.shell).await?;
     if admission::settles(&examiner, Some(&book.script)) {
         return end_early().await;
@@ -50,7 +58,8 @@ pub(super) async fn run(
     if outline.serves && outline.migrating.is_empty() {
         admission::doubt_migrations(&examiner);
     }
-    let is_running = outline.serves && examiner.rig.resume(&start, &[]).await.is_ok();
+    let has_stages = !Agenda::new(&examiner.rig.change, &outline, &[].into()).items.is_empty();
+    let is_running = outline.serves && has_stages && examiner.rig.resume(&start, &[]).await.is_ok();
 
     let late = linux::branch::point().await;
     let setting = |name: &str| match &late {
@@ -105,6 +114,11 @@ fn outline(rig: &Rig, book: &Book, new_book: Option<&Book>) -> Outline {
         new_cuts: new_book.map(|book| book.script.cuts),
         has_jobs: book.script.exchanges.iter().any(|exchange| exchange.has_job()),
         has_writes: !book.script.plain_writes(book.script.cuts.end).is_empty(),
+        is_brief: rig.change.is_brief
+            && book.script.api.is_none()
+            && new_book.is_none()
+            && book.script.exchanges.iter().all(|exchange| exchange.entries.is_empty()),
+        has_steps: book.script.exchanges.iter().any(|exchange| !exchange.path.is_empty()),
         ending: units().filter(|unit| rig.change.units[*unit].kind == Kind::Job).collect(),
         called: units().filter(is_called).collect(),
         migrating: rig.migrating.clone(),

@@ -171,6 +171,11 @@ impl Trials<'_> {
         )
     }
 
+    /// The beginning of [`Self::first`], without requests.
+    pub(super) fn bare(&self) -> Trial {
+        trial("rollout", "the new version is rolled out", [self.finish(true)])
+    }
+
     pub(super) fn fresh(&self) -> Trial {
         let stage = hold(StageKind::Finished, "in a new installation", true);
         let text = "the new version is installed on empty stores";

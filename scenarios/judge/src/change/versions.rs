@@ -80,7 +80,7 @@ pub(super) fn doubt_refusal(answer: &mut Answer, mismatches: &[Mismatch]) {
     }
 }
 
-fn unrecorded(version: Version, why: String) -> Answer {
+pub(super) fn unrecorded(version: Version, why: String) -> Answer {
     let word = if version == Old { "old" } else { "new" };
     let question = Question::new(
         &format!("recording:{word}"),
@@ -242,6 +242,7 @@ async fn install(
         Ok(disks) if trials.change.has_new_requests => record(examiner, disks, &users.shell)
             .await
             .map(|book| Some(installed.book.insert(book).script.clone())),
+        Ok(_) if trials.change.lacks_smoke_test && book.script.api.is_none() => Ok(None),
         Ok(disks) => run_test(&mut examiner.rig, disks, &users.shell, &book.script).await,
         Err(why) => {
             installed.answer.unjudged = installed.answer.findings.is_empty().then(|| why.clone());
@@ -277,7 +278,7 @@ fn tell_differences(book: &Book) {
 }
 
 /// How far the rollout gets, and how many replicas fail together.
-fn spread(change: &Change, finding: &Finding) -> Option<String> {
+pub(super) fn spread(change: &Change, finding: &Finding) -> Option<String> {
     let has =
         |unit: &&Unit| finding.clues.role.as_ref().is_some_and(|role| change.name_of(role) == unit.name);
     let changed = || change.units.iter().filter(|unit| unit.is_changed() && unit.is_in(New));

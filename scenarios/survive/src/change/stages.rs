@@ -82,6 +82,10 @@ impl System<'_> {
 fn progress(news: &News) -> Option<String> {
     match news {
         News::Begins(what) => Some(format!("{what} …")),
+        News::Starts { migrates } => {
+            let steps = if *migrates { "migrates, starts" } else { "starts" };
+            Some(format!("first answer: the upgrade itself works. The new version {steps} and answers"))
+        }
         News::Upgraded(answer) if answer.unjudged.is_none() => {
             let result =
                 answer.findings.first().map_or("no start or request fails".to_owned(), words::headline);

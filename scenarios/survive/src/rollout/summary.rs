@@ -4,7 +4,7 @@ mod order;
 
 pub use order::Order;
 
-use crate::change::{Qualification, Rehearsal, scope, words};
+use crate::change::{Qualification, Rehearsal, UNCOMPARED, scope, words};
 use crate::reach::Reach;
 use crate::worse::Tally;
 use judge::change::{Answer, Change, Finding, Harm, Stage, StageKind, Version};
@@ -113,6 +113,9 @@ impl Rehearsal {
                     if order.is_some() { self.in_any_order().collect() } else { warnings.clone() };
                 scope.extend(downtime(&unavoidable, change));
                 scope.extend(self.qualifications.iter().cloned());
+                if self.open().next().is_some() && !scope.contains(&Qualification::UpgradeOnly) {
+                    scope.push(Qualification::UpgradeOnly);
+                }
                 "yes".to_owned()
             }
         };
@@ -134,15 +137,22 @@ impl Rehearsal {
         others.flat_map(|answer| &answer.findings)
     }
 
+    /// The answers that aren't judged.
+    fn open(&self) -> impl Iterator<Item = &Answer> {
+        self.answers.iter().filter(|answer| answer.unjudged.is_some())
+    }
+
     /// The question that keeps the first answer from being "yes", since it isn't judged.
     fn gap(&self) -> Option<&str> {
-        // The upgrade ends with its outline. A time limit that cuts later stages short leaves its answer.
-        let is_narrow = self.qualifications.contains(&Qualification::UpgradeOnly);
-        let counts =
-            |id: &str| OF_UPGRADE.contains(&id) || id == "change:unfinished" && self.outline.is_none();
+        // The upgrade ends with its first answer, or else its outline. A time limit that cuts later stages short leaves its answer.
+        let is_narrow = self.has_started || self.qualifications.contains(&Qualification::UpgradeOnly);
+        let counts = |id: &str| {
+            OF_UPGRADE.contains(&id)
+                || id == "change:unfinished" && self.outline.is_none() && !self.has_started
+        };
         let open =
-            self.answers.iter().filter(|answer| answer.unjudged.is_some()).map(|answer| &answer.question);
-        let gaps = open.filter(|question| !is_narrow || counts(&question.id));
+            self.open().filter(|answer| !self.has_started || answer.unjudged.as_deref() != Some(UNCOMPARED));
+        let gaps = open.map(|answer| &answer.question).filter(|question| !is_narrow || counts(&question.id));
         gaps.min_by_key(|question| question.id != UNAPPLIED).map(|question| question.text.as_str())
     }
 
@@ -189,9 +199,9 @@ fn bare_order(safe: Option<&[String]>, has_failures: bool, change: &Change) -> S
             )
         }
         Some(_) if is_single => "it has only one step".to_owned(),
-        Some(order) => order.join(", then "),
         None if has_failures => "none that was tried is safe".to_owned(),
-        None => "not known".to_owned(),
+        Some(order) if !order.is_empty() => order.join(", then "),
+        _ => "not known".to_owned(),
     }
 }
 
@@ -251,6 +261,16 @@ mod tests {
             });
             assert!(summary.lines().next().unwrap().1.starts_with(answer));
         }
+    }
+
+    #[test]
+    fn a_time_limit_within_the_recording_leaves_the_first_answer() {
+        let summary = summary(&[], |rehearsal| {
+            rehearsal.has_started = true;
+            rehearsal.unfinished = Some("the time limit".to_owned());
+            rehearsal.add_gaps(&[]);
+        });
+        assert!(summary.lines().next().unwrap().1.starts_with("yes, for the upgrade itself"));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::{Config, DurableFlags, Fallback, Kind, Login, Passwords, Product, Protocol, SIGINT};
 
-const NAMES: &[&str] = &["postgres", "postgresql", "postgis", "pgvector", "timescaledb"];
+const NAMES: &[&str] = &["postgres", "postgresql", "postgis", "pgvector", "timescaledb", "pgautoupgrade"];
 /// The second name is Bitnami's, here and in the login.
 const PASSWORD: &[&str] = &["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"];
 const ROTATION: &str = r#"export PGHOST=/tmp,/var/run/postgresql PGPORT="$1" PGPASSWORD="$3"

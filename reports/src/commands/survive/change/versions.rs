@@ -122,6 +122,16 @@ fn check_application(word: &str, version: &Described, flags: Option<&str>) -> Re
     bail!("the {word} version can't run: {why}\n`--pull` fetches images, and `--build` builds them{next}")
 }
 
+/// Whether no flag names questions, brings data, or lets warnings and gaps count.
+fn is_default(arguments: &SurviveArgs) -> bool {
+    let SurviveArgs { all, strict, only, check, fail_on, dump, baseline, adopt, .. } = arguments;
+    !all && !strict
+        && only.is_empty()
+        && check.is_empty()
+        && fail_on.is_none()
+        && [dump, baseline, adopt].iter().all(|file| file.is_none())
+}
+
 pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versions> {
     ensure!(
         arguments.rules.as_ref().is_none_or(|path| path.exists()),
@@ -179,6 +189,8 @@ pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Re
     (change.has_dump, change.is_thorough) = (arguments.dump.is_some(), arguments.all);
     change.added_migrations = diff.migrations;
     change.lacks_smoke_test = old.lacks_smoke_test && !judge::has_recording(&comparison.plan);
+    change.is_brief = change.lacks_smoke_test && change.required.is_empty() && is_default(arguments);
+    change.has_only_documents = diff.has_only_documents;
     change.asks_worse = !change.lacks_smoke_test && !survive::worse::is_off(&comparison.plan);
     // A fix may change which commits and stages there are, so its check asks all.
     change.only = if arguments.check.is_empty() { arguments.only.clone() } else { Vec::new() };

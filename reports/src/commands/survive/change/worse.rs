@@ -46,7 +46,9 @@ fn obstacle(
         () if is_off(&system.plan) && !is_named => "`regressions` is off",
         () if !only.is_empty() && !is_named => "`--only worse` asks that",
         () if system.is_late() || system.is_stopped() => "there was no time to ask",
-        () if !whole.staged.serves() => "the new version hasn't served",
+        () if !whole.staged.serves() && (fails || !whole.staged.upgrade.has_started) => {
+            "the new version hasn't served"
+        }
         () if fails && !wants_all => "fix the rollout first, or add `--all`",
         () if whole.staged.upgrade.qualifications.contains(&Qualification::UpgradeOnly) => {
             "that needs a smoke test"
@@ -71,7 +73,10 @@ pub(super) fn add(
     }
     let answers = whole.rehearsal().answers(change, sources);
     let of_stages = opened.system.store.find("latest");
-    if change.only.is_empty() || change.only.iter().any(|words| names_several(words)) {
+    let is_narrow = whole.staged.upgrade.qualifications.contains(&Qualification::UpgradeOnly);
+    // Measuring starts the system anew, and only a "yes" for requests rests on it.
+    let is_needless = change.is_brief && (is_narrow || !whole.staged.serves());
+    if !is_needless && (change.only.is_empty() || change.only.iter().any(|words| names_several(words))) {
         let reach = whole.reach.insert(super::reach::measure(program, &opened.system, comparison));
         whole.further = opened.system.judge_reach(reach, &plans[0], change);
     }
