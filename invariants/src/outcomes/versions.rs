@@ -5,18 +5,22 @@
 
 mod alone;
 mod answers;
+mod computed;
 mod dump;
 mod rows;
 mod sent;
 #[cfg(test)]
 mod tests;
+mod texts;
 mod view;
 
 pub use alone::{compare_calls, compare_reads, compare_writes, unstored};
 pub use answers::{changes, compare_answer, emptied};
+pub use computed::{Served, Source, compare_results};
 pub use dump::compare_dump;
 pub use rows::{Renumbering, Table, Tables, changed_columns, compare_carried, compare_written};
 pub use sent::Sent;
+pub use texts::compare_stored;
 pub use view::{Values, View, WHOLE};
 
 use super::{Difference, Mismatch, Part, Reason, Value};

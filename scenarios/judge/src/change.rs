@@ -16,6 +16,7 @@ mod dump;
 mod examiner;
 mod finding;
 mod first;
+mod head;
 mod load;
 mod locks;
 mod migrations;

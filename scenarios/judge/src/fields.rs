@@ -25,14 +25,52 @@ pub(crate) fn of_columns<'a>(columns: impl Iterator<Item = &'a (String, Option<S
 
 /// The values of a body in JSON, of a form, or of any other text.
 pub(crate) fn of_body(body: &[u8]) -> Fields {
+    let mut fields = in_order(body);
+    fields.sort();
+    fields
+}
+
+/// The same, with lists in their order.
+pub(crate) fn in_order(body: &[u8]) -> Fields {
     let mut fields = Fields::new();
     match parsed(body) {
         Some(value) => add(&mut fields, "", &value),
         None if body.is_empty() => {}
         None => add_text(&mut fields, "body", &String::from_utf8_lossy(body)),
     }
-    fields.sort();
     fields
+}
+
+/// The values of each row of a CSV file, whose columns are told apart by their first cells.
+pub(crate) fn of_csv(text: &str) -> Vec<Fields> {
+    fn unquoted(separator: char) -> impl FnMut(char) -> bool {
+        let mut is_quoted = false;
+        move |sign| {
+            is_quoted ^= sign == '"';
+            sign == separator && !is_quoted
+        }
+    }
+    let separator = text.chars().find(|sign| ",;\t".contains(*sign)).unwrap_or(',');
+    let cell = |cell: &str| {
+        short(
+            &cell
+                .strip_prefix('"')
+                .and_then(|cell| cell.strip_suffix('"'))
+                .unwrap_or(cell)
+                .replace("\"\"", "\""),
+        )
+    };
+    let lines = text.trim_start_matches('\u{feff}').split_terminator(unquoted('\n')).take(TEXTS_MAX);
+    let mut rows =
+        lines.map(|line| Vec::from_iter(line.trim_end_matches('\r').split(unquoted(separator)).map(cell)));
+    let names = rows.next().unwrap_or_default();
+    // The first row may be data too, and so private.
+    let place = |name: &String| format!("[].column {}", &Digest::of(name.as_bytes()).to_string()[..4]);
+    let head = names.iter().map(|name| ("head[]".to_owned(), Some(name.clone()))).collect();
+    [head]
+        .into_iter()
+        .chain(rows.map(|row| names.iter().map(place).zip(row.into_iter().map(Some)).collect()))
+        .collect()
 }
 
 /// The values that belong together in a body in JSON: those of each item of a list, with those of the items that it is in.
@@ -168,6 +206,13 @@ mod tests {
         assert_eq!(shown(of_body(nested)), "by.* (key)=17 by.*.n=2 line1=null");
         assert_eq!(shown(of_body(b"amount=5&to=a%40b")), "amount=5 to=a@b");
         assert_eq!(shown(of_body(b"<p>a=b</p>")), "body=<p>a=b</p>");
+    }
+
+    #[test]
+    fn a_column_of_a_csv_file_keeps_its_place_when_it_moves() {
+        let [one, other] = ["a,b\r\n1,\"x,\n\"\"y\"\"\"\r\n", "\u{feff}b;a\nz;1"].map(of_csv);
+        assert_eq!(one[1][1].1.as_deref(), Some("x,\n\"y\""));
+        assert_eq!(one[1][0], other[1][1]);
     }
 
     #[test]

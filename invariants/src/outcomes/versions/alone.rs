@@ -19,7 +19,7 @@ fn shown<'a>(view: &'a View, sent: &'a Sent) -> BTreeSet<(&'a Input, &'a str)> {
 }
 
 /// Whether `view` has an empty list where `place` would be, outside any other list.
-fn has_empty_list(view: &View, place: &str) -> bool {
+pub(super) fn has_empty_list(view: &View, place: &str) -> bool {
     view.places
         .iter()
         .any(|(list, values)| !list.contains("[]") && values.count("[]") > 0 && is_within(place, list))
@@ -41,21 +41,22 @@ pub fn compare_reads(reads: &[(Part, [&View; 3])], sent: &Sent) -> Vec<(usize, D
     let mut all = Vec::new();
     for (index, ((part, views @ [old, new, _]), [before, now, again])) in reads.iter().zip(&found).enumerate()
     {
-        all.extend(altered(part, *views, sent).chain(doubled(part, *views, sent)).map(|one| (index, one)));
-        all.extend(converted(part, *views, sent).map(|one| (index, one)));
+        all.extend(doubled(part, *views, sent).map(|one| (index, one)));
         let is_gone = |(input, place): &&(&Input, &str)| {
             !input.may_be_in(&new.text) && !again.contains(&(*input, *place))
         };
         for (input, place) in before.iter().filter(is_gone) {
             let value = Values::of([input.value.as_str()]);
-            let is_listed = listed_now.contains(&(part, *place, &input.field)) || has_empty_list(new, place);
+            let is_listed = listed_now.contains(&(part, *place, &input.field))
+                || has_empty_list(new, place)
+                || has_lost_entry([old, new], input, place, sent);
             let text = if reads.iter().all(|(_, [_, new, _])| !input.may_be_in(&new.text)) {
                 format!(
                     "no read shows {} any more, which a user has sent as `{}`",
                     value.words(),
                     input.field
                 )
-            } else if is_listed && !old.volatile.contains(*place) {
+            } else if is_listed && !old.volatile.contains(*place) && !has_excerpt(new, input) {
                 format!(
                     "it leaves out {}{}, which the old version shows here",
                     value.words(),
@@ -108,7 +109,9 @@ fn off_pages(reads: &[(Part, [&View; 3])], sent: &Sent) -> Vec<(usize, Deviation
     let gone = |input: &Input| {
         let (index, (part, _)) = pages().find(|(_, (_, [old, ..]))| input.may_be_in(&old.text))?;
         pages()
-            .all(|(_, (_, [_, new, again]))| !input.may_be_in(&new.text) && !input.may_be_in(&again.text))
+            .all(|(_, (_, [_, new, again]))| {
+                !has_excerpt(new, input) && !input.may_be_in(&new.text) && !input.may_be_in(&again.text)
+            })
             .then(|| {
                 let value = Values::of([input.value.as_str()]);
                 let text = format!(
@@ -120,19 +123,37 @@ fn off_pages(reads: &[(Part, [&View; 3])], sent: &Sent) -> Vec<(usize, Deviation
                 (index, one.at(&input.field, &Values::default(), &value, sent))
             })
     };
-    // A single word may be a label of the page by chance.
-    let texts =
-        sent.all.iter().filter(|input| !is_figure(&input.value) && words(&input.value).trim().contains(' '));
-    texts.filter_map(gone).collect()
+    sent.all.iter().filter(|input| input.is_sentence()).filter_map(gone).collect()
+}
+
+/// Whether `view` has the start of `input`, and marks it as cut.
+fn has_excerpt(view: &View, input: &Input) -> bool {
+    let mut starts =
+        view.fields.iter().filter_map(|(_, value)| value.strip_suffix('…').or(value.strip_suffix("...")));
+    view.is_page && starts.any(|start| !start.is_empty() && input.value.starts_with(start.trim_end()))
+}
+
+/// Whether a read has lost the whole entry that had `input` at `place`, as when a search finds nothing. One field may leave a read.
+fn has_lost_entry([old, new]: [&View; 2], input: &Input, place: &str, sent: &Sent) -> bool {
+    let is_telling = |one: &&Input| if old.is_page { one.is_sentence() } else { sent.is_in(&one.value) };
+    let left = Vec::from_iter(sent.all.iter().filter(is_telling).filter(|one| one.may_be_in(&new.text)));
+    // A link names its entry.
+    let is_link = place.split(['>', '.']).any(|name| name == "a");
+    let is_replaced = left.iter().any(|one| one.request == input.request || !one.may_be_in(&old.text));
+    input.is_sentence() && (left.is_empty() || old.is_page && is_link && !is_replaced)
+}
+
+pub(super) fn format_of(figure: &str) -> String {
+    figure.replace(|sign: char| sign.is_ascii_digit(), "0")
 }
 
 /// The fields that give a sent time or amount in another unit, and now have other digits in the same format.
-fn converted(part: &Part, [old, new, repeat]: [&View; 3], sent: &Sent) -> impl Iterator<Item = Deviation> {
-    let formats = |values: &Values| {
-        BTreeSet::from_iter(
-            values.distinct().map(|value| value.replace(|sign: char| sign.is_ascii_digit(), "0")),
-        )
-    };
+pub(super) fn converted(
+    part: &Part,
+    [old, new, repeat]: [&View; 3],
+    sent: &Sent,
+) -> impl Iterator<Item = Deviation> {
+    let formats = |values: &Values| BTreeSet::from_iter(values.distinct().map(format_of));
     let stable = old.places.iter().filter(|(place, _)| !old.is_page && !old.volatile.contains(*place));
     stable.filter_map(move |(place, before)| {
         let now = new.at(place);
@@ -159,7 +180,7 @@ fn converted(part: &Part, [old, new, repeat]: [&View; 3], sent: &Sent) -> impl I
     })
 }
 
-fn field_name(place: &str) -> &str {
+pub(super) fn field_name(place: &str) -> &str {
     place.trim_end_matches("[]").rsplit('.').next().unwrap_or(place)
 }
 
@@ -173,7 +194,11 @@ fn is_same(sent: &str, found: &str) -> bool {
 }
 
 /// The fields that gave back what was sent, and now have something else. Under the same name, that also covers flags and small numbers.
-fn altered(part: &Part, [old, new, repeat]: [&View; 3], sent: &Sent) -> impl Iterator<Item = Deviation> {
+pub(super) fn altered(
+    part: &Part,
+    [old, new, repeat]: [&View; 3],
+    sent: &Sent,
+) -> impl Iterator<Item = Deviation> {
     old.places.iter().filter(|(place, _)| !old.is_page && !old.volatile.contains(*place)).filter_map(
         move |(place, before)| {
             let now = new.at(place);
@@ -323,7 +348,7 @@ pub fn compare_calls(references: &[&[String]], got: &[String]) -> Vec<Deviation>
 
 /// How the rows that one request writes differ in the tables that are `shared` by both schemas.
 ///
-/// A vanished update or deletion fails only if it `is_felt`: a later read gives something else.
+/// A vanished update fails only if it `is_felt`: a later read gives something else. So does one of several deletions.
 pub fn compare_writes(
     old: &[Entry],
     new: &[Entry],
@@ -331,6 +356,7 @@ pub fn compare_writes(
     is_felt: bool,
 ) -> Vec<Deviation> {
     const ADDS: &str = "adds a row to";
+    const DELETES: &str = "deletes a row of";
     let [before, now] = [old, new].map(|entries| {
         let mut counts = BTreeMap::<_, usize>::new();
         for Entry { part, change, .. } in entries.iter().filter(|entry| matches!(entry.part, Part::Table(_)))
@@ -338,7 +364,7 @@ pub fn compare_writes(
             let verb = match change {
                 Change::Added => ADDS,
                 Change::Updated(_) => "updates a row of",
-                Change::Removed(_) => "deletes a row of",
+                Change::Removed(_) => DELETES,
             };
             *counts.entry((part, verb)).or_default() += 1;
         }
@@ -355,9 +381,23 @@ pub fn compare_writes(
                 format!("it no longer {verb} {name}, but {own} {}", other.name()),
             ),
             (None, None) => {
-                let reason = if *verb == ADDS || is_felt { Reason::LostWrite } else { Reason::MayBeIntended };
+                // Rows that were deleted and added again may now stay.
+                let was_rewritten = before.get(&(*part, ADDS)) == before.get(&(*part, DELETES))
+                    && now.keys().all(|(own, _)| own != part);
+                let is_its_work =
+                    *verb == ADDS || *verb == DELETES && now.keys().all(|(_, own)| *own != DELETES);
+                let reason = if is_its_work && !was_rewritten || is_felt {
+                    Reason::LostWrite
+                } else {
+                    Reason::MayBeIntended
+                };
                 (Mismatch::Missing, reason, format!("it no longer {verb} {name}"))
             }
+            (Some(found), _) if *verb == DELETES && found > usual && !now.contains_key(&(*part, ADDS)) => (
+                Mismatch::Other,
+                Reason::Unexplained,
+                format!("it deletes {found} rows of {name} instead of {usual}"),
+            ),
             (Some(found), _) if *found >= 2 * usual => (
                 Mismatch::Doubled,
                 Reason::MayBeIntended,

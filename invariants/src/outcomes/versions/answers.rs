@@ -21,6 +21,19 @@ pub fn compare_answer(
     all
 }
 
+/// An entity to which the new version alone gives a value of another. A page may group its texts anew.
+pub(super) fn swapped_by_new(
+    part: &Part,
+    references: [&View; 3],
+    sent: &Sent,
+    keys: &Renumbering,
+) -> Option<Deviation> {
+    let [old, new, repeat] = references;
+    (!old.is_page && old.unordered.is_empty()).then_some(())?;
+    let swapped = |got| Answers { part, references, got, sent, keys }.swapped_from(&[old]);
+    swapped(new).filter(|one| swapped(repeat).as_ref() == Some(one))
+}
+
 struct Answers<'a> {
     part: &'a Part,
     references: [&'a View; 3],

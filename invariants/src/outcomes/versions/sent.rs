@@ -41,6 +41,11 @@ pub(super) struct Input {
 }
 
 impl Input {
+    /// Whether it has several words. A single one may be a label of a page by chance.
+    pub(super) fn is_sentence(&self) -> bool {
+        !is_figure(&self.value) && self.phrase.trim().contains(' ')
+    }
+
     /// Whether some [`words`] have it in any format.
     pub(super) fn may_be_in(&self, text: &str) -> bool {
         text.contains(&self.phrase)
@@ -105,6 +110,32 @@ impl Sent {
     /// Whether `value` has one of them.
     pub fn is_in(&self, value: &str) -> bool {
         !self.found_in(value).is_empty()
+    }
+
+    /// Whether one of them has all parts of this date or time, in any order.
+    pub(super) fn has_time(&self, time: &str) -> bool {
+        let parts = |text: &str| {
+            Vec::from_iter(
+                text.split(|sign: char| !sign.is_ascii_digit())
+                    .filter_map(|part| part.parse::<u64>().ok())
+                    .filter(|part| *part > 0),
+            )
+        };
+        let wanted = parts(time);
+        let mut times = self.all.iter().filter(|one| is_figure(&one.value) && number(&one.value).is_none());
+        // A clock may show one of its numbers by chance.
+        wanted.len() > 1 && times.any(|one| wanted.iter().all(|part| parts(&one.value).contains(part)))
+    }
+
+    /// Whether `total` is the sum of the first amounts in one field, or has a fraction as one of them does.
+    pub(super) fn may_add_up_to(&self, total: f64) -> bool {
+        let mut sums = BTreeMap::<&str, f64>::new();
+        self.all.iter().any(|one| {
+            let Some(amount) = number(&one.value) else { return false };
+            let sum = sums.entry(&one.field).or_default();
+            *sum += amount;
+            (*sum - total.abs()).abs() < 1e-6 || amount.fract() != 0.0 && total.fract() != 0.0
+        })
     }
 
     /// `values` as a report may have them.

@@ -14,17 +14,22 @@ struct Account {
 
 fn fields(text: &str) -> Fields {
     let pairs = text.split(' ').filter_map(|field| field.split_once('='));
-    pairs.map(|(path, value)| (path.to_owned(), Some(value.to_owned()))).collect()
+    pairs.map(|(path, value)| (path.to_owned(), Some(value.replace('_', " ")))).collect()
 }
 
-/// Entities are separated by `;`.
+/// Entities are separated by `; ` or `;[`, and `_` is a space.
 fn view(text: &str) -> View {
-    View::new(fields(&text.replace(';', " ")), text.split(';').map(fields).collect(), text.contains('>'))
+    let text = text.replace(";[", "; [");
+    let is_page = fields(&text).iter().any(|(place, _)| place.contains('>'));
+    View::new(fields(&text.replace("; ", " ")), text.split("; ").map(fields).collect(), is_page)
 }
 
+/// Requests are separated by `|`.
 fn sent(text: &str) -> Sent {
     let mut sent = Sent::default();
-    fields(text).into_iter().for_each(|(field, value)| sent.add(0, &field, &value.unwrap()));
+    for (request, text) in text.split('|').enumerate() {
+        fields(text).into_iter().for_each(|(field, value)| sent.add(request, &field, &value.unwrap()));
+    }
     sent
 }
 
@@ -39,7 +44,7 @@ fn answer(accounts: &[Account], prefix: &str, run: u32) -> View {
             "{prefix}id={id} {prefix}url=/a/{id} {prefix}name={name} {prefix}cents={cents} {prefix}at=77:7{run}"
         )
     };
-    view(&Vec::from_iter(accounts.iter().map(entity)).join(";"))
+    view(&Vec::from_iter(accounts.iter().map(entity)).join("; "))
 }
 
 fn tables(accounts: &[Account], sent: &Sent, run: u32) -> Tables {
@@ -158,7 +163,6 @@ fn a_notice_that_is_shown_once_may_vanish_but_its_subject_may_not() {
 fn the_new_version_may_move_or_respell_what_users_sent_but_not_lose_or_leak_it() {
     let sent =
         sent("name=Tea name=mug hint=very-hot note=fragile count=2 price=12.50 due=2030-01-05T10:00:00Z");
-    // Reads of one operation are separated by `|`.
     for (old, new, is_harmful) in [
         ("name=Tea", "title=TEA kind=drink", false),
         ("name=Tea", "name= title=Tea", false),
@@ -187,10 +191,104 @@ fn the_new_version_may_move_or_respell_what_users_sent_but_not_lose_or_leak_it()
         ("[].name=Tea", "[].name=Tea;[].name=mug", true),
         ("[].name=Tea [].id=1", "[].name=Tea [].id=1;[].name=Tea [].id=2", true),
     ] {
-        let views = Vec::from_iter(old.split('|').map(view).zip(new.split('|').map(view)));
-        let reads = Vec::from_iter(views.iter().map(|(old, new)| (read(), [old, new, new])));
-        let all = Vec::from_iter(compare_reads(&reads, &sent).into_iter().map(|(_, one)| one));
+        let all = alone(old, new, Source::Code, &sent);
         assert_eq!(fails(&all), is_harmful, "{old} -> {new}: {all:?}");
+    }
+}
+
+/// What the new version alone is blamed for. Reads of one operation are separated by `|`.
+fn alone(old: &str, new: &str, source: Source, sent: &Sent) -> Vec<Deviation> {
+    let views = Vec::from_iter(old.split('|').map(view).zip(new.split('|').map(view)));
+    let reads = Vec::from_iter(views.iter().map(|(old, new)| (read(), [old, new, new])));
+    let served = Vec::from_iter(reads.iter().map(|(_, views)| Served::new(read(), *views, source)));
+    let all = [compare_reads(&reads, sent), compare_results(&served, sent, &Renumbering::default())];
+    all.into_iter().flatten().map(|(_, one)| one).collect()
+}
+
+const SHOP: &str = "name=Tea note=Ann's_own_&_hot price=12.50 due=2030-01-05 tag=red tag=blue|name=Urn note=Very_<b>big</b>|name=Mug note=Keep_it_dry!";
+
+fn assert_verdicts(cases: &[(&str, &str, bool)]) {
+    let judged = cases.iter().map(|case| (case, alone(case.0, case.1, Source::Users, &sent(SHOP))));
+    let wrong = Vec::from_iter(judged.filter(|(case, all)| fails(all) != case.2));
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn settings_and_wording_may_change_but_not_what_follows_from_users_data() {
+    assert_verdicts(&[
+        ("[].name=Tea limit=25", "[].name=Tea limit=50", false),
+        ("name=Tea expires=3600", "name=Tea expires=7200", false),
+        ("name=Tea version=1.2.3", "name=Tea version=1.2.4", false),
+        ("name=Tea share=33.3333 open=1", "name=Tea share=33.33 open=true", false),
+        ("name=Tea message=Saved", "name=Tea message=Done", false),
+        ("name=Tea icon=old", "name=Tea icon= image=new", false),
+        ("total=1 [].event=made", "total=2 [].event=made;[].event=seen", false),
+        ("p>b=2_items", "p>b=Items_(2)", false),
+        ("p>b=Use_at_least_8_letters_here p>i=©_2029", "p>b=Use_at_least_9_letters_here p>i=©_2030", false),
+        ("p>b=01/05/2030 p>i=12:41 p>u=1234.50", "p>b=05/01/2030 p>i=12:42 p>u=1.234,50", false),
+        ("name=Tea likes=1", "name=Tea likes=0", true),
+        ("name=Tea liked=true", "name=Tea liked=false", true),
+        ("[].name=Tea total=3", "[].name=Tea total=1", true),
+        ("price=12.50 total=25", "price=12.50 total=50", true),
+        ("name=Tea state=open|name=Tea state=done", "name=Tea state=open|name=Tea state=open", true),
+        ("name=Tea made=today", "name=Tea made=null", true),
+        ("[].name=Tea [].n=1;[].name=Mug [].n=0", "[].name=Tea [].n=0;[].name=Mug [].n=1", true),
+        ("[].land=Peru;[].land=Chad", "[].land=Chad", true),
+        ("p>b=2_items", "p>b=3_items", true),
+        ("p>b=Sum:_$37.50", "p>b=Sum:_$37.00", true),
+        ("p>b=01/05/2030", "p>b=01/04/2030", true),
+    ]);
+}
+
+#[test]
+fn a_list_may_get_an_order_but_not_lose_or_reverse_it() {
+    assert_verdicts(&[
+        ("[].name=Tea;[].name=Mug", "[].name=Mug;[].name=Tea", false),
+        ("tag[]=blue tag[]=red", "tag[]=red tag[]=blue", false),
+        ("tr>td=Mug tr>td=red", "tr>td=red tr>td=Mug", false),
+        ("[].name=Tea;[].name=Urn", "[].name=Urn;[].name=Tea", true),
+        ("li>a=Urn li>a=Tea", "li>a=Tea li>a=Urn", true),
+    ]);
+    let [mut old, new] = ["li>a=Urn li>a=Tea", "li>a=Tea li>a=Urn"].map(view);
+    old.mask(&new, &sent(SHOP));
+    let by_chance = Served::new(read(), [&old, &new, &new], Source::Users);
+    assert_eq!(compare_results(&[by_chance], &sent(SHOP), &Renumbering::default()), []);
+}
+
+#[test]
+fn a_text_may_be_styled_or_shortened_for_a_page_but_not_garbled() {
+    assert_verdicts(&[
+        ("p>b=Ann's_own_&_hot", "p>b=Ann’s_own_&_hot", false),
+        ("p>b=Keep_it_dry!|note=Keep_it_dry!", "p>b=Keep_it…|note=Keep_it_dry!", false),
+        ("note=Keep_it_dry!", "note=Keep_it_dry! html=<p>Keep_it_dry!</p>", false),
+        ("name=Tea", "name=tea", false),
+        ("note=Keep_it_dry!", "note=Keep_it_dry", true),
+        ("note=Keep_it_dry!", "note=keep_it_dry!", true),
+        ("p>b=Ann's_own_&_hot p>i=Ann's_own_&_hot", "p>b=Ann&#39;s_own_&amp;_hot p>i=Ann's_own_&_hot", true),
+        ("div>p=Keep_it_dry!", "body>div=<p>Keep_it_dry!</p>", true),
+        ("li>p=Very_<b>big</b>", "li>p=Very p>b=big", true),
+        ("li>a=Keep_it_dry!|p>b=Keep_it_dry!", "p>i=No_results|p>b=Keep_it_dry!", true),
+    ]);
+}
+
+#[test]
+fn a_row_may_get_another_unit_but_no_other_flag_amount_or_escaping() {
+    let rows = |row: &str| {
+        let mut table = Table::default();
+        table.add(None, fields(row), |_| true);
+        Tables::from([("a".to_owned(), table)])
+    };
+    for (old, new, is_harmful) in [
+        ("price=12.5", "price=1250", false),
+        ("due=2030-01-05", "due=1893801600", false),
+        ("open=1 rank=2", "open=t rank=3", false),
+        ("price=12.5", "price=12", true),
+        ("due=2030-01-05", "due=2030-05-01", true),
+        ("open=f", "open=t", true),
+        ("text=Ann's_own_&_hot", "text=Ann&#039;s_own_&amp;_hot", true),
+    ] {
+        let all = compare_stored([&rows(old), &rows(new), &rows(new)], &sent(SHOP));
+        assert_eq!(fails(&all), is_harmful, "{old} -> {new}");
     }
 }
 
@@ -217,8 +315,11 @@ fn a_table_must_get_its_row_unless_another_does() {
         ("+a +b", "+a", false, None),
         ("+a", "+c", true, Some(Reason::MayBeIntended)),
         ("+a", "+a +a", false, Some(Reason::MayBeIntended)),
-        ("-a", "", false, Some(Reason::MayBeIntended)),
-        ("-a", "", true, Some(Reason::LostWrite)),
+        ("-a -b", "-b", false, Some(Reason::MayBeIntended)),
+        ("-a +a", "", false, Some(Reason::MayBeIntended)),
+        ("-a", "-a -a", false, Some(Reason::Unexplained)),
+        ("-a", "", false, Some(Reason::LostWrite)),
+        ("-a -b", "-b", true, Some(Reason::LostWrite)),
     ] {
         let all = compare_writes(&entries(old), &entries(new), &["a".to_owned()].into(), is_felt);
         assert_eq!(all.first().map(|one| one.difference.reason), expected, "{old} -> {new}");

@@ -1,6 +1,6 @@
 //! What an answer or a store holds, in a form that can be compared across versions.
 
-use super::sent::{Sent, words};
+use super::sent::{Input, Sent, words};
 use crate::outcomes::Fields;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,6 +19,11 @@ pub(super) fn is_blank(value: &str) -> bool {
 pub(super) fn is_within(place: &str, outer: &str) -> bool {
     outer == WHOLE
         || place.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+}
+
+/// Whether `place` is a script or a style sheet in a page.
+pub(super) fn is_code(place: &str) -> bool {
+    place.rsplit_once('>').is_some_and(|(_, last)| matches!(last.split('.').next(), Some("script" | "style")))
 }
 
 fn short(value: &str) -> String {
@@ -112,17 +117,24 @@ pub struct View {
     pub(super) entities: Vec<Entity>,
     /// The places whose values don't repeat. They keep only those that users have sent.
     pub(super) volatile: BTreeSet<String>,
+    /// Those whose order doesn't.
+    pub(super) unordered: BTreeSet<String>,
+    /// An answer's places and values in order, also the volatile ones.
+    pub(super) fields: Vec<(String, String)>,
     /// All its words in order, also the volatile ones.
     pub(super) text: String,
     pub(super) is_page: bool,
 }
 
 impl View {
-    /// That of an answer with these `fields`, of which each of `entities` has a part. Those of a page come in its order.
+    /// That of an answer with these `fields`, of which each of `entities` has a part. They come in its order.
     pub fn new(fields: Fields, entities: Vec<Fields>, is_page: bool) -> Self {
         let text = words(&Vec::from_iter(fields.iter().filter_map(|(_, value)| value.as_deref())).join(" "));
         let mut view =
             Self { entities: entities.into_iter().map(entity).collect(), text, is_page, ..Self::default() };
+        view.fields.extend(
+            fields.iter().map(|(path, value)| (path.clone(), value.as_deref().unwrap_or(NULL).to_owned())),
+        );
         view.add("", fields);
         view
     }
@@ -150,6 +162,16 @@ impl View {
         self.places.get(place).unwrap_or(&NOTHING)
     }
 
+    pub(super) fn in_order<'a>(&'a self, place: &'a str) -> impl Iterator<Item = &'a str> {
+        self.fields.iter().filter(move |(own, _)| own == place).map(|(_, value)| value.as_str())
+    }
+
+    /// The longest sent value in each of those.
+    pub(super) fn order<'a>(&self, place: &str, sent: &'a Sent) -> Vec<&'a Input> {
+        let longest = |value| sent.found_in(value).into_iter().max_by_key(|input| input.value.len());
+        self.in_order(place).filter_map(longest).collect()
+    }
+
     /// The places at which `other` has other values.
     pub fn differing(&self, other: &Self) -> BTreeSet<String> {
         let all = self.places.keys().chain(other.places.keys());
@@ -158,6 +180,10 @@ impl View {
 
     /// Keeps only the values that a `repeat` by the same version has too. Returns the places that lose any.
     pub fn mask(&mut self, repeat: &Self, sent: &Sent) -> BTreeSet<String> {
+        let moved = self.fields.iter().zip(&repeat.fields).filter(|(own, other)| own != other);
+        let mut unordered = BTreeSet::from_iter(moved.map(|((place, _), _)| place.clone()));
+        unordered.retain(|place| self.order(place, sent) != repeat.order(place, sent));
+        self.unordered.extend(unordered);
         let places = self.differing(repeat);
         for place in &places {
             self.places.insert(place.clone(), self.at(place).common(repeat.at(place)));

@@ -3,7 +3,7 @@
 use super::oracle::Flaw;
 use super::outcome::Outcome;
 use super::pass::Slot;
-use super::references::{Book, main_slot};
+use super::references::{Book, main_slot, subject_of};
 use super::script::{Script, adds_row};
 use super::{Finding, Harm, News, Stage, StageKind, tell};
 use crate::observe::Application;
@@ -15,8 +15,8 @@ use crate::requests::{self, vary};
 use crate::rules::{self, Rules};
 use crate::stores;
 use crate::terms::Terms;
-use invariants::outcomes::versions::{self, Deviation, Sent};
-use invariants::outcomes::{Entry, Mismatch, Part};
+use invariants::outcomes::versions::{self, Deviation, Renumbering, Sent, Served, Source};
+use invariants::outcomes::{Entry, Part, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 
 fn finding(harm: Harm, subject: String, text: String) -> Finding {
@@ -98,9 +98,15 @@ impl<'a> Alone<'a> {
                 .map(|pass| self.book.miscounted(*slot, pass, &[&self.book.old]));
             let calls = fresh.into_iter().filter(|_| !migrated.is_empty());
             // A call may be reworded, but a field that passes a user's value on must keep it.
-            let passed = versions::compare_reads(&[(part(slot), all.map(|one| &one.outgoing))], &self.sent)
-                .into_iter();
-            let passed = passed.map(|(_, one)| one).filter(|one| one.difference.kind == Mismatch::Changed);
+            let call = Served::new(part(slot), all.map(|one| &one.outgoing), Source::Code);
+            let passed = versions::compare_results(&[call], &self.sent, &Renumbering::default());
+            let passed = passed
+                .into_iter()
+                .map(|(_, one)| one)
+                .filter(|one| one.difference.reason == Reason::LostWrite);
+            let misled =
+                self.book.references(*slot).and_then(|both| both.misleads(all[2]).and(both.misleads(new)));
+            findings.extend(misled.map(|text| finding(Harm::Differs, self.name(*slot), text)));
             found.extend(calls.chain(passed).map(|one| (self.name(*slot), one)));
             if old.class() == 4
                 && old.status != Some(404)
@@ -125,6 +131,7 @@ impl<'a> Alone<'a> {
             let lost = versions::unstored(&[rows[0]], rows[1], &self.sent, &elsewhere).into_iter();
             found.extend(lost.map(|(request, one)| (self.name(main_slot(request)), one)));
         }
+        found.extend(self.of_results());
         let emptied = reads.iter().filter_map(|(part, [old, new, _])| {
             Some((part.name().to_owned(), versions::emptied(part, old, new, &self.sent)?))
         });
@@ -132,6 +139,35 @@ impl<'a> Alone<'a> {
             found.into_iter().chain(emptied).map(|(name, one)| of_deviation(name, one, Harm::Emptied)),
         );
         findings
+    }
+
+    /// What it computes and stores differently, each with its operation or column.
+    fn of_results(&self) -> Vec<(String, Deviation)> {
+        let Book { script, old, new, .. } = self.book;
+        let [fresh, migrated] = new.as_ref().expect("the new version is judged after its passes");
+        let mut keys = Renumbering::default();
+        let mut stored = Vec::new();
+        for cut in BTreeSet::from([script.cuts.full, script.cuts.end]) {
+            if let [Some(old), Some(new), Some(repeat)] = [old, fresh, migrated].map(|pass| pass.tables(cut))
+            {
+                keys.learn(old, new, &self.sent);
+                stored.extend(versions::compare_stored([old, new, repeat], &self.sent));
+            }
+        }
+        let working = self.outcomes.iter().filter(|(_, all)| all.iter().all(|one| one.class() == 2));
+        let served = Vec::from_iter(working.map(|(slot, all)| {
+            let mut one = Served::new(
+                Part::Read(self.name(*slot)),
+                all.map(|one| &one.answer),
+                script.source(slot.request),
+            );
+            one.asked.clone_from(&all[0].values);
+            one.is_repeat = slot.repeat.is_some();
+            one
+        }));
+        let answers = versions::compare_results(&served, &self.sent, &keys).into_iter();
+        let stored = stored.into_iter().filter(|_| !self.has_failed_write).map(|one| (subject_of(&one), one));
+        answers.map(|(at, one)| (served[at].part.name().to_owned(), one)).chain(stored).collect()
     }
 
     /// Whether a read between the write `request` and the next has lost a value.
@@ -160,6 +196,8 @@ impl<'a> Alone<'a> {
             if self.outcomes.iter().all(|(slot, _)| slot.request != request) {
                 continue;
             }
+            let exposed = new.exposure(now).filter(|_| old.exposure(before).is_none());
+            findings.extend(exposed.map(|text| finding(Harm::Differs, old.name(request), text.to_owned())));
             let fetches = |step: &&crate::observe::step::Step| step.kind == Kind::HttpRead;
             let is_kept = |words: &String| {
                 new.exchanges.iter().flat_map(|one| &one.path).any(|step| step.words == *words)

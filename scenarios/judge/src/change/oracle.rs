@@ -91,6 +91,31 @@ impl<'a> References<'a> {
         })
     }
 
+    /// How the redirect or the headers of the `new` version mislead a client. Any other redirect may be intended.
+    pub(super) fn misleads(&self, new: &Outcome) -> Option<String> {
+        let old = self.old;
+        (old.class() == new.class() && old.class() < 4).then_some(())?;
+        let is_asked = |outcome: &Outcome| {
+            let mut paths = outcome
+                .values
+                .iter()
+                .filter(|value| value.starts_with('/'))
+                .filter_map(|url| url.split('?').next());
+            paths.any(|path| {
+                path != "/"
+                    && outcome.location.as_ref().is_some_and(|url| url.ends_with(&decode::pattern(path)))
+            })
+        };
+        let is_turned_away = self.is_denied(new)
+            && !self.is_denied(old)
+            && !old.work.written.is_empty()
+            && new.work.written.is_empty();
+        if is_turned_away || is_asked(old) && !is_asked(new) {
+            return Some(format!("the answer is `{}`, and was `{}` before", new.brief, old.brief));
+        }
+        new.head.loss(&old.head)
+    }
+
     /// All in which `got` differs from both versions, the worst first.
     pub(super) fn judge(&self, part: &Part, got: &Outcome, sent: &Sent, keys: &Renumbering) -> Vec<Flaw> {
         let old = self.old;
@@ -139,6 +164,8 @@ impl<'a> References<'a> {
                 new.status.unwrap_or(0),
                 old.status.unwrap_or(0)
             )];
+        } else if old.location != new.location {
+            return vec![format!("{} in place of {}", new.brief, old.brief)];
         }
         [all.map(|one| &one.answer), all.map(|one| &one.outgoing)]
             .map(|views| versions::changes(views, sent))
@@ -225,6 +252,16 @@ mod tests {
             assert!(denials.iter().all(|got| worst(old, None, got).is_none()));
         }
         assert_eq!(worst(&outcome(422, ""), None, &outcome(200, "")), None);
+    }
+
+    #[test]
+    fn a_redirect_may_change_unless_the_request_names_it() {
+        for (next, is_wrong) in [("/cart/7?a=b", true), ("cart", false)] {
+            let [old, new] = ["/cart/*", "/home"]
+                .map(|url| Outcome { values: [next.to_owned()].into(), ..outcome(302, url) });
+            let references = References { old: &old, new: None, is_served: true, logins: &BTreeSet::new() };
+            assert_eq!(references.misleads(&new).is_some(), is_wrong);
+        }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Sends one request, waits for its jobs, and keeps what comes of it.
 
 use super::Clues;
+use super::head::Head;
 use super::rig::Rig;
 use crate::observe::Application;
 use crate::observe::exchange::Exchange;
@@ -30,6 +31,7 @@ pub(super) struct Outcome {
     pub(super) location: Option<String>,
     /// Its status and first words, or why it has no answer.
     pub(super) brief: String,
+    pub(super) head: Head,
     pub(super) answer: View,
     /// The values of its outgoing calls and mails.
     pub(super) outgoing: View,
@@ -99,10 +101,13 @@ impl Work {
 pub(super) fn answer_view(response: &HttpResponse) -> View {
     let text = String::from_utf8_lossy(&response.body);
     if text.trim_start().starts_with('<') {
-        let (texts, entities) = Page::of(&text).placed_texts();
+        let (texts, entities) = Page::of(&text.replace("<![CDATA[", "").replace("]]>", "")).placed_texts();
         View::new(texts, entities, true)
+    } else if response.header("content-type").is_some_and(|media| media.contains("/csv")) {
+        let rows = fields::of_csv(&text);
+        View::new(rows.concat(), rows, false)
     } else {
-        View::new(fields::of_body(&response.body), fields::entities(&response.body), false)
+        View::new(fields::in_order(&response.body), fields::entities(&response.body), false)
     }
 }
 
@@ -203,6 +208,7 @@ pub(super) fn effects(rig: &Rig, response: Option<&HttpResponse>) -> Outcome {
             .filter(|one| one.status / 100 == 3)
             .and_then(requests::location)
             .map(decode::pattern),
+        head: response.map(Head::of).unwrap_or_default(),
         answer: response.map(answer_view).unwrap_or_default(),
         outgoing: calls_view(&application.calls(|_| true)),
         calls: latest_calls(application),

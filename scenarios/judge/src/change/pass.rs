@@ -390,6 +390,10 @@ impl Pass {
         self.served.extend(application.wire.borrow().served());
         match answer {
             Some(answer) if self.repeats(script, index) => {
+                // An age in seconds must not look like a count that the new version gets wrong.
+                if self.purpose == Purpose::Alone(Version::New) {
+                    sleep(Duration::from_secs(1)).await;
+                }
                 read_again(rig, script, index, &mut self.player, &answer, &mut outcome).await
             }
             answer => self.player.hear(index, (request, response), &answer.unwrap_or_default()),

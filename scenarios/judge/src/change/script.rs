@@ -5,7 +5,7 @@ use crate::observe::recording::Recording;
 use crate::observe::versions::TestFailure;
 use crate::requests;
 use crate::requests::vary::{self, Place};
-use invariants::outcomes::versions::Sent;
+use invariants::outcomes::versions::{Sent, Source};
 use invariants::outcomes::{Change, Entry, Part};
 use std::collections::BTreeSet;
 
@@ -54,7 +54,8 @@ impl Script {
             let removed = entries.iter().filter(|entry| matches!(entry.change, Change::Removed(_))).count();
             *rows +=
                 entries.iter().filter(|entry| adds_row(entry)).count().cast_signed() - removed.cast_signed();
-            Some((*rows, !entries.is_empty()))
+            // After a logout, no read would show the data.
+            Some((*rows, !entries.is_empty() && !may_log_out(&exchanges[*index..])))
         });
         let count = (1..).zip(rows).max_by_key(|(_, rows)| *rows).map_or(0, |(count, _): (usize, _)| count);
         let before = |write: usize| writes.get(write).copied().unwrap_or(end);
@@ -118,6 +119,57 @@ impl Script {
         written.is_empty()
             || self.needs_answer(request, write)
             || path.iter().any(|step| !step.is_sql || !step.tables(after).is_disjoint(&written))
+    }
+
+    /// Where the answer to a request comes from. A program may keep a file or its pages in memory.
+    pub(super) fn source(&self, index: usize) -> Source {
+        let Exchange { path, after, entries, response, .. } = &self.exchanges[index];
+        let written = BTreeSet::from_iter(
+            self.exchanges.iter().flat_map(|one| &one.entries).map(|one| one.part.name()),
+        );
+        let has_data = path.iter().any(|step| {
+            !step.is_sql || step.tables(after).iter().any(|name| written.contains(name.as_str()))
+        });
+        let shows_data =
+            || !self.is_linked(index) && self.sent.is_in(&String::from_utf8_lossy(&response.body));
+        if has_data || !entries.is_empty() || shows_data() {
+            Source::Users
+        } else if path.is_empty() {
+            Source::Code
+        } else {
+            Source::Seed
+        }
+    }
+
+    /// How `exchange` gives away a password that a user has chosen.
+    pub(super) fn exposure(&self, exchange: &Exchange) -> Option<&'static str> {
+        let passwords = |one: &Exchange| {
+            let mut own = requests::secrets(&one.request);
+            let values = vary::values(&one.request);
+            // A token comes from an answer, and a test may use its user's name.
+            own.retain(|secret| {
+                let mut earlier = self
+                    .exchanges
+                    .iter()
+                    .take_while(|other| !requests::secrets(&other.request).contains(secret));
+                !earlier.any(|other| requests::gives(&other.response, secret))
+                    && values.iter().all(|(place, value)| {
+                        value != secret || matches!(place, Place::Body(name) if requests::is_credential(name))
+                    })
+            });
+            own
+        };
+        let own = passwords(exchange);
+        if stored(exchange).any(|value| own.contains(value)) {
+            return Some("it stores the password as plain text");
+        }
+        // Unlike a token, a hash has several parts: its method, its salt and its digest.
+        let setters = self.exchanges.iter().filter(|one| !passwords(one).is_empty());
+        let mut hashes = setters
+            .flat_map(stored)
+            .filter(|value| !self.sent.is_in(value) && value.matches('$').count() > 1);
+        let given = requests::given(&exchange.response);
+        hashes.any(|hash| given.contains(hash)).then_some("its answer has the hash of a password")
     }
 
     /// The tables that requests read.
@@ -205,6 +257,29 @@ impl Script {
             tables.any(|table| table.object == object)
         })
     }
+}
+
+/// The values of the rows that it writes.
+fn stored(exchange: &Exchange) -> impl Iterator<Item = &String> {
+    let rows = exchange.entries.iter().filter(|entry| matches!(entry.part, Part::Table(_)));
+    rows.flat_map(|entry| &entry.fields).filter_map(|(_, value)| value.as_ref())
+}
+
+/// Whether the first of `rest` may be a logout: it names and adds nothing, and its credential never works again.
+fn may_log_out(rest: &[Exchange]) -> bool {
+    let Exchange { request, entries, .. } = &rest[0];
+    let credential = |one: &Exchange| {
+        one.request.header("authorization").or(one.request.header("cookie")).map(str::to_owned)
+    };
+    let own = credential(&rest[0]);
+    let secrets = requests::secrets(request);
+    own.is_some()
+        && !entries.iter().any(adds_row)
+        && !requests::kind(request).contains('*')
+        && vary::values(request)
+            .iter()
+            .all(|(place, value)| matches!(place, Place::Segment(_)) || secrets.contains(value))
+        && rest[1..].iter().all(|later| later.response.status >= 300 || credential(later) != own)
 }
 
 fn only_shows(Exchange { request, entries, path, .. }: &Exchange) -> bool {
