@@ -89,7 +89,7 @@ impl Lab {
                 .or_else(|| all.iter().find(|listed| is_alias(&listed.experiment.aliases, id)))
             {
                 Some(Listed { kind: Kind::Rules, operation, .. }) => {
-                    self.keeps_promises(id, &self.operations.all[*operation]);
+                    self.promises().record(id, &self.operations.all[*operation]);
                     continue;
                 }
                 Some(Listed { kind: Kind::WithoutCache, operation, .. }) => {
@@ -204,7 +204,7 @@ impl Lab {
             if result.is_err() {
                 // What it holds would hinder the next one.
                 self.silent.take().into_iter().for_each(tap::reset);
-                self.end_staged_crash().await;
+                self.striker().end_staged_crash().await;
                 self.application.unpark();
             }
             if !(matches!(result, Err(Skip::RateLimited)) && self.throttle.slow_down()) {

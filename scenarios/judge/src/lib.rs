@@ -227,7 +227,7 @@ async fn learn(lab: &Lab, depth: Depth) -> Result<(), Failure> {
     if depth == Depth::Start {
         return Ok(());
     } else if depth == Depth::Tour {
-        record(&Ok(lab.tour().await));
+        record(&Ok(lab.reporter().tour().await));
         return Ok(());
     }
     let overview = lab.overview().await?;
@@ -237,7 +237,7 @@ async fn learn(lab: &Lab, depth: Depth) -> Result<(), Failure> {
         let study = lab.study(overview).await;
         record(&Ok(study.clone()));
         if depth == Depth::Report {
-            record(&Ok(lab.report(study).await));
+            record(&Ok(lab.reporter().report(study).await));
         }
     }
     Ok(())

@@ -234,9 +234,7 @@ impl Load {
 
     /// Sends a request once, which may be one of a `write`. An error inside its answer gives that a status of failure.
     async fn ask(&self, request: &HttpRequest, write: Option<&Write>) -> io::Result<HttpResponse> {
-        self.application.announce(request);
-        let response =
-            requests::unmasked(request, self.application.front.ask(request, self.timeout).await?.0);
+        let response = self.application.send_in_load(request, self.timeout).await?;
         Ok(match write {
             Some(write) => requests::unmasked_by(&write.wording, response),
             None => response,

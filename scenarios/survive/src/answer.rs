@@ -8,7 +8,7 @@ use super::rounds::Round;
 use super::seen::Seen;
 use super::targets::Targets;
 use invariants::effects::{Damage, Total};
-use invariants::outcomes::{Difference, Setup, Severity};
+use invariants::outcomes::{Difference, Reason, Setup, Severity};
 use invariants::release::Release;
 use serde::{Deserialize, Serialize};
 use sim::text::{counted, length};
@@ -126,7 +126,7 @@ impl Broken {
             evidence: vec![format!("`{}` gets no answer, and the process ends", crate::logs::short(request))],
             is_outage: true,
             since: Some(Release::V0_9),
-            ..Self::graded(Severity::High)
+            ..Self::graded(Reason::ProgramDown.severity())
         }
     }
 

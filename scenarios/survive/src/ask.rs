@@ -111,6 +111,17 @@ impl System<'_> {
             self.studied.pace.reserve_lines(CONFIRMATION);
         }
         let is_rehearsal = judge::change::is_rehearsal(&self.plan);
+        // A rehearsal's agenda gives its own reasons.
+        for Question { id, kind, cost, is_rare, .. } in
+            open.iter().map(|at| &questions[*at]).filter(|_| !is_rehearsal)
+        {
+            let why = if *is_rare {
+                "it is rare, and asked for"
+            } else {
+                "it ranks among the usual ones for this system"
+            };
+            tracing::info!(id, ?kind, cost, "chosen: {why}");
+        }
         let work = Work {
             system: self,
             start,

@@ -3,7 +3,7 @@
 use crate::answer::Broken;
 use crate::logs::short;
 use invariants::effects::{Breach, Damage, Judge, LAW};
-use invariants::outcomes::{Class, Comparison, Severity, Verdict};
+use invariants::outcomes::{Class, Comparison, Reason, Severity, Verdict};
 use judge::Reply;
 use sim::history::{Event, Fact};
 
@@ -88,6 +88,9 @@ pub(crate) fn cause(damage: Damage, subject: &str) -> String {
 
 /// What the oracle has found in `comparison`.
 pub(crate) fn graded(comparison: &Comparison, verdict: Verdict) -> Broken {
+    for one in &verdict.differences {
+        tracing::info!(damage = ?one.damage, severity = ?one.severity, "graded: {}", one.reason.words());
+    }
     let (subject, headline) = crate::story::headline(comparison, &verdict);
     let Comparison { operation, step, story, setup, trial, .. } = comparison;
     let Verdict { class, damage, evidence, accepting, differences, .. } = verdict;
@@ -144,11 +147,12 @@ fn broken(mut breaches: Vec<Breach>, operations: &[String]) -> Vec<Broken> {
         let is_outage = matches!(breach.damage, Damage::Fails | Damage::RetryStorm);
         let law = LAW.name.to_owned();
         // Counts don't say whether a row or only a notice is missing.
-        let severity = if matches!(breach.damage, Damage::Lost | Damage::Fails) {
-            Severity::High
-        } else {
-            Severity::Medium
+        let reason = match breach.damage {
+            Damage::Lost => Reason::LostWrite,
+            Damage::Fails => Reason::OthersFail,
+            _ => Reason::Unexplained,
         };
+        let severity = reason.severity();
         let damage = Some((breach.damage, breach.operation));
         all.push(Broken {
             law,

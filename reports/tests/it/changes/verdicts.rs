@@ -35,6 +35,7 @@ fn the_new_version_is_not_right_by_definition() {
         ("/UPDATE tickets/d", "it no longer updates a row of desk.db.tickets"),
         (r#"s/body."title"./&[:8]/"#, "no read shows `Printer jams` any more"),
         ("s/tickets WHERE owner =/tickets WHERE owner >=/", "it shows `No sound`"),
+        ("s/title, hours, state FROM/title, hours, NULL state FROM/", "`[].state` is empty"),
         ("s/INTO bills/INTO bils/; s/: 900}/: RATE}/", "GET /prices fails after the rollout"),
     ];
     assert_verdicts("--only change:rollout", 1, &cases);

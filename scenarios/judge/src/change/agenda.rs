@@ -110,6 +110,9 @@ impl Agenda {
             agenda.shorten(&change, outline.has_steps);
         }
         agenda.choose(&change.only);
+        for Item { question, probe } in &agenda.items {
+            tracing::info!(id = question.id, "chosen: {}", probe.reason());
+        }
         let ids = BTreeSet::from_iter(agenda.items.iter().map(|item| &item.question.id));
         assert_eq!(ids.len(), agenda.items.len(), "answers are found by their IDs");
         agenda
@@ -170,6 +173,22 @@ impl Agenda {
 }
 
 impl Probe {
+    /// Why a change gets it.
+    fn reason(&self) -> &'static str {
+        let is_unreached = |act: &Act| matches!(act, Act::Hold(Some(stage)) if !stage.is_reached);
+        match self {
+            Self::Stage(trial) if trial.question.rolls_back => "any rollout may be taken back",
+            Self::Stage(trial) if trial.acts.iter().any(is_unreached) => {
+                "a rollout without downtime would pass through it"
+            }
+            Self::Stage(_) => "the rollout passes through it",
+            Self::NewRequests(_) => "the smoke test has changed",
+            Self::UnderLoad(_) | Self::Race(..) => "old and new replicas serve together",
+            Self::VariedData | Self::Migration(..) => "the new version may migrate its stores",
+            Self::Unjudged(_) => "what can't be tried is listed",
+        }
+    }
+
     /// The version whose recording it sends, and its first move.
     fn beginning(&self) -> Option<(Version, &Act)> {
         match self {

@@ -5,7 +5,7 @@ use super::rig::{Down, POLL, Rig};
 use super::trials::{Act, Trial};
 use super::{Answer, Clues, Finding, Harm, Kind, Stage, StageKind, Version};
 use crate::clock::now;
-use crate::observe::front::{Address, Front};
+use crate::observe::front::Address;
 use crate::requests;
 use decode::HttpRequest;
 use sim::control;
@@ -152,6 +152,7 @@ async fn roll(
         }
     }
     load.drain().await;
+    assert_eq!(load.count.borrow().under_way, 0, "a late answer would be counted nowhere");
     Ok(load.count.take())
 }
 
@@ -236,15 +237,18 @@ impl Load<'_> {
         while count.under_way < self.clients && !self.requests.is_empty() && !self.entrances.is_empty() {
             let (name, request) = self.requests[count.sent % self.requests.len()].clone();
             let round = count.sent / self.requests.len();
-            let front = Front::new(&self.rig.application.deployment);
-            front.pinned.replace(Some(self.entrances[round % self.entrances.len()].clone()));
+            let application = &self.rig.application;
+            let usual =
+                application.front.pinned.replace(Some(self.entrances[round % self.entrances.len()].clone()));
+            let answer = application.send_in_load(&request, TIMEOUT);
+            application.front.pinned.replace(usual);
             count.sent += 1;
             count.under_way += 1;
             let count = self.count.clone();
             control::spawn(node, async move {
-                let failure = match front.ask(&request, TIMEOUT).await {
-                    Ok((response, _)) if response.status < 500 => None,
-                    Ok((response, _)) => Some(format!("the answer is `{}`", requests::brief(&response))),
+                let failure = match answer.await {
+                    Ok(response) if response.status < 500 => None,
+                    Ok(response) => Some(format!("the answer is `{}`", requests::brief(&response))),
                     Err(error) => Some(format!("it gets no answer ({error})")),
                 };
                 let mut count = count.borrow_mut();

@@ -65,6 +65,7 @@ impl Script {
             full: before(count),
             end,
         };
+        assert!(cuts.middle <= cuts.full && cuts.full <= end, "{cuts:?} are out of order");
         let mut sent = sent(&exchanges);
         sent.is_beside_dump = has_dump;
         let logins = exchanges.iter().filter_map(login).collect();

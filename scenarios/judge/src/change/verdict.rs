@@ -59,6 +59,7 @@ impl<'a> Verdict<'a> {
             let own = Vec::from_iter(open.iter().filter(|one| one.event == index));
             verdict.hear(seen, &own, excused.iter().any(|one| one.event == index && one.place.is_empty()));
         }
+        assert_eq!(verdict.statuses.len(), verdict.answer.findings.len(), "each finding has its status");
         verdict.answer
     }
 

@@ -46,7 +46,7 @@ pub(super) enum Prelude {
 impl Lab {
     pub(super) async fn after_prelude(&self, exchange: usize, prelude: &Prelude) -> Result<Comparison, Skip> {
         let (scene, application) = (self.alone(Actor::recorded(self, exchange)).await?, &self.application);
-        let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
+        let running = Vec::from_iter(self.striker().nodes().filter(|node| control::process(*node).is_some()));
         scene.begin().await?;
         let story = match prelude {
             Prelude::Restart(role) => self.restart(role, None).await,
@@ -152,7 +152,7 @@ impl Lab {
         let (application, path) = (&self.application, &scene.recorded(0).path);
         let (most, mut broken, mut missed) = (BREAKS * application.nodes(&path[at].from).len().min(3), 0, 0);
         while broken < most && missed < MISSES_MAX {
-            self.set_breakpoint(Address::of(path, at), Moment::Call, false);
+            self.application.set_breakpoint(Address::of(path, at), Moment::Call, false);
             let reset = async { application.held(AWAY).await.map(|held| tap::reset(held.stream)) };
             let (response, was_reset) = join(scene.send(0), reset).await;
             application.clear_breakpoint();

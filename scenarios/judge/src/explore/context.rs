@@ -70,25 +70,40 @@ impl Actor {
     }
 }
 
-impl Lab {
-    /// Makes a write of each request whose effects can't be seen, so that it gets questions, and these say so.
-    pub(super) fn add_unseen_operations(&mut self) {
-        let Operations { all, names, exchanges, .. } = &mut self.operations;
-        for (index, (exchange, name)) in exchanges.iter().zip(&*names).enumerate() {
-            if exchange.unseen.is_empty()
-                || exchange.label.is_setup
-                || exchange.response.status >= 400
-                || requests::is_read(&exchange.request)
-            {
-                continue;
-            }
-            match all.iter_mut().find(|operation| operation.name == *name) {
-                Some(operation) => operation.is_write = true,
-                None => all.push(Operation { name: name.clone(), exchanges: vec![index], is_write: true }),
-            }
+/// Makes a write of each request whose effects can't be seen, so that it gets questions, and these say so.
+pub(super) fn add_unseen_operations(operations: &mut Operations) {
+    let Operations { all, names, exchanges, .. } = operations;
+    for (index, (exchange, name)) in exchanges.iter().zip(&*names).enumerate() {
+        if exchange.unseen.is_empty()
+            || exchange.label.is_setup
+            || exchange.response.status >= 400
+            || requests::is_read(&exchange.request)
+        {
+            continue;
+        }
+        match all.iter_mut().find(|operation| operation.name == *name) {
+            Some(operation) => operation.is_write = true,
+            None => all.push(Operation { name: name.clone(), exchanges: vec![index], is_write: true }),
         }
     }
+}
 
+/// See [`Context::logs`].
+pub(super) fn find_logs(operations: &Operations) -> BTreeSet<String> {
+    let Operations { exchanges, names, catalogue, inputs, .. } = operations;
+    let is_log = |table: &&String| {
+        let all = exchanges
+            .iter()
+            .zip(names)
+            .flat_map(|(one, name)| one.entries.iter().map(move |own| (own, name)));
+        let mut own = all.filter(|(entry, _)| entry.part.name() == *table && entry.part.is_lasting());
+        BTreeSet::from_iter(own.clone().map(|(_, name)| name)).len() >= LOGGERS_MIN
+            && own.all(|(entry, _)| entry.change == Change::Added)
+    };
+    catalogue.keys().filter(|table| !inputs.contains(*table)).filter(is_log).cloned().collect()
+}
+
+impl Lab {
     /// What couldn't be seen of these exchanges, in sentences.
     pub(super) fn unseen_in(&self, exchanges: impl IntoIterator<Item = usize>) -> BTreeSet<String> {
         exchanges
@@ -105,21 +120,6 @@ impl Lab {
         let mut comparison = Comparison::new(operation.name.clone(), Disturbance::Race, trial);
         comparison.context.unseen = self.unseen_in(operation.exchanges.iter().copied());
         (!comparison.context.unseen.is_empty()).then_some(comparison)
-    }
-
-    /// See [`Context::logs`].
-    pub(super) fn find_logs(&self) -> BTreeSet<String> {
-        let Operations { exchanges, names, catalogue, inputs, .. } = &self.operations;
-        let is_log = |table: &&String| {
-            let all = exchanges
-                .iter()
-                .zip(names)
-                .flat_map(|(one, name)| one.entries.iter().map(move |own| (own, name)));
-            let mut own = all.filter(|(entry, _)| entry.part.name() == *table && entry.part.is_lasting());
-            BTreeSet::from_iter(own.clone().map(|(_, name)| name)).len() >= LOGGERS_MIN
-                && own.all(|(entry, _)| entry.change == Change::Added)
-        };
-        catalogue.keys().filter(|table| !inputs.contains(*table)).filter(is_log).cloned().collect()
     }
 
     /// Takes note that `actors` have led from the state `from` to `reached`.

@@ -40,7 +40,7 @@ impl Lab {
         let at = at
             .or_else(|| path.iter().rposition(|step| step.is_lasting && !step.is_background))
             .ok_or_else(missed)?;
-        let processes = Vec::from_iter(self.nodes().map(|node| (node, control::process(node))));
+        let processes = Vec::from_iter(self.striker().nodes().map(|node| (node, control::process(node))));
         let (answer, earlier) = self.hit(&scene, &path, at, fault).await?.ok_or_else(missed)?;
         let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
         let (step, hold) = (site(&path, at), Hold { moment: fault.moment(), ..Hold::before(0, &path, at) });
@@ -92,11 +92,11 @@ impl Lab {
         match fault {
             // The loss of the restored rows would be taken for that of the request's.
             Fault::PowerLoss | Fault::CalleeCrashes => sleep(AWAY).await,
-            Fault::ClockAhead => self.step_clocks(&path[at].from, 1),
+            Fault::ClockAhead => self.striker().step_clocks(&path[at].from, 1),
             _ => {}
         }
-        let running = Vec::from_iter(self.nodes().filter(|node| control::process(*node).is_some()));
-        self.set_breakpoint(Address::of(path, at), fault.moment(), false);
+        let running = Vec::from_iter(self.striker().nodes().filter(|node| control::process(*node).is_some()));
+        self.application.set_breakpoint(Address::of(path, at), fault.moment(), false);
         scene.park();
         let is_answered = Cell::new(false);
         let is_staged = fault == Fault::CrashBefore && self.can_stage_crash(&path[at]);
@@ -107,12 +107,12 @@ impl Lab {
             requests::answer(response.as_ref())
         };
         let striking = async {
-            let held = self.until_held(scene.due(path, at) + AWAY).await;
+            let held = self.application.until_held(scene.due(path, at) + AWAY).await;
             let (held, earlier) = (held?, scene.changes().await);
             sim::node::record(Fact::Strike { what: fault.describe(&path[at]) });
             application.wire.borrow_mut().recorder.fault(fault.describe(&path[at]));
-            if !is_staged || !self.stage_crash(held, &path[at..], &is_answered).await {
-                self.strike(path, at, fault, held).await;
+            if !is_staged || !self.striker().stage_crash(held, &path[at..], &is_answered).await {
+                self.striker().strike(path, at, fault, held).await;
             }
             Some(earlier)
         };
@@ -123,7 +123,7 @@ impl Lab {
             earlier => earlier,
         };
         if earlier.is_none() && fault == Fault::ClockAhead {
-            self.restart_on_time(&path[at].from, None).await;
+            self.striker().restart_on_time(&path[at].from, None).await;
         }
         // A program that ends at a broken connection, and that nothing restarts, is started by hand.
         running.into_iter().for_each(control::start);
@@ -173,7 +173,7 @@ impl Lab {
         self.silent.take().into_iter().for_each(tap::reset);
         // What happens every few minutes happens in a reference too, if that takes as long.
         let took = if scene.changes().await? == at_first { Duration::ZERO } else { now() - begun };
-        self.end_staged_crash().await;
+        self.striker().end_staged_crash().await;
         let (end, mut retried) = (scene.last_state(), None);
         if !is_success {
             retried = Some(

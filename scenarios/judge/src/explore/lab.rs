@@ -2,12 +2,16 @@
 
 use super::list::{self, Listed};
 use super::memory::Repeatability;
+use super::promises::{self, Promises};
+use super::report::Reporter;
 use super::states::States;
+use super::strikes::Striker;
 use super::throttle::Throttle;
-use super::{lasting, released, rivals, screen, shared};
+use super::{context, lasting, released, rivals, screen, shared};
 use crate::lesson::Lesson;
 use crate::observe::operations::Operations;
 use crate::observe::{Application, Failure, Shell};
+use crate::study::Experiment;
 use crate::terms::Terms;
 use sim::net::tap::Stream;
 use sim::stack::{Deployment, Task};
@@ -63,11 +67,33 @@ pub(crate) struct Lab {
 }
 
 impl Lab {
+    pub(super) fn striker(&self) -> Striker<'_> {
+        Striker { application: &self.application, silent: &self.silent }
+    }
+
+    pub(super) fn promises(&self) -> Promises<'_> {
+        Promises { operations: &self.operations, rules: &self.terms.rules }
+    }
+
+    pub(crate) fn reporter(&self) -> Reporter<'_> {
+        Reporter { application: &self.application, operations: &self.operations }
+    }
+
+    /// See [`promises::with_broken_rules`]. A run before has `listed` its experiments.
+    pub(crate) fn with_broken_rules(
+        &self,
+        ids: &str,
+        mut listed: Vec<Experiment>,
+    ) -> Result<String, Failure> {
+        listed.extend(self.list().into_iter().map(|one| one.experiment));
+        promises::with_broken_rules(ids, &listed)
+    }
+
     /// All experiments, with their released names and the rules that they show broken.
     pub(super) fn list(&self) -> Vec<Listed> {
         let mut all = list::all(self);
         released::add_aliases(self, &mut all);
-        self.mark_broken_rules(&mut all);
+        self.promises().mark_broken_rules(&mut all);
         all
     }
 
@@ -119,10 +145,13 @@ impl Lab {
             is_harmed: Cell::new(false),
         };
         lab.rename_headings()?;
-        lab.add_unseen_operations();
-        lab.add_idle_operations();
-        lab.logs = lab.find_logs();
+        context::add_unseen_operations(&mut lab.operations);
+        promises::add_idle_operations(&mut lab.operations, &lab.terms.rules);
+        lab.logs = context::find_logs(&lab.operations);
         lab.listed = lab.list();
+        let Operations { all, names, exchanges, .. } = &lab.operations;
+        assert_eq!(names.len(), exchanges.len(), "each exchange has a name");
+        assert!(all.iter().all(|one| !one.exchanges.is_empty()), "each operation has been recorded");
         Ok(lab)
     }
 

@@ -222,9 +222,10 @@ impl Overlap<'_> {
                 self.read(stage, &request, None, async {}).await
             }
             Stage::Before(at) => {
-                scene.lab.set_breakpoint(Address::of(self.path, at), Moment::Call, false);
+                scene.lab.application.set_breakpoint(Address::of(self.path, at), Moment::Call, false);
                 let meanwhile = async |request: &HttpRequest| {
-                    let Held { stream, .. } = scene.lab.until_held(scene.due(self.path, at)).await?;
+                    let Held { stream, .. } =
+                        scene.lab.application.until_held(scene.due(self.path, at)).await?;
                     let rest = async {
                         tap::release(stream);
                         scene.settle().await;
@@ -257,7 +258,7 @@ impl Overlap<'_> {
             (application.logged(), application.send_as(1, request, &lab.exchange(self.read).path));
         let response = match (gap, stage) {
             (None, Stage::Before(at)) => {
-                lab.unless_blocked(&self.path[at], self.duration.get(), pin!(send)).await?
+                lab.application.unless_blocked(&self.path[at], self.duration.get(), pin!(send)).await?
             }
             (None, _) => {
                 let (begun, response) = (now(), send.await);
@@ -265,9 +266,9 @@ impl Overlap<'_> {
                 response
             }
             (Some(gap), _) => {
-                lab.set_breakpoint(gap, Moment::Call, false);
+                lab.application.set_breakpoint(gap, Moment::Call, false);
                 let holding = async {
-                    let Held { stream, .. } = lab.until_held(self.duration.get()).await?;
+                    let Held { stream, .. } = lab.application.until_held(self.duration.get()).await?;
                     rest.await;
                     tap::release(stream);
                     Some(())

@@ -1,19 +1,23 @@
 //! Checks the recording against the team's own rules. No reference shows an effect that is always missing.
 
-use super::Lab;
 use super::list::{Kind, Listed};
 use crate::observe::Failure;
-use crate::observe::operations::Operation;
-use crate::rules::Rule;
+use crate::observe::operations::{Operation, Operations};
+use crate::rules::{Rule, Rules};
 use crate::study::{Experiment, is_alias};
 use invariants::effects::AIMS;
 use sim::node::record;
 
-impl Lab {
+pub(super) struct Promises<'a> {
+    pub(super) operations: &'a Operations,
+    pub(super) rules: &'a Rules,
+}
+
+impl Promises<'_> {
     /// Records the first request of `operation` as a round of the law `effects`, with the ID `aim`.
-    pub(super) fn keeps_promises(&self, aim: &str, operation: &Operation) {
+    pub(super) fn record(&self, aim: &str, operation: &Operation) {
         self.operations
-            .round(aim, &operation.name, operation.exchanges[0], &self.terms.rules[&operation.name])
+            .round(aim, &operation.name, operation.exchanges[0], &self.rules[&operation.name])
             .into_iter()
             .for_each(record);
     }
@@ -23,21 +27,10 @@ impl Lab {
         self.operations.breach(&operation.name, operation.exchanges[0], rules).is_some()
     }
 
-    /// A request that has lost all its effects would be no operation, and nothing would check its rules.
-    pub(super) fn add_idle_operations(&mut self) {
-        for (name, _) in self.terms.rules.iter().filter(|(_, rules)| !rules.is_empty()) {
-            let first = self.operations.first_of(name);
-            let all = &mut self.operations.all;
-            if let Some(first) = first.filter(|_| all.iter().all(|one| one.name != *name)) {
-                all.push(Operation { name: name.clone(), exchanges: vec![first], is_write: false });
-            }
-        }
-    }
-
     pub(super) fn mark_broken_rules(&self, all: &mut [Listed]) {
         let is_broken = |one: &&Listed| {
             let operation = &self.operations.all[one.operation];
-            matches!(one.kind, Kind::Rules) && self.breaks(operation, &self.terms.rules[&operation.name])
+            matches!(one.kind, Kind::Rules) && self.breaks(operation, &self.rules[&operation.name])
         };
         let broken = Vec::from_iter(
             all.iter().filter(is_broken).map(|one| (one.operation, one.experiment.id.clone())),
@@ -49,29 +42,34 @@ impl Lab {
             one.experiment.broken_rules = own.map(|(_, id)| id.clone()).collect();
         }
     }
+}
 
-    /// The lines `ids`, after those that show the broken rules of their operations. A run before has `listed` its experiments.
-    pub(crate) fn with_broken_rules(
-        &self,
-        ids: &str,
-        mut listed: Vec<Experiment>,
-    ) -> Result<String, Failure> {
-        listed.extend(self.list().into_iter().map(|one| one.experiment));
-        let mut all = Vec::from_iter(ids.lines().map(str::trim).filter(|id| !id.is_empty()));
-        for id in all.clone() {
-            let found = listed
-                .iter()
-                .find(|one| one.id == id)
-                .or_else(|| listed.iter().find(|one| is_alias(&one.aliases, id)));
-            let unknown = || {
-                Failure::Unusable(format!("`{AIMS}` has `{id}`, which is no experiment of this application"))
-            };
-            for rules in &found.ok_or_else(unknown)?.broken_rules {
-                if !all.contains(&rules.as_str()) {
-                    all.insert(0, rules);
-                }
+/// A request that has lost all its effects would be no operation, and nothing would check its rules.
+pub(super) fn add_idle_operations(operations: &mut Operations, rules: &Rules) {
+    for (name, _) in rules.iter().filter(|(_, rules)| !rules.is_empty()) {
+        let first = operations.first_of(name);
+        let all = &mut operations.all;
+        if let Some(first) = first.filter(|_| all.iter().all(|one| one.name != *name)) {
+            all.push(Operation { name: name.clone(), exchanges: vec![first], is_write: false });
+        }
+    }
+}
+
+/// The lines `ids`, after those that show the broken rules of their operations.
+pub(super) fn with_broken_rules(ids: &str, listed: &[Experiment]) -> Result<String, Failure> {
+    let mut all = Vec::from_iter(ids.lines().map(str::trim).filter(|id| !id.is_empty()));
+    for id in all.clone() {
+        let found = listed
+            .iter()
+            .find(|one| one.id == id)
+            .or_else(|| listed.iter().find(|one| is_alias(&one.aliases, id)));
+        let unknown =
+            || Failure::Unusable(format!("`{AIMS}` has `{id}`, which is no experiment of this application"));
+        for rules in &found.ok_or_else(unknown)?.broken_rules {
+            if !all.contains(&rules.as_str()) {
+                all.insert(0, rules);
             }
         }
-        Ok(all.join("\n"))
     }
+    Ok(all.join("\n"))
 }

@@ -59,7 +59,7 @@ impl Lab {
             let advice = format!(
                 "`[{former}]` in the rules file is ambiguous: write `[{name}]` for the first action at that path, or give both actions a heading"
             );
-            if self.breaks(later, rules) && !self.breaks(first, rules) {
+            if self.promises().breaks(later, rules) && !self.promises().breaks(first, rules) {
                 return Err(Failure::Unusable(advice));
             }
             notes.push(advice);

@@ -1,13 +1,18 @@
 //! What the run without faults says to the person who writes a recording.
 
-use super::Lab;
 use super::rivals::rows;
-use crate::observe::operations::Operation;
+use crate::observe::Application;
+use crate::observe::operations::{Operation, Operations};
 use crate::observe::report::{Report, Tour};
 use crate::study::{Company, Study};
 use std::collections::BTreeSet;
 
-impl Lab {
+pub(crate) struct Reporter<'a> {
+    pub(super) application: &'a Application,
+    pub(super) operations: &'a Operations,
+}
+
+impl Reporter<'_> {
     /// Its requests, and what could be added to them.
     pub(crate) async fn tour(&self) -> Report {
         let from_ns = crate::clock::now_ns();
@@ -19,7 +24,9 @@ impl Lab {
     /// The writes of existing rows that no other write uses. The request that adds a row can't race for it.
     fn lone_writes(&self) -> BTreeSet<String> {
         let used = |operation: &Operation| {
-            BTreeSet::from_iter(operation.exchanges.iter().flat_map(|index| rows(self.exchange(*index))))
+            BTreeSet::from_iter(
+                operation.exchanges.iter().flat_map(|index| rows(&self.operations.exchanges[*index])),
+            )
         };
         let writes = self.operations.all.iter().filter(|operation| operation.is_write);
         let all = Vec::from_iter(writes.map(|operation| (&operation.name, used(operation))));
@@ -30,7 +37,7 @@ impl Lab {
     }
 
     pub(crate) async fn report(&self, mut study: Study) -> Report {
-        let report = self.application.report(&self.operations).await;
+        let report = self.application.report(self.operations).await;
         // Each request has its own line.
         study.notes.retain(|note| !self.operations.failures.contains(note));
         let exchanges = || self.operations.exchanges.iter();

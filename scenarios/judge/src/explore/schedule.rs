@@ -1,8 +1,8 @@
 //! The scheduler: holds one actor at a step, runs another until it ends or blocks, and releases the first.
 
-use super::Lab;
 use super::scene::{Scene, delayed};
 use crate::clock::now;
+use crate::observe::Application;
 use crate::observe::step::{Address, Kind, Step};
 use crate::observe::wire::{Held, Moment};
 use decode::HttpResponse;
@@ -38,6 +38,7 @@ pub(super) struct Hold {
 
 impl Hold {
     pub(super) fn before(actor: usize, path: &[Step], at: usize) -> Self {
+        assert!(actor < 2, "a race has two actors");
         Self { actor, path: path.to_vec(), at, moment: Moment::Call, job_time: None }
     }
 
@@ -73,7 +74,7 @@ impl Hold {
     }
 }
 
-impl Lab {
+impl Application {
     /// Holds the step at `address` when it comes. If it `holds_rest`, the parallel calls of its request wait too.
     pub(super) fn set_breakpoint(
         &self,
@@ -82,7 +83,7 @@ impl Lab {
         holds_rest: bool,
     ) {
         let mut is_hit = false;
-        self.application.wire.borrow_mut().trap = Some(Box::new(move |step, moment| {
+        self.wire.borrow_mut().trap = Some(Box::new(move |step, moment| {
             if is_hit || moment != wanted || step.key != key {
                 return is_hit && holds_rest && moment == Moment::Call && !step.is_background;
             }
@@ -94,8 +95,8 @@ impl Lab {
 
     /// Waits for the step at the breakpoint, which is `due` after that time, and clears the breakpoint.
     pub(super) async fn until_held(&self, due: Duration) -> Option<Held> {
-        let held = self.application.held(due + SLACK).await;
-        self.application.clear_breakpoint();
+        let held = self.held(due + SLACK).await;
+        self.clear_breakpoint();
         held
     }
 
@@ -107,14 +108,14 @@ impl Lab {
         usual: Duration,
         mut rival: Pin<&mut impl Future<Output = T>>,
     ) -> Option<T> {
-        let (application, begun, usual) = (&self.application, now(), usual + JITTER);
-        let (logged, is_sqlite) = (application.logged(), step.kind == Kind::Disk && step.is_sql);
-        let is_blocked =
-            || application.wire.borrow().waits_since(begun).is_some_and(|since| since + usual < now());
+        let begun = now();
+        let usual = usual + JITTER;
+        let (logged, is_sqlite) = (self.logged(), step.kind == Kind::Disk && step.is_sql);
+        let is_blocked = || self.wire.borrow().waits_since(begun).is_some_and(|since| since + usual < now());
         let mut result = None;
         while result.is_none() && now() < begun + usual + SLACK && !is_blocked() {
             // SQLite takes its lock within a mutex, which may keep the rival from its first read.
-            if is_sqlite && !step.is_background && application.logged() == logged && now() > begun + usual {
+            if is_sqlite && !step.is_background && self.logged() == logged && now() > begun + usual {
                 linux::files::report_locks_as_busy(true);
             }
             result = timeout(TURN, rival.as_mut()).await.ok();
@@ -146,7 +147,7 @@ impl Scene<'_> {
         let (application, step, is_answered) = (&self.lab.application, hold.step(), Cell::new(false));
         // A service that is called must be free to make its own calls.
         let holds_rest = !step.is_background && (hold.moment == Moment::Call || step.kind == Kind::Disk);
-        self.lab.set_breakpoint(Address::of(&hold.path, hold.at), hold.moment, holds_rest);
+        self.lab.application.set_breakpoint(Address::of(&hold.path, hold.at), hold.moment, holds_rest);
         self.park();
         let first = async {
             let response = self.send(hold.actor).await;
@@ -178,7 +179,8 @@ impl Scene<'_> {
         }
         let (waiting, mut sending) =
             ([vec![caught], application.clear_breakpoint()].concat(), pin!(self.send(rival)));
-        let answered = self.lab.unless_blocked(hold.step(), self.duration(rival), sending.as_mut()).await;
+        let answered =
+            self.lab.application.unless_blocked(hold.step(), self.duration(rival), sending.as_mut()).await;
         let release = match (&answered, hold.job_time) {
             (None, _) => Release::Blocked,
             (Some(_), None) => Release::Answered,

@@ -2,17 +2,11 @@
 
 use super::Lab;
 use super::scene::Scene;
-use super::strikes::AWAY;
-use crate::clock::now;
 use crate::observe::Application;
 use crate::observe::operations::Operations;
 use crate::observe::step::Step;
-use crate::observe::wire::{Held, Moment};
-use sim::control;
 use sim::history::NodeIndex;
-use sim::net::tap;
-use sim::time::sleep;
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// By exchange, the tables that a read gets from no cache.
@@ -63,41 +57,6 @@ impl Lab {
             application.front.addresses.iter().any(|(own, _)| own == name)
         };
         self.is_screening && !step.is_background && application.nodes(&step.from).iter().any(is_front)
-    }
-
-    /// Stands in for a crash at the `held` step: all calls of its node fail for as long as it would be away. If the request has
-    /// ended by then, the stores are as after a crash. Returns whether it has.
-    ///
-    /// The program may still come back to the `rest` of its steps. These are then held until [`Self::end_staged_crash`].
-    pub(super) async fn stage_crash(&self, held: Held, rest: &[Step], is_answered: &Cell<bool>) -> bool {
-        let (application, end) = (&self.application, now() + AWAY);
-        application.wire.borrow_mut().isolated = Some(held.caller);
-        tap::reset(held.stream);
-        while let Some(held) = application.held(end.saturating_sub(now())).await {
-            tap::reset(held.stream);
-        }
-        application.clear_breakpoint().into_iter().for_each(|held| tap::reset(held.stream));
-        if is_answered.get() {
-            let from = rest[0].from.clone();
-            let keys = BTreeSet::from_iter(
-                rest.iter().filter(|step| step.is_write && !step.is_background).map(|step| step.key.clone()),
-            );
-            application.wire.borrow_mut().trap = Some(Box::new(move |step, moment| {
-                moment == Moment::Call && step.from == from && keys.contains(&step.key)
-            }));
-        }
-        is_answered.get()
-    }
-
-    /// Crashes a program that has gone on with a request after its staged crash.
-    pub(super) async fn end_staged_crash(&self) {
-        let all = self.application.clear_breakpoint();
-        if let Some(Held { caller, .. }) = all.first() {
-            control::crash(*caller);
-            all.iter().for_each(|held| tap::reset(held.stream));
-            sleep(AWAY).await;
-            control::bring_up(*caller);
-        }
     }
 }
 

@@ -1,13 +1,14 @@
 //! The faults that can hit a step, and how each is carried out.
 
-use super::Lab;
 use crate::clock::now;
+use crate::observe::Application;
 use crate::observe::step::Step;
 use crate::observe::wire::{Held, Moment};
 use sim::control;
 use sim::history::NodeIndex;
 use sim::net::tap::{self, Stream};
 use sim::time::sleep;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -130,8 +131,16 @@ impl Fault {
     }
 }
 
-impl Lab {
-    pub(super) fn nodes(&self) -> impl Iterator<Item = NodeIndex> {
+/// Carries out faults. It knows no recording and no references.
+pub(super) struct Striker<'a> {
+    pub(super) application: &'a Application,
+    /// The connections that stay without an answer until the experiment is judged.
+    pub(super) silent: &'a RefCell<Vec<Stream>>,
+}
+
+impl<'a> Striker<'a> {
+    /// The nodes that a fault can hit.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = NodeIndex> + use<'a> {
         (0..)
             .zip(self.application.deployment.nodes.iter())
             .filter(|(_, node)| !node.is_client())
@@ -149,7 +158,9 @@ impl Lab {
 
     /// Ends when the fault is over, and a job that it hit has had its time to be done again.
     pub(super) async fn strike(&self, path: &[Step], at: usize, fault: Fault, held: Held) {
-        let (step, logged, Held { stream, caller, callee }) = (&path[at], self.application.logged(), held);
+        let step = &path[at];
+        let logged = self.application.logged();
+        let Held { stream, caller, callee } = held;
         match fault {
             Fault::CrashBefore | Fault::CrashAfter => crash(caller, stream).await,
             Fault::Unreachable | Fault::UnreachableCrash => {
@@ -280,6 +291,7 @@ impl Lab {
 
     /// Sets the clocks of `role` ahead, or with a negative `direction` right again.
     pub(super) fn step_clocks(&self, role: &str, direction: i64) {
+        assert_eq!(direction.abs(), 1, "the clocks must get right again");
         self.application
             .nodes(role)
             .into_iter()
@@ -294,6 +306,41 @@ impl Lab {
         self.step_clocks(role, -1);
         sleep(AWAY).await;
         nodes.into_iter().for_each(control::bring_up);
+    }
+
+    /// Stands in for a crash at the `held` step: all calls of its node fail for as long as it would be away. If the request has
+    /// ended by then, the stores are as after a crash. Returns whether it has.
+    ///
+    /// The program may still come back to the `rest` of its steps. These are then held until [`Self::end_staged_crash`].
+    pub(super) async fn stage_crash(&self, held: Held, rest: &[Step], is_answered: &Cell<bool>) -> bool {
+        let (application, end) = (&self.application, now() + AWAY);
+        application.wire.borrow_mut().isolated = Some(held.caller);
+        tap::reset(held.stream);
+        while let Some(held) = application.held(end.saturating_sub(now())).await {
+            tap::reset(held.stream);
+        }
+        application.clear_breakpoint().into_iter().for_each(|held| tap::reset(held.stream));
+        if is_answered.get() {
+            let from = rest[0].from.clone();
+            let keys = BTreeSet::from_iter(
+                rest.iter().filter(|step| step.is_write && !step.is_background).map(|step| step.key.clone()),
+            );
+            application.wire.borrow_mut().trap = Some(Box::new(move |step, moment| {
+                moment == Moment::Call && step.from == from && keys.contains(&step.key)
+            }));
+        }
+        is_answered.get()
+    }
+
+    /// Crashes a program that has gone on with a request after its staged crash.
+    pub(super) async fn end_staged_crash(&self) {
+        let all = self.application.clear_breakpoint();
+        if let Some(Held { caller, .. }) = all.first() {
+            control::crash(*caller);
+            all.iter().for_each(|held| tap::reset(held.stream));
+            sleep(AWAY).await;
+            control::bring_up(*caller);
+        }
     }
 }
 

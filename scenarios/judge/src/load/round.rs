@@ -239,8 +239,7 @@ impl Load {
                 let current = self.trace.borrow().apply(&own);
                 if current.target != target {
                     let old = HttpRequest { target: target.clone(), ..current };
-                    let (response, _) =
-                        self.application.front.ask(&old, self.timeout).await.map_err(fails)?;
+                    let response = self.ask(&old, None).await.map_err(fails)?;
                     answer = (response.status != 404).then_some(response);
                 }
                 if let Some(failure) = answer.as_ref().filter(|answer| answer.status >= 400) {

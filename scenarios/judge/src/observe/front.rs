@@ -52,15 +52,17 @@ impl Front {
         self.ask(request, TIMEOUT).await.map_err(|error| error.to_string())
     }
 
-    pub(crate) async fn ask(
+    /// Chooses its address at once, so that the answer can be awaited apart.
+    pub(crate) fn ask(
         &self,
         request: &HttpRequest,
         within: Duration,
-    ) -> io::Result<(HttpResponse, Vec<u8>)> {
+    ) -> impl Future<Output = io::Result<(HttpResponse, Vec<u8>)>> + use<> {
         let (node, port) = self.next();
+        let request = bytes(request, self.addresses[0].1);
         let length = sim::text::length(u64::try_from(within.as_nanos()).unwrap_or(u64::MAX));
-        let late = |_| io::Error::new(io::ErrorKind::TimedOut, format!("no answer within {length}"));
-        timeout(within, exchange(&node, port, bytes(request, self.addresses[0].1))).await.map_err(late)?
+        let late = move |_| io::Error::new(io::ErrorKind::TimedOut, format!("no answer within {length}"));
+        async move { timeout(within, exchange(&node, port, request)).await.map_err(late)? }
     }
 
     pub(crate) fn count(&self) -> usize {

@@ -12,6 +12,7 @@ use sim::net::tap;
 use sim::time::sleep;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::io;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -120,6 +121,18 @@ impl Application {
         let response = self.send(request).await.ok();
         self.wire.borrow_mut().recorder.answer(actor, response.as_ref().map(|response| response.status));
         response
+    }
+
+    /// Sends one of the many requests of a load, whose steps aren't told apart. An error inside its answer is a failure.
+    pub(crate) fn send_in_load(
+        &self,
+        request: &HttpRequest,
+        within: Duration,
+    ) -> impl Future<Output = io::Result<HttpResponse>> + use<> {
+        self.announce(request);
+        let answer = self.front.ask(request, within);
+        let request = request.clone();
+        async move { Ok(requests::unmasked(&request, answer.await?.0)) }
     }
 
     /// Tells the watch of files which values a request has, since a folder may be named by one.

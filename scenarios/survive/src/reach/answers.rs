@@ -5,7 +5,7 @@ use crate::answer::{Answer, Broken, Outcome};
 use crate::change::{LAW, Qualification};
 use crate::seen::Watching;
 use crate::system::System;
-use invariants::outcomes::{Severity, accepting};
+use invariants::outcomes::{Reason, accepting};
 use judge::change::{Change, Requirement};
 use judge::report::Try;
 use sim::plan::Plan;
@@ -59,7 +59,7 @@ impl System<'_> {
         answers.iter_mut().for_each(|answer| answer.since = Some(invariants::release::Release::V0_9));
         answers.extend(reach.shortfall(change).map(|headline| {
             let evidence = reach.unreached.iter().take(5).map(|one| format!("not reached: {one}")).collect();
-            let broken = Broken { headline, evidence, ..Broken::graded(Severity::Medium) };
+            let broken = Broken { headline, evidence, ..Broken::graded(Reason::Required.severity()) };
             failure("reach", "the requests reach the change".to_owned(), broken)
         }));
         answers
@@ -98,14 +98,14 @@ impl System<'_> {
             );
             evidence
                 .extend(worked.map(|_| format!("if that is intended, add to the rules file: {}", lines[0])));
-            let (severity, headline) = match worked {
+            let (reason, headline) = match worked {
                 Some(status) => (
-                    Severity::High,
+                    Reason::OthersFail,
                     format!("{operation} gets {gets}, and got {status} with the old version"),
                 ),
-                None => (Severity::Low, format!("{operation}, which the recording lacks, gets {gets}")),
+                None => (Reason::NotPromised, format!("{operation}, which the recording lacks, gets {gets}")),
             };
-            let broken = Broken { headline, evidence, is_outage: true, ..Broken::graded(severity) };
+            let broken = Broken { headline, evidence, is_outage: true, ..Broken::graded(reason.severity()) };
             let question = format!("{operation} is sent to the new version, after {}", now.after);
             Some(Answer { run: run.clone(), ..failure(&format!("unrecorded:{operation}"), question, broken) })
         };

@@ -80,7 +80,7 @@ pub(super) fn place_of(broken: &Broken) -> Place {
 fn severity(one: &Difference, is_race: bool) -> Severity {
     let is_server_error = is_race && one.part.is_none() && one.damage == Damage::Fails;
     match is_server_error || one.reason == Reason::OnlyAtPeak || one.damage == Damage::Leak {
-        true => one.severity.min(Severity::Medium),
+        true => one.severity.min(Reason::Unexplained.severity()),
         false => one.severity,
     }
 }
@@ -120,12 +120,18 @@ impl Harms {
             }
         }
         let risks = answer.symptoms.iter().filter(|symptom| matches!(symptom.cause, Cause::Cluster { .. }));
-        risks.for_each(|symptom| all.add(Place::Cause(symptom.cause.key()), Severity::High));
+        risks.for_each(|symptom| all.add(Place::Cause(symptom.cause.key()), Reason::ProgramDown.severity()));
         if answer.has_failed() {
-            answer.lost.keys().for_each(|store| all.add(Place::Lost(store.clone()), Severity::High));
-            all.0.extend((!answer.is_back_in_time).then_some((Place::NoRecovery, Severity::High)));
+            answer
+                .lost
+                .keys()
+                .for_each(|store| all.add(Place::Lost(store.clone()), Reason::LostWrite.severity()));
+            all.0.extend(
+                (!answer.is_back_in_time).then_some((Place::NoRecovery, Reason::OthersFail.severity())),
+            );
         }
-        all.0.extend((!answer.failed.is_empty()).then_some((Place::Requests, Severity::Medium)));
+        all.0
+            .extend((!answer.failed.is_empty()).then_some((Place::Requests, Reason::Unexplained.severity())));
         let under_load =
             answer.operations.iter().filter(|(_, served)| served.is_down()).map(|(name, _)| name);
         let in_piles = answer.strain.iter().flat_map(|strain| &strain.dependencies).flat_map(|row| {
@@ -133,7 +139,7 @@ impl Harms {
             row.fail_with_it.iter().chain(is_needed.then_some(&row.operation))
         });
         for name in under_load.chain(in_piles).filter_map(|name| operations.old_name(name)) {
-            all.add(Place::Operation(name.to_owned()), Severity::High);
+            all.add(Place::Operation(name.to_owned()), Reason::OthersFail.severity());
         }
         // The failures of a new operation say nothing about the others.
         let mut failing = answer.operations.iter().filter(|(_, served)| served.failed > 0);

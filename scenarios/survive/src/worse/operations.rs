@@ -3,7 +3,7 @@
 use super::WORD;
 use crate::answer::{Answer, Broken, Outcome, seconds};
 use crate::question::Question;
-use invariants::outcomes::{Severity, accepting};
+use invariants::outcomes::{Reason, accepting};
 use judge::{Footprint, Study};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -128,7 +128,9 @@ impl Operations {
                     cause: format!("{WORD}:{sort}"),
                     headline,
                     evidence,
-                    ..Broken::graded(if is_unsynced { Severity::Medium } else { Severity::Low })
+                    ..Broken::graded(
+                        if is_unsynced { Reason::Unexplained } else { Reason::MayBeIntended }.severity(),
+                    )
                 }],
                 is_aimed: true,
                 back_ns: Some(0),

@@ -186,7 +186,7 @@ impl<'a> Search<'a> {
     /// Sends `request`, and ends it in that `way` once it gets to the step `at`.
     async fn interrupted(&self, request: HttpRequest, at: usize, way: &Way<'_>) -> Performed {
         let Self { lab, subject, .. } = *self;
-        lab.set_breakpoint(Address::of(&subject.recorded.path, at), Moment::Call, false);
+        lab.application.set_breakpoint(Address::of(&subject.recorded.path, at), Moment::Call, false);
         let holding = async {
             match (lab.application.held(lab.terms.within).await, way) {
                 (Some(held), Way::Abandoned(_)) => return Err(held),
