@@ -8,6 +8,7 @@ use crate::clock::now;
 use crate::observe::front::Address;
 use crate::requests;
 use decode::HttpRequest;
+use invariants::outcomes::HIDDEN_ERROR;
 use sim::control;
 use sim::text::counted;
 use sim::time::sleep;
@@ -247,7 +248,7 @@ impl Load<'_> {
             let count = self.count.clone();
             control::spawn(node, async move {
                 let failure = match answer.await {
-                    Ok(response) if response.status < 500 => None,
+                    Ok(response) if response.status < 500 && response.status != HIDDEN_ERROR => None,
                     Ok(response) => Some(format!("the answer is `{}`", requests::brief(&response))),
                     Err(error) => Some(format!("it gets no answer ({error})")),
                 };
