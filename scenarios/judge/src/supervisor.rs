@@ -1,6 +1,6 @@
 //! Stops and starts programs, and decides when they have started.
 //!
-//! A whole system has started once its entrance has served for a while. A rollout starts one service at a time, and that has its [`Probation`].
+//! Each start has a [`Probation`]. A rollout gives it the signs of one service, and an experiment those of the whole system.
 
 pub(crate) mod interrupt;
 mod probation;
@@ -13,7 +13,7 @@ use crate::observe::idle::START;
 use crate::programs::{self, Ending, Exit};
 use sim::control;
 use sim::history::NodeIndex;
-use sim::time::{sleep, timeout};
+use sim::time::sleep;
 use std::time::Duration;
 
 pub(crate) const TICK: Duration = Duration::from_millis(100);
@@ -57,7 +57,7 @@ impl Application {
         // A start may take the steps of a job.
         self.unpark();
         nodes.iter().copied().for_each(control::bring_up);
-        self.until_steady(START, WARM_UP).await
+        self.until_started(|| true, START, WARM_UP).await
     }
 
     /// Starts those of `nodes` that are down, and waits until the system has served for the time `steady`. One whose exit
@@ -101,14 +101,28 @@ impl Application {
     async fn until_serving(&self, nodes: &[NodeIndex], steady: Duration) -> Result<(), String> {
         // A cluster has spare nodes, which never get a program.
         let is_up = |node: &NodeIndex| programs::kind(*node).is_none() || programs::is_up(*node);
-        let running = until(|| nodes.iter().all(is_up) && nodes.iter().copied().any(programs::is_up));
-        timeout(START_MAX, running).await.map_err(|_| "it is still under way".to_owned())?;
-        self.until_steady(START_MAX, steady).await
+        let are_running = || nodes.iter().all(is_up) && nodes.iter().copied().any(programs::is_up);
+        self.until_started(are_running, START_MAX, steady).await
     }
 
-    async fn until_steady(&self, within: Duration, steady: Duration) -> Result<(), String> {
-        self.until_up(within).await?;
-        sleep(steady).await;
-        Ok(())
+    /// A system listens once its programs `are_running` and its entrance answers. The caller watches for later exits.
+    async fn until_started(
+        &self,
+        are_running: impl Fn() -> bool,
+        within: Duration,
+        steady: Duration,
+    ) -> Result<(), String> {
+        let mut probation = Probation::lasting(now(), steady);
+        let mut signs = Signs { health_delay: within.saturating_sub(START), ..Signs::default() };
+        loop {
+            if !signs.is_healthy && are_running() {
+                self.until_up(within).await?;
+                signs = Signs { is_healthy: true, listens: Some(true), ..signs };
+            }
+            if probation.judge(signs, now()).map_err(|how| format!("it {how}"))? {
+                return Ok(());
+            }
+            sleep(if signs.is_healthy { steady } else { TICK }).await;
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::agenda::{Agenda, Item, Outline, Probe};
 use super::examiner::{Examiner, Origin};
-use super::news::{collect, reply};
+use super::news::{collect, in_branch, reply};
 use super::references::Book;
 use super::rig::{Down, Rig};
 use super::stages::Stages;
@@ -59,7 +59,7 @@ pub(super) async fn run(
         admission::doubt_migrations(&examiner);
     }
     let has_stages = !Agenda::new(&examiner.rig.change, &outline, &[].into()).items.is_empty();
-    let is_running = outline.serves && has_stages && examiner.rig.resume(&start, &[]).await.is_ok();
+    examiner.rig.is_ready = outline.serves && has_stages && examiner.rig.resume(&start, &[]).await.is_ok();
 
     let late = linux::branch::point().await;
     let setting = |name: &str| match &late {
@@ -85,7 +85,6 @@ pub(super) async fn run(
         examiner: &mut examiner,
         origin: Origin { book: &book, disks: &start, clients: None },
         old_script: None,
-        is_running,
         is_screening: matches!(command, Command::Ask { is_screening: true, .. }),
     };
     ask(stages, new_book.as_ref(), &items).await;
@@ -129,13 +128,14 @@ async fn ask<'a>(mut stages: Stages<'a>, new_book: Option<&'a Book>, items: &[It
     let origin = stages.origin;
     let mut of_old = Vec::new();
     let mut of_new = Vec::new();
+    let mut concurrent = Vec::new();
     let mut of_migrations = Vec::new();
     for item in items {
         match &item.probe {
             Probe::Stage(trial) => of_old.push(trial),
             Probe::NewRequests(trial) => of_new.push(trial),
             Probe::VariedData | Probe::Migration(..) => of_migrations.push(item),
-            Probe::UnderLoad(_) | Probe::Race(..) => {}
+            Probe::UnderLoad(_) | Probe::Race(..) => concurrent.push(item),
             Probe::Unjudged(why) => item.skip(why),
         }
     }
@@ -145,15 +145,23 @@ async fn ask<'a>(mut stages: Stages<'a>, new_book: Option<&'a Book>, items: &[It
         stages.old_script = Some(&origin.book.script);
         stages.ask(of_new).await;
     }
-    for Item { question, probe } in items {
-        let ((), news) = match probe {
-            Probe::UnderLoad(trial) => collect(load::ask(stages.examiner, origin, trial)).await,
-            Probe::Race(trial, unit) => collect(race::ask(stages.examiner, origin, trial, *unit)).await,
-            _ => continue,
-        };
-        reply(&stages.examiner.rig.change, &question.id, false, news);
+    for (number, item) in (1..).zip(&concurrent) {
+        let is_last = number == concurrent.len() && of_migrations.is_empty();
+        let saves_start = stages.examiner.rig.is_ready && !is_last;
+        if !saves_start || in_branch(ask_concurrent(stages.examiner, origin, item)).await.is_none() {
+            ask_concurrent(stages.examiner, origin, item).await;
+        }
     }
     if !of_migrations.is_empty() {
         migrations::ask(stages.examiner, origin, &of_migrations).await;
     }
+}
+
+async fn ask_concurrent(examiner: &mut Examiner, origin: Origin<'_>, Item { question, probe }: &Item) {
+    let ((), news) = match probe {
+        Probe::UnderLoad(trial) => collect(load::ask(examiner, origin, trial)).await,
+        Probe::Race(trial, unit) => collect(race::ask(examiner, origin, trial, *unit)).await,
+        _ => unreachable!("no other probe has several clients"),
+    };
+    reply(&examiner.rig.change, &question.id, false, news);
 }

@@ -73,6 +73,8 @@ pub(super) struct Rig {
     /// Those whose new version writes to a database at its start, and their first statements that do.
     pub(super) migrating: BTreeSet<usize>,
     pub(super) migration: Vec<String>,
+    /// Whether the old version has just started from its first checkpoint, for the next trial.
+    pub(super) is_ready: bool,
 }
 
 /// `deployment` as the team knows it: all versions of a service have its role.
@@ -107,6 +109,7 @@ impl Rig {
             known,
             migrating,
             migration,
+            is_ready: false,
         }
     }
 
@@ -417,12 +420,20 @@ impl Rig {
             self.await_with(unit, FIRST_RESTARTS, |_| false).await?;
             self.servers.extend((self.change.units[unit].kind != Kind::Job).then_some(unit));
         }
+        // A changed store may check passwords in another way.
+        if !self.change.units.iter().any(|unit| unit.kind == Kind::Store && unit.is_changed()) {
+            self.application.speed_up_logins().await;
+        }
         self.aim();
         Ok(())
     }
 
     /// Starts the system of `checkpoint`, without its jobs and the units that are `spared`.
     pub(super) async fn resume(&mut self, checkpoint: &Checkpoint, spared: &[usize]) -> Result<(), Down> {
+        if std::mem::take(&mut self.is_ready) {
+            assert_eq!(checkpoint.version, Version::Old, "each stage begins with the old version");
+            return Ok(());
+        }
         self.reset(Some(checkpoint)).await;
         self.start_all(checkpoint.version, |index, unit| unit.kind != Kind::Job && !spared.contains(&index))
             .await?;

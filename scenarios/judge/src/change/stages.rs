@@ -16,8 +16,6 @@ pub(super) struct Stages<'a> {
     pub(super) origin: Origin<'a>,
     /// The old version's recording, if theirs is that of the new version.
     pub(super) old_script: Option<&'a Script>,
-    /// Whether the system has just started from their origin.
-    pub(super) is_running: bool,
     /// Whether another run confirms each failure.
     pub(super) is_screening: bool,
 }
@@ -55,7 +53,7 @@ impl<'a> Prefix<'a> {
 impl Stages<'_> {
     /// Those that can't have a branch start the system anew.
     pub(super) async fn ask(&mut self, mut trials: Vec<&Trial>) {
-        if !trials.is_empty() && std::mem::take(&mut self.is_running) {
+        if !trials.is_empty() && std::mem::take(&mut self.examiner.rig.is_ready) {
             let mut pass = Pass::default();
             pass.begin(&self.examiner.rig.change, self.origin.disks.version);
             let left = self.descend(Prefix { trials: trials.clone(), depth: 0, pass, is_over: false }).await;

@@ -101,9 +101,7 @@ impl Application {
     pub(crate) async fn record(&mut self, shell: &Shell, api: Option<Api>) -> Result<Recording, Failure> {
         let folders = self.wire.borrow().local.borrow_mut().files.unlearn();
         let notes = self.start().await.map_err(Failure::Down)?;
-        for mut store in clients::query::Store::all(&self.deployment) {
-            store.speed_up_logins().await;
-        }
+        self.speed_up_logins().await;
         let tables = self.snapshot(true).await.map_err(Failure::Down)?;
         let start = tables.iter().map(|(name, table)| (name.clone(), table.rows.len())).collect();
         let mut recording = Recording { notes, api, start, start_cost: work_done(), ..Recording::default() };
@@ -131,6 +129,13 @@ impl Application {
         self.watch_idle(&work.map(habit).collect(), Duration::ZERO).await.map_err(Failure::Down)?;
         self.usual = Some(Usual::of(&recording.exchanges));
         Ok(recording)
+    }
+
+    /// Spares the stores the hashing of passwords.
+    pub(crate) async fn speed_up_logins(&self) {
+        for mut store in clients::query::Store::all(&self.deployment) {
+            store.speed_up_logins().await;
+        }
     }
 
     /// A recording of `GET /`, for a team that names no requests.

@@ -1,4 +1,4 @@
-//! Decides whether one service has started, from what can be seen of it over time.
+//! Decides whether a service or a whole system has started, from what can be seen of it over time.
 
 use crate::observe::idle::START;
 use sim::net::TcpStream;
@@ -40,6 +40,8 @@ pub(crate) struct Signs {
 #[derive(Clone)]
 pub(crate) struct Probation {
     pub(crate) begun: Duration,
+    /// How long it must stay ready.
+    steady: Duration,
     ready_since: Option<Duration>,
     /// Its failures until then.
     failures: u32,
@@ -47,7 +49,12 @@ pub(crate) struct Probation {
 
 impl Probation {
     pub(crate) fn new(begun: Duration) -> Self {
-        Self { begun, ready_since: None, failures: 0 }
+        Self::lasting(begun, READY_MIN)
+    }
+
+    /// One that must stay ready for the time `steady`.
+    pub(super) fn lasting(begun: Duration, steady: Duration) -> Self {
+        Self { begun, steady, ready_since: None, failures: 0 }
     }
 
     /// Whether it has started by `now`. The error says why it won't.
@@ -74,7 +81,7 @@ impl Probation {
     }
 
     fn is_over(&self, now: Duration) -> bool {
-        self.ready_since.is_some_and(|since| since + READY_MIN <= now)
+        self.ready_since.is_some_and(|since| since + self.steady <= now)
     }
 
     /// Whether one of all its `failures` has come after it was ready.
