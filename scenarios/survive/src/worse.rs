@@ -86,6 +86,14 @@ impl<'a> Version<'a> {
         let study = if is_whole { system.study(&|_, _| {}) } else { system.list_experiments(&|_, _| {}) };
         Ok(study?.map(|study| Self { system, study }))
     }
+
+    /// Asks `system`, which is its own on some seed, unless an earlier push has.
+    fn recall(&self, system: &System<'_>, question: &Question, start: &Start) -> Result<Option<Answer>> {
+        let focus =
+            system.studied.focus.lock().unwrap_or_else(PoisonError::into_inner).get(&question.id).cloned();
+        let about = format!("{} {question:?} {focus:?} {}", system.plan.seed, start.ready_ns);
+        self.system.kept_answer(&about, || ask_one(system, question, start))
+    }
 }
 
 /// The answer to one question, in a stored run. `None` if that has tested nothing which it could have.
@@ -232,7 +240,7 @@ impl Work<'_, '_> {
         siblings.truncate(SIBLINGS_MAX);
         let mut is_open = false;
         for question in same.into_iter().chain(siblings) {
-            match ask_one(&self.old.system, question, &start)? {
+            match self.old.recall(&self.old.system, question, &start)? {
                 Some(answer) => one.subtract(answer, &self.operations),
                 None => is_open = true,
             }
@@ -320,13 +328,15 @@ impl Work<'_, '_> {
         [old_start, new_start]: [&Start; 2],
     ) -> Result<()> {
         for number in first..SEEDS {
-            let ask = |system: &System<'_>, question: &Question, start: &Start| {
-                ask_one(&on_seed(system, number), question, start)
+            let Some(before) = self.old.recall(&on_seed(&self.old.system, number), same, old_start)? else {
+                break;
             };
-            let Some(before) = ask(&self.old.system, same, old_start)? else { break };
             one.subtract(before, &self.operations);
             if !one.harms.is_empty() && (number > 0 || one.answer.run.is_none()) {
-                let Some(again) = ask(&self.new.system, &one.question, new_start)? else { break };
+                let Some(again) = ask_one(&on_seed(&self.new.system, number), &one.question, new_start)?
+                else {
+                    break;
+                };
                 one.repeat(again, &self.operations);
             }
             if one.harms.is_empty() || number + 1 == SEEDS {

@@ -59,6 +59,19 @@ fn neither_a_known_race_nor_its_fix_is_blamed() {
 }
 
 #[test]
+fn the_next_push_takes_the_old_versions_answers_until_that_changes() {
+    needs_programs!();
+    let Some(project) = Project::new(WALLETS) else { return };
+    let kept = "an earlier call has the answer";
+    let push = |edit: &str, code| project.run(&format!("{edit}; {RACE} -v 2>&1"), code, &[]).contains(kept);
+    assert!(!push(RACY, 1));
+    assert!(push("sed -i s/red/green/ compose.yaml", 1));
+    let merged =
+        "git -c user.name=a -c user.email=a@example.com commit -qam racy; sed -i s/blue/pink/ compose.yaml";
+    assert!(!push(merged, 0));
+}
+
+#[test]
 fn a_system_that_no_longer_recovers_fails_and_a_slow_answer_warns() {
     needs_programs!();
     let Some(project) = Project::new(WALLETS) else { return };

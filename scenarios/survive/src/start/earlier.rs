@@ -1,9 +1,11 @@
-//! The start of an earlier call. It spares the runs that find out when the system serves, what it depends on, and what it costs.
+//! The start and answers of an earlier call. Its start spares the runs that find out when the system serves, what it depends on, and what it costs.
 
 use super::Start;
 use super::kept::Slot;
+use crate::answer::Answer;
 use crate::costs::Source;
 use crate::system::System;
+use anyhow::Result;
 use scenarios::costs::Profile;
 use scenarios::plan_file;
 use serde::{Deserialize, Serialize};
@@ -28,6 +30,28 @@ impl System<'_> {
     pub fn earlier(&self, source: &Source, is_guessed: bool) -> Earlier {
         let written = &self.studied.written;
         Earlier(Slot::new(self.store.folder(), &self.plan, written, &format!("{source:?} {is_guessed}")))
+    }
+
+    /// What `ask` gives, or has given in an earlier call with the same files and programs. `about` is all else that it depends on.
+    pub(crate) fn kept_answer(
+        &self,
+        about: &str,
+        ask: impl FnOnce() -> Result<Option<Answer>>,
+    ) -> Result<Option<Answer>> {
+        let slot = Slot::new(self.store.folder(), &self.plan, &self.studied.written, about).among_answers();
+        if self.studied.takes_earlier
+            && let Some((_, answer)) = slot.read::<Answer>()
+            && answer.run.iter().all(|run| self.store.find(run).is_ok())
+        {
+            tracing::info!(id = answer.id, "an earlier call has the answer");
+            return Ok(Some(answer));
+        }
+        let is_whole = || self.unstored.get().is_none() && !self.is_stopped() && !self.is_late();
+        let answer = ask()?;
+        if let Some(answer) = answer.as_ref().filter(|answer| answer.limit.is_none() && is_whole()) {
+            slot.write(answer, self.studied.used().clone());
+        }
+        Ok(answer)
     }
 }
 

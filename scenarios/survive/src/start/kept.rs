@@ -1,4 +1,4 @@
-//! Keeps what the runs without faults have shown in the store, for later calls. It comes from plans and histories, so it has no secret.
+//! Keeps what runs have shown in the store, for later calls. It comes from plans and histories, so it has no secret.
 #![expect(clippy::disallowed_methods, reason = "the store is the host's")]
 
 use scenarios::store::{digests, plan_digest, program_digest};
@@ -35,6 +35,12 @@ impl Slot {
                 .join("survive/studies")
                 .join(format!("{}.json", &Digest::of(key.as_bytes()).to_string()[..16])),
         )
+    }
+
+    /// The same in another folder, so that many answers don't displace a study.
+    pub(super) fn among_answers(self) -> Self {
+        let folder = self.0.with_file_name("").with_file_name("old-answers");
+        Self(folder.join(self.0.file_name().unwrap_or_default()))
     }
 
     /// `None` if it is missing or damaged, or if a program has changed.
