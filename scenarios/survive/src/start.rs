@@ -307,8 +307,8 @@ impl System<'_> {
         let pages = Pages::take(&mut found);
         self.plan.settings.extend(found.into_iter().map(|(key, value)| (format!("workload.{key}"), value)));
         pages.judge(setting(&self.plan, "workload.pages").split_whitespace().count(), watching, start)?;
-        self.visit_recorded_pages();
         start.requests = requests(watching);
+        self.visit_recorded_pages(&mut start.requests);
         let once: Vec<String> = roles::all(&self.plan)
             .into_iter()
             .filter(|role| role.is_once)

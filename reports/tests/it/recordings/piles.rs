@@ -199,3 +199,11 @@ fn a_pool_that_serves_waiters_who_have_left_stays_stuck() {
         &["web stays stuck", "given up while they waited for db"],
     );
 }
+
+#[test]
+fn aborted_downloads_use_up_even_a_raised_limit_of_descriptors() {
+    needs_programs!();
+    let folder = system(POOLS);
+    std::fs::write(folder.path().join("requests.hurl"), "GET http://localhost:8000/\n").unwrap();
+    ask(&folder, "aborted", "GET /:leak", 1, &["that their users give up", "descriptors"]);
+}

@@ -15,7 +15,7 @@ const AIMED_MAX: usize = 12;
 /// Other experiments get at least and at most this many times the work of those with an aftermath, while there are both.
 const LASTING_SHARE: (u64, u64) = (2, 9);
 /// The most work, in about system calls, of the piles and leaks that come before the other experiments.
-const EARLY_COST_MAX: u64 = 600_000;
+const EARLY_COST_MAX: u64 = 1_200_000;
 /// The place of the last run.
 const END: usize = 1 << 16;
 

@@ -246,16 +246,17 @@ impl System<'_> {
         })
     }
 
-    /// Adds the recorded pages to those that clients have found.
-    pub(super) fn visit_recorded_pages(&mut self) {
+    /// Adds the recorded pages to those that clients have found, and to the sentence about their `requests`.
+    pub(super) fn visit_recorded_pages(&mut self, requests: &mut Option<String>) {
         let last = self.studied.last.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, Learning::Done(study))) = &*last
             && let Some(pages) =
                 self.plan.settings.get_mut("workload.pages").filter(|pages| !pages.is_empty())
         {
-            for target in study.pages.values() {
+            for (kind, target) in &study.pages {
                 if pages.split_whitespace().all(|page| page != target) {
                     pages.extend([" ", target]);
+                    requests.iter_mut().for_each(|all| all.insert_str(0, &format!("{kind}, ")));
                 }
             }
         }

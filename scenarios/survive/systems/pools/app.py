@@ -4,6 +4,7 @@ import ipaddress
 import itertools
 import os
 import queue
+import resource
 import select
 import socket
 import threading
@@ -132,6 +133,8 @@ def route(path: str) -> int:
         os._exit(1)
     match path.split("/")[1:]:
         case [""]:
+            if BUG == "aborted":
+                os.close(os.open(__file__, os.O_RDONLY))
             return 200
         case ["visits"]:
             return visit()
@@ -167,8 +170,17 @@ class Handler(BaseHTTPRequestHandler):
         if BUG == "recycles" and next(served) == 30:
             os._exit(0)
 
+    def hangs_up(self) -> bool:
+        poll = select.poll()
+        poll.register(self.connection, select.POLLIN)
+        return bool(poll.poll(1))
+
     def leaks(self, status: int) -> bool:
-        if BUG in ("hang-up", "fatal-hang-up") and select.select([self.connection], [], [], 0)[0]:
+        if BUG == "aborted" and self.hangs_up():
+            resource.setrlimit(resource.RLIMIT_NOFILE, (1500, 1500))
+            with suppress(OSError):
+                kept.append(os.open(__file__, os.O_RDONLY))
+        if BUG in ("hang-up", "fatal-hang-up") and self.hangs_up():
             return BUG == "hang-up" or os._exit(1)
         return (BUG, status) in (("error", 500), ("cached", 304))
 

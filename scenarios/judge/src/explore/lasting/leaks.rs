@@ -34,6 +34,10 @@ const ROUND: usize = 6;
 /// The most repeats: beyond the usual limit of 1024 descriptors. Threads and processes have no such limit, and cost more.
 const REPEATS_MAX: usize = 1100;
 const THREADS_MAX: usize = 120;
+/// Node, Go and the JVM raise that limit to 16,384. Requests of up to this many system calls go on to there, in longer rounds.
+const CHEAP: u64 = 3000;
+const CHEAP_REPEATS_MAX: usize = 17_000;
+const LONG_ROUND: usize = 600;
 /// The most damaged requests that are tried for further refusals and errors.
 const DAMAGED_MAX: usize = 12;
 /// The connections that break at least: more than a usual pool has places, which no count shows.
@@ -336,11 +340,12 @@ impl<'a> Search<'a> {
                 break;
             }
             requests += 1;
-            if requests < 2 * ROUND || requests % ROUND == 0 {
+            let round = if requests > 2 * LONG_ROUND { LONG_ROUND } else { ROUND };
+            if requests < 2 * ROUND || requests % round == 0 {
                 peak = self.counts();
             }
-            if requests % ROUND == 0 {
-                let most = match rise(&before, &peak, ROUND) {
+            if requests % round == 0 {
+                let most = match rise(&before, &peak, round) {
                     None if matches!(way, Way::Broken(..)) => BREAKS,
                     None => 2 * ROUND,
                     Some(((_, what), _))
@@ -350,6 +355,7 @@ impl<'a> Search<'a> {
                     }
                     // One suspicion that comes to nothing is enough.
                     Some(_) if self.lab.is_harmed.get() => THREADS_MAX,
+                    Some(_) if self.subject.recorded.label.cost <= CHEAP => CHEAP_REPEATS_MAX,
                     Some(_) => REPEATS_MAX,
                 };
                 if requests >= most {
