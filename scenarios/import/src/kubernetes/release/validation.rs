@@ -2,14 +2,21 @@
 
 use super::super::document::{Field, Object};
 use super::super::workload::Declared;
-use super::super::{network, placement};
+use super::super::{meaning, network, placement};
 use super::{Version, items, text};
+use crate::fields;
 use std::collections::BTreeSet;
 
 const PROBES: [&str; 3] = ["startupProbe", "livenessProbe", "readinessProbe"];
 const HANDLERS: [&str; 4] = ["exec", "httpGet", "tcpSocket", "grpc"];
-const PROBE_NUMBERS: [&str; 5] =
-    ["initialDelaySeconds", "periodSeconds", "timeoutSeconds", "successThreshold", "failureThreshold"];
+/// The fields of a workload that are numbers or flags, as [`meaning::scoped`] names them.
+const UNQUOTED: &str = "workload.spec.replicas|parallelism|completions|backoffLimit|activeDeadlineSeconds|paused|suspend \
+    workload.spec.revisionHistoryLimit|ttlSecondsAfterFinished|minReadySeconds|progressDeadlineSeconds \
+    pod.terminationGracePeriodSeconds|shareProcessNamespace|hostNetwork|automountServiceAccountToken|enableServiceLinks \
+    pod|container.securityContext.runAsUser|runAsGroup|fsGroup|runAsNonRoot|readOnlyRootFilesystem|privileged|allowPrivilegeEscalation \
+    pod.volumes.*.configMap|secret.optional|defaultMode container.ports.*.containerPort container.volumeMounts.*.readOnly \
+    container.env.*.valueFrom.*.optional container.envFrom.*.*.optional probe.sleep.seconds \
+    probe.initialDelaySeconds|periodSeconds|timeoutSeconds|successThreshold|failureThreshold";
 
 /// The title of each invalid object, and what is wrong with it.
 #[derive(Default)]
@@ -50,6 +57,28 @@ impl Faults {
         self.unless(!field.value().is_string(), field, "must be a number, without quotation marks");
     }
 
+    /// Checks the numbers and flags within `field`, which is at `path` of a workload.
+    fn unquoted(&mut self, field: &Field<'_>, path: &[&str]) {
+        if field.value().is_string() {
+            let is_text = !fields::has(UNQUOTED, &meaning::scoped(&field.object.kind, path));
+            return self.unless(is_text, field, "can't be a string: remove the quotation marks");
+        }
+        field
+            .entries()
+            .iter()
+            .for_each(|(key, inner)| self.unquoted(inner, &[path, &[key.as_str()]].concat()));
+        if field.value().is_array() {
+            field.items().iter().flatten().for_each(|item| self.unquoted(item, &[path, &["item"]].concat()));
+        }
+    }
+
+    /// Checks that `field` has one of `keys`, if it is there at all.
+    fn one_of(&mut self, field: &Field<'_>, keys: &[&str]) {
+        self.at_most_one(field, keys);
+        let holds = field.value().is_null() || keys.iter().any(|key| has(field, key));
+        self.unless(holds, field, &format!("needs `{}`", keys.join("` or `")));
+    }
+
     fn name(&mut self, field: &Field<'_>, most: usize, signs: &str) {
         let name = field.value().as_str().unwrap_or_default();
         let holds = is_name(name, most, signs) && name == name.to_lowercase();
@@ -71,7 +100,11 @@ impl Faults {
 
     fn metadata(&mut self, metadata: &Field<'_>) {
         metadata.at("annotations").entries().iter().for_each(|(_, value)| self.text(value));
-        for (_, label) in metadata.at("labels").entries() {
+        self.labels(&metadata.at("labels"));
+    }
+
+    fn labels(&mut self, labels: &Field<'_>) {
+        for (_, label) in labels.entries() {
             self.text(&label);
             let holds = is_name(label.value().as_str().unwrap_or_default(), 63, "-_.");
             self.unless(holds, &label, "must have at most 63 letters, digits, `-`, `_` and `.`");
@@ -82,6 +115,14 @@ impl Faults {
         let root = object.root();
         let spec = root.at("spec");
         self.metadata(&root.at("metadata"));
+        // Files such as a kustomization have a kind and no name.
+        if ["ConfigMap", "Secret", "Service", "Ingress"].contains(&&*object.kind) {
+            self.unless(
+                has(&root, "metadata.name") || has(&root, "metadata.generateName"),
+                &root.at("metadata.name"),
+                "is missing",
+            );
+        }
         match object.kind.as_str() {
             "ConfigMap" | "Secret" => {
                 self.name(&root.at("metadata.name"), 253, "-.");
@@ -95,6 +136,7 @@ impl Faults {
                 self.of_service(&spec);
             }
             "Ingress" if root.at("apiVersion").is("networking.k8s.io/v1") => {
+                self.name(&root.at("metadata.name"), 253, "-.");
                 for path in items(&spec, "rules").iter().flat_map(|rule| items(rule, "http.paths")) {
                     let is_known =
                         ["Exact", "Prefix", "ImplementationSpecific"].contains(&&*text(&path, "pathType"));
@@ -104,7 +146,10 @@ impl Faults {
                         "must be Exact, Prefix or ImplementationSpecific",
                     );
                     self.unless(
-                        text(&path, "path").chars().next().is_none_or(|first| first == '/'),
+                        text(&path, "path")
+                            .chars()
+                            .next()
+                            .map_or(path.at("pathType").is("ImplementationSpecific"), |first| first == '/'),
                         &path.at("path"),
                         "must begin with `/`",
                     );
@@ -123,6 +168,9 @@ impl Faults {
 
     fn of_service(&mut self, spec: &Field<'_>) {
         let ports = items(spec, "ports");
+        self.labels(&spec.at("selector"));
+        let has_address = !spec.at("clusterIP").is("None") && !spec.at("type").is("ExternalName");
+        self.unless(!has_address || !ports.is_empty(), &spec.at("ports"), "is missing");
         let is_exposed = network::is_exposed(spec);
         self.unique(&ports, "name");
         self.unique(&Vec::from_iter(ports.iter().filter(|port| network::is_tcp(port)).cloned()), "port");
@@ -154,12 +202,16 @@ impl Faults {
         };
         self.name(&object.root().at("metadata.name"), longest, "-.");
         self.metadata(&spec.at("template.metadata"));
-        self.number(&spec.at("replicas"));
-        self.number(&pod.at("terminationGracePeriodSeconds"));
+        self.unquoted(&spec, &["spec"]);
+        self.labels(&pod.at("nodeSelector"));
         let selects =
             !has(&spec, "selector") || placement::matches(&spec.at("selector"), labels).unwrap_or(false);
         self.unless(selects, &spec.at("selector"), "doesn't match the labels of its template");
         let rolling = spec.at("strategy.rollingUpdate");
+        for limit in ["maxSurge", "maxUnavailable"].map(|key| rolling.at(key)) {
+            let holds = limit.value().as_str().is_none_or(|text| text.ends_with('%'));
+            self.unless(holds, &limit, "must be a percentage, or a number without quotation marks");
+        }
         let is_zero = |key: &str| rolling.at(key).is("0") || rolling.at(key).is("0%");
         self.unless(
             !is_zero("maxSurge") || !is_zero("maxUnavailable"),
@@ -171,9 +223,9 @@ impl Faults {
             &rolling,
             "can't go with Recreate",
         );
-        let is_always = ["", "Always"].contains(&&*text(pod, "restartPolicy"));
+        let policies = if kind.ends() { ["Never", "OnFailure"] } else { ["", "Always"] };
         let wanted = if kind.ends() { "must be Never or OnFailure" } else { "must be Always" };
-        self.unless(is_always != kind.ends(), &pod.at("restartPolicy"), wanted);
+        self.unless(policies.contains(&&*text(pod, "restartPolicy")), &pod.at("restartPolicy"), wanted);
         let volumes = items(pod, "volumes");
         self.unique(&volumes, "name");
         volumes.iter().for_each(|volume| self.name(&volume.at("name"), 63, "-"));
@@ -183,6 +235,19 @@ impl Faults {
         let containers = Vec::from_iter(containers.iter().map(|(.., container)| container.clone()));
         self.unique(&containers, "name");
         containers.iter().for_each(|container| self.of_container(container, &names));
+        let grace = pod.at("terminationGracePeriodSeconds").number_or(30).ok();
+        for hook in containers
+            .iter()
+            .flat_map(|one| ["lifecycle.postStart", "lifecycle.preStop"].map(|key| one.at(key)))
+        {
+            self.one_of(&hook, &["exec", "httpGet", "tcpSocket", "sleep"]);
+            let sleep = hook.at("sleep.seconds");
+            self.unless(
+                sleep.number().ok().flatten() <= grace,
+                &sleep,
+                "exceeds `terminationGracePeriodSeconds`",
+            );
+        }
     }
 
     fn of_container(&mut self, container: &Field<'_>, volumes: &[String]) {
@@ -191,6 +256,15 @@ impl Faults {
         for variable in items(container, "env") {
             self.text(&variable.at("value"));
             self.at_most_one(&variable, &["value", "valueFrom"]);
+            self.one_of(
+                &variable.at("valueFrom"),
+                &["configMapKeyRef", "secretKeyRef", "fieldRef", "resourceFieldRef", "fileKeyRef"],
+            );
+            self.name(&variable.at("valueFrom.secretKeyRef.name"), 253, "-.");
+        }
+        for source in items(container, "envFrom") {
+            self.one_of(&source, &["configMapRef", "secretRef"]);
+            self.name(&source.at("secretRef.name"), 253, "-.");
         }
         for (resource, limit) in container.at("resources.limits").entries() {
             let request = container.at("resources.requests").at(&resource);
@@ -201,7 +275,6 @@ impl Faults {
         self.unique(&ports, "name");
         for port in &ports {
             self.name(&port.at("name"), 15, "-");
-            self.number(&port.at("containerPort"));
         }
         let mounts = items(container, "volumeMounts");
         self.unique(&mounts, "mountPath");
@@ -215,10 +288,7 @@ impl Faults {
         }
         for key in PROBES {
             let probe = container.at(key);
-            self.at_most_one(&probe, &HANDLERS);
-            let has_handler = probe.value().is_null() || HANDLERS.iter().any(|key| has(&probe, key));
-            self.unless(has_handler, &probe, "needs `httpGet`, `tcpSocket`, `exec` or `grpc`");
-            PROBE_NUMBERS.iter().for_each(|number| self.number(&probe.at(number)));
+            self.one_of(&probe, &HANDLERS);
             let successes = probe.at("successThreshold");
             self.unless(
                 key == "readinessProbe" || successes.number().ok().flatten() <= Some(1),
