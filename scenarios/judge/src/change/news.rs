@@ -48,10 +48,14 @@ pub(super) fn tell(news: &News) {
 }
 
 /// Does `work`, and keeps back what it tells.
-pub(super) async fn collect<T>(work: impl Future<Output = T>) -> (T, Vec<News>) {
-    COLLECTED.with_borrow_mut(|all| all.push(Vec::new()));
-    let output = work.await;
-    (output, COLLECTED.with_borrow_mut(Vec::pop).expect("collections nest"))
+pub(super) fn collect<T>(work: impl Future<Output = T>) -> impl Future<Output = (T, Vec<News>)> {
+    // An `async fn` would hold several copies of `work`, and nested ones fill the stack.
+    let work = Box::pin(work);
+    async move {
+        COLLECTED.with_borrow_mut(|all| all.push(Vec::new()));
+        let output = work.await;
+        (output, COLLECTED.with_borrow_mut(Vec::pop).expect("collections nest"))
+    }
 }
 
 /// Tells the `news` of the question `id` as one reply. If it `is_stuck`, its new replicas wait for a step that it leaves out.
@@ -72,21 +76,26 @@ impl Item {
 }
 
 /// Does `work` in a copy of the running system, and passes its news on. `None` if there can be no copy, or it is lost.
-pub(super) async fn in_branch<T: Serialize + DeserializeOwned>(work: impl Future<Output = T>) -> Option<T> {
-    let side = fork().await.inspect_err(|why| tracing::info!(%why, "a stage can't be branched"));
-    match side.ok()? {
-        Side::Branch(branch) => {
-            let (output, news) = collect(work).await;
-            // Only this branch knows the secrets that it has learned.
-            let result = (output, secrets::masked(&news));
-            branch.end(&serde_json::to_vec(&result).expect("its keys are texts"))
-        }
-        Side::Trunk(result) => {
-            let bytes = result.inspect_err(|why| tracing::info!(%why, "a stage starts anew")).ok()?;
-            let (output, news): (T, Vec<News>) =
-                serde_json::from_slice(&bytes).expect("the branch has written it");
-            news.iter().for_each(tell);
-            Some(output)
+pub(super) fn in_branch<T: Serialize + DeserializeOwned>(
+    work: impl Future<Output = T>,
+) -> impl Future<Output = Option<T>> {
+    let work = Box::pin(work);
+    async move {
+        let side = fork().await.inspect_err(|why| tracing::info!(%why, "a stage can't be branched"));
+        match side.ok()? {
+            Side::Branch(branch) => {
+                let (output, news) = collect(work).await;
+                // Only this branch knows the secrets that it has learned.
+                let result = (output, secrets::masked(&news));
+                branch.end(&serde_json::to_vec(&result).expect("its keys are texts"))
+            }
+            Side::Trunk(result) => {
+                let bytes = result.inspect_err(|why| tracing::info!(%why, "a stage starts anew")).ok()?;
+                let (output, news): (T, Vec<News>) =
+                    serde_json::from_slice(&bytes).expect("the branch has written it");
+                news.iter().for_each(tell);
+                Some(output)
+            }
         }
     }
 }
