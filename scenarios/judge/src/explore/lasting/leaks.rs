@@ -83,6 +83,15 @@ impl Way<'_> {
         }
     }
 
+    /// The call at which it ends.
+    fn step<'a>(&'a self, recorded: &'a Exchange) -> Option<&'a Step> {
+        match self {
+            Self::CallFails(step, _) => Some(step),
+            Self::Abandoned(at) | Self::Broken(at, _) => Some(&recorded.path[*at]),
+            _ => None,
+        }
+    }
+
     /// Whether an ordinary request meets a fault.
     fn has_fault(&self) -> bool {
         matches!(self, Self::CallFails(..) | Self::Abandoned(_) | Self::Aborted(_) | Self::Broken(..))
@@ -310,6 +319,9 @@ impl<'a> Search<'a> {
             self.report.strain.get_or_insert_default().growth.push(growth);
         }
         if found.is_some() {
+            if let Some(step) = way.step(subject.recorded) {
+                calls.retain(|event| event.call.as_ref().is_some_and(|call| call.key == step.key));
+            }
             self.report.timeline.extend(calls.pop());
         }
         Ok(found)
