@@ -88,10 +88,10 @@ fn nginx_keeps_the_configuration_of_its_image_in_a_power_loss() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    for run in ["''", r#"['sh', '-c', 'exec nginx -g "daemon off;"']"#] {
+    for run in [r#"['nginx', '-g', 'daemon off;']"#, r#"['sh', '-c', 'exec nginx -g "daemon off;"']"#] {
         let scenario = format!(
             "name = 's'\nduration = '10s'\nnodes.a = {{ image = 'nginx', run = {run} }}\n\
-             workload = {{ client = 'web', target = 'a', port = 80, pages = '/', clients = 1, rate-per-s = 5 }}\n\
+             workload = {{ client = 'web', target = 'a', port = 80, pages = '/', clients = 1, rate = '5/s' }}\n\
              [[fault]]\nat = '2s'\nfor = '1s'\ninject.power-loss = {{ role = 'a' }}"
         );
         std::fs::write(folder.path().join("s.toml"), scenario).unwrap();

@@ -103,6 +103,8 @@ object! {
         default_calls: Vec<String>,
         /// By each name of these two lists, the first variable, flag or file that has it.
         call_sources: BTreeMap<String, String>,
+        /// Whether its settings name its own first pod, as a list of a cluster's first voters does.
+        lists_own_pods: bool,
         /// Its variables that name hosts which the manifests lack.
         outside: Vec<String>,
         /// The Services that its stand-in asks before it answers a request.

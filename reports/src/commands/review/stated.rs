@@ -57,20 +57,11 @@ fn members(subject: &Subject, roles: &[String]) -> u32 {
     subject.replicas(&Stop { roles: roles.to_vec(), pod: String::new(), ..subject.way[0].clone() })
 }
 
-/// Whether `own` only joins a cluster in which another group of its image votes. Settings list the first voters by their pods.
+/// Whether `own` only joins a cluster in which another group of its image votes.
 fn joins_voters(own: &Workload, objects: &Objects, plan: &Plan) -> bool {
-    let setting = |one: &Workload, key: &str| plan.settings.get(&format!("{}.{key}", one.role));
-    let is_listed = |one: &Workload| {
-        let texts = ["env", "entrypoint", "run", "texts"].into_iter().filter_map(|key| setting(one, key));
-        let first = format!("{}-0", one.name);
-        texts
-            .flat_map(|text| text.split(|sign: char| !sign.is_alphanumeric() && sign != '-'))
-            .any(|word| word == first)
-    };
-    !is_listed(own)
-        && objects
-            .callees(own)
-            .any(|other| setting(other, "image") == setting(own, "image") && is_listed(other))
+    let image = |one: &Workload| plan.settings.get(&format!("{}.image", one.role));
+    !own.lists_own_pods
+        && objects.callees(own).any(|other| other.lists_own_pods && image(other) == image(own))
 }
 
 /// The quorums on the way of `subject`: those that the team states, and those of known products.

@@ -189,7 +189,10 @@ pub(super) fn read(
     cluster: &Objects,
     workload: &mut Workload,
 ) {
+    let first_pod = format!("{}-0", workload.name);
     for (setting, text) in containers.iter().flat_map(settings) {
+        let mut words = text.split(|sign: char| !sign.is_alphanumeric() && sign != '-');
+        workload.lists_own_pods |= workload.kind == Kind::StatefulSet && words.any(|word| word == first_pod);
         for (host, is_certain) in hosts(&text) {
             match (cluster.named(&host, &workload.namespace), setting) {
                 (Some(Named::Service(_) | Named::Pod(..)), _) => {
