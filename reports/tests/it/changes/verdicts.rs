@@ -113,6 +113,29 @@ fn old_passwords_reads_by_post_and_links_in_mails_must_keep_working() {
 }
 
 #[test]
+fn totals_order_and_passwords_are_judged_without_an_assertion() {
+    needs_programs!();
+    let all = r#"
+sed -i '/^def route/r /dev/stdin' web.py <<'END'
+    if path == "/all":
+        rows = [dict(row) for row in db.execute("SELECT title FROM tickets ORDER BY id DESC")]
+        return 200, {"tickets": rows, "total": len(rows), "limit": 20}
+END
+printf '\nGET http://localhost:8000/all\n' >>smoke.hurl; sed -i 's/::-1]/& + "$salt$1"/' web.py"#;
+    let Some(project) = Project::new(&format!("{DESK}{ACCOUNTS}{all}")) else { return };
+    for (edit, code, words) in [
+        ("s/ DESC//", 1, "`Printer jams` now comes before `No sound`"),
+        ("s/len(rows)/& - 1/", 1, "it gives `1` instead of `2` in `total`"),
+        ("s/.::-1. + .........//", 1, "it stores the password as plain text"),
+        ("s/title FROM tickets/title, hash FROM users, tickets/", 1, "the hash of a password"),
+        ("s/: 20}/: 50}/", 0, "`limit` has `50` for `20`"),
+    ] {
+        let rehearse = "hogwash survive --from HEAD --only change:rollout";
+        project.run(&format!("git checkout -q .; sed -i '{edit}' web.py; {rehearse}"), code, &[words]);
+    }
+}
+
+#[test]
 fn a_schema_that_the_first_request_creates_is_there_before_the_upgrade() {
     needs_programs!();
     let lazy = r#"sed -i 's/^    if not user/    db.execute("CREATE TABLE IF NOT EXISTS tags (name)").execute("SELECT name FROM tags")\n&/' web.py"#;

@@ -15,8 +15,8 @@ use crate::requests::{self, vary};
 use crate::rules::{self, Rules};
 use crate::stores;
 use crate::terms::Terms;
-use invariants::outcomes::versions::{self, Deviation, Renumbering, Sent, Served, Source};
-use invariants::outcomes::{Entry, Part, Reason};
+use invariants::outcomes::versions::{self, Deviation, Renumbering, Sent, Served, Source, View};
+use invariants::outcomes::{Change, Entry, Part, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 
 fn finding(harm: Harm, subject: String, text: String) -> Finding {
@@ -170,16 +170,12 @@ impl<'a> Alone<'a> {
         answers.map(|(at, one)| (served[at].part.name().to_owned(), one)).chain(stored).collect()
     }
 
-    /// Whether a read between the write `request` and the next has lost a value.
+    /// Whether a read between the write `request` and the next lacks its update.
     fn is_felt(&self, request: usize) -> bool {
         let later = self.outcomes.iter().skip_while(|(slot, _)| *slot != main_slot(request)).skip(1);
         let mut reads = later.take_while(|(slot, _)| self.book.script.only_shows(slot.request));
-        reads.any(|(_, [old, new, _])| {
-            let [old, new] = [&old.answer, &new.answer];
-            old.differing(new)
-                .iter()
-                .any(|place| !new.at(place).is_empty() && !old.at(place).without(new.at(place)).is_empty())
-        })
+        let entries = &self.book.script.exchanges[request].entries;
+        reads.any(|(_, [old, new, _])| lacks_update(entries, [&old.answer, &new.answer]))
     }
 
     /// What the same requests write in the `new` version's own recording.
@@ -290,6 +286,25 @@ impl<'a> Alone<'a> {
     }
 }
 
+/// Whether only the `old` answer shows a value that `entries` set. Any other difference may be another part of the change.
+fn lacks_update(entries: &[Entry], [old, new]: [&View; 2]) -> bool {
+    let updates = entries.iter().filter(|entry| matches!(entry.change, Change::Updated(_)));
+    let set = updates.flat_map(|entry| entry.fields.iter().filter(|field| !entry.before.contains(field)));
+    let set = View::new(set.cloned().collect(), Vec::new(), false).anywhere();
+    // An answer may have its own words for a state, but a time is no state.
+    let is_state = |entry: &Entry| {
+        matches!(entry.change, Change::Updated(_))
+            && entry.fields.iter().any(|field| {
+                !entry.before.contains(field)
+                    && field.1.as_ref().is_some_and(|value| value.matches(char::is_numeric).count() < 2)
+            })
+    };
+    old.differing(new).iter().filter(|place| !new.at(place).is_empty()).any(|place| {
+        let lost = old.at(place).without(new.at(place));
+        lost.without(&set) != lost || !lost.is_empty() && entries.iter().any(is_state)
+    })
+}
+
 /// Whether two recordings have the same request there. A test may invent other texts in each run.
 fn is_alike(one: &Exchange, other: &Exchange) -> bool {
     let places = Vec::from_iter(vary::values(&other.request).into_iter().map(|(place, _)| place));
@@ -358,4 +373,23 @@ fn broken_rules(
         Some((name.clone(), rules.iter().filter_map(evidence).collect()))
     };
     rules.iter().filter_map(broken).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_page_size_is_not_blamed_on_a_time_that_is_written_less_often() {
+        let fields = |value: &str| vec![("a".to_owned(), Some(value.to_owned()))];
+        for (set, answers, is_felt) in
+            [("10:15:00", ["25", "50"], false), ("25", ["25", "50"], true), ("2", ["Done", "Open"], true)]
+        {
+            let change = Change::Updated(String::new());
+            let entry =
+                Entry { part: Part::Table(String::new()), change, fields: fields(set), before: Vec::new() };
+            let views = answers.map(|value| View::new(fields(value), Vec::new(), false));
+            assert_eq!(lacks_update(&[entry], views.each_ref()), is_felt, "{set}");
+        }
+    }
 }

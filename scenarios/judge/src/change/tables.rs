@@ -3,6 +3,7 @@
 use super::oracle::Places;
 use super::script::Script;
 use crate::observe::Application;
+use crate::requests::html::unescaped;
 use crate::requests::vary::{self, Place};
 use crate::stores::{Snapshot, Table, files};
 use clients::query::{Language, Store};
@@ -77,9 +78,11 @@ fn rows(application: &Application, snapshot: &Snapshot, is_wanted: impl Fn(&str)
     all
 }
 
-/// The rows that hold a value of a request.
+/// The rows that hold a value of a request, even if it is escaped.
 pub(super) fn of_users(application: &Application, snapshot: &Snapshot, script: &Script) -> Tables {
-    let mut all = rows(application, snapshot, |value| script.sent.is_in(value));
+    let mut all = rows(application, snapshot, |value| {
+        script.sent.is_in(value) || value.contains('&') && script.sent.is_in(&unescaped(value))
+    });
     // A pattern of keys has no table once its last key is gone.
     for (name, table) in script.exchanges.last().into_iter().flat_map(|last| last.after.iter()) {
         if table.rows.values().next().is_some_and(|row| row.redis_key().is_some())
