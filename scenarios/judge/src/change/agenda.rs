@@ -4,7 +4,7 @@
 
 use super::script::Cuts;
 use super::trials::{Act, Trial, Trials};
-use super::{Change, Finding, Harm, Kind, Question, Stage, StageKind, Unit, Version};
+use super::{Change, Finding, Harm, Kind, Question, Stage, Unit, Version};
 use crate::study::{Company, Experiment};
 use Version::{New, Old};
 use serde::{Deserialize, Serialize};
@@ -120,14 +120,14 @@ impl Agenda {
 
     /// Keeps the questions that could change the first line, although no request writes.
     fn shorten(&mut self, change: &Change, has_steps: bool) {
-        let matters = |stage: &Stage| match stage.kind {
-            // The upgrade has been there.
-            _ if stage.is_rollout => false,
-            // These tell whether it needs downtime.
-            StageKind::Partial | StageKind::Both if has_steps => true,
-            _ => Finding::new(Harm::Fails, String::new(), stage.clone(), Vec::new()).fails(change),
+        // The upgrade has been in the finished rollout.
+        let matters = |stage: &Stage| {
+            !stage.is_rollout
+                && Finding::new(Harm::Fails, String::new(), stage.clone(), Vec::new()).fails(change)
         };
         self.items.retain(|item| match &item.probe {
+            // It reads at each stage, and so tells whether the rollout needs downtime.
+            Probe::Stage(_) if has_steps && item.question.id == "change:warm" => true,
             Probe::Stage(trial) => {
                 trial.acts.iter().any(|act| matches!(act, Act::Hold(Some(stage)) if matters(stage)))
             }
@@ -429,7 +429,7 @@ mod tests {
             let agenda = Agenda::new(&Change { units, ..Change::default() }, &outline, &BTreeSet::new());
             String::from_iter(agenda.items.into_iter().map(|item| item.question.id))
         };
-        let has = |ids: String| ["both", "killed", "rollback", "old-data"].map(|word| ids.contains(word));
+        let has = |ids: String| ["warm", "killed", "rollback", "old-data"].map(|word| ids.contains(word));
         assert_eq!(ids(Update::Recreate, false), "");
         assert_eq!(has(ids(Update::Recreate, true)), [true, true, false, false]);
         assert_eq!(has(ids(Update::Rolling { first: 1, unavailable: 0 }, false)), [true, false, true, false]);

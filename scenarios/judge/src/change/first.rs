@@ -54,6 +54,7 @@ pub(super) async fn answer(examiner: &mut Examiner, start: &Checkpoint, usual: u
     if pass.seen.iter().any(|seen| matches!(seen.event, Event::Down(_)))
         || status(&examiner.rig).await.is_none_or(|status| status / 100 > (usual / 100).max(3))
         || examiner.rig.crashed().is_some()
+        || change.has_unapplied
         || change.added_migrations.is_some() && !migrates
     {
         return false;

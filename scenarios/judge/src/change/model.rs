@@ -154,6 +154,8 @@ pub struct Change {
     pub is_brief: bool,
     /// Whether git's diff has nothing but documents.
     pub has_only_documents: bool,
+    /// Whether a part of it is in no run.
+    pub has_unapplied: bool,
     /// The names of the files of the migrations that it adds.
     pub added_migrations: Option<String>,
     /// Whether the stores start from the team's dump.

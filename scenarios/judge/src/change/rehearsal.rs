@@ -34,7 +34,7 @@ pub(super) async fn run(
     if admission::settles(&examiner, None) {
         return end_early().await;
     }
-    tell(&News::Begins("the old version is installed, and its requests are recorded".to_owned()));
+    tell(&News::Begins("the old version is installed".to_owned()));
     examiner.rig.install(Old).await?;
     examiner.rig.application.seed(&old.shell).await?;
     let status = first::status(&examiner.rig).await;
@@ -44,6 +44,7 @@ pub(super) async fn run(
     {
         return end_early().await;
     }
+    tell(&News::Begins("the old version's requests are recorded".to_owned()));
     let mut book = record(&mut examiner, &start, &old.shell).await?;
     if admission::settles(&examiner, Some(&book.script)) {
         return end_early().await;

@@ -191,6 +191,7 @@ pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Re
     change.lacks_smoke_test = old.lacks_smoke_test && !judge::has_recording(&comparison.plan);
     change.is_brief = change.lacks_smoke_test && change.required.is_empty() && is_default(arguments);
     change.has_only_documents = diff.has_only_documents;
+    change.has_unapplied = !comparison.unapplied.is_empty();
     change.asks_worse = !change.lacks_smoke_test && !survive::worse::is_off(&comparison.plan);
     // A fix may change which commits and stages there are, so its check asks all.
     change.only = if arguments.check.is_empty() { arguments.only.clone() } else { Vec::new() };
