@@ -48,17 +48,21 @@ pub(crate) fn is_code(path: &Path) -> bool {
 /// Whether `path`, from the root of its repository, is for readers or for the forge, and no program is built of it.
 pub(crate) fn is_document(path: &Path) -> bool {
     let top = path.iter().next().unwrap_or_default().to_string_lossy();
-    top.starts_with(".git") || DOCUMENT_FOLDERS.contains(&&*top) && !is_code(path) || is_prose(path)
+    top.starts_with(".git")
+        || DOCUMENT_FOLDERS.contains(&&*top) && !is_code(path)
+        || is_markup(path)
+        || is_about_project(path)
 }
 
-/// Whether its name alone makes `path` a document.
-pub(crate) fn is_prose(path: &Path) -> bool {
+fn is_markup(path: &Path) -> bool {
+    path.extension().is_some_and(|end| ["md", "rst", "adoc"].iter().any(|known| end == *known))
+}
+
+/// Whether `path` is a README, a licence or the like. Other Markdown may be a program's template.
+pub(crate) fn is_about_project(path: &Path) -> bool {
     let stem = path.file_stem().unwrap_or_default();
-    match path.extension().and_then(|end| end.to_str()) {
-        Some("md" | "rst" | "adoc") => true,
-        None | Some("txt") => DOCUMENTS.split(' ').any(|name| stem.eq_ignore_ascii_case(name)),
-        Some(_) => false,
-    }
+    (is_markup(path) || path.extension().is_none_or(|end| end == "txt"))
+        && DOCUMENTS.split(' ').any(|name| stem.eq_ignore_ascii_case(name))
 }
 
 /// The name of the migration at `path` in a project, if it is one. Tools number their files or folders.

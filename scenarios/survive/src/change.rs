@@ -43,7 +43,7 @@ pub struct Rehearsal {
     /// By question, the stored run that shows its failure.
     runs: BTreeMap<String, String>,
     pub(crate) outline: Option<Outline>,
-    /// Whether the rollout has ended well before any recording.
+    /// Whether the rollout has ended well before any recording, and no run has died since.
     pub has_started: bool,
     /// The limit that has ended it.
     limit: Option<scenarios::sandbox::Cut>,

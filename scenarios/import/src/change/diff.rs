@@ -139,7 +139,8 @@ impl Diff {
         let account = Account { checkout, new, code, tracked: checkout.tracked()? };
         let mut diff = Self { lines: account.lines(&all), ..Self::default() };
         let is_for_readers = |File { path, roles, is_description }: &File| {
-            !is_description && (repository::is_prose(path) || roles.is_empty() && new.is_document(path))
+            !is_description
+                && (repository::is_about_project(path) || roles.is_empty() && new.is_document(path))
         };
         diff.has_only_documents = !all.is_empty() && all.iter().all(is_for_readers);
         let mut images = BTreeSet::new();

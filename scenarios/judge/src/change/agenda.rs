@@ -132,7 +132,7 @@ impl Agenda {
                 trial.acts.iter().any(|act| matches!(act, Act::Hold(Some(stage)) if matters(stage)))
             }
             Probe::Migration(unit, MigrationFault::AtOnce) => change.units[*unit].groups[&New].replicas > 1,
-            Probe::Migration(..) => has_steps,
+            Probe::Migration(_, MigrationFault::Locks) => has_steps,
             _ => true,
         });
         if !self.items.iter().any(|item| matches!(item.probe, Probe::Migration(..))) {
@@ -430,9 +430,9 @@ mod tests {
             String::from_iter(agenda.items.into_iter().map(|item| item.question.id))
         };
         let has = |ids: String| ["warm", "killed", "rollback", "old-data"].map(|word| ids.contains(word));
-        assert_eq!(ids(Update::Recreate, false), "");
+        assert_eq!(has(ids(Update::Recreate, false)), [false, true, false, false]);
         assert_eq!(has(ids(Update::Recreate, true)), [true, true, false, false]);
-        assert_eq!(has(ids(Update::Rolling { first: 1, unavailable: 0 }, false)), [true, false, true, false]);
+        assert_eq!(has(ids(Update::Rolling { first: 1, unavailable: 0 }, false)), [true, true, true, false]);
     }
 
     #[test]

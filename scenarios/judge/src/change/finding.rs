@@ -351,6 +351,8 @@ pub enum News {
     Starts {
         /// Whether it has written to a database.
         migrates: bool,
+        /// That of `GET /`.
+        status: u16,
     },
     /// The migration command that hogwash has guessed works with neither version.
     WrongGuess {},

@@ -50,16 +50,19 @@ pub(super) async fn answer(examiner: &mut Examiner, start: &Checkpoint, usual: u
         admission::skip_rest(examiner, ROLLOUT_FAILS);
         return true;
     }
+    if pass.seen.iter().any(|seen| matches!(seen.event, Event::Down(_))) {
+        return false;
+    }
+    let Some(status) = status(&examiner.rig).await else { return false };
     let migrates = !examiner.rig.migrating.is_empty() && !examiner.rig.commands.has_wrong_guess;
-    if pass.seen.iter().any(|seen| matches!(seen.event, Event::Down(_)))
-        || status(&examiner.rig).await.is_none_or(|status| status / 100 > (usual / 100).max(3))
+    if status / 100 > (usual / 100).max(3)
         || examiner.rig.crashed().is_some()
         || change.has_unapplied
         || change.added_migrations.is_some() && !migrates
     {
         return false;
     }
-    tell(&News::Starts { migrates });
+    tell(&News::Starts { migrates, status });
     let is_enough = change.is_brief && change.has_only_documents;
     if is_enough {
         tell(&News::NoTraffic {});

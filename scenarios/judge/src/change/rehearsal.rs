@@ -39,17 +39,20 @@ pub(super) async fn run(
     examiner.rig.application.seed(&old.shell).await?;
     let status = first::status(&examiner.rig).await;
     let start = examiner.rig.save(Old).await?;
+    let mut had_pooled_lock = pooled::take(&examiner.rig).is_some();
     if let Some(status) = status
         && first::answer(&mut examiner, &start, status).await
     {
         return end_early().await;
     }
+    // That of the new version comes again in the rollout with requests.
+    pooled::take(&examiner.rig);
     tell(&News::Begins("the old version's requests are recorded".to_owned()));
     let mut book = record(&mut examiner, &start, &old.shell).await?;
     if admission::settles(&examiner, Some(&book.script)) {
         return end_early().await;
     }
-    let had_pooled_lock = pooled::take(&examiner.rig).is_some();
+    had_pooled_lock |= pooled::take(&examiner.rig).is_some();
     let new_book = references(&mut examiner, &mut book, &start, new).await;
     if !had_pooled_lock {
         pooled::report(&examiner);

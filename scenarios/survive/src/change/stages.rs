@@ -63,6 +63,8 @@ impl System<'_> {
             watching.results = None;
             let mut rehearsal = listening.join().unwrap_or_default();
             rehearsal.limit = cut.filter(|_| !self.is_late());
+            // A run that dies may have died of the change.
+            rehearsal.has_started &= rehearsal.outline.is_some() || self.is_late();
             let why = cut.map(|cut| cut.to_string()).or(watching.all().error.filter(|_| !self.is_late()));
             rehearsal.unfinished = rehearsal
                 .outline
@@ -82,9 +84,11 @@ impl System<'_> {
 fn progress(news: &News) -> Option<String> {
     match news {
         News::Begins(what) => Some(format!("{what} …")),
-        News::Starts { migrates } => {
-            let steps = if *migrates { "migrates, starts" } else { "starts" };
-            Some(format!("first answer: the upgrade itself works. The new version {steps} and answers"))
+        News::Starts { migrates, status } => {
+            let steps = if *migrates { "migrates and starts" } else { "starts" };
+            Some(format!(
+                "first answer: the upgrade itself works. The new version {steps}, and `GET /` gets {status}, no worse than before"
+            ))
         }
         News::Upgraded(answer) if answer.unjudged.is_none() => {
             let result =
@@ -205,6 +209,7 @@ impl Staged {
             let failed = whole.answers[earlier..].iter().filter(|own| !own.findings.is_empty());
             whole.runs.extend(failed.filter_map(|own| Some((own.question.id.clone(), answer?.run.clone()?))));
         }
+        whole.has_started &= obstacle.is_none() && whole.limit.is_none();
         let why = obstacle.map(|why| format!(": {why}")).unwrap_or_default();
         whole.unfinished =
             (left > 0).then(|| format!("{} without an answer{why}", sim::text::counted(left, "stage")));

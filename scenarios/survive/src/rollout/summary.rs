@@ -4,6 +4,7 @@ mod order;
 
 pub use order::Order;
 
+use super::UNFINISHED;
 use crate::change::{Qualification, Rehearsal, UNCOMPARED, scope, words};
 use crate::reach::Reach;
 use crate::worse::Tally;
@@ -145,13 +146,12 @@ impl Rehearsal {
     /// The question that keeps the first answer from being "yes", since it isn't judged.
     fn gap(&self) -> Option<&str> {
         // The upgrade ends with its first answer, or else its outline. A time limit that cuts later stages short leaves its answer.
-        let is_narrow = self.has_started || self.qualifications.contains(&Qualification::UpgradeOnly);
-        let counts = |id: &str| {
-            OF_UPGRADE.contains(&id)
-                || id == "change:unfinished" && self.outline.is_none() && !self.has_started
+        let is_narrow = self.qualifications.contains(&Qualification::UpgradeOnly);
+        let counts = |id: &str| OF_UPGRADE.contains(&id) || id == UNFINISHED && self.outline.is_none();
+        let is_late = |answer: &Answer| {
+            answer.question.id == UNFINISHED || answer.unjudged.as_deref() == Some(UNCOMPARED)
         };
-        let open =
-            self.open().filter(|answer| !self.has_started || answer.unjudged.as_deref() != Some(UNCOMPARED));
+        let open = self.open().filter(|answer| !self.has_started || !is_late(answer));
         let gaps = open.map(|answer| &answer.question).filter(|question| !is_narrow || counts(&question.id));
         gaps.min_by_key(|question| question.id != UNAPPLIED).map(|question| question.text.as_str())
     }
