@@ -60,6 +60,7 @@ pub fn beside_clients(deployment: Arc<Deployment>) -> Option<Task> {
         let node = sim::control::current().expect("clients run on a node");
         // Its state belongs to this thread.
         let sending = sim::control::spawn(node, async move {
+            crate::secrets::declare_those_of_plan();
             let visitors = Visitors { deployment: deployment.clone(), front: Front::at(addresses) };
             send(deployment, Rc::new(visitors)).await;
         });

@@ -339,7 +339,7 @@ impl Work<'_> {
         let is_silent = matches!(question.kind, Kind::Hang | Kind::Unreachable) && question.spare.is_none();
         let is_long =
             answer.outage.is_some_and(|outage| self.targets.is_too_long(outage, Some(Spare::Optional)));
-        if is_silent && is_long && seen.times_out() && !self.has_piles_at_calls(question) {
+        if is_silent && is_long && seen.times_out() {
             // By then, the answer about the role being down is likely to be there.
             self.lock().jobs.push_back(Job::Silent(index, answer.into()));
         } else if answer.outcome == Outcome::Survived && self.may_leak(question, seen) {
@@ -349,18 +349,31 @@ impl Work<'_> {
         }
     }
 
-    /// Whether piles judge the timeout of each call to the subject of `question`. At a store, they only measure it.
-    fn has_piles_at_calls(&self, question: &Question) -> bool {
-        question.subject().is_some_and(|role| {
-            let mut piles = self.questions.iter().filter(|one| one.sort() == "pile");
-            piles.any(|pile| {
-                pile.roles.last().is_some_and(|to| to == role) && !pile.id.ends_with(&format!(">{role}"))
+    /// Whether piles have judged the timeout of each call to `role`. At a store, they only measure it.
+    fn have_piles_judged(&self, role: &str) -> bool {
+        let mut piles = questions::experiments(self.start);
+        piles.retain(|one| {
+            one.sort() == "pile" && !one.is_rare && one.roles.last().is_some_and(|to| to == role)
+        });
+        let state = self.lock();
+        let is_judged = |pile: &Question| {
+            let strains = state.answers.iter().filter(|one| one.id == pile.id).flat_map(|one| &one.strain);
+            let mut rows = strains.flat_map(|strain| &strain.dependencies).filter(|row| !row.call.is_empty());
+            rows.any(|row| {
+                row.is_job
+                    || row.works_without == Some(true)
+                        && row.deadline_ms.or(row.no_deadline_within_ms).is_some()
             })
-        })
+        };
+        !piles.is_empty() && piles.iter().all(is_judged)
     }
 
     fn silent(&self, index: usize, answer: Answer) -> Result<()> {
         let question = &self.questions[index];
+        if question.subject().is_some_and(|role| self.have_piles_judged(role)) {
+            self.answered(answer);
+            return Ok(());
+        }
         let id = Kind::Down.id(&Vec::from_iter(question.subject()));
         let mut down = self.lock().answers.iter().find(|answer| answer.id == id).cloned();
         if down.is_none() {

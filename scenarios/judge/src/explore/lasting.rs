@@ -253,6 +253,20 @@ impl Lab {
         own
     }
 
+    /// The first read stands for the others in what a framework parses. A file may have a server of its own.
+    fn encoding_damage(&self, exchange: usize) -> Vec<Vec<Poison>> {
+        let recorded = self.exchange(exchange);
+        let mut fields = damage::of_encoding(&recorded.request, &self.operations.names[exchange]);
+        let first = self.examples().into_iter().find(|index| self.exchange(*index).request.method == "GET");
+        if first == Some(exchange)
+            || recorded.path.is_empty()
+            || recorded.response.header("accept-ranges").is_some()
+        {
+            fields.push(damage::of_browsers(&recorded.request));
+        }
+        fields
+    }
+
     fn with_requests(&self) -> Vec<Listed> {
         let examples = self.examples();
         let later =
@@ -319,11 +333,7 @@ impl Lab {
         let report = match (listed, Interruption::of(id)) {
             (Some(Listed { exchange, kind, .. }), _) => match kind {
                 Kind::Poison(_) => self.with_poison(exchange, self.new_damage(exchange), false).await,
-                Kind::Encoding => {
-                    let request = &self.exchange(exchange).request;
-                    let fields = damage::of_encoding(request, &self.operations.names[exchange]);
-                    self.with_poison(exchange, fields, true).await
-                }
+                Kind::Encoding => self.with_poison(exchange, self.encoding_damage(exchange), true).await,
                 Kind::Pile(at) => self.with_pile(exchange, at).await,
                 Kind::Leak => self.with_repeats(exchange).await,
                 Kind::Zeros(store) => self.with_zeros(exchange, &store).await,

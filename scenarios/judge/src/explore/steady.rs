@@ -165,6 +165,7 @@ impl Lab {
                 && self.sources(*index).is_empty()
                 && request.headers.iter().all(|(name, _)| is_plain(name))
                 && !crate::secrets::is_altered(&request.target, "")
+                && sim::secrets::password_fields(&request.target).next().is_none()
         };
         let first = self
             .operations

@@ -262,18 +262,6 @@ pub(crate) fn of_encoding(request: &HttpRequest, name: &str) -> Vec<Vec<Poison>>
         let absent = if name == "host" { set("is empty", "") } else { ("is missing", Edit::Remove) };
         all.push((Field::Header(name.clone()), None, vec![set("is malformed", malformed), absent]));
     }
-    if request.method == "GET" {
-        all.push((Field::Target, None, vec![set("is two slashes", "//")]));
-        for (name, start) in OF_BROWSERS.into_iter().filter(|(name, _)| request.header(name).is_none()) {
-            all.push((
-                Field::Header(name.to_owned()),
-                None,
-                vec![set("is malformed", format!("{start}{MALFORMED}"))],
-            ));
-        }
-        let ranges = vec![set("is reversed", "bytes=9-1"), set("is beyond the end", "bytes=9999999999-")];
-        all.push((Field::Header("range".to_owned()), None, ranges));
-    }
     let poisons = |(field, usual, flaws): (Field, Option<String>, Vec<Flaw>)| {
         let poison = |flaw| Poison { field: field.clone(), usual: usual.clone(), flaw, dropped: Vec::new() };
         flaws.into_iter().map(poison).collect()
@@ -281,12 +269,25 @@ pub(crate) fn of_encoding(request: &HttpRequest, name: &str) -> Vec<Vec<Poison>>
     all.into_iter().map(poisons).collect()
 }
 
+/// The forms of a read with damage that a framework or a file server meets, whatever the route.
+pub(crate) fn of_browsers(request: &HttpRequest) -> Vec<Poison> {
+    let header = |name: &str| Field::Header(name.to_owned());
+    let mut all = vec![(Field::Target, set("is two slashes", "//"))];
+    for (name, start) in OF_BROWSERS.into_iter().filter(|(name, _)| request.header(name).is_none()) {
+        all.push((header(name), set("is malformed", format!("{start}{MALFORMED}"))));
+    }
+    all.push((header("range"), set("is reversed", "bytes=9-1")));
+    all.push((header("range"), set("is beyond the end", "bytes=9999999999-")));
+    all.retain(|_| request.method == "GET");
+    all.into_iter().map(|(field, flaw)| Poison { field, usual: None, flaw, dropped: Vec::new() }).collect()
+}
+
 /// `request` with all kinds of damage, but only in its first fields. A broken body comes first, since a server parses that first.
 pub(crate) fn sample(request: &HttpRequest) -> Vec<HttpRequest> {
     let mut fields = all(request, "");
     fields.sort_by_key(|field| !field.iter().any(|one| matches!(one.field, Field::Body | Field::Segment(_))));
     fields.truncate(SAMPLED_MAX);
-    let mut poisons = [fields, of_encoding(request, "")].concat().concat();
+    let mut poisons = [fields, of_encoding(request, ""), vec![of_browsers(request)]].concat().concat();
     poisons.sort_by_key(|one| one.field != Field::Body || one.flaw.1 == Edit::Set("".into()));
     poisons.iter().map(|poison| poison.apply(request)).collect()
 }

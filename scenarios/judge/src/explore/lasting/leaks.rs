@@ -7,8 +7,8 @@ use super::stall::Refusal;
 use super::subject::{BREAKER_MAX, Performed, Subject};
 use super::{Found, Report, Stop, harm};
 use crate::clock::first;
-use crate::explore::circumstances::missing;
-use crate::explore::{Lab, Skip};
+use crate::explore::circumstances::{Prelude, missing};
+use crate::explore::{Lab, Skip, list};
 use crate::observe::exchange::Exchange;
 use crate::observe::step::{Address, Kind as StepKind, Step};
 use crate::observe::wire::Moment;
@@ -162,6 +162,14 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Whether its operation is the one that tries the pool of a link, which all others share.
+    fn stands_for_link(&self) -> bool {
+        let own = self.lab.operation_of(self.subject.ordinary.exchange);
+        self.lab.listed.iter().any(|one| {
+            Some(one.operation) == own && matches!(one.kind, list::Kind::After(Prelude::Broken(_)))
+        })
+    }
+
     fn ways(&self) -> Vec<Way<'a>> {
         let Subject { lab, recorded, name, ref ordinary, .. } = *self.subject;
         let mut all = vec![Way::Success, Way::Same(recorded.request.clone())];
@@ -192,7 +200,9 @@ impl<'a> Search<'a> {
             .path
             .iter()
             .position(|step| step.kind == StepKind::Sql && step.is_lasting && !step.is_background);
-        all.extend(within.or(write).map(|at| Way::Broken(at, within.is_some())));
+        all.extend(
+            within.or(write.filter(|_| self.stands_for_link())).map(|at| Way::Broken(at, within.is_some())),
+        );
         all
     }
 
@@ -358,7 +368,7 @@ impl<'a> Search<'a> {
             }
             if requests % round == 0 {
                 let most = match rise(&before, &peak, round) {
-                    None if matches!(way, Way::Broken(..)) => BREAKS,
+                    None if matches!(way, Way::Broken(..)) && self.stands_for_link() => BREAKS,
                     None => 2 * ROUND,
                     Some(((_, what), _))
                         if matches!(Gauge::of(&what), Some(Gauge::Threads | Gauge::Processes)) =>
