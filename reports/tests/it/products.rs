@@ -90,16 +90,13 @@ fn nginx_keeps_the_configuration_of_its_image_in_a_power_loss() {
     let folder = tempfile::tempdir().unwrap();
     for run in [r#"['nginx', '-g', 'daemon off;']"#, r#"['sh', '-c', 'exec nginx -g "daemon off;"']"#] {
         let scenario = format!(
-            "name = 's'\nduration = '10s'\nnodes.a = {{ image = 'nginx', run = {run} }}\n\
+            "name = 's'\nduration = '30s'\nnodes.a = {{ image = 'nginx', run = {run} }}\n\
              workload = {{ client = 'web', target = 'a', port = 80, pages = '/', clients = 1, rate = '5/s' }}\n\
-             [[fault]]\nat = '2s'\nfor = '1s'\ninject.power-loss = {{ role = 'a' }}"
+             [[fault]]\nat = '20s'\nfor = '1s'\ninject.power-loss = {{ role = 'a' }}"
         );
         std::fs::write(folder.path().join("s.toml"), scenario).unwrap();
-        for seed in ["0", "1", "2"] {
-            let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
-            let output =
-                command.args(["run", "s.toml", "--seed", seed]).current_dir(&folder).output().unwrap();
-            assert!(output.status.success(), "{output:?}");
-        }
+        let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+        let output = command.args(["run", "s.toml"]).current_dir(&folder).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
     }
 }

@@ -6,7 +6,7 @@ use crate::question::Question;
 const FAMILIES: [(&str, &str); 14] = [
     ("races", "at-once other-values at-once-later scarce with during early overtaken-by midway late start"),
     ("crashes", "crash-before crash-after crash unreachable-crash callee-crashes"),
-    ("poison", "poison odd-text"),
+    ("poison", "poison"),
     (
         "dependencies",
         "down hang delay slow-dependency unreachable answer-lost slow unavailable silent declined without-cache",

@@ -312,8 +312,9 @@ impl Work<'_, '_> {
         }
         let one = Regression::of_load(why, failure.run);
         self.tally.asked.push(one.question.id.clone());
+        self.tally.obstacle = Some("it serves no steady load".to_owned());
         match one.is_accepted(&judge::accepted_by(&self.new.system.plan)) {
-            true => self.tally.obstacle = Some("as accepted, it serves no steady load".to_owned()),
+            true => self.tally.accepted += 1,
             false => self.found.push(one),
         }
         Ok(())

@@ -147,7 +147,8 @@ fn a_family_selects_its_questions_and_no_others() {
 fn a_version_that_fails_under_a_plain_load_is_stopped() {
     needs_programs!();
     let Some(project) = Project::new(WALLETS) else { return };
-    let script = r#"sed -i 's/^import json.*/&; quota = iter(range(60))/; s/^    return closing/    next(quota)\n&/' app.py
+    let script = r#"sed -i 's/^import json.*/&, time; times = []/
+          s/^        body = /        times.append(time.time())\n        status = 503 if len(times) > 12 and 1 < times[-1] - times[-12] < 6 else status\n&/' app.py
         hogwash survive --from HEAD --jobs 1 --no-lines --only worse:crash:web"#;
     project.run(script, 1, &["Requests now fail under a steady load, without any fault"]);
 }

@@ -69,8 +69,8 @@ impl Regression {
 
     pub(super) fn subtract(&mut self, old: Answer, operations: &Operations) {
         self.harms.subtract(&old, operations);
+        self.proof = if self.harms.were_hidden(&old) { Proof::Unasked } else { Proof::OldLacksIt };
         self.before.get_or_insert(old);
-        self.proof = Proof::OldLacksIt;
     }
 
     /// Whether the old version has all its harms in the same experiment, and another that fails.

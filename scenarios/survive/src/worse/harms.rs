@@ -92,10 +92,8 @@ fn was_hidden(place: &Place, old: &Answer) -> bool {
         // Nobody could read its data again.
         Place::Lost(store) => !old.is_back_in_time && !old.kept.contains(store),
         // A pile that doesn't drain ends before its single requests.
-        Place::Damage(Damage::RetryStorm) => rows.any(|row| old.has_failed() && row.tries.is_none()),
-        // Only an optional call needs a timeout, so a new fallback shows one that was always missing.
-        Place::Damage(Damage::NoTimeout) => {
-            rows.any(|row| old.has_failed() && row.tries.is_none() || row.no_deadline_within_ms.is_some())
+        Place::Damage(Damage::RetryStorm | Damage::NoTimeout) => {
+            rows.any(|row| old.has_failed() && row.tries.is_none())
         }
         _ => false,
     }
@@ -176,8 +174,20 @@ impl Harms {
             (Place::Data(Part::Table(table), column), None) if has_moved => {
                 operations.had(table, column.as_deref())
             }
-            (_, None) => !was_hidden(place, old),
+            // Only an optional call needs a timeout, so a new fallback shows one that was always missing.
+            (Place::Damage(Damage::NoTimeout), None) => old
+                .strain
+                .iter()
+                .flat_map(|strain| &strain.dependencies)
+                .all(|row| row.no_deadline_within_ms.is_none()),
+            (_, None) => true,
         });
+    }
+
+    /// Whether the `old` version could have shown none of those that fail.
+    pub(super) fn were_hidden(&self, old: &Answer) -> bool {
+        let mut failing = self.0.iter().filter(|(_, severity)| severity.fails()).peekable();
+        failing.peek().is_some() && failing.all(|(place, _)| was_hidden(place, old))
     }
 
     pub(super) fn is_less_than(&self, old: &Self) -> bool {
@@ -273,7 +283,7 @@ mod tests {
             let is_new = |old: &Answer| {
                 let mut harms = Harms([(place.clone(), Severity::High)].into());
                 harms.subtract(old, &Operations::default());
-                !harms.is_empty()
+                !harms.is_empty() && !harms.were_hidden(old)
             };
             assert!(is_new(&shows) && !is_new(&hides), "{place:?}");
         }

@@ -24,7 +24,10 @@ fn is_named(words: &str) -> bool {
 /// Whether those of `whole` have one that they name.
 pub(super) fn has_asked(whole: &Whole, words: &str) -> bool {
     let mut asked = whole.worse.iter().flat_map(|tally| &tally.asked);
+    let has_ended_early =
+        whole.worse.as_ref().is_some_and(|tally| tally.obstacle.is_some() && !tally.asked.is_empty());
     names_several(words)
+        || is_named(words) && has_ended_early
         || asked.any(|id| words.split_once(':') == Some((WORD, id)))
         || whole.further.iter().any(|answer| answer.id == words)
 }
