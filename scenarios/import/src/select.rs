@@ -295,7 +295,11 @@ fn add_migration(services: &mut Vec<Service>, is_change: bool, notes: &mut Vec<S
         let found = MIGRATIONS.iter().find(|(file, _)| is_own && has(file));
         // The team's script has the options that its tool needs.
         let script = (is_own && is_change)
-            .then(|| migration_script(service).or_else(|| flask_script(service)))
+            .then(|| {
+                migration_script(service)
+                    .or_else(|| flask_script(service))
+                    .or_else(|| alembic_with_path(service))
+            })
             .flatten();
         Some((index, script.or(found.map(|(_, command)| (*command).to_owned()))?))
     };
@@ -373,6 +377,17 @@ fn flask_script(service: &Service) -> Option<String> {
         || [".flaskenv", "wsgi.py", "app.py", "app/__init__.py"].into_iter().any(has);
     (has("migrations/alembic.ini") && has("manage.py") && !has_application)
         .then(|| "python manage.py db upgrade".to_owned())
+}
+
+/// The command for an `alembic.ini` that doesn't let `env.py` import the project, unlike Alembic's template.
+fn alembic_with_path(service: &Service) -> Option<String> {
+    let has_path = read_text(&service.find("alembic.ini")?)
+        .ok()?
+        .lines()
+        .any(|line| line.starts_with("prepend_sys_path"));
+    // Such a package would hide Alembic itself.
+    let is_hidden = service.find("alembic/__init__.py").is_some();
+    (!has_path && !is_hidden).then(|| "PYTHONPATH=$PYTHONPATH:. alembic upgrade heads".to_owned())
 }
 
 /// Whether Django's settings name no other database than SQLite.

@@ -228,11 +228,17 @@ fn a_deployment_of_the_projects_image_makes_the_rollout_a_rolling_one() {
 }
 
 #[test]
-fn a_flask_project_migrates_by_its_own_script_and_a_databases_upgrade_is_no_migration() {
+fn the_guess_finds_a_python_projects_code_and_a_databases_upgrade_is_no_migration() {
     let old = r#"mv app.py web.py; touch manage.py migrations/alembic.ini
         echo 'services: { db: { image: mariadb, command: --upgrade }, web: { image: python, command: python3 web.py,
             working_dir: /app, volumes: [.:/app], ports: [80] } }' >compose.yaml"#;
     let Some(project) = Project::new(old) else { return };
     project.run(&format!("{BREAK}; {LIST}"), 0, &["`python manage.py db upgrade` runs", "run web-migrate"]);
     project.run(&format!("touch wsgi.py; {LIST}"), 0, &["`flask db upgrade` runs"]);
+    project.run(&format!("touch alembic.ini; {LIST}"), 0, &[":. alembic upgrade heads` runs"]);
+    project.run(
+        &format!("echo 'prepend_sys_path = .' >alembic.ini; {LIST}"),
+        0,
+        &["`alembic upgrade heads` runs"],
+    );
 }

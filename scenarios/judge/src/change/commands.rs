@@ -276,7 +276,9 @@ impl Commands {
             } else {
                 "it is new, and uses no database"
             };
-            tell(&News::Warning(format!("{how}. That isn't judged: {doubt}")));
+            let error =
+                run.clues.error.as_ref().filter(|_| run.is_guessed).map(|error| format!(" ({error})"));
+            tell(&News::Warning(format!("{how}{}. That isn't judged: {doubt}", error.unwrap_or_default())));
         }
         let migrations = known.iter().filter(|(_, usual)| **usual == Usual::UsesDatabase).map(|(key, _)| key);
         let mut missing = migrations.filter(|key| runs.iter().all(|run| run.key != **key));
