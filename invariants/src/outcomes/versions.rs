@@ -14,7 +14,7 @@ mod tests;
 mod texts;
 mod view;
 
-pub use alone::{compare_calls, compare_reads, compare_writes, unstored};
+pub use alone::{compare_calls, compare_echoes, compare_reads, compare_writes, unstored};
 pub use answers::{changes, compare_answer, emptied};
 pub use computed::{Served, Source, compare_results};
 pub use dump::compare_dump;

@@ -1,5 +1,6 @@
 //! What the new version must still do. It isn't right by definition.
 
+use super::computed::parent;
 use super::sent::{Input, digits, is_figure, number, words};
 use super::view::{is_blank, is_within};
 use super::{Deviation, Sent, Tables, Values, View};
@@ -140,19 +141,29 @@ fn has_lost_entry([old, new]: [&View; 2], input: &Input, place: &str, sent: &Sen
     // A link names its entry.
     let is_link = place.split(['>', '.']).any(|name| name == "a");
     let is_replaced = left.iter().any(|one| one.request == input.request || !one.may_be_in(&old.text));
-    input.is_sentence() && (left.is_empty() || old.is_page && is_link && !is_replaced)
+    let is_own = |(own, value): &(String, String)| own == place && sent.found_in(value).contains(&input);
+    let row = old.entities.iter().filter(|row| row.iter().any(is_own)).min_by_key(|row| row.len());
+    let keeps_rest = match old.is_page {
+        true => row.is_some_and(|row| row.iter().all(|field| is_own(field) || new.fields.contains(field))),
+        false => {
+            !new.places.contains_key(place)
+                && new.places.keys().any(|own| parent(own) == parent(place) && old.places.contains_key(own))
+        }
+    };
+    input.is_sentence() && (left.is_empty() && !keeps_rest || old.is_page && is_link && !is_replaced)
 }
 
 pub(super) fn format_of(figure: &str) -> String {
     figure.replace(|sign: char| sign.is_ascii_digit(), "0")
 }
 
+/// The fields of an answer or a call that passed on a sent value, in any unit, and now have another.
+pub fn compare_echoes(part: &Part, views: [&View; 3], sent: &Sent) -> Vec<Deviation> {
+    altered(part, views, sent).chain(converted(part, views, sent)).collect()
+}
+
 /// The fields that give a sent time or amount in another unit, and now have other digits in the same format.
-pub(super) fn converted(
-    part: &Part,
-    [old, new, repeat]: [&View; 3],
-    sent: &Sent,
-) -> impl Iterator<Item = Deviation> {
+fn converted(part: &Part, [old, new, repeat]: [&View; 3], sent: &Sent) -> impl Iterator<Item = Deviation> {
     let formats = |values: &Values| BTreeSet::from_iter(values.distinct().map(format_of));
     let stable = old.places.iter().filter(|(place, _)| !old.is_page && !old.volatile.contains(*place));
     stable.filter_map(move |(place, before)| {
@@ -194,11 +205,7 @@ fn is_same(sent: &str, found: &str) -> bool {
 }
 
 /// The fields that gave back what was sent, and now have something else. Under the same name, that also covers flags and small numbers.
-pub(super) fn altered(
-    part: &Part,
-    [old, new, repeat]: [&View; 3],
-    sent: &Sent,
-) -> impl Iterator<Item = Deviation> {
+fn altered(part: &Part, [old, new, repeat]: [&View; 3], sent: &Sent) -> impl Iterator<Item = Deviation> {
     old.places.iter().filter(|(place, _)| !old.is_page && !old.volatile.contains(*place)).filter_map(
         move |(place, before)| {
             let now = new.at(place);

@@ -1,6 +1,6 @@
 //! What the application makes of users' data: counts, totals, flags, states and order. Wording and settings may change, and these may not.
 
-use super::alone::{altered, converted, field_name, format_of, has_empty_list};
+use super::alone::{compare_echoes, field_name, format_of, has_empty_list};
 use super::sent::{is_figure, number};
 use super::view::{is_blank, is_code};
 use super::{Deviation, Renumbering, Sent, Values, View, answers, texts};
@@ -53,7 +53,7 @@ pub fn compare_results(all: &[Served], sent: &Sent, keys: &Renumbering) -> Vec<(
     for (index, one @ Served { part, views, .. }) in all.iter().enumerate() {
         let [old, new, _] = *views;
         let results = Results { one, all, sent, keys };
-        let mut own = Vec::from_iter(altered(part, *views, sent).chain(converted(part, *views, sent)));
+        let mut own = compare_echoes(part, *views, sent);
         own.extend(texts::garbled(part, *views, sent));
         own.extend(old.places.keys().find_map(|place| results.reordered(place)));
         own.extend(results.shortened());
@@ -91,7 +91,7 @@ fn is_respelled(old: &str, new: &str) -> bool {
     old == new || readings(old).any(|old| readings(new).any(|new| (old - new).abs() <= 0.005))
 }
 
-fn parent(place: &str) -> &str {
+pub(super) fn parent(place: &str) -> &str {
     place.rsplit_once('.').map_or("", |(parent, _)| parent)
 }
 
@@ -196,15 +196,23 @@ impl<'a> Results<'a> {
             })
         });
         let is_round = [old, new].iter().all(|number| *number >= COUNT_MAX && number % 5.0 == 0.0);
-        let has_amount = self.neighbours(place, text).iter().any(|(place, value)| {
-            number(value).is_some()
-                && self.sent.all.iter().any(|one| one.field == field_name(place) && one.value == *value)
-        });
-        let is_count = old.fract() == 0.0 && new.fract() == 0.0 && old.min(new) < COUNT_MAX;
-        let is_result = is_count
-            || has_amount
-            || self.sent.may_add_up_to(old)
-            || !is_round && self.is_in_entry(place, text);
+        let is_result = match text.parse::<bool>() {
+            Ok(_) => parent(place).is_empty() || self.is_in_entry(place, text),
+            // A label stands before or after its number.
+            Err(_)
+                if words.len() > 1
+                    && text.starts_with(words[0])
+                    && text.trim_end_matches('.').ends_with(words[words.len() - 1]) =>
+            {
+                false
+            }
+            Err(_) => {
+                new == 0.0
+                    || self.is_count(old)
+                    || self.is_amount(place, text, old)
+                    || !is_round && self.is_in_entry(place, text)
+            }
+        };
         let follows = !is_length
             && (varies && !(is_round && self.one.views[0].is_page)
                 || is_result && words.len() <= LABEL_WORDS_MAX);
@@ -217,6 +225,31 @@ impl<'a> Results<'a> {
             "does a changed number follow users' data?"
         );
         follows
+    }
+
+    /// Whether users have made so many entries: of those that the old answer lists, or else of any kind.
+    fn is_count(&self, count: f64) -> bool {
+        let old = self.one.views[0];
+        let listed = lengths(old);
+        let sent_in = |field: &str| self.sent.all.iter().filter(|one| one.field == field).count();
+        let shown = old.places.keys().filter(|_| old.is_page).map(|place| old.order(place, self.sent).len());
+        let made =
+            self.sent.all.iter().map(|one| sent_in(&one.field)).filter(|made| *made > 1 || listed.is_empty());
+        listed.values().copied().chain(shown).chain(made).any(|own| own as f64 == count)
+    }
+
+    /// Whether `total`, which stands in `text`, is a sum of sent amounts, or a product of one with a number beside it.
+    fn is_amount(&self, place: &str, text: &str, total: f64) -> bool {
+        let sent = Vec::from_iter(self.sent.all.iter().filter_map(|one| number(&one.value)));
+        let others = self.neighbours(place, text).into_iter().filter(|(own, _)| own != place);
+        let mut factors = others.filter_map(|(_, value)| number(value));
+        let has_cents = template(text)
+            .1
+            .iter()
+            .any(|word| word.rsplit_once('.').is_some_and(|(_, cents)| cents.len() == 2));
+        self.sent.adds_up_to(total)
+            || has_cents && sent.iter().any(|amount| amount.fract() != 0.0)
+            || factors.any(|factor| sent.iter().any(|amount| (amount * factor - total).abs() < 0.005))
     }
 
     /// A field of a user's entry with a value that the old version gives only to other entries, or at other times.
@@ -264,14 +297,23 @@ impl<'a> Results<'a> {
             let length = now.get(list).copied().or(has_empty_list(new, list).then_some(0))?;
             let is_stable =
                 old.places.keys().any(|place| parent(place) == list && !old.volatile.contains(place));
+            // A list beside a user's entry may be hard-coded, as its links are.
+            let users = Vec::from_iter(
+                old.fields.iter().filter(|(_, value)| length < usual && self.sent.is_in(value)),
+            );
+            let is_stored =
+                length == 0 || users.is_empty() || users.iter().any(|(place, _)| place.starts_with(list));
             // A longer list may be cut by a new page size.
             let is_paged = length >= COUNT_MAX as usize && length % 5 == 0;
-            (length < usual && now.get(list) == again.get(list) && is_stable && !is_paged).then(|| {
-                let text = format!("`{list}` has {length} of the old version's {usual} entries");
-                let [found, expected] = [length, usual].map(|count| Values::of([count.to_string().as_str()]));
-                Deviation::new(&self.one.part, list, Mismatch::Missing, Reason::LostWrite, text)
-                    .at(list, &found, &expected, self.sent)
-            })
+            (length < usual && now.get(list) == again.get(list) && is_stable && !is_paged && is_stored).then(
+                || {
+                    let text = format!("`{list}` has {length} of the old version's {usual} entries");
+                    let [found, expected] =
+                        [length, usual].map(|count| Values::of([count.to_string().as_str()]));
+                    Deviation::new(&self.one.part, list, Mismatch::Missing, Reason::LostWrite, text)
+                        .at(list, &found, &expected, self.sent)
+                },
+            )
         })
     }
 

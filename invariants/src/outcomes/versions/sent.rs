@@ -127,14 +127,14 @@ impl Sent {
         wanted.len() > 1 && times.any(|one| wanted.iter().all(|part| parts(&one.value).contains(part)))
     }
 
-    /// Whether `total` is the sum of the first amounts in one field, or has a fraction as one of them does.
-    pub(super) fn may_add_up_to(&self, total: f64) -> bool {
+    /// Whether `total` is the sum of the first amounts in one field.
+    pub(super) fn adds_up_to(&self, total: f64) -> bool {
         let mut sums = BTreeMap::<&str, f64>::new();
         self.all.iter().any(|one| {
             let Some(amount) = number(&one.value) else { return false };
             let sum = sums.entry(&one.field).or_default();
             *sum += amount;
-            (*sum - total.abs()).abs() < 1e-6 || amount.fract() != 0.0 && total.fract() != 0.0
+            (*sum - total.abs()).abs() < 1e-6 && *sum > 1.0
         })
     }
 

@@ -41,6 +41,10 @@ fn unescaped(mut text: &str) -> (String, usize) {
 
 /// Whether `new` is `old` with more escapes.
 fn is_escaped(old: &str, new: &str) -> bool {
+    // An address needs its percent codes.
+    if old.contains('/') && new.contains('/') && new.contains('%') {
+        return false;
+    }
     let [(old, usual), (new, count)] = [old, new].map(unescaped);
     usual == 0 && count > 0 && !old.is_empty() && old == new
 }
@@ -131,6 +135,11 @@ pub fn compare_stored([old, new, repeat]: [&Tables; 3], sent: &Sent) -> Vec<Devi
             let is_flag = [["0", "1"], ["f", "t"], ["false", "true"]]
                 .iter()
                 .any(|pair| before.distinct().chain(now.distinct()).all(|value| pair.contains(&value)));
+            // A counter may now start at 1.
+            let is_flag = is_flag
+                && (before.count("0") < before.total()
+                    || now.count("1") < now.total()
+                    || sent.all.iter().any(|one| one.field == column));
             let found = now.without(&before);
             let is_wrong = |value: &&str| {
                 let is_sent = sent

@@ -110,9 +110,6 @@ impl Agenda {
             agenda.shorten(&change, outline.has_steps);
         }
         agenda.choose(&change.only);
-        for Item { question, probe } in &agenda.items {
-            tracing::info!(id = question.id, "chosen: {}", probe.reason());
-        }
         let ids = BTreeSet::from_iter(agenda.items.iter().map(|item| &item.question.id));
         assert_eq!(ids.len(), agenda.items.len(), "answers are found by their IDs");
         agenda
@@ -153,7 +150,7 @@ impl Agenda {
                 Probe::Migration(..) if has_unknown => true,
                 _ => only.iter().any(|words| question.has(words)),
             };
-            tracing::info!(id = question.id, is_chosen, "`--only` is applied to a stage");
+            tracing::debug!(id = question.id, is_chosen, "`--only` is applied to a stage");
             is_chosen
         });
     }
@@ -174,7 +171,7 @@ impl Agenda {
 
 impl Probe {
     /// Why a change gets it.
-    fn reason(&self) -> &'static str {
+    pub(super) fn reason(&self) -> &'static str {
         let is_unreached = |act: &Act| matches!(act, Act::Hold(Some(stage)) if !stage.is_reached);
         match self {
             Self::Stage(trial) if trial.question.rolls_back => "any rollout may be taken back",

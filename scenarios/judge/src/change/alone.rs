@@ -16,7 +16,7 @@ use crate::rules::{self, Rules};
 use crate::stores;
 use crate::terms::Terms;
 use invariants::outcomes::versions::{self, Deviation, Renumbering, Sent, Served, Source, View};
-use invariants::outcomes::{Change, Entry, Part, Reason};
+use invariants::outcomes::{Change, Entry, Mismatch, Part};
 use std::collections::{BTreeMap, BTreeSet};
 
 fn finding(harm: Harm, subject: String, text: String) -> Finding {
@@ -98,12 +98,7 @@ impl<'a> Alone<'a> {
                 .map(|pass| self.book.miscounted(*slot, pass, &[&self.book.old]));
             let calls = fresh.into_iter().filter(|_| !migrated.is_empty());
             // A call may be reworded, but a field that passes a user's value on must keep it.
-            let call = Served::new(part(slot), all.map(|one| &one.outgoing), Source::Code);
-            let passed = versions::compare_results(&[call], &self.sent, &Renumbering::default());
-            let passed = passed
-                .into_iter()
-                .map(|(_, one)| one)
-                .filter(|one| one.difference.reason == Reason::LostWrite);
+            let passed = versions::compare_echoes(&part(slot), all.map(|one| &one.outgoing), &self.sent);
             let misled =
                 self.book.references(*slot).and_then(|both| both.misleads(all[2]).and(both.misleads(new)));
             findings.extend(misled.map(|text| finding(Harm::Differs, self.name(*slot), text)));
@@ -204,12 +199,17 @@ impl<'a> Alone<'a> {
             }));
             if !requests::is_read(&before.request) {
                 let entries = [before, now].map(with_expiring);
-                let found = versions::compare_writes(
+                let mut found = versions::compare_writes(
                     &entries[0],
                     &entries[1],
                     &self.judged_tables(before, now, new),
                     self.is_felt(request),
                 );
+                // It may delete more of the application's own rows, such as sessions.
+                found.retain(|one| {
+                    one.difference.kind != Mismatch::Other
+                        || one.difference.part.iter().any(|part| old.has_sent_to(part))
+                });
                 findings.extend(
                     found.into_iter().map(|one| of_deviation(old.name(request), one, Harm::OtherEffects)),
                 );

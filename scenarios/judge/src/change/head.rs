@@ -1,10 +1,11 @@
 //! The headers of an answer that HTTP makes its client act on.
 
-use decode::HttpResponse;
+use decode::{HttpRequest, HttpResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Without them, a client doesn't find a new entity, save a file, or get the answer from another origin.
-const NEEDED: [&str; 3] = ["location", "content-disposition", "access-control-allow-origin"];
+const NEEDED: [&str; 3] = ["location", "content-disposition", CORS];
+const CORS: &str = "access-control-allow-origin";
 /// What servers send if the application names no type.
 const DEFAULT_TYPES: [&str; 4] = ["", "text/html", "text/plain", "application/octet-stream"];
 
@@ -18,7 +19,7 @@ pub(super) struct Head {
 }
 
 impl Head {
-    pub(super) fn of(response: &HttpResponse) -> Self {
+    pub(super) fn of(request: &HttpRequest, response: &HttpResponse) -> Self {
         let media = response.header("content-type").and_then(|media| media.split(';').next());
         let cookies =
             response.headers.iter().filter(|(name, _)| name == "set-cookie").filter_map(|(_, line)| {
@@ -33,7 +34,9 @@ impl Head {
                 .then(|| media.unwrap_or_default().trim().to_lowercase()),
             needed: NEEDED
                 .into_iter()
-                .filter(|name| response.header(name).is_some())
+                .filter(|name| {
+                    response.header(name).is_some() && (*name != CORS || request.header("origin").is_some())
+                })
                 .map(str::to_owned)
                 .collect(),
             cookies: cookies.collect(),
@@ -65,9 +68,10 @@ mod tests {
         let head = |line: &str| {
             let headers =
                 Vec::from_iter(line.split_once(": ").map(|(name, value)| (name.into(), value.into())));
-            Head::of(&HttpResponse { status: 200, headers, body: "x".into() })
+            Head::of(&HttpRequest::default(), &HttpResponse { status: 200, headers, body: "x".into() })
         };
         for (old, new, is_lost) in [
+            ("access-control-allow-origin: *", "", false),
             ("x-powered-by: PHP", "", false),
             ("content-type: text/xml", "content-type: application/rss+xml", false),
             ("set-cookie: a=1; HttpOnly", "", false),

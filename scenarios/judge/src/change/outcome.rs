@@ -192,6 +192,7 @@ pub(super) async fn send(
         target: request.target.clone(),
         values: vary::values(request).into_iter().map(|(_, value)| value).collect(),
         brief: answer.as_ref().map_or_else(|why| format!("no answer ({why})"), requests::brief),
+        head: answer.as_ref().map(|answer| Head::of(request, answer)).unwrap_or_default(),
         waited,
         is_unfinished: !timeout.is_zero() && is_unfinished(),
         ..effects(rig, answer.as_ref().ok())
@@ -208,7 +209,6 @@ pub(super) fn effects(rig: &Rig, response: Option<&HttpResponse>) -> Outcome {
             .filter(|one| one.status / 100 == 3)
             .and_then(requests::location)
             .map(decode::pattern),
-        head: response.map(Head::of).unwrap_or_default(),
         answer: response.map(answer_view).unwrap_or_default(),
         outgoing: calls_view(&application.calls(|_| true)),
         calls: latest_calls(application),

@@ -85,6 +85,9 @@ pub(super) async fn run(
     if let Command::Ask { ids, .. } = &command {
         items.retain(|item| ids.contains(&item.question.id));
     }
+    for item in &items {
+        tracing::info!(id = item.question.id, "chosen: {}", item.probe.reason());
+    }
     let stages = Stages {
         examiner: &mut examiner,
         origin: Origin { book: &book, disks: &start, clients: None },

@@ -142,6 +142,12 @@ impl Script {
         }
     }
 
+    /// Whether a sent value gets into `part`.
+    pub(super) fn has_sent_to(&self, part: &Part) -> bool {
+        let own = self.exchanges.iter().flat_map(|one| &one.entries).filter(|entry| entry.part == *part);
+        own.flat_map(|entry| &entry.fields).flat_map(|(_, value)| value).any(|value| self.sent.is_in(value))
+    }
+
     /// How `exchange` gives away a password that a user has chosen.
     pub(super) fn exposure(&self, exchange: &Exchange) -> Option<&'static str> {
         let passwords = |one: &Exchange| {
