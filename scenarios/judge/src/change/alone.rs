@@ -15,7 +15,7 @@ use crate::requests::{self, vary};
 use crate::rules::{self, Rules};
 use crate::stores;
 use crate::terms::Terms;
-use invariants::outcomes::versions::{self, Deviation, Renumbering, Sent, Served, Source, View};
+use invariants::outcomes::versions::{self, Deviation, Renumbering, Sent, Served, View};
 use invariants::outcomes::{Change, Entry, Mismatch, Part};
 use std::collections::{BTreeMap, BTreeSet};
 
