@@ -127,6 +127,10 @@ fn a_checkout_differs_only_by_what_the_branch_has_changed() {
     for before in ["true", "echo 2 >target/app/a", killed] {
         project.run(&format!("{before}; {list} HEAD"), 0, &["nothing differs"]);
     }
+    let only_store = format!(
+        "mv target/app ..; {list} HEAD; test ! -e ../.cache/hogwash/revisions/*/book/target; mv ../app target"
+    );
+    project.run(&only_store, 0, &[]);
     let ahead = format!("git checkout -qb live; echo >>app.py; {COMMIT}; git checkout -q -; {list} live");
     project.run(&ahead, 0, &["nothing differs", "is behind live"]);
     project.run(&format!("{list} live~0"), 0, &["changed: web", "also undoes commits"]);

@@ -225,8 +225,11 @@ impl Checkout {
             }
             if skipped.iter().any(|path| path.starts_with(&source)) {
                 // Maven and Cargo build beside hogwash's store.
-                fs::create_dir(&target)?;
                 let inner = crate::files::matching(&source, "*");
+                // An empty folder would make the old version's image another than in the first call.
+                if !inner.iter().all(|path| skipped.contains(path)) {
+                    fs::create_dir(&target)?;
+                }
                 open.extend(
                     inner
                         .iter()

@@ -64,7 +64,7 @@ impl System<'_> {
             let mut rehearsal = listening.join().unwrap_or_default();
             rehearsal.limit = cut.filter(|_| !self.is_late());
             // A run that dies may have died of the change.
-            rehearsal.has_started &= rehearsal.outline.is_some() || self.is_late();
+            rehearsal.has_started &= rehearsal.outline.is_some() || self.is_late() || self.is_stopped();
             let why = cut.map(|cut| cut.to_string()).or(watching.all().error.filter(|_| !self.is_late()));
             rehearsal.unfinished = rehearsal
                 .outline
