@@ -181,18 +181,20 @@ impl Sources<'_> {
                 let key = |key: &str| crate::setting(self.plan, &format!("{}.{key}", container.role));
                 all.extend(
                     ["run", "env", "image"]
-                        .map(|name| (None, format!("{} {name} {}", container.name, key(name)))),
+                        .map(|name| (None, format!("{} {name} {:?}", container.name, key(name)))),
                 );
                 let volumes = programs::words(key("volumes")).unwrap_or_default();
                 let folders = volumes.iter().filter_map(|volume| volume.rsplit_once(':'));
                 for file in folders.flat_map(|(source, _)| sources(Path::new(source), &|_| false)) {
                     let text = std::fs::read_to_string(&file).unwrap_or_default();
-                    all.extend(
-                        text.lines().map(|line| (file.file_name().map(ToOwned::to_owned), line.to_owned())),
-                    );
+                    all.insert((file.file_name().map(ToOwned::to_owned), text));
                 }
             }
             all
+        });
+        // Most files are equal, and needn't be split.
+        let [old, new] = [old.difference(&new), new.difference(&old)].map(|texts| {
+            BTreeSet::from_iter(texts.flat_map(|(file, text)| text.lines().map(move |line| (file, line))))
         });
         let removed = Vec::from_iter(old.difference(&new));
         removed.len() < 2 && removed.iter().all(|(file, _)| file.as_deref() == added.file.file_name())
