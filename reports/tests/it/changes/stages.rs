@@ -47,3 +47,15 @@ fn later_starts_reuse_what_python_has_compiled_even_without_the_right_to_write()
         ["version True", "version False", "SyntaxWarning"].map(|words| log.matches(words).count());
     assert!(compiled > 0 && 2 * compiled < old + new, "{log}");
 }
+
+#[test]
+fn a_schema_that_the_smoke_test_installs_is_upgraded_too() {
+    needs_programs!();
+    let installs = r#"sed -i '/^  migrate:/,+3d; /depends_on/d; /rollout/d; s|./app.py:/app/app.py|.:/app|' compose.yaml
+        sed -i '1i # @setup\n# @run web: python3 -S /app/migrate.py\n' requests.hurl"#;
+    let Some(project) = Project::new(installs) else { return };
+    let script = r#"echo 'ALTER TABLE contacts ADD COLUMN rank;' >migrations/2-rank.sql
+        sed -i 's/(mail) VALUES (?)/(mail, rank) VALUES (?, 7)/' app.py
+        hogwash survive --from HEAD --jobs 1 --set workload.regressions=off"#;
+    project.run(script, 1, &["what the old one has set up: POST /contacts fails after the rollout"]);
+}

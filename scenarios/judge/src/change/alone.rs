@@ -210,6 +210,17 @@ impl<'a> Alone<'a> {
                     one.difference.kind != Mismatch::Other
                         || one.difference.part.iter().any(|part| old.has_sent_to(part))
                 });
+                if found.is_empty() {
+                    let values = vary::values(&now.request).into_iter().map(|(_, value)| value);
+                    let sent = values.filter(|value| self.sent.is_in(value)).collect();
+                    let entries = entries.each_ref().map(Vec::as_slice);
+                    let ignored = ignored_value(entries, &sent).map(|text| (Harm::Dropped, text));
+                    let deleted = further_deletion(entries, &now.before, &self.sent)
+                        .map(|text| (Harm::OtherEffects, text));
+                    findings.extend(
+                        ignored.or(deleted).map(|(harm, text)| finding(harm, old.name(request), text)),
+                    );
+                }
                 findings.extend(
                     found.into_iter().map(|one| of_deviation(old.name(request), one, Harm::OtherEffects)),
                 );
@@ -305,6 +316,43 @@ fn lacks_update(entries: &[Entry], [old, new]: [&View; 2]) -> bool {
     })
 }
 
+/// A column that the `old` update changes to one of the `sent` values, and the `new` one leaves as it was.
+fn ignored_value([old, new]: [&[Entry]; 2], sent: &BTreeSet<String>) -> Option<String> {
+    let [before, now] = [old, new].map(|entries| {
+        BTreeSet::from_iter(
+            entries
+                .iter()
+                .flat_map(|entry| entry.fields.iter().map(move |(column, _)| (&entry.part, column))),
+        )
+    });
+    // It may have moved to another column.
+    now.is_subset(&before).then_some(())?;
+    let is_stored = |value: &String| {
+        new.iter().flat_map(|entry| &entry.fields).any(|field| field.1.as_ref() == Some(value))
+    };
+    let is_update = |entry: &&Entry| {
+        matches!(entry.change, Change::Updated(_)) && new.iter().any(|other| other.part == entry.part)
+    };
+    old.iter().filter(is_update).find_map(|Entry { part, fields, .. }| {
+        let (column, _) = fields.iter().find(|(column, value)| {
+            value.as_ref().is_some_and(|value| sent.contains(value) && !is_stored(value))
+                && !now.contains(&(part, column))
+        })?;
+        Some(format!("it no longer stores the sent value in {}.{column}", part.name()))
+    })
+}
+
+/// A table from which only the `new` version deletes users' rows. That may be a clean-up, too.
+fn further_deletion([old, new]: [&[Entry]; 2], tables: &stores::Snapshot, sent: &Sent) -> Option<String> {
+    let is_further = |entry: &&Entry| {
+        let Change::Removed(key) = &entry.change else { return false };
+        let row = tables.get(entry.part.name()).and_then(|table| table.rows.get(key));
+        let mut values = row.into_iter().flat_map(|row| &row.fields).filter_map(|(_, value)| value.as_ref());
+        old.iter().all(|other| other.part != entry.part) && values.any(|value| sent.is_in(value))
+    };
+    Some(format!("it now deletes users' rows of {}", new.iter().find(is_further)?.part.name()))
+}
+
 /// Whether two recordings have the same request there. A test may invent other texts in each run.
 fn is_alike(one: &Exchange, other: &Exchange) -> bool {
     let places = Vec::from_iter(vary::values(&other.request).into_iter().map(|(place, _)| place));
@@ -378,6 +426,34 @@ fn broken_rules(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn entry(table: &str, change: Change, row: &str) -> Entry {
+        let pairs = row.split(' ').filter_map(|pair| pair.split_once('='));
+        let fields = pairs.map(|(column, value)| (column.to_owned(), Some(value.to_owned()))).collect();
+        Entry { part: Part::Table(table.to_owned()), change, fields, before: Vec::new() }
+    }
+
+    #[test]
+    fn an_update_may_move_or_encode_a_sent_value_but_not_ignore_it() {
+        let update = |row| [entry("feeds", Change::Updated(String::new()), row)];
+        for (row, is_ignored) in
+            [("at=2", true), ("title=TEA at=2", false), ("name=VGVh at=2", false), ("name=Tea", false)]
+        {
+            let found = ignored_value([&update("name=Tea at=1"), &update(row)], &["Tea".to_owned()].into());
+            assert_eq!(found.is_some(), is_ignored, "{row}");
+        }
+    }
+
+    #[test]
+    fn a_further_deletion_is_named_if_it_takes_users_values() {
+        let mut sent = Sent::default();
+        sent.add(0, "name", "Tea");
+        let new = ["tags", "other"].map(|table| entry(table, Change::Removed("0".to_owned()), ""));
+        for (row, is_named) in [("title=Tea", true), ("token=abc", false)] {
+            let tables = stores::tests::table("other", &[row]);
+            assert_eq!(further_deletion([&new[..1], &new], &tables, &sent).is_some(), is_named, "{row}");
+        }
+    }
 
     #[test]
     fn another_page_size_is_not_blamed_on_a_time_that_is_written_less_often() {

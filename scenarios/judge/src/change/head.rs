@@ -13,6 +13,8 @@ const DEFAULT_TYPES: [&str; 4] = ["", "text/html", "text/plain", "application/oc
 pub(super) struct Head {
     /// `None` without a body.
     media: Option<String>,
+    /// Whether its body parses, if that is declared as JSON or XML.
+    is_well_formed: Option<bool>,
     needed: BTreeSet<String>,
     /// By name, whether a cookie is hidden from scripts.
     cookies: BTreeMap<String, bool>,
@@ -29,9 +31,15 @@ impl Head {
                     rest.split(';').any(|word| word.trim().eq_ignore_ascii_case("httponly")),
                 ))
             });
+        let media = (!response.body.is_empty() && response.status < 300)
+            .then(|| media.unwrap_or_default().trim().to_lowercase());
+        let is_plain = response.header("content-encoding").is_none();
         Self {
-            media: (!response.body.is_empty() && response.status < 300)
-                .then(|| media.unwrap_or_default().trim().to_lowercase()),
+            is_well_formed: media
+                .as_deref()
+                .filter(|_| is_plain)
+                .and_then(|media| parses(media, &response.body)),
+            media,
             needed: NEEDED
                 .into_iter()
                 .filter(|name| {
@@ -51,6 +59,8 @@ impl Head {
             Some(format!("it no longer has the header `{name}`"))
         } else if let Some(name) = old.cookies.keys().find(is_exposed) {
             Some(format!("the cookie `{name}` is no longer HttpOnly"))
+        } else if old.is_well_formed == Some(true) && self.is_well_formed == Some(false) {
+            Some(format!("its body is no longer valid `{}`", self.media.as_ref()?))
         } else {
             let (old, new) = old.media.as_ref().zip(self.media.as_ref())?;
             (is_default(new) && !is_default(old))
@@ -59,9 +69,38 @@ impl Head {
     }
 }
 
+/// `None` for other types than JSON and XML, and for XML with a DTD, which may define entities.
+fn parses(media: &str, body: &[u8]) -> Option<bool> {
+    match media.rsplit(['/', '+']).next()? {
+        "json" => Some(serde_json::from_slice::<serde::de::IgnoredAny>(body).is_ok()),
+        "xml" => match roxmltree::Document::parse(&String::from_utf8_lossy(body)) {
+            Err(roxmltree::Error::DtdDetected) => None,
+            result => Some(result.is_ok()),
+        },
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_body_must_still_parse_as_its_type() {
+        for (media, bodies, is_lost) in [
+            ("application/rss+xml", ["<a>-</a>", "<a>&ndash;</a>"], true),
+            ("text/xml", ["<a>-</a>", "<b>&#8211;</b>"], false),
+            ("application/json", ["{}", "Warning: {}"], true),
+            ("application/json", ["ok", "done"], false),
+            ("text/html", ["<a>-</a>", "<a>&ndash;"], false),
+        ] {
+            let [old, new] = bodies.map(|body| {
+                let headers = vec![("content-type".to_owned(), media.to_owned())];
+                Head::of(&HttpRequest::default(), &HttpResponse { status: 200, headers, body: body.into() })
+            });
+            assert_eq!(new.loss(&old).is_some(), is_lost, "{bodies:?}");
+        }
+    }
 
     #[test]
     fn a_header_may_change_unless_clients_lose_what_they_act_on() {

@@ -15,6 +15,9 @@ const READS_MAX: usize = 40;
 /// Numbers of requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) struct Cuts {
+    /// After the `# @setup` requests at its start; 0 without any.
+    #[serde(default)]
+    pub(super) setup: usize,
     /// Before the first login with a password that an earlier request has set; 0 without one.
     #[serde(default)]
     pub(super) login: usize,
@@ -60,6 +63,7 @@ impl Script {
         let count = (1..).zip(rows).max_by_key(|(_, rows)| *rows).map_or(0, |(count, _): (usize, _)| count);
         let before = |write: usize| writes.get(write).copied().unwrap_or(end);
         let cuts = Cuts {
+            setup: exchanges.iter().take_while(|one| one.label.is_setup).count(),
             login: first_login(&exchanges).unwrap_or(0),
             middle: before(count.div_ceil(2)),
             full: before(count),

@@ -184,7 +184,7 @@ impl Trials<'_> {
 
     /// The finished rollout on old data, and the rollback after new writes.
     pub(super) fn finished(&self) -> Vec<Trial> {
-        let Cuts { login, middle, full, .. } = self.cuts;
+        let Cuts { setup, login, middle, full, .. } = self.cuts;
         let send = |count| vec![Act::Send(count), Act::Read];
         let mut all = vec![
             trial(
@@ -203,6 +203,14 @@ impl Trials<'_> {
                 "midway",
                 "the rollout comes in the middle of the requests, and is rolled back",
                 [vec![Act::Send(middle)], self.finish(false), send(full), self.roll_back(), self.rest(full)],
+            )
+        }));
+        // A test may install the application, and then the upgrade has found no old schema.
+        all.extend((0 < setup && setup < full).then(|| {
+            trial(
+                "old-setup",
+                "the new version serves what the old one has set up",
+                [vec![Act::Send(setup)], self.finish(false), self.rest(setup)],
             )
         }));
         // No read shows a password, and all later requests have a session.

@@ -156,7 +156,7 @@ pub(super) fn affinity(name: &str, field: &str, path: &str) -> (bool, bool, bool
     (field.contains(&kind) && field.ends_with("id"), is_of_kind, field == "id", field.ends_with("id"))
 }
 
-/// The values of an answer by their place: in cookies, other headers, JSON, and the fields and links of a page.
+/// The values of an answer by their place: in cookies, other headers, JSON, plain `name=value`, and the fields and links of a page.
 fn values(response: &HttpResponse) -> Vec<(String, String)> {
     let mut all = Vec::new();
     for (name, value) in &response.headers {
@@ -191,7 +191,15 @@ fn values(response: &HttpResponse) -> Vec<(String, String)> {
         vary::leaves(&json, "", &mut all);
         return all;
     }
-    for element in Page::of(&String::from_utf8_lossy(&response.body)).elements {
+    let text = String::from_utf8_lossy(&response.body);
+    if !text.contains('<') {
+        let pairs = text.split(['&', '\n']).filter_map(|pair| pair.split_once(['=', ':']));
+        let tokens = pairs
+            .map(|(name, value)| (name, value.trim()))
+            .filter(|(_, value)| value.len() >= DISTINCT && !value.contains(' '));
+        all.extend(tokens.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    }
+    for element in Page::of(&text).elements {
         let attribute = |name: &str| element.attribute(name);
         let value = attribute("value").or(attribute("content")).map(str::to_owned);
         all.extend(attribute("name").map(str::to_owned).zip(value));
@@ -254,6 +262,17 @@ mod tests {
         });
         trace.learn(&request("/tokens", ""), &answer("abcd"), &answer("wxyz"));
         assert_eq!(trace.apply(&request("/abcd-abcd5678", "")).target, "/wxyz-wxyz5678");
+    }
+
+    #[test]
+    fn a_token_is_followed_from_plain_text() {
+        for layout in ["Id=null\nAuth=ann/TOKEN\n", "scope=all&key=ann/TOKEN", "key: ann/TOKEN\r\n"] {
+            let [recorded, live] =
+                ["abcd1234", "wxyz5678"].map(|token| response("", &layout.replace("TOKEN", token)));
+            let mut trace = Trace::default();
+            trace.learn(&request("/login", ""), &recorded, &live);
+            assert_eq!(trace.apply(&request("/ann/abcd1234", "")).target, "/ann/wxyz5678", "{layout}");
+        }
     }
 
     #[test]

@@ -10,7 +10,9 @@ use judge::change::{self, Change, Finding};
 /// The release that added the question `id`. The platform's rules have none, since their failure stops the older questions.
 fn since(id: &str) -> Option<Release> {
     let kind = id.split(':').nth(1)?;
-    ["under-load", "race", "pooled-locks", "probes", "old-password"].contains(&kind).then_some(Release::V0_9)
+    ["under-load", "race", "pooled-locks", "probes", "old-password", "old-setup"]
+        .contains(&kind)
+        .then_some(Release::V0_9)
 }
 
 impl Rehearsal {
