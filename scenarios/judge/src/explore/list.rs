@@ -333,10 +333,7 @@ impl Lister<'_> {
             );
         }
         if let Some(step) = exchange.path.first().filter(|_| exchange.request.method == "POST") {
-            // A burst is about values. Whether a second connection empties the pool is a pile's question.
-            let is_piled = !lab.has_old_plan() && exchange.path.iter().any(|own| own.holds.contains(&own.to));
-            let is_early =
-                !is_piled && (0..BURSTS_MAX).any(|number| self.is_first(&format!("burst:{number}")));
+            let is_early = (0..BURSTS_MAX).any(|number| self.is_first(&format!("burst:{number}")));
             let question = format!("{BURST} requests come at once");
             self.add(Kind::Burst, if is_early { 6 } else { RARE }, "burst", &question).roles =
                 vec![step.from.clone()];
