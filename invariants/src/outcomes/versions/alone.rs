@@ -144,7 +144,9 @@ fn has_lost_entry([old, new]: [&View; 2], input: &Input, place: &str, sent: &Sen
     let is_own = |(own, value): &(String, String)| own == place && sent.found_in(value).contains(&input);
     let row = old.entities.iter().filter(|row| row.iter().any(is_own)).min_by_key(|row| row.len());
     let keeps_rest = match old.is_page {
-        true => row.is_some_and(|row| row.iter().all(|field| is_own(field) || new.fields.contains(field))),
+        true => row.is_some_and(|row| {
+            !row.iter().all(is_own) && row.iter().all(|field| is_own(field) || new.fields.contains(field))
+        }),
         false => {
             !new.places.contains_key(place)
                 && new.places.keys().any(|own| parent(own) == parent(place) && old.places.contains_key(own))

@@ -278,6 +278,7 @@ fn a_text_may_be_styled_or_shortened_for_a_page_but_not_garbled() {
         ("p>b=Ann's_own_&_hot p>i=Ann's_own_&_hot", "p>b=Ann&#39;s_own_&amp;_hot p>i=Ann's_own_&_hot", true),
         ("div>p=Keep_it_dry!", "body>div=<p>Keep_it_dry!</p>", true),
         ("li>p=Very_<b>big</b>", "li>p=Very p>b=big", true),
+        ("ul>li=Keep_it_dry!|p>b=Keep_it_dry!", "p>i=No_results|p>b=Keep_it_dry!", true),
         ("li>a=Keep_it_dry!|p>b=Keep_it_dry!", "p>i=No_results|p>b=Keep_it_dry!", true),
     ]);
 }

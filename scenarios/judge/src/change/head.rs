@@ -33,11 +33,12 @@ impl Head {
             });
         let media = (!response.body.is_empty() && response.status < 300)
             .then(|| media.unwrap_or_default().trim().to_lowercase());
-        let is_plain = response.header("content-encoding").is_none();
+        // A longer body has been cut, and one that is no text may be compressed.
+        let is_whole = response.body.len() < 1 << 20 && str::from_utf8(&response.body).is_ok();
         Self {
             is_well_formed: media
                 .as_deref()
-                .filter(|_| is_plain)
+                .filter(|_| is_whole)
                 .and_then(|media| parses(media, &response.body)),
             media,
             needed: NEEDED
@@ -71,6 +72,7 @@ impl Head {
 
 /// `None` for other types than JSON and XML, and for XML with a DTD, which may define entities.
 fn parses(media: &str, body: &[u8]) -> Option<bool> {
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     match media.rsplit(['/', '+']).next()? {
         "json" => Some(serde_json::from_slice::<serde::de::IgnoredAny>(body).is_ok()),
         "xml" => match roxmltree::Document::parse(&String::from_utf8_lossy(body)) {
@@ -92,6 +94,7 @@ mod tests {
             ("text/xml", ["<a>-</a>", "<b>&#8211;</b>"], false),
             ("application/json", ["{}", "Warning: {}"], true),
             ("application/json", ["ok", "done"], false),
+            ("application/json", ["{}", "\u{feff}{}"], false),
             ("text/html", ["<a>-</a>", "<a>&ndash;"], false),
         ] {
             let [old, new] = bodies.map(|body| {

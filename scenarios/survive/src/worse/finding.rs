@@ -69,7 +69,9 @@ impl Regression {
 
     pub(super) fn subtract(&mut self, old: Answer, operations: &Operations) {
         self.harms.subtract(&old, operations);
-        self.proof = if self.harms.were_hidden(&old) { Proof::Unasked } else { Proof::OldLacksIt };
+        let was_hidden = self.before.is_some() && self.proof == Proof::Unasked;
+        self.proof =
+            if was_hidden || self.harms.were_hidden(&old) { Proof::Unasked } else { Proof::OldLacksIt };
         self.before.get_or_insert(old);
     }
 
