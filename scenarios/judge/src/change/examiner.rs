@@ -104,9 +104,14 @@ impl Examiner {
                 .perform(Origin { clients: Some(&clients), ..origin }, &trial.acts, Version::Control)
                 .await;
             let control = origin.book.mismatches(&control, &self.rig.change);
-            let excused = Vec::from_iter(
-                all.extract_if(.., |one| control.iter().any(|other| one.is_explained_by(other))),
-            );
+            let is_explained = |one: &Mismatch| control.iter().any(|other| one.is_explained_by(other));
+            // After a failure of both, an answer that is wrong in both may also differ in fields that only the new version has.
+            let both_fail = all.iter().any(|one| one.place.is_empty() && is_explained(one));
+            let follows = |one: &Mismatch| {
+                let is_same = |other: &Mismatch| (other.act, other.slot) == (one.act, one.slot);
+                both_fail && one.slot.is_some() && !one.place.is_empty() && control.iter().any(is_same)
+            };
+            let excused = Vec::from_iter(all.extract_if(.., |one| is_explained(one) || follows(one)));
             for Mismatch { finding: Finding { harm, subject, stage, wrong, .. }, place, .. } in &excused {
                 if !place.is_empty() {
                     tracing::info!(
