@@ -38,12 +38,12 @@ impl Front {
         self.pinned.borrow().clone().unwrap_or_else(next)
     }
 
-    /// Sends `request`, and hangs up at the first bytes of its answer, or else after `patience`.
-    pub(crate) async fn abort(&self, request: &HttpRequest, patience: Duration) -> io::Result<()> {
+    /// Sends `request`, and hangs up at the first bytes of its answer, or else after `limit`.
+    pub(crate) async fn abort(&self, request: &HttpRequest, limit: Duration) -> io::Result<()> {
         let (node, port) = self.next();
         let mut stream = TcpStream::connect(&node, port).await?;
         stream.send(bytes(request, self.addresses[0].1).into()).await?;
-        drop(timeout(patience, stream.receive()).await);
+        drop(timeout(limit, stream.receive()).await);
         Ok(())
     }
 

@@ -251,8 +251,8 @@ impl<'a> Search<'a> {
             Way::Abandoned(at) | Way::Broken(at, _) => {
                 watch.during(self.interrupted(request, *at, way)).await?
             }
-            Way::Aborted(patience) => {
-                drop(watch.during(lab.application.front.abort(&request, *patience)).await?);
+            Way::Aborted(limit) => {
+                drop(watch.during(lab.application.front.abort(&request, *limit)).await?);
                 watch.during(sleep(NOTICE)).await?;
                 ordinary.settle(ordinary.exchange).await?;
                 Performed::default()
