@@ -1,5 +1,6 @@
 #include "check.h"
 #include <arpa/inet.h>
+#include <sys/epoll.h>
 
 static char bytes[1 << 20];
 
@@ -69,6 +70,21 @@ static void lingering(void) {
     IS((long)(after.tv_sec - before.tv_sec + (after.tv_nsec - before.tv_nsec) / 1e9 + 0.5), 1);
 }
 
+// A program with edge-triggered events reads until nothing is left, and then waits.
+static void edges(void) {
+    int pair[2], epoll = epoll_create1(0);
+    connected(pair);
+    fcntl(pair[1], F_SETFL, O_NONBLOCK);
+    struct epoll_event event = {EPOLLIN | EPOLLET};
+    epoll_ctl(epoll, EPOLL_CTL_ADD, pair[1], &event);
+    IS(write(pair[0], bytes, 50000), 50000);
+    usleep(50000);
+    long got = 0, part;
+    while (got < 50000 && epoll_wait(epoll, &event, 1, 1000) == 1)
+        while ((part = read(pair[1], bytes, 4096)) > 0) got += part;
+    IS(got, 50000);
+}
+
 int main(void) {
-    loopback(), urgent_data(), lingering();
+    loopback(), urgent_data(), lingering(), edges();
 }

@@ -83,12 +83,12 @@ impl Process {
                 was_known.then(|| {
                     let unread = &stream.inbox[stream.taken as usize..stream.arrived as usize];
                     let written = &stream.outbox[..stream.sent as usize];
-                    let was_read = stream.drained != 0 || stream.taken > 0;
+                    let reads = (stream.taken > 0, stream.drained != 0);
                     let nonblocking = (stream.flags >= 0).then_some(stream.nonblocking != 0);
-                    (Bytes::copy_from_slice(unread), Bytes::copy_from_slice(written), was_read, nonblocking)
+                    (Bytes::copy_from_slice(unread), Bytes::copy_from_slice(written), reads, nonblocking)
                 })
             });
-            let Some((unread, written, was_read, nonblocking)) = used else { continue };
+            let Some((unread, written, (was_read, was_drained), nonblocking)) = used else { continue };
             // It may have been closed meanwhile.
             let open = self.descriptors.borrow().get(&index).map(|descriptor| descriptor.open.clone());
             let Some(open) = open else { continue };
@@ -101,7 +101,11 @@ impl Process {
                     connection.send(host, written);
                 }
             });
-            if was_read {
+            // The page holds only a part of what has arrived. A program that has read that to its end waits for an event.
+            if was_drained && open.has_edges.get() {
+                open.is_drained();
+            }
+            if was_read || was_drained {
                 open.was_read(thread);
             }
         }
