@@ -93,7 +93,7 @@ impl Service {
             recipe,
             broken,
             health: match container.health {
-                Health::OfImage => stage.health.as_deref().map(shell::line),
+                Health::OfImage => stage.health.as_deref().map(shell::line_for_sh),
                 Health::Disabled => None,
                 Health::Check(line) => Some(line),
             },

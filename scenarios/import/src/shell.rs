@@ -10,6 +10,14 @@ pub(super) fn line(words: &[String]) -> String {
         .map_or_else(|| words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" "), str::to_owned)
 }
 
+/// The same for `sh`, which can't stand in for Bash.
+pub(super) fn line_for_sh(words: &[String]) -> String {
+    match words.first().filter(|shell| name(shell) == "bash") {
+        Some(_) => Vec::from_iter(words.iter().map(|word| quoted(word))).join(" "),
+        None => line(words),
+    }
+}
+
 /// The script of `sh -c SCRIPT`.
 pub(super) fn script(words: &[String]) -> Option<&str> {
     match words {

@@ -306,7 +306,7 @@ fn health(check: &Value) -> Health {
         _ if check.get("disable").and_then(text).is_some_and(|flag| flag == "true") => Health::Disabled,
         None => Health::OfImage,
         Some((kind, _)) if kind == "NONE" => Health::Disabled,
-        Some((kind, words)) if kind == "CMD" => Health::Check(shell::line(words)),
+        Some((kind, words)) if kind == "CMD" => Health::Check(shell::line_for_sh(words)),
         Some((kind, words)) if kind == "CMD-SHELL" => Health::Check(words.join(" ")),
         Some((line, _)) => Health::Check(line.clone()),
     }
