@@ -35,6 +35,7 @@ mod unpromised;
 mod volatile;
 
 pub(crate) use lab::Lab;
+pub use lasting::CONDITIONS;
 pub(crate) use lasting::Interruption;
 
 use crate::lesson::Focus;

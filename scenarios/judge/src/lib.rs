@@ -41,6 +41,7 @@ pub mod timeline;
 
 use command::{Command, Depth};
 pub use command::{LATE_SETTINGS, NOW, focus, learning, listing, reporting, starting, studying, touring};
+pub use explore::CONDITIONS;
 pub use explore::released::learned::{Aim, Learned};
 use explore::{Interruption, Lab};
 use invariants::effects::ALL_AIMS;

@@ -5,7 +5,7 @@ mod graphql;
 pub(crate) mod html;
 pub(crate) mod hurl;
 pub(crate) mod mail;
-mod multipart;
+pub(crate) mod multipart;
 mod rpc;
 mod trace;
 pub(crate) mod vary;

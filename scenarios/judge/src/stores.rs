@@ -159,7 +159,7 @@ impl Stores {
     /// Those that can be read, and why each other can't.
     pub(crate) async fn open(deployment: &Deployment, local: Rc<RefCell<Local>>) -> (Self, Vec<String>) {
         let (mut stores, mut reasons) = (Self::default(), Vec::new());
-        let caches = query::Store::all_in(deployment, "workload.cache-urls");
+        let caches = query::Store::all_in(deployment, crate::settings::CACHE_URLS);
         stores.caches.extend(caches.iter().map(|cache| cache.role().to_owned()));
         for server in query::Store::all(deployment).into_iter().chain(caches) {
             let role = server.role().to_owned();

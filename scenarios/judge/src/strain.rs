@@ -3,6 +3,15 @@
 use invariants::outcomes::Harm;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+/// A request that waits no longer than this is served at once. One that fails later has run into a timeout.
+const PROMPT: Duration = Duration::from_millis(2500);
+/// After this wait, its user gives up.
+const PATIENCE: Duration = Duration::from_secs(7);
+/// One in so many requests may fail, as when a server replaces a worker.
+const FAILING_MAX: usize = 100;
 
 /// The measurements of one experiment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,6 +23,9 @@ pub struct Strain {
     pub dependencies: Vec<Dependency>,
     /// What kept growing with the requests. That alone is only a suspicion.
     pub growth: Vec<Growth>,
+    /// How each operation fares under the [conditions](crate::CONDITIONS) of production.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tolerances: Vec<Tolerance>,
 }
 
 impl Strain {
@@ -63,6 +75,86 @@ pub struct Dependency {
     pub fail_with_it: BTreeSet<String>,
     /// Those that fail while the pile waits.
     pub wait_behind_it: BTreeSet<String>,
+}
+
+/// The requests of one operation under one condition.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Tolerance {
+    /// Completes "if …". It is the same for each version.
+    pub condition: String,
+    /// Such as `POST /orders`.
+    pub operation: String,
+    /// The number of its requests.
+    pub sent: usize,
+    /// The number of those that fail at once, or lose their job.
+    pub failed: usize,
+    /// The number of those that wait until they time out, or until a user would give up.
+    pub late: usize,
+    /// The longest wait, beyond the usual time and the condition's own delay.
+    pub waited_ms: u64,
+    /// What happens to the first that fails, such as `gets status 502`.
+    pub failure: Option<String>,
+    /// What a program has logged then, after its role.
+    pub error: Option<String>,
+}
+
+impl Tolerance {
+    /// Counts a request that has `waited`.
+    pub fn add(&mut self, waited: Duration, failure: Option<String>) {
+        self.sent += 1;
+        match failure {
+            Some(_) if waited <= PROMPT => self.failed += 1,
+            Some(_) => self.late += 1,
+            None => self.late += usize::from(waited > PATIENCE),
+        }
+        self.waited_ms = self.waited_ms.max(u64::try_from(waited.as_millis()).unwrap_or(u64::MAX));
+        self.failure = self.failure.take().or(failure);
+    }
+
+    /// Whether more than the odd request fails at once.
+    pub fn fails(&self) -> bool {
+        self.failed * FAILING_MAX > self.sent
+    }
+
+    /// Whether more than the odd request is late.
+    pub fn is_late(&self) -> bool {
+        self.late * FAILING_MAX > self.sent
+    }
+
+    /// Whether it does either.
+    pub fn is_harmed(&self) -> bool {
+        self.fails() || self.is_late()
+    }
+
+    /// Whether all its requests are served.
+    pub fn is_served(&self) -> bool {
+        self.failed + self.late == 0
+    }
+
+    /// Whether they are served at once. Where they queue already, a timeout or a few workers less are no new harm.
+    pub fn is_prompt(&self) -> bool {
+        self.is_served() && Duration::from_millis(self.waited_ms) <= PROMPT
+    }
+}
+
+impl fmt::Display for Tolerance {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { operation, sent, failed, late, waited_ms, .. } = self;
+        let of = format!("{operation}: {} of {}", failed + late, sim::text::counted(*sent, "request"));
+        let waited = format!("{}.{} s", waited_ms / 1000, waited_ms % 1000 / 100);
+        match &self.failure {
+            Some(failure) if *late > 0 => {
+                write!(formatter, "{of} fail after up to {waited}; the first {failure}")
+            }
+            Some(failure) => write!(formatter, "{of} fail; the first {failure}"),
+            None if *late > 0 => write!(formatter, "{of} wait too long, up to {waited}"),
+            None if *waited_ms >= 100 => {
+                write!(formatter, "{operation} is served after up to {waited}")
+            }
+            None => write!(formatter, "{operation} is served"),
+        }
+    }
 }
 
 /// Something that a role holds more of with each request.

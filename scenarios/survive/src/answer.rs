@@ -130,6 +130,16 @@ impl Broken {
         }
     }
 
+    /// Names the `setting` that causes it.
+    pub fn blame(&mut self, setting: &str) {
+        let told = self.story.as_ref().map_or(0, |story| story.told).min(self.evidence.len());
+        self.evidence.insert(told, format!("change: {setting}"));
+        if let Some(story) = &mut self.story {
+            story.change = vec![setting.to_owned()];
+            story.told += 1;
+        }
+    }
+
     /// How bad it is.
     pub fn severity(&self) -> Severity {
         self.severity.unwrap_or(match () {
@@ -489,10 +499,22 @@ impl Answer {
         }
     }
 
+    /// What an experiment has counted that grades nothing.
+    fn counted(&self) -> Option<String> {
+        let rows = &self.strain.as_ref().filter(|strain| !strain.tolerances.is_empty())?.tolerances;
+        Some(match rows.iter().find(|row| row.is_harmed()) {
+            Some(row) => format!("{} suffers if {}", row.operation, row.condition),
+            None => "its requests are served".to_owned(),
+        })
+    }
+
     /// The answer in one sentence.
     pub fn brief(&self) -> String {
         if let Some(capacity) = &self.capacity {
             return capacity.to_string();
+        }
+        if let Some(counted) = self.counted().filter(|_| self.outcome == Outcome::Survived) {
+            return counted;
         }
         let back = self.recovery();
         let outage = self.outage.filter(|_| self.is_out_too_long).map(|outage| {

@@ -97,6 +97,15 @@ impl Rehearsal {
         }
     }
 
+    /// Whether the question `id` is judged, and doesn't fail. One that the change no longer has can't.
+    pub fn passes(&self, id: &str, change: &change::Change) -> bool {
+        let is_fine = |answer: &change::Answer| {
+            answer.findings.iter().all(|finding| !finding.fails(change))
+                && (answer.question.id != id || answer.unjudged.is_none())
+        };
+        self.unusable.is_none() && self.unfinished.is_none() && self.answers.iter().all(is_fine)
+    }
+
     /// Whether `--only` with these `words` has selected a question.
     pub fn has_asked(&self, words: &str) -> bool {
         self.answers.iter().any(|answer| answer.question.has(words))

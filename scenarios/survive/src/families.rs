@@ -9,7 +9,7 @@ const FAMILIES: [(&str, &str); 14] = [
     ("poison", "poison"),
     (
         "dependencies",
-        "down hang delay slow-dependency unreachable answer-lost slow unavailable silent declined without-cache",
+        "down hang delay slow-dependency unreachable answer-lost slow unavailable silent declined without-cache after-restart late-stores",
     ),
     ("duplicates", "twice again answer-lost pause"),
     (
@@ -18,7 +18,7 @@ const FAMILIES: [(&str, &str); 14] = [
     ),
     (
         "network",
-        "unreachable answer-lost broken-often delay packet-loss long-unreachable stale-dns restart-with-stale-dns restart-without-dns",
+        "unreachable answer-lost broken-often delay packet-loss long-unreachable stale-dns restart-with-stale-dns restart-without-dns idle new-address",
     ),
     (
         "partitions",
@@ -29,7 +29,7 @@ const FAMILIES: [(&str, &str); 14] = [
     ("clocks", "clock-behind clock-ahead expired-certificate"),
     (
         "overload",
-        "burst pile leak capacity loaded-stall loaded-restart loaded-replica-loss little-cpu out-of-memory",
+        "burst crowd endurance pile leak capacity loaded-stall loaded-restart loaded-replica-loss little-cpu out-of-memory",
     ),
     (
         "startup",
@@ -37,7 +37,7 @@ const FAMILIES: [(&str, &str); 14] = [
     ),
     (
         "rollouts",
-        "rollout upgrade rollback rolling-restart stop bad-config bad-image bad-configmap latent-configmap",
+        "rollout upgrade rollback rolling-restart stop slow-stop bad-config bad-image bad-configmap latent-configmap",
     ),
 ];
 

@@ -12,6 +12,7 @@ mod settings;
 mod tally;
 
 pub(crate) use harms::harms_other_data;
+pub use settings::Parts;
 pub use tally::Tally;
 
 use crate::answer::{Answer, Outcome};
@@ -19,7 +20,7 @@ use crate::change::Sources;
 use crate::question::{Kind, Question};
 use crate::reach::Reach;
 use crate::start::{Failure, Start};
-use crate::system::System;
+use crate::system::{System, TIMEOUT};
 use crate::{families, questions, roles, setting};
 use anyhow::Result;
 use choice::{Budget, Touch};
@@ -120,6 +121,8 @@ struct Work<'a, 'b> {
     touch: Touch,
     tally: Tally,
     found: Vec<Regression>,
+    /// The setting behind the first failure, in words, and the new version without it unless that is the old one.
+    culprit: Option<(String, Option<System<'a>>)>,
 }
 
 impl System<'_> {
@@ -136,8 +139,16 @@ impl System<'_> {
             Err(error) => return (Tally::default().cut_short(&error.to_string()), Vec::new()),
         };
         let operations = Operations::of(&old.study, &new.study);
-        let mut work =
-            Work { order, old, new, operations, touch, tally: Tally::default(), found: Vec::new() };
+        let mut work = Work {
+            order,
+            old,
+            new,
+            operations,
+            touch,
+            tally: Tally::default(),
+            found: Vec::new(),
+            culprit: None,
+        };
         if let Err(error) = work.experiments().and_then(|()| work.under_load()) {
             work.tally = work.tally.cut_short(&error.to_string());
         } else if self.is_late() {
@@ -164,13 +175,14 @@ impl Work<'_, '_> {
     /// Asks the new version as many of `touched` as the `budget` allows. Each answer comes with its question.
     fn ask_new(
         &mut self,
-        touched: Vec<Question>,
+        mut touched: Vec<Question>,
         budget: Budget,
         start: &Start,
     ) -> Result<Vec<(Question, Answer)>> {
-        let change = &self.order.comparison.change;
         let all = touched.len();
-        let chosen = if change.is_thorough { touched } else { budget.take(touched) };
+        let is_thorough = self.order.comparison.change.is_thorough;
+        let mut chosen = Vec::from_iter(touched.extract_if(.., |one| is_thorough || self.touch.names(one)));
+        chosen.extend(budget.take(touched));
         let answers =
             if chosen.is_empty() { Vec::new() } else { (self.order.ask)(&self.new.system, &chosen, start)? };
         self.tally.left += all - answers.len();
@@ -184,11 +196,25 @@ impl Work<'_, '_> {
 
     fn experiments(&mut self) -> Result<()> {
         let start = Start::of(&self.new.study);
-        let touched = self.touch.experiments(questions::experiments(&start), &self.operations);
+        let mut touched = self.touch.experiments(questions::experiments(&start), &self.operations);
         self.touch.note(&touched, &self.new.study);
-        let mut answers = self.ask_new(touched, Budget::EXPERIMENTS, &start)?;
-        answers.sort_by_key(|(question, _)| question.sort() == Kind::Burst.word());
+        let conditions = touched.extract_if(.., |one| judge::CONDITIONS.contains(&one.sort())).collect();
+        self.compare(conditions, Budget::CONDITIONS, &start)?;
+        if self.is_decided() && !touched.iter().any(|one| self.touch.names(one)) {
+            self.tally.left += touched.len();
+        } else {
+            self.compare(touched, Budget::EXPERIMENTS, &start)?;
+        }
         self.new.system.end_trunks();
+        self.old.system.end_trunks();
+        Ok(())
+    }
+
+    /// Asks the new version, and the old one where that shows harm.
+    fn compare(&mut self, touched: Vec<Question>, budget: Budget, start: &Start) -> Result<()> {
+        let mut answers = self.ask_new(touched, budget, start)?;
+        // What needs further seeds comes last, when another failure may have made it needless.
+        answers.sort_by_key(|(question, _)| finding::has_crowd(question));
         for (question, answer) in answers {
             let harms = Harms::of(&answer, &self.operations);
             let one = Regression::new(question, answer, harms);
@@ -198,10 +224,9 @@ impl Work<'_, '_> {
             if one.may_be_chance() && self.is_decided() {
                 self.tally.not_judged += 1;
             } else {
-                self.add(self.against_old(one)?, &start)?;
+                self.add(self.against_old(one)?, start)?;
             }
         }
-        self.old.system.end_trunks();
         Ok(())
     }
 
@@ -254,6 +279,12 @@ impl Work<'_, '_> {
             one.excuse_new_calls(&self.operations);
         } else if let Some(same) = same.filter(|_| one.fails() && one.may_be_chance()) {
             self.on_seeds(1, &mut one, same, [&start, &Start::of(&self.new.study)])?;
+        } else if one.fails() && one.answer.run.is_none() && !one.answer.has_failed() {
+            // Only a failure is confirmed in a stored run of its own, and this one needed the old version to be one.
+            match ask_one(&self.new.system, &one.question, &Start::of(&self.new.study))? {
+                Some(again) => one.repeat(again, &self.operations),
+                None => one.proof = Proof::Unasked,
+            }
         }
         Ok(one)
     }
@@ -269,6 +300,14 @@ impl Work<'_, '_> {
             return Ok(());
         }
         self.tell("trying the new version under load …");
+        // A slow answer only warns, so users must wait for it.
+        if let Some(timeout_ns) = self.operations.needed_timeout_ns() {
+            for settings in [&mut self.old.system.plan.settings, &mut self.new.system.plan.settings] {
+                if let Some(timeout) = settings.get_mut(TIMEOUT.0).filter(|own| *own == TIMEOUT.1) {
+                    *timeout = format!("{timeout_ns}ns");
+                }
+            }
+        }
         let start = match self.new.system.start(&|_| {})? {
             Ok(start) => start,
             Err(failure) => return self.without_faults(failure),
@@ -277,7 +316,10 @@ impl Work<'_, '_> {
         let touched = self.touch.under_load(questions::questions(plan, idle, &start), &self.operations);
         let mut old_start = None;
         for (question, answer) in self.ask_new(touched, Budget::under_load(&self.new.study), &start)? {
-            let harms = Harms::of(&answer, &self.operations);
+            let mut harms = Harms::of(&answer, &self.operations);
+            if matches!(question.kind, Kind::AllLosePower | Kind::PowerLoss | Kind::Crash) {
+                harms.excuse_outage();
+            }
             if harms.is_empty() {
                 continue;
             } else if self.is_decided() {
@@ -358,7 +400,7 @@ impl Work<'_, '_> {
         } else if one.is_accepted(&judge::accepted_by(&self.new.system.plan)) {
             self.tally.accepted += 1;
         } else {
-            if one.fails() && !self.has_failure() {
+            if one.fails() {
                 one.setting = self.blame(&one, start)?;
             }
             self.found.push(one);
@@ -366,25 +408,28 @@ impl Work<'_, '_> {
         Ok(())
     }
 
-    /// The changed setting without which the harms of `one` are gone.
-    fn blame(&self, one: &Regression, start: &Start) -> Result<Option<String>> {
-        let all = [&self.touch.settings[..], &self.touch.lines].concat();
-        if all.is_empty() || all.len() == 1 && self.order.comparison.files.len() == self.touch.lines.len() {
-            return Ok(None);
-        }
-        self.tell("taking parts of the change back …");
-        let cures = |taken: &[settings::Changed]| {
-            let mut plan = settings::taken_back(self.new.system.plan.clone(), taken, self.order.scratch)?;
-            plan.secrets.extend(self.order.plans[0].secrets.clone());
+    /// The changed setting without which the harms of `one` are gone. Only the first failure is worth a search.
+    fn blame(&mut self, one: &Regression, start: &Start) -> Result<Option<String>> {
+        let is_cured = |system: &System<'_>| {
             // Half of a change may not even start.
-            let answer = ask_one(&self.new.system.with_plan(plan), &one.question, start).unwrap_or_default();
-            Ok(answer.is_some_and(|answer| {
+            let answer = ask_one(system, &one.question, start).unwrap_or_default();
+            answer.is_some_and(|answer| {
                 !answer.is_void && one.harms.is_disjoint(&Harms::of(&answer, &self.operations))
-            }))
+            })
         };
-        let words = |one: &settings::Changed| one.words(self.order.plans);
-        Ok(settings::bisect(&all, cures)?
-            .map(|one| format!("{}; with that taken back, the harm is gone", words(one))))
+        if self.has_failure() {
+            let culprit = self.culprit.as_ref().filter(|(_, without)| without.as_ref().is_none_or(is_cured));
+            return Ok(culprit.map(|(words, _)| words.clone()));
+        }
+        let system = &self.new.system;
+        let cures = |plan| {
+            self.tell("taking a part of the change back …");
+            Ok(is_cured(&system.with_plan(plan)))
+        };
+        let culprit =
+            self.touch.parts.blame([self.order.plans[0], &system.plan], self.order.scratch, cures)?;
+        self.culprit = culprit.map(|(words, without)| (words, without.map(|plan| system.with_plan(plan))));
+        Ok(self.culprit.as_ref().map(|(words, _)| words.clone()))
     }
 
     fn finish(mut self) -> (Tally, Vec<Answer>) {

@@ -125,6 +125,32 @@ impl Store {
     /// # Errors
     /// If the store can't be reached, or refuses.
     pub async fn ask_within(&mut self, query: &str, limit: Duration) -> Result<Option<String>, Error> {
+        self.with_connection(limit, async |connection| match connection {
+            Connection::Postgres(connection) => connection.value(query).await,
+            Connection::Mysql(connection) => connection.value(query).await,
+            Connection::Redis(connection) => connection.follow(&["EVAL", query, "0"]).await,
+            _ => Ok(None),
+        })
+        .await
+    }
+
+    /// The first value that Redis gives for a command, which no script may send.
+    ///
+    /// # Errors
+    /// If the store can't be reached, or refuses.
+    pub async fn command(&mut self, words: &[&str]) -> Result<Option<String>, Error> {
+        self.with_connection(TIMEOUT, async |connection| match connection {
+            Connection::Redis(connection) => connection.follow(words).await,
+            _ => Ok(None),
+        })
+        .await
+    }
+
+    async fn with_connection(
+        &mut self,
+        limit: Duration,
+        ask: impl AsyncFnOnce(&mut Connection) -> Result<Option<String>, Trouble>,
+    ) -> Result<Option<String>, Error> {
         let kept =
             self.connection.take().and_then(|mut connection| connection.is_idle().then_some(connection));
         let asked = async {
@@ -132,12 +158,7 @@ impl Store {
                 Some(connection) => connection,
                 None => Connection::open(&self.settings, &self.settings.targets[0]).await?,
             };
-            let value = match &mut connection {
-                Connection::Postgres(connection) => connection.value(query).await?,
-                Connection::Mysql(connection) => connection.value(query).await?,
-                Connection::Redis(connection) => connection.follow(&["EVAL", query, "0"]).await?,
-                _ => None,
-            };
+            let value = ask(&mut connection).await?;
             Ok::<_, Trouble>((connection, value))
         };
         let late = |_| Error { why: "it doesn't answer in time".to_owned(), is_for_good: false };

@@ -1,5 +1,6 @@
 //! `hogwash survive --from`: rehearses the change from an old version of the system.
 
+mod blame;
 pub(super) mod reach;
 pub(super) mod stages;
 mod versions;
@@ -48,7 +49,7 @@ pub(super) fn rehearse(
     from: &str,
     before: Option<Vec<Answer>>,
 ) -> Result<Exit> {
-    let Versions { plans, new, comparison, checkout, diff, flags } = read(program, arguments, from)?;
+    let Versions { origin, new, comparison, checkout, diff, flags } = read(program, arguments, from)?;
     let begun = Instant::now();
     let (mut outline, change) = (outline(&comparison), &comparison.change);
     outline.extend((outline.is_empty() && arguments.list).then(|| format!("nothing differs from {from}")));
@@ -82,8 +83,19 @@ pub(super) fn rehearse(
         checkout: checkout.as_ref().map(|own| &*own.folder),
     };
     let system = &opened.system;
-    let journals = worse::add(program, arguments, &opened, (&plans, &comparison), &sources, &mut whole);
-    let answers = [rehearsal.answers(change, &sources), whole.further.clone()].concat();
+    let journals =
+        worse::add(program, arguments, &opened, (&origin.plans, &comparison), &sources, &mut whole);
+    let mut answers = rehearsal.answers(change, &sources);
+    // Changed code has its stack and its statements to show for it, and many more parts to take back.
+    let has_code =
+        whole.reach.as_ref().is_some_and(|reach| reach.lines > 0) || change.added_migrations.is_some();
+    if change.asks_worse && !has_code && !arguments.no_lines && !system.is_late() && !system.is_stopped() {
+        let latest = system.store.find("latest");
+        let blamed = blame::add(program, &opened, (&origin, &comparison), &mut answers);
+        notes.extend(blamed.err().map(|error| format!("no setting is blamed: {error}")));
+        latest.iter().for_each(|run| drop(run.make_latest()));
+    }
+    answers.extend(whole.further.clone());
     let rollout = Rollout::of(&whole);
     let mut start = Start::default();
     start.warnings.clone_from(&rehearsal.warnings);

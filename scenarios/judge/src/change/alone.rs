@@ -215,7 +215,7 @@ impl<'a> Alone<'a> {
                     let sent = values.filter(|value| self.sent.is_in(value)).collect();
                     let entries = entries.each_ref().map(Vec::as_slice);
                     let ignored = ignored_value(entries, &sent).map(|text| (Harm::Dropped, text));
-                    let deleted = further_deletion(entries, &now.before, &self.sent)
+                    let deleted = further_deletion(entries, [&before.before, &now.before], &self.sent)
                         .map(|text| (Harm::OtherEffects, text));
                     findings.extend(
                         ignored.or(deleted).map(|(harm, text)| finding(harm, old.name(request), text)),
@@ -342,13 +342,19 @@ fn ignored_value([old, new]: [&[Entry]; 2], sent: &BTreeSet<String>) -> Option<S
     })
 }
 
-/// A table from which only the `new` version deletes users' rows. That may be a clean-up, too.
-fn further_deletion([old, new]: [&[Entry]; 2], tables: &stores::Snapshot, sent: &Sent) -> Option<String> {
+/// A table of both versions from which only the `new` one deletes users' rows. That may be a clean-up, too.
+fn further_deletion(
+    [old, new]: [&[Entry]; 2],
+    [old_tables, tables]: [&stores::Snapshot; 2],
+    sent: &Sent,
+) -> Option<String> {
     let is_further = |entry: &&Entry| {
         let Change::Removed(key) = &entry.change else { return false };
         let row = tables.get(entry.part.name()).and_then(|table| table.rows.get(key));
         let mut values = row.into_iter().flat_map(|row| &row.fields).filter_map(|(_, value)| value.as_ref());
-        old.iter().all(|other| other.part != entry.part) && values.any(|value| sent.is_in(value))
+        old.iter().all(|other| other.part != entry.part)
+            && old_tables.contains_key(entry.part.name())
+            && values.any(|value| sent.is_in(value))
     };
     Some(format!("it now deletes users' rows of {}", new.iter().find(is_further)?.part.name()))
 }

@@ -112,8 +112,12 @@ impl Examiner {
                 both_fail && one.slot.is_some() && !one.place.is_empty() && control.iter().any(is_same)
             };
             let excused = Vec::from_iter(all.extract_if(.., |one| is_explained(one) || follows(one)));
-            for Mismatch { finding: Finding { harm, subject, stage, wrong, .. }, place, .. } in &excused {
-                if !place.is_empty() {
+            for one @ Mismatch { finding: Finding { harm, subject, stage, wrong, .. }, place, .. } in &excused
+            {
+                if stage.is_reached && !is_explained(one) {
+                    unjudged
+                        .get_or_insert(format!("{subject} is wrong {} without the change too", stage.when));
+                } else if !place.is_empty() {
                     tracing::info!(
                         ?harm,
                         stage = stage.when,

@@ -1,6 +1,7 @@
 //! Experiments whose cause stays: poison, piles, leaks, interrupted starts, and stores that go back in time. Their
 //! [aftermath](crate::aftermath) is judged.
 
+mod conditions;
 mod culprit;
 mod leaks;
 mod ordinary;
@@ -15,6 +16,7 @@ mod subject;
 mod watch;
 mod zeros;
 
+pub use conditions::CONDITIONS;
 pub(crate) use starts::Interruption;
 
 use super::{Lab, Skip};
@@ -321,7 +323,11 @@ impl Lab {
         let cost = self.lasting_cost();
         let starts =
             self.interruptions().into_iter().map(|one| Experiment { cost: cost.max(one.cost), ..one });
-        all.into_iter().map(|listed| listed.experiment).chain(starts).collect()
+        all.into_iter()
+            .map(|listed| listed.experiment)
+            .chain(starts)
+            .chain(self.condition_experiments())
+            .collect()
     }
 
     /// Makes the experiment `id`, and returns the JSON of its comparison.
@@ -342,9 +348,12 @@ impl Lab {
                 Kind::Backup(store) => self.after_backup(exchange, &store).await,
             },
             (None, Some(interruption)) => self.with_interrupted_start(&interruption).await,
-            (None, None) => {
-                Err(Skip::NotApplicable("this run's recording has no such step or operation".to_owned()))
-            }
+            (None, None) => match self.condition(id) {
+                Some(condition) => self.under(&condition).await,
+                None => {
+                    Err(Skip::NotApplicable("this run's recording has no such step or operation".to_owned()))
+                }
+            },
         };
         self.application.wire.borrow_mut().probe = None;
         crate::programs::judge_loops(false);

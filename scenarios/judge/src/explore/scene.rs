@@ -12,7 +12,7 @@ use super::{Lab, Skip};
 use crate::clock::{first, now};
 use crate::observe::exchange::Exchange;
 use crate::observe::step::Step;
-use crate::observe::wire::Moment;
+use crate::observe::wire::{Held, Moment};
 use crate::requests::{self, Trace};
 use crate::stores::Snapshot;
 use decode::{HttpRequest, HttpResponse};
@@ -260,13 +260,23 @@ pub(super) async fn delayed<T>(
     delay: impl Fn(Duration) -> Duration,
     work: impl Future<Output = T>,
 ) -> T {
+    delaying(lab, |step| !step.is_background, |_| delay(now()), work).await
+}
+
+/// Does `work` while each call that `is_slow` waits for its `delay`.
+pub(super) async fn delaying<T>(
+    lab: &Lab,
+    is_slow: impl Fn(&Step) -> bool + 'static,
+    delay: impl Fn(&Held) -> Duration,
+    work: impl Future<Output = T>,
+) -> T {
     let application = &lab.application;
     application.wire.borrow_mut().trap =
-        Some(Box::new(|step, moment| moment == Moment::Call && !step.is_background));
+        Some(Box::new(move |step, moment| moment == Moment::Call && is_slow(step)));
     let releasing = async {
         loop {
             if let Some(held) = application.held(lab.terms.within).await {
-                sim::control::after(delay(now()), move || tap::release(held.stream));
+                sim::control::after(delay(&held), move || tap::release(held.stream));
             }
         }
     };

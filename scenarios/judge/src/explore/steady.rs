@@ -415,7 +415,7 @@ fn is_lasting(exchange: &Exchange) -> bool {
         && !removes(exchange)
 }
 
-fn removes(Exchange { request, entries, .. }: &Exchange) -> bool {
+pub(super) fn removes(Exchange { request, entries, .. }: &Exchange) -> bool {
     request.method == "DELETE"
         || entries.iter().any(|entry| matches!(entry.change, Change::Removed(_)))
             && !entries.iter().any(is_new_row)

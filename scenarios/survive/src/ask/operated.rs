@@ -68,7 +68,11 @@ impl Work<'_> {
             let why = format!("{} has no volume claim, so a new pod starts without its files", workload.role);
             symptoms.iter_mut().filter(is_loss).for_each(|symptom| symptom.evidence.insert(0, why.clone()));
         }
-        let (tried, afterwards): (Vec<Tried>, Vec<Answer>) = if is_incurable {
+        // The cure of what a change makes worse is in that change. But a cure tells whether a readiness probe does harm.
+        let is_readiness =
+            |one: &Symptom| matches!(one.cause, Cause::Cluster { risk: Risk::DeepReadiness, .. });
+        let is_needless = self.system.is_compared() && !symptom.as_ref().is_some_and(is_readiness);
+        let (tried, afterwards): (Vec<Tried>, Vec<Answer>) = if is_incurable || is_needless {
             Default::default()
         } else {
             self.try_cures((&question, concern), symptom.as_ref(), &durable)?.into_iter().unzip()

@@ -1,7 +1,8 @@
 //! Which questions a change touches, the likeliest first, and how many of them a pull request can afford.
 
 use super::operations::Operations;
-use super::{Order, WORD, settings};
+use super::settings::{Parts, changed_roles, has_same_image};
+use super::{Order, WORD};
 use crate::families;
 use crate::question::{Kind, Question, Spare};
 use judge::Study;
@@ -12,14 +13,14 @@ const UNDER_LOAD: [Kind; 11] = [
     Kind::Rollout,
     Kind::SlowDependency,
     Kind::Down,
-    Kind::Burst,
+    Kind::Gone,
+    Kind::RollingRestart,
     Kind::AllLosePower,
     Kind::PowerLoss,
-    Kind::RollingRestart,
-    Kind::Delay,
-    Kind::Gone,
     Kind::Crash,
+    Kind::Delay,
     Kind::Hang,
+    Kind::Burst,
 ];
 
 /// Work, in about system calls, so that the host's speed decides nothing.
@@ -33,6 +34,7 @@ pub(super) struct Budget {
 }
 
 impl Budget {
+    pub(super) const CONDITIONS: Self = Self { whole: 9_000_000, each: 0, least: 6 };
     pub(super) const EXPERIMENTS: Self = Self { whole: 6_000_000, each: 220_000, least: 6 };
 
     pub(super) fn under_load(study: &Study) -> Self {
@@ -40,7 +42,7 @@ impl Budget {
         const REQUESTS: u64 = 300;
         let costs = study.footprints.values().map(|footprint| footprint.cost);
         let mean = costs.sum::<u64>().checked_div(study.footprints.len() as u64).unwrap_or(0);
-        Self { whole: 12_000_000, each: 1_800_000 + REQUESTS * mean, least: 2 }
+        Self { whole: 8_000_000, each: 1_800_000 + REQUESTS * mean, least: 2 }
     }
 
     pub(super) fn take(self, mut all: Vec<Question>) -> Vec<Question> {
@@ -86,37 +88,42 @@ pub(super) struct Touch {
     operations: BTreeSet<String>,
     /// The roles of which anything may have changed.
     roles: BTreeSet<String>,
-    pub(super) settings: Vec<settings::Changed>,
-    /// Those of the team's files, if they are few.
-    pub(super) lines: Vec<settings::Changed>,
+    /// Those of them that keep data.
+    stores: BTreeSet<String>,
+    pub(super) parts: Parts,
     /// Whether no experiment cuts the power after a changed write, so that a load must.
     pub(super) lacks_power_loss: bool,
+    is_cluster: bool,
     only: Only,
 }
 
 impl Touch {
     pub(super) fn of(Order { plans, comparison, reach, .. }: &Order<'_>) -> Self {
-        let units = &comparison.change.units;
-        let groups = units.iter().filter(|unit| unit.is_changed()).flat_map(|unit| unit.groups.values());
-        let mut roles =
-            BTreeSet::from_iter(groups.flat_map(|group| &group.containers).map(|one| one.name.clone()));
-        let settings = settings::changed(*plans, &roles);
+        let mut roles = changed_roles(&comparison.change);
+        let parts = Parts::of(*plans, comparison);
         let is_measured = |role: &String| {
-            let [old, new] = plans.map(|plan| crate::setting(plan, &format!("{role}.image")));
-            old == new
+            has_same_image(*plans, role)
                 && reach.is_some_and(|reach| reach.error.is_none() && !reach.unknown.contains(role))
                 && comparison.files.iter().any(|file| file.service == *role)
-                && settings.iter().all(|setting| setting.role != *role)
+                && !parts.has_setting_of(role)
         };
         roles.retain(|role| !is_measured(role));
+        let stores =
+            crate::roles::all(plans[1]).into_iter().filter(|role| role.is_store()).map(|role| role.name);
         Self {
             operations: reach.iter().flat_map(|reach| reach.operations.keys().cloned()).collect(),
             only: Only(comparison.change.only.clone()),
-            lines: settings::of_files(&comparison.files).unwrap_or_default(),
+            stores: stores.filter(|role| roles.contains(role)).collect(),
             roles,
             lacks_power_loss: false,
-            settings,
+            is_cluster: crate::cluster::is_cluster(plans[1]),
+            parts,
         }
+    }
+
+    /// Whether `--only` names its ID, so that no budget keeps it out.
+    pub(super) fn names(&self, question: &Question) -> bool {
+        self.only.ids().any(|id| id == question.id)
     }
 
     /// Whether a whole service may act differently. Changed code that is traced to its operations needs only experiments.
@@ -146,14 +153,20 @@ impl Touch {
         let is_due = |one: &Question| {
             is_direct(one) && (!one.is_rare || ["pile", "leak", "power-loss", "stop"].contains(&one.sort()))
         };
+        // A cluster's own questions replace its pods, and their addresses.
+        let is_fit =
+            |one: &Question| one.sort() != "rules" && !(self.is_cluster && one.sort() == "new-address");
         let is_touched =
-            |one: &Question| one.sort() != "rules" && (is_due(one) || !self.roles.is_empty() && !one.is_rare);
+            |one: &Question| is_fit(one) && (is_due(one) || !self.roles.is_empty() && !one.is_rare);
         all.retain(|one| self.only.selects(one, is_touched(one)));
         all.sort_by_cached_key(|question| (!is_direct(question), operations.old_id(question).is_none()));
         let has_direct = all.first().is_some_and(is_direct);
         let mut turns = BTreeMap::<String, usize>::new();
         let mut repeats = BTreeMap::<String, usize>::new();
         let mut ranked = Vec::from_iter(all.into_iter().map(|question| {
+            if judge::CONDITIONS.contains(&question.sort()) {
+                return (0, question);
+            }
             let family = families::of(&question);
             let weight = match family {
                 "races" if has_direct => 1,
@@ -195,12 +208,18 @@ impl Touch {
             }
         };
         all.retain(|one| self.only.selects(one, is_touched(one)));
-        // Nearly all requests need their database in either version.
-        let is_of_database =
-            |question: &Question| question.subject().is_some_and(|role| operations.is_database(role));
-        all.sort_by_key(|question| {
-            (UNDER_LOAD.iter().position(|kind| *kind == question.kind), is_of_database(question))
-        });
+        let tier = |question: &Question| {
+            let subject = question.subject().unwrap_or_default();
+            match question.kind {
+                Kind::AllLosePower if !self.stores.is_empty() => 0,
+                Kind::PowerLoss if self.stores.contains(subject) => 0,
+                Kind::Crash if self.parts.has_key(subject, "restart") => 0,
+                // Nearly all requests need their database in either version.
+                Kind::Down if operations.is_database(subject) => 2,
+                _ => 1,
+            }
+        };
+        all.sort_by_key(|one| (tier(one), UNDER_LOAD.iter().position(|kind| *kind == one.kind)));
         let mut counts = BTreeMap::<Kind, usize>::new();
         let mut turn = |kind| *counts.entry(kind).and_modify(|count| *count += 1).or_default() / 2;
         let mut ranked = Vec::from_iter(all.into_iter().map(|question| (turn(question.kind), question)));

@@ -9,6 +9,7 @@ use crate::families;
 use crate::question::{Kind, Question};
 use crate::story::Story;
 use invariants::outcomes::{Severity, accepting};
+use judge::strain::Tolerance;
 use sim::text::counted;
 use std::collections::BTreeSet;
 
@@ -94,7 +95,7 @@ impl Regression {
 
     /// Whether no held step fixes the outcome of its experiment.
     pub(super) fn may_be_chance(&self) -> bool {
-        self.question.sort() == Kind::Burst.word()
+        has_crowd(&self.question)
             || self.harms.0.keys().all(|place| matches!(place, Place::NewValues | Place::Reads))
     }
 
@@ -114,6 +115,15 @@ impl Regression {
             .0
             .keys()
             .filter_map(|place| if let Place::Operation(name) = place { Some(&**name) } else { None })
+    }
+
+    /// What `answer` has counted where the harm is new, under the mildest condition that has any.
+    fn tolerances<'a>(&self, answer: &'a Answer, operations: &Operations) -> Vec<&'a Tolerance> {
+        let of = |answer| self.harms.0.keys().filter_map(move |place| place.tolerance(answer, operations));
+        let mut asked = self.answer.strain.iter().flat_map(|strain| &strain.tolerances);
+        let first = asked.find(|row| of(&self.answer).any(|harmed| harmed == *row));
+        let all = self.harms.0.keys().filter_map(|place| place.tolerance(answer, operations));
+        all.filter(|row| first.is_some_and(|first| first.condition == row.condition)).collect()
     }
 
     /// Mild harm is the matter of a survey. That a new operation needs its callees is none.
@@ -160,19 +170,24 @@ impl Regression {
     }
 
     /// Harm that breaks no law of a survey, which has nothing to compare it with.
-    fn of_users(&self) -> Broken {
+    fn of_users(&self, operations: &Operations) -> Broken {
         let has = |such: fn(&Place) -> bool| self.harms.0.keys().any(such);
         let is_loss = has(|place| matches!(place, Place::Lost(_)));
-        let down = Vec::from_iter(self.down());
+        let counted_rows = self.tolerances(&self.answer, operations);
+        let down = Vec::from_iter(self.down().chain(counted_rows.iter().map(|row| &*row.operation)));
+        let only_waits = !counted_rows.is_empty() && counted_rows.iter().all(|row| row.failure.is_none());
+        let [fails, fail] = if only_waits { ["waits too long", "wait too long"] } else { ["fails", "fail"] };
         let what = match down[..] {
             _ if is_loss => "Confirmed writes are now lost".to_owned(),
             _ if has(|place| *place == Place::NoRecovery) => "The system no longer recovers".to_owned(),
             [] => "Requests now fail".to_owned(),
-            [one] => format!("{one} now fails"),
-            [one, ..] => format!("{one} and {} now fail", counted(down.len() - 1, "other operation")),
+            [one] => format!("{one} now {fails}"),
+            [one, ..] => format!("{one} and {} now {fail}", counted(down.len() - 1, "other operation")),
         };
         let row = self.answer.strain.iter().flat_map(|strain| &strain.dependencies).next();
-        let when = row.map_or(self.question.name.clone(), |row| format!("{} is down", row.callee));
+        let when = row.map(|row| format!("{} is down", row.callee));
+        let condition = counted_rows.first().map(|row| row.condition.clone());
+        let when = when.or(condition).unwrap_or_else(|| self.question.name.clone());
         let of_survey = crate::finding::findings(std::slice::from_ref(&self.answer)).into_iter().next();
         let is_risk = has(|place| matches!(place, Place::Cause(_)));
         Broken {
@@ -189,7 +204,7 @@ impl Regression {
         }
     }
 
-    fn before(&self) -> Vec<String> {
+    fn before(&self, operations: &Operations) -> Vec<String> {
         let Some(old) = self.before.as_ref().filter(|_| self.proof == Proof::OldLacksIt) else {
             let why = match self.proof {
                 Proof::NewOperation => "the old version's recording lacks this operation",
@@ -198,7 +213,9 @@ impl Regression {
             };
             return vec![format!("{why}, so it only warns")];
         };
+        let counted_rows = self.tolerances(old, operations);
         let what = match () {
+            () if !counted_rows.is_empty() => told(&counted_rows).join("; "),
             () if !old.is_aimed => seen(old),
             () if old.has_failed() => format!("only this went wrong: {}", old.brief()),
             () => "the old version passes the same question".to_owned(),
@@ -206,9 +223,12 @@ impl Regression {
         [what].into_iter().chain(old.run.iter().map(|run| format!("its run: {run}"))).collect()
     }
 
-    fn into_answer(self, operations: &Operations, change: &[String], is_one_cause: bool) -> Answer {
-        let own = self.of_law(operations).unwrap_or_else(|| self.of_users());
+    fn into_answer(self, operations: &Operations, change: &[String], is_for_all: bool) -> Answer {
+        let own = self.of_law(operations).unwrap_or_else(|| self.of_users(operations));
+        let counted_rows = self.tolerances(&self.answer, operations);
+        let error = counted_rows.iter().find_map(|row| row.error.as_deref()).map(crate::logs::short);
         let wrong = match self.answer.is_aimed {
+            _ if !counted_rows.is_empty() => told(&counted_rows).into_iter().chain(error).collect(),
             true => self.down().map(|name| format!("{name} fails")).collect(),
             false => vec![seen(&self.answer)],
         };
@@ -220,15 +240,18 @@ impl Regression {
         };
         let mut story = own.story.clone().unwrap_or(bare.into());
         story.headline.clone_from(&own.headline);
-        story.before = self.before();
+        story.before = self.before(operations);
         story.change = self.setting.clone().map_or(change.to_vec(), |setting| vec![setting]);
         let mut evidence = story.wrong.clone();
         evidence.extend(story.before.iter().take(1).map(|line| format!("before: {line}")));
         evidence.extend(story.change.iter().map(|line| format!("change: {line}")));
         story.told = evidence.len();
-        evidence
-            .push(format!("if that is intended, add to the rules file: {}", self.accepting(is_one_cause)));
-        let cause = if is_one_cause && self.fails() { families::of(&self.question) } else { &own.cause };
+        evidence.push(format!("if that is intended, add to the rules file: {}", self.accepting(is_for_all)));
+        let cause = match &self.setting {
+            Some(_) => "setting",
+            None if is_for_all && self.fails() => families::of(&self.question),
+            None => &own.cause,
+        };
         let broken = Broken {
             law: WORD.to_owned(),
             cause: format!("{WORD}:{cause}"),
@@ -241,12 +264,22 @@ impl Regression {
         };
         Answer {
             outcome: Outcome::Failed,
+            effects: None,
             causes: vec![own.headline],
             broken: vec![broken],
             symptoms: Vec::new(),
             ..self.answer
         }
     }
+}
+
+/// Whether chance orders its many requests.
+pub(super) fn has_crowd(question: &Question) -> bool {
+    [Kind::Burst.word(), "crowd", "endurance"].contains(&question.sort())
+}
+
+fn told(rows: &[&Tolerance]) -> Vec<String> {
+    rows.iter().take(SHOWN_MAX).map(ToString::to_string).collect()
 }
 
 /// What users saw under load.
@@ -262,15 +295,13 @@ fn seen(answer: &Answer) -> String {
 
 /// The whole change in words, if it is small enough to be a finding's cause.
 pub(super) fn change(order: &Order<'_>, touch: &Touch) -> Vec<String> {
-    let mut all = Vec::from_iter(touch.settings.iter().map(|one| one.words(order.plans)));
-    if touch.lines.len() < order.comparison.files.len() {
+    let mut all = touch.parts.words(order.plans);
+    if !touch.parts.is_whole {
         all.extend(order.sources.added_code(SHOWN_MAX + 1));
-    } else {
-        all.extend(touch.lines.iter().map(|one| one.words(order.plans)));
     }
     match all.len() {
         1..=SHOWN_MAX => all,
-        _ => order.comparison.differences.iter().take(SHOWN_MAX).cloned().collect(),
+        _ => order.comparison.differences.clone(),
     }
 }
 
@@ -284,6 +315,7 @@ pub(super) fn answers(
     let mut of_new_operations = 0..SHOWN_MAX;
     all.retain(|one| one.proof != Proof::NewOperation || of_new_operations.next().is_some());
     let change = change(order, touch);
-    let is_one_cause = order.comparison.files.is_empty() || touch.lines.len() == 1 && touch.needs_load();
-    all.into_iter().map(|one| one.into_answer(operations, &change, is_one_cause)).collect()
+    // A setting acts on all operations, and code only on those that run it.
+    let is_for_all = order.comparison.files.is_empty() || touch.parts.is_whole && touch.needs_load();
+    all.into_iter().map(|one| one.into_answer(operations, &change, is_for_all)).collect()
 }

@@ -5,6 +5,7 @@ use crate::answer::{Answer, Broken, Served};
 use crate::cause::Cause;
 use invariants::effects::Damage;
 use invariants::outcomes::{Difference, Mismatch, Part, Reason, Severity};
+use judge::strain::Tolerance;
 use std::collections::BTreeMap;
 
 /// An operation is down if one of so many requests fails. Fewer may just have been under way at the fault.
@@ -30,6 +31,19 @@ pub(super) enum Place {
     Operation(String),
     /// Any request fails.
     Requests,
+    /// Under the condition, which comes first, this operation fails at once.
+    Fails(String, String),
+    /// Or it waits too long.
+    Waits(String, String),
+}
+
+impl Place {
+    /// What `answer` has counted here.
+    pub(super) fn tolerance<'a>(&self, answer: &'a Answer, operations: &Operations) -> Option<&'a Tolerance> {
+        let (Self::Fails(condition, name) | Self::Waits(condition, name)) = self else { return None };
+        let mut rows = answer.strain.iter().flat_map(|strain| &strain.tolerances);
+        rows.find(|row| row.condition == *condition && operations.old_name(&row.operation) == Some(name))
+    }
 }
 
 /// Each with the severity that it has if a change brings it in.
@@ -139,12 +153,26 @@ impl Harms {
         for name in under_load.chain(in_piles).filter_map(|name| operations.old_name(name)) {
             all.add(Place::Operation(name.to_owned()), Reason::OthersFail.severity());
         }
+        for row in answer.strain.iter().flat_map(|strain| &strain.tolerances).filter(|row| row.is_harmed()) {
+            let place = if row.fails() { Place::Fails } else { Place::Waits };
+            let name = operations.old_name(&row.operation);
+            all.0.extend(
+                name.map(|name| {
+                    (place(row.condition.clone(), name.to_owned()), Reason::OthersFail.severity())
+                }),
+            );
+        }
         // The failures of a new operation say nothing about the others.
         let mut failing = answer.operations.iter().filter(|(_, served)| served.failed > 0);
         if !answer.operations.is_empty() && failing.all(|(name, _)| operations.old_name(name).is_none()) {
             all.0.remove(&Place::Requests);
         }
         all
+    }
+
+    /// Takes out the failed requests. If a fault stops all replicas, only what follows it tells two versions apart.
+    pub(super) fn excuse_outage(&mut self) {
+        self.0.retain(|place, _| !matches!(place, Place::Requests | Place::Operation(_)));
     }
 
     fn add(&mut self, place: Place, severity: Severity) {
@@ -171,6 +199,8 @@ impl Harms {
             (_, Some(before)) => severity.fails() && !before.fails(),
             (Place::Reads, None) => !has_wrong_data,
             (Place::Operation(name), None) => has_worked(name),
+            (Place::Fails(..), None) => place.tolerance(old, operations).is_some_and(Tolerance::is_served),
+            (Place::Waits(..), None) => place.tolerance(old, operations).is_some_and(Tolerance::is_prompt),
             (Place::Data(Part::Table(table), column), None) if has_moved => {
                 operations.had(table, column.as_deref())
             }

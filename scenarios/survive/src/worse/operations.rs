@@ -56,6 +56,12 @@ impl Operations {
         self.both(name).is_some_and(|[old, new]| new.callees.contains(role) && !old.callees.contains(role))
     }
 
+    /// How long users must wait, if an answer of either version takes over a second.
+    pub(super) fn needed_timeout_ns(&self) -> Option<u64> {
+        let slowest = self.old.values().chain(self.new.values()).map(|one| one.took_ns).max()?;
+        (slowest > crate::SECOND_NS).then_some(SLOWER * slowest)
+    }
+
     pub(super) fn calls(&self, role: &str) -> bool {
         self.new.values().any(|one| one.callees.contains(role))
     }

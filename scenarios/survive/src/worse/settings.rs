@@ -4,7 +4,8 @@ use crate::change::quoted_code;
 use crate::reach::hunks;
 use crate::setting;
 use anyhow::Result;
-use import::change::ChangedFile;
+use import::change::{ChangedFile, Comparison};
+use judge::change::Change;
 use programs::cluster::{OBJECTS, Setup};
 use serde_json::{Value, json};
 use sim::history::Digest;
@@ -40,13 +41,93 @@ enum Name {
     Nodes(&'static str),
 }
 
-/// One setting of a role that differs.
+/// One setting that differs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Changed {
-    pub(super) role: String,
+struct Changed {
+    /// Services often share a file, or their variables.
+    roles: Vec<String>,
     name: Name,
     /// The old and the new one.
     values: [Option<String>; 2],
+}
+
+/// The parts of a change that can be named, and mostly taken back.
+#[derive(Default)]
+pub struct Parts {
+    /// The settings come first, and then the changed lines of the team's files if those are few.
+    all: Vec<Changed>,
+    /// The number of those settings.
+    settings: usize,
+    /// Whether no other file differs.
+    pub(super) is_whole: bool,
+}
+
+/// The roles of the services that `change` replaces or reconfigures.
+pub(super) fn changed_roles(change: &Change) -> BTreeSet<String> {
+    let groups = change.units.iter().filter(|unit| unit.is_changed()).flat_map(|unit| unit.groups.values());
+    groups.flat_map(|group| &group.containers).map(|one| one.name.clone()).collect()
+}
+
+impl Parts {
+    /// Those between the `plans` of two versions.
+    pub fn of(plans: [&Plan; 2], comparison: &Comparison) -> Self {
+        let mut all = changed(plans, &changed_roles(&comparison.change));
+        let settings = all.len();
+        all.extend(of_files(&comparison.files).unwrap_or_default());
+        let has = |file: &ChangedFile| {
+            all.iter().any(
+                |one| matches!(&one.name, Name::Lines { host, .. } if host.is_some() && *host == file.new),
+            )
+        };
+        let has_same_images =
+            changed_roles(&comparison.change).iter().all(|role| has_same_image(plans, role));
+        Self { is_whole: has_same_images && comparison.files.iter().all(has), all, settings }
+    }
+
+    /// Whether a setting of `role` differs.
+    pub(super) fn has_setting_of(&self, role: &String) -> bool {
+        self.all[..self.settings].iter().any(|one| one.roles.contains(role))
+    }
+
+    /// Whether that is its `key`.
+    pub(super) fn has_key(&self, role: &str, key: &str) -> bool {
+        let is_key = |one: &&Changed| matches!(&one.name, Name::Key(own) if own == key);
+        self.all.iter().filter(is_key).any(|one| one.roles.iter().any(|own| own == role))
+    }
+
+    /// Each in a sentence. Lines count only if they are all that differs in files.
+    pub(super) fn words(&self, plans: [&Plan; 2]) -> Vec<String> {
+        let count = if self.is_whole { self.all.len() } else { self.settings };
+        self.all[..count].iter().map(|one| one.words(plans)).collect()
+    }
+
+    /// The one without which a harm is gone, in words, with the new version that lacks it. `cures` gets such versions, whose
+    /// edited files are in the folder `scratch`. If nothing else differs, the old version has shown that, and there is none.
+    pub fn blame(
+        &self,
+        plans: [&Plan; 2],
+        scratch: &Path,
+        cures: impl Fn(Plan) -> Result<bool>,
+    ) -> Result<Option<(String, Option<Plan>)>> {
+        match &self.all[..] {
+            [] => return Ok(None),
+            [only] if self.is_whole => return Ok(Some((only.words(plans), None))),
+            _ => {}
+        }
+        let without = |taken: &[Changed]| {
+            let mut plan = taken_back(plans[1].clone(), taken, scratch)?;
+            plan.secrets.extend(plans[0].secrets.clone());
+            anyhow::Ok(plan)
+        };
+        let Some(one) = bisect(&self.all, |taken| cures(without(taken)?))? else { return Ok(None) };
+        let words = format!("{}; with that taken back, the harm is gone", one.words(plans));
+        Ok(Some((words, Some(without(std::slice::from_ref(one))?))))
+    }
+}
+
+pub(super) fn has_same_image(plans: [&Plan; 2], role: &str) -> bool {
+    let [old, new] = plans.map(|plan| setting(plan, &format!("{role}.image")));
+    old == new
 }
 
 type Table = BTreeMap<String, String>;
@@ -92,7 +173,11 @@ struct Changes<'a> {
 
 impl Changes<'_> {
     fn add(&mut self, name: Name, values: [Option<String>; 2]) {
-        self.all.extend((values[0] != values[1]).then(|| Changed { role: self.role.into(), name, values }));
+        match self.all.iter_mut().find(|known| known.name == name && known.values == values) {
+            Some(known) => known.roles.push(self.role.into()),
+            None if values[0] == values[1] => {}
+            None => self.all.push(Changed { roles: vec![self.role.into()], name, values }),
+        }
     }
 
     fn of_tables(&mut self, both: &[Table; 2], name: fn(String) -> Name) {
@@ -144,7 +229,7 @@ impl Changes<'_> {
 }
 
 /// Those of `roles` that both versions have.
-pub(super) fn changed(plans: [&Plan; 2], roles: &BTreeSet<String>) -> Vec<Changed> {
+fn changed(plans: [&Plan; 2], roles: &BTreeSet<String>) -> Vec<Changed> {
     let mut all = Vec::new();
     let is_in_both =
         |role: &&String| plans.iter().all(|plan| plan.nodes.iter().any(|one| one.role == **role));
@@ -164,7 +249,7 @@ pub(super) fn changed(plans: [&Plan; 2], roles: &BTreeSet<String>) -> Vec<Change
 }
 
 /// The changed lines of those `files` that containers of both versions have as texts. `None` if there are too many.
-pub(super) fn of_files(files: &[ChangedFile]) -> Option<Vec<Changed>> {
+fn of_files(files: &[ChangedFile]) -> Option<Vec<Changed>> {
     let mut all = Vec::new();
     for file in (files.len() <= HUNKS_MAX).then_some(files)? {
         let texts = [&file.old, &file.new].map(|own| fs::read_to_string(own.as_ref()?).ok());
@@ -178,10 +263,16 @@ pub(super) fn of_files(files: &[ChangedFile]) -> Option<Vec<Changed>> {
 
 /// `plan` with the old values of `taken`. Its edited files are in the folder `scratch`, since they may hold secrets.
 #[expect(clippy::disallowed_methods, reason = "the copies are files of the host")]
-pub(super) fn taken_back(mut plan: Plan, taken: &[Changed], scratch: &Path) -> Result<Plan> {
+fn taken_back(mut plan: Plan, taken: &[Changed], scratch: &Path) -> Result<Plan> {
     let mut files = BTreeMap::new();
     // From the end, so that earlier lines keep their numbers.
-    for Changed { role, name, values: [old, _] } in taken.iter().rev() {
+    let mut taken =
+        Vec::from_iter(taken.iter().flat_map(|one| one.roles.iter().map(move |role| (role, one))));
+    taken.sort_by_key(|(_, one)| match &one.name {
+        Name::Flags(at) | Name::Lines { lines: at, .. } => at.start,
+        _ => 0,
+    });
+    for (role, Changed { name, values: [old, _], .. }) in taken.into_iter().rev() {
         let set = |all: &mut Table, name: String| match old {
             Some(value) => drop(all.insert(name, value.clone())),
             None => drop(all.remove(&name)),
@@ -257,8 +348,8 @@ fn without_keys(line: &str) -> String {
 
 impl Changed {
     /// Its old and new value in a sentence, without the secrets of either version.
-    pub(super) fn words(&self, plans: [&Plan; 2]) -> String {
-        let role = &self.role;
+    fn words(&self, plans: [&Plan; 2]) -> String {
+        let role = self.roles.join(" and ");
         let prefix = if let Name::Variable(name) = &self.name { format!("{name}=") } else { String::new() };
         let [old, new] = [0, 1].map(|side| {
             let mask = Mask::of_plan(plans[side]);
@@ -295,7 +386,7 @@ impl Changed {
 }
 
 /// The one of `all` whose return to the old value `cures` the harm.
-pub(super) fn bisect<T>(mut all: &[T], cures: impl Fn(&[T]) -> Result<bool>) -> Result<Option<&T>> {
+fn bisect<T>(mut all: &[T], cures: impl Fn(&[T]) -> Result<bool>) -> Result<Option<&T>> {
     let mut is_shown = false;
     while all.len() > 1 {
         let (first, second) = all.split_at(all.len() / 2);

@@ -4,7 +4,9 @@ use super::super::{SurviveArgs, answers, say};
 use crate::program::Program;
 use anyhow::Result;
 use import::change::Comparison;
-use judge::change::avoid;
+use judge::change::{Change, avoid};
+use scenarios::fuzz::Shard;
+use sim::plan::Plan;
 use sim::text::harmless;
 use std::time::Duration;
 use survive::change::{Staged, unsafe_stages};
@@ -25,6 +27,26 @@ pub(crate) struct Asked {
     pub(crate) left: Option<String>,
 }
 
+fn rehearsing<'a>(program: &Program, system: &System<'a>, plan: &Plan, change: &Change) -> System<'a> {
+    let mut system = system.rehearsing(plan, change);
+    system.budget.cpu = program.common.cpu_limit.unwrap_or(CPU_MAX);
+    system
+}
+
+/// Asks the stages that the change names, and neither shows nor keeps their answers.
+pub(super) fn ask_quietly(
+    program: &Program,
+    system: &System<'_>,
+    Comparison { plan, change, .. }: &Comparison,
+) -> Result<Staged> {
+    let system = rehearsing(program, system, plan, change);
+    let mut staged = Staged::new(change, system.upgrade(&|_| {})?);
+    let (answers, error) =
+        system.ask(&staged.questions(Shard::default()), Vec::new(), &Start::default(), &|_| {});
+    staged.add(answers);
+    error.map_or(Ok(staged), Err)
+}
+
 pub(crate) fn ask(
     program: &Program,
     arguments: &SurviveArgs,
@@ -34,8 +56,7 @@ pub(crate) fn ask(
     if !change.has_effect() {
         return Ok(Asked::default());
     }
-    let mut system = system.rehearsing(plan, change);
-    system.budget.cpu = program.common.cpu_limit.unwrap_or(CPU_MAX);
+    let mut system = rehearsing(program, system, plan, change);
     let upgrade = system.upgrade(&|line| say(program, &harmless(line)))?;
     let mut staged = Staged::new(change, upgrade);
     let start = Start::default();

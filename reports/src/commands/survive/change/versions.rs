@@ -5,16 +5,16 @@ use crate::commands::survive::{SurviveArgs, say};
 use crate::program::Program;
 use anyhow::{Context, Result, bail, ensure};
 use import::Charts;
-use import::change::{Checkout, Comparison, Description, Diff, compare, is_revision};
+use import::change::{Checkout, Comparison, Declared, Description, Diff, compare, is_revision};
+use sim::plan::Plan;
 use sim::text::harmless;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 /// Both versions, compared.
 pub(super) struct Versions {
-    /// Those of the old and the new version, each alone.
-    pub(super) plans: [sim::plan::Plan; 2],
+    pub(super) origin: Origin,
     pub(super) new: Described,
     pub(super) comparison: Comparison,
     pub(super) checkout: Option<Checkout>,
@@ -22,6 +22,27 @@ pub(super) struct Versions {
     pub(super) diff: Vec<String>,
     /// The flags that would let more of them run.
     pub(super) flags: Option<String>,
+}
+
+/// What a comparison is made from.
+pub(super) struct Origin {
+    /// Those of the old and the new version, each alone.
+    pub(super) plans: [Plan; 2],
+    declared: [Declared; 2],
+    /// The files that belong to neither.
+    skipped: Vec<PathBuf>,
+}
+
+impl Origin {
+    /// The comparison of the old version with `plan`, which has a part of the `whole` change.
+    pub(super) fn compared_with(&self, plan: Plan, whole: &Comparison) -> Result<Comparison> {
+        let [old, new] = self.declared.clone();
+        let old = Description::new(self.plans[0].clone(), old);
+        let mut partial = compare(old, &Description::new(plan, new), &self.skipped)?;
+        partial.change.has_dump = whole.change.has_dump;
+        partial.change.asks_worse = whole.change.asks_worse;
+        Ok(partial)
+    }
 }
 
 fn is_same(one: &Path, other: &Path) -> bool {
@@ -198,5 +219,6 @@ pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Re
     new.notes.extend(checkout.as_ref().and_then(untracked_note));
     let behind = checkout.iter().filter_map(|checkout| checkout.behind.clone());
     let diff = behind.chain(diff.lines).map(|line| harmless(&format!("git: {line}"))).collect();
-    Ok(Versions { plans, new, comparison, checkout, diff, flags })
+    let origin = Origin { plans, declared: [old.declared, new.declared.clone()], skipped };
+    Ok(Versions { origin, new, comparison, checkout, diff, flags })
 }

@@ -49,9 +49,13 @@ impl Lab {
         requests * each + starts * self.start.cost
     }
 
+    pub(in crate::explore) fn usual_request_cost(&self) -> u64 {
+        median(self.operations.exchanges.iter().map(|one| one.label.cost))
+    }
+
     /// Of a pile or a search for leaks, which restart nothing.
     pub(in crate::explore) fn brief_cost(&self) -> u64 {
-        2 * OF_RACE * median(self.operations.exchanges.iter().map(|one| one.label.cost))
+        2 * OF_RACE * self.usual_request_cost()
     }
 
     /// Of an experiment with an aftermath.

@@ -1,0 +1,43 @@
+//! Names the setting for which a stage fails, by rehearsing that stage without it.
+
+use super::versions::Origin;
+use super::{Opened, say, stages};
+use crate::program::Program;
+use anyhow::Result;
+use import::change::Comparison;
+use sim::plan::Plan;
+use survive::answer::Answer;
+use survive::worse::Parts;
+
+/// Adds that setting to the first of the stages' `answers` that fails, and to those with its cause.
+pub(super) fn add(
+    program: &Program,
+    opened: &Opened<'_>,
+    (origin, comparison): (&Origin, &Comparison),
+    answers: &mut [Answer],
+) -> Result<()> {
+    let failure = answers.iter().find_map(|answer| {
+        let broken = answer.broken.iter().find(|broken| broken.severity().fails())?;
+        Some((answer.id.clone(), broken.cause.clone()))
+    });
+    let Some((id, cause)) = failure else { return Ok(()) };
+    let scratch = tempfile::tempdir()?;
+    let cures = |plan: Plan| {
+        say(program, "taking a part of the change back …");
+        // Half of a change may be no valid system.
+        let Ok(mut partial) = origin.compared_with(plan, comparison) else { return Ok(false) };
+        partial.change.only = vec![id.clone()];
+        Ok(!partial.change.has_effect()
+            || stages::ask_quietly(program, &opened.system, &partial)?
+                .rehearsal()
+                .passes(&id, &partial.change))
+    };
+    let plans = origin.plans.each_ref();
+    let Some((words, _)) = Parts::of(plans, comparison).blame(plans, scratch.path(), cures)? else {
+        return Ok(());
+    };
+    for broken in answers.iter_mut().flat_map(|answer| &mut answer.broken).filter(|one| one.cause == cause) {
+        broken.blame(&words);
+    }
+    Ok(())
+}

@@ -1,0 +1,97 @@
+//! A deployment stops a program while a request or job still needs some seconds. Its grace period must cover them.
+
+use super::users::{User, Users};
+use crate::clock::now;
+use crate::explore::Lab;
+use crate::explore::scene::delaying;
+use crate::observe::step::{Kind, Step};
+use crate::supervisor::{STEADY, TICK, until};
+use crate::{programs, service};
+use futures_util::future::join;
+use sim::control;
+use sim::time::sleep;
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The seconds of a slow call. Docker grants 10 s, and Kubernetes 30 s, which few requests need.
+const OF_REQUESTS: [u64; 2] = [3, 8];
+const OF_JOBS: [u64; 2] = [8, 25];
+/// For a program without a grace period of its own.
+const GRACE: Duration = Duration::from_secs(120);
+
+/// The servers and workers that take steps.
+pub(super) fn roles(lab: &Lab) -> BTreeSet<String> {
+    let steps = lab.operations.exchanges.iter().flat_map(|one| &one.path);
+    let mut all = BTreeSet::from_iter(steps.map(|step| step.from.clone()));
+    all.retain(|role| {
+        lab.application.nodes(role).into_iter().find_map(programs::kind) == Some(service::Kind::Server)
+    });
+    all
+}
+
+impl Users<'_> {
+    pub(super) async fn during_stops(&self, role: &str) {
+        let is_worker = self.lab.application.wire.borrow().is_worker(role);
+        let users = self.all.iter().rev().filter(|user| user.path.iter().any(|step| step.from == role));
+        let length = |user: &User<'_>| if is_worker { user.recorded.longest_pause } else { user.took };
+        let Some(user) = users.max_by_key(|user| (length(user).as_secs(), !user.is_read())) else { return };
+        for seconds in if is_worker { OF_JOBS } else { OF_REQUESTS } {
+            let delay = Duration::from_secs(seconds);
+            // A timeout that ends such a call anyway isn't the fault of the stop.
+            let control = format!("a call of {role} takes {seconds} s");
+            let is_borne = self.slowly(&control, user, role, delay, async {}).await;
+            self.forget(&control);
+            if !is_borne {
+                return;
+            }
+            let nodes = self.watch.replicas(role);
+            let stop = async {
+                let end = now() + self.jobs(user).quiet();
+                let has_begun =
+                    || self.lab.application.wire.borrow().steps.iter().any(|step| step.from == role);
+                until(|| !is_worker || has_begun() || now() > end).await;
+                sleep(TICK).await;
+                nodes.iter().for_each(|node| programs::stop(*node, GRACE));
+                until(|| nodes.iter().all(|node| control::process(*node).is_none())).await;
+                // Other questions ask whether it starts again.
+                drop(self.lab.application.start_again(&nodes, STEADY, |_| false).await);
+            };
+            let condition = format!("{role} is stopped during a call that takes {seconds} s");
+            if !self.slowly(&condition, user, role, delay, stop).await {
+                return;
+            }
+        }
+    }
+
+    /// Sends a request, whose first call from `role` takes `delay`, and does something `meanwhile`. Returns whether all is done.
+    async fn slowly(
+        &self,
+        condition: &str,
+        user: &User<'_>,
+        role: &str,
+        delay: Duration,
+        meanwhile: impl Future<Output = ()>,
+    ) -> bool {
+        self.lab.application.wire.borrow_mut().clear();
+        let (from, is_first) = (role.to_owned(), Cell::new(true));
+        let keys = BTreeSet::from_iter(user.path.iter().map(|step| step.key.clone()));
+        let is_slow = move |step: &Step| {
+            step.from == from
+                && step.kind != Kind::Disk
+                && keys.contains(&step.key)
+                && is_first.replace(false)
+        };
+        let work = async {
+            let (reply, ()) = join(self.ask(user), meanwhile).await;
+            let failure = user.failure(&reply);
+            let is_served = failure.is_none();
+            self.count(condition, user, &reply, delay, failure);
+            let is_done = is_served && self.await_jobs(condition, user, 1).await;
+            // A job's last call is in the log while it still waits.
+            sleep(delay).await;
+            is_done
+        };
+        delaying(self.lab, is_slow, |_| delay, work).await
+    }
+}
