@@ -143,12 +143,14 @@ impl fmt::Display for Tolerance {
         let Self { operation, sent, failed, late, waited_ms, .. } = self;
         let of = format!("{operation}: {} of {}", failed + late, sim::text::counted(*sent, "request"));
         let waited = format!("{}.{} s", waited_ms / 1000, waited_ms % 1000 / 100);
+        let fail = if failed + late == 1 { "fails" } else { "fail" };
         match &self.failure {
+            Some(failure) if *sent == 1 && *late == 0 => write!(formatter, "{operation} {failure}"),
             Some(failure) if *late > 0 => {
-                write!(formatter, "{of} fail after up to {waited}; the first {failure}")
+                write!(formatter, "{of} {fail} after up to {waited}; the first {failure}")
             }
-            Some(failure) => write!(formatter, "{of} fail; the first {failure}"),
-            None if *late > 0 => write!(formatter, "{of} wait too long, up to {waited}"),
+            Some(failure) => write!(formatter, "{of} {fail}; the first {failure}"),
+            None if *late > 0 => write!(formatter, "{of} too slow, after a wait of up to {waited}"),
             None if *waited_ms >= 100 => {
                 write!(formatter, "{operation} is served after up to {waited}")
             }

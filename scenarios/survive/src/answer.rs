@@ -130,13 +130,13 @@ impl Broken {
         }
     }
 
-    /// Names the `setting` that causes it.
-    pub fn blame(&mut self, setting: &str) {
+    /// Names the `settings` that may cause it.
+    pub fn blame(&mut self, settings: &[String]) {
         let told = self.story.as_ref().map_or(0, |story| story.told).min(self.evidence.len());
-        self.evidence.insert(told, format!("change: {setting}"));
+        self.evidence.splice(told..told, settings.iter().map(|setting| format!("change: {setting}")));
         if let Some(story) = &mut self.story {
-            story.change = vec![setting.to_owned()];
-            story.told += 1;
+            story.change = settings.to_vec();
+            story.told += settings.len();
         }
     }
 

@@ -79,13 +79,12 @@ struct Version<'a> {
 }
 
 impl<'a> Version<'a> {
-    /// `None` if it has no recording. Only a study that `is_whole` has a load.
-    fn study(base: &System<'a>, plan: &Plan, jobs: usize, is_whole: bool) -> Result<Option<Self>> {
+    /// `None` if it has no recording.
+    fn study(base: &System<'a>, plan: &Plan, jobs: usize) -> Result<Option<Self>> {
         let mut plan = crate::costs::without(plan);
         plan.settings.insert(judge::COMPARED.to_owned(), "true".to_owned());
         let mut system = System { jobs, ..base.with_plan(plan) };
-        let study = if is_whole { system.study(&|_, _| {}) } else { system.list_experiments(&|_, _| {}) };
-        Ok(study?.map(|study| Self { system, study }))
+        Ok(system.list_experiments(&|_, _| {})?.map(|study| Self { system, study }))
     }
 
     /// Asks `system`, which is its own on some seed, unless an earlier push has.
@@ -130,7 +129,7 @@ impl System<'_> {
     pub fn regressions(&self, order: &Order<'_>) -> (Tally, Vec<Answer>) {
         let touch = Touch::of(order);
         self.studied.pace.tell("recording each version alone, to ask what the change makes worse …");
-        let study = |plan, jobs| Version::study(self, plan, jobs, touch.needs_load());
+        let study = |plan, jobs| Version::study(self, plan, jobs);
         let both = || anyhow::Ok(study(order.plans[0], 1)?.zip(study(order.plans[1], self.jobs)?));
         let (old, new) = match both() {
             Ok(Some(both)) => both,
@@ -205,7 +204,6 @@ impl Work<'_, '_> {
         } else {
             self.compare(touched, Budget::EXPERIMENTS, &start)?;
         }
-        self.new.system.end_trunks();
         self.old.system.end_trunks();
         Ok(())
     }
@@ -289,14 +287,15 @@ impl Work<'_, '_> {
         Ok(one)
     }
 
+    fn is_worth_a_load(&self, question: &Question) -> bool {
+        self.order.comparison.change.is_thorough || self.touch.is_worth_a_load(question, &self.operations)
+    }
+
     fn under_load(&mut self) -> Result<()> {
-        if !self.touch.needs_load() && !self.touch.lacks_power_loss {
-            return Ok(());
-        }
-        let guessed =
-            self.touch.under_load(questions::guessed(&self.new.system.plan), &self.operations).len();
-        if self.is_decided() || self.new.system.is_late() {
-            self.tally.left += guessed;
+        let guessed = self.touch.under_load(questions::guessed(&self.new.system.plan), &self.operations);
+        let is_worth = guessed.iter().any(|one| self.is_worth_a_load(one)) || self.touch.names_a_load();
+        if !is_worth || self.is_decided() || self.new.system.is_late() {
+            self.tally.left += guessed.len();
             return Ok(());
         }
         self.tell("trying the new version under load …");
@@ -313,7 +312,8 @@ impl Work<'_, '_> {
             Err(failure) => return self.without_faults(failure),
         };
         let System { plan, idle, .. } = &self.new.system;
-        let touched = self.touch.under_load(questions::questions(plan, idle, &start), &self.operations);
+        let mut touched = self.touch.under_load(questions::questions(plan, idle, &start), &self.operations);
+        self.tally.left += Vec::from_iter(touched.extract_if(.., |one| !self.is_worth_a_load(one))).len();
         let mut old_start = None;
         for (question, answer) in self.ask_new(touched, Budget::under_load(&self.new.study), &start)? {
             let mut harms = Harms::of(&answer, &self.operations);
@@ -433,6 +433,7 @@ impl Work<'_, '_> {
     }
 
     fn finish(mut self) -> (Tally, Vec<Answer>) {
+        self.new.system.end_trunks();
         let mut answers = finding::answers(self.found, self.order, &self.touch, &self.operations);
         if let Some(project) = self.order.project {
             self.new.system.locate(&mut answers, project);

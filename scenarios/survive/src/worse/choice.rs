@@ -70,6 +70,11 @@ impl Only {
         self.0.iter().filter_map(|words| words.strip_prefix(WORD)?.strip_prefix(':'))
     }
 
+    /// Whether it names families or single questions.
+    fn is_narrow(&self) -> bool {
+        self.0.iter().any(|words| words != WORD)
+    }
+
     /// Whether it selects the touched questions of this `kind`.
     fn has(&self, kind: &str) -> bool {
         self.0.is_empty()
@@ -126,12 +131,14 @@ impl Touch {
         self.only.ids().any(|id| id == question.id)
     }
 
-    /// Whether a whole service may act differently. Changed code that is traced to its operations needs only experiments.
-    pub(super) fn needs_load(&self) -> bool {
-        UNDER_LOAD.iter().map(|kind| kind.word()).any(|kind| {
-            !self.roles.is_empty() && self.only.has(kind)
-                || self.only.ids().any(|id| id.split(':').next() == Some(kind))
-        })
+    /// Whether it names that of a question under load.
+    pub(super) fn names_a_load(&self) -> bool {
+        self.only.ids().any(|id| UNDER_LOAD.iter().any(|kind| id.split(':').next() == Some(kind.word())))
+    }
+
+    /// Whether a whole service may act differently. Changed code that is traced to its operations touches only those.
+    pub(super) fn has_whole_service(&self) -> bool {
+        !self.roles.is_empty()
     }
 
     /// Notes whether the `chosen` experiments leave the power loss to a load.
@@ -153,9 +160,12 @@ impl Touch {
         let is_due = |one: &Question| {
             is_direct(one) && (!one.is_rare || ["pile", "leak", "power-loss", "stop"].contains(&one.sort()))
         };
-        // A cluster's own questions replace its pods, and their addresses.
-        let is_fit =
-            |one: &Question| one.sort() != "rules" && !(self.is_cluster && one.sort() == "new-address");
+        let is_fit = |one: &Question| match one.sort() {
+            // A cluster's own questions replace its pods, and their addresses.
+            "new-address" => !self.is_cluster,
+            // The stages check the rules. What the others find is always mild.
+            sort => !["rules", "zeros", "first-start-killed", "first-start-power-cut"].contains(&sort),
+        };
         let is_touched =
             |one: &Question| is_fit(one) && (is_due(one) || !self.roles.is_empty() && !one.is_rare);
         all.retain(|one| self.only.selects(one, is_touched(one)));
@@ -193,6 +203,9 @@ impl Touch {
             let ends = question.link.iter().flat_map(|link| [&link.from, &link.to]);
             let is_own = question.roles.iter().chain(ends).any(|role| self.roles.contains(role));
             match question.kind {
+                Kind::AllLosePower | Kind::PowerLoss if self.roles.is_empty() && !self.lacks_power_loss => {
+                    false
+                }
                 Kind::AllLosePower => true,
                 Kind::PowerLoss => !has_all,
                 _ if self.roles.is_empty() => false,
@@ -208,23 +221,36 @@ impl Touch {
             }
         };
         all.retain(|one| self.only.selects(one, is_touched(one)));
-        let tier = |question: &Question| {
-            let subject = question.subject().unwrap_or_default();
-            match question.kind {
-                Kind::AllLosePower if !self.stores.is_empty() => 0,
-                Kind::PowerLoss if self.stores.contains(subject) => 0,
-                Kind::Crash if self.parts.has_key(subject, "restart") => 0,
-                // Nearly all requests need their database in either version.
-                Kind::Down if operations.is_database(subject) => 2,
-                _ => 1,
-            }
-        };
-        all.sort_by_key(|one| (tier(one), UNDER_LOAD.iter().position(|kind| *kind == one.kind)));
+        all.sort_by_key(|one| {
+            (!self.is_suspected(one), UNDER_LOAD.iter().position(|kind| *kind == one.kind))
+        });
         let mut counts = BTreeMap::<Kind, usize>::new();
         let mut turn = |kind| *counts.entry(kind).and_modify(|count| *count += 1).or_default() / 2;
         let mut ranked = Vec::from_iter(all.into_iter().map(|question| (turn(question.kind), question)));
         ranked.sort_by_key(|(turn, _)| *turn);
         ranked.into_iter().map(|(_, question)| question).collect()
+    }
+
+    /// Whether the kind of the change points to that question under load.
+    fn is_suspected(&self, question: &Question) -> bool {
+        let subject = question.subject().unwrap_or_default();
+        match question.kind {
+            Kind::AllLosePower => self.lacks_power_loss || !self.stores.is_empty(),
+            Kind::PowerLoss => self.lacks_power_loss || self.stores.contains(subject),
+            Kind::Crash => self.parts.has_key(subject, "restart"),
+            _ => false,
+        }
+    }
+
+    /// Whether it is worth the starts that a load needs. Experiments ask most of the others in a branch.
+    pub(super) fn is_worth_a_load(&self, question: &Question, operations: &Operations) -> bool {
+        let is_usual = match question.kind {
+            Kind::Rollout | Kind::SlowDependency | Kind::Gone | Kind::RollingRestart => true,
+            // Nearly all requests need their database in either version.
+            Kind::Down => question.subject().is_some_and(|role| !operations.is_database(role)),
+            _ => false,
+        };
+        is_usual || self.is_suspected(question) || self.only.is_narrow()
     }
 }
 

@@ -316,6 +316,6 @@ pub(super) fn answers(
     all.retain(|one| one.proof != Proof::NewOperation || of_new_operations.next().is_some());
     let change = change(order, touch);
     // A setting acts on all operations, and code only on those that run it.
-    let is_for_all = order.comparison.files.is_empty() || touch.parts.is_whole && touch.needs_load();
+    let is_for_all = order.comparison.files.is_empty() || touch.parts.is_whole && touch.has_whole_service();
     all.into_iter().map(|one| one.into_answer(operations, &change, is_for_all)).collect()
 }

@@ -96,7 +96,7 @@ impl Parts {
     }
 
     /// Each in a sentence. Lines count only if they are all that differs in files.
-    pub(super) fn words(&self, plans: [&Plan; 2]) -> Vec<String> {
+    pub fn words(&self, plans: [&Plan; 2]) -> Vec<String> {
         let count = if self.is_whole { self.all.len() } else { self.settings };
         self.all[..count].iter().map(|one| one.words(plans)).collect()
     }

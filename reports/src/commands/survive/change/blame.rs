@@ -9,6 +9,9 @@ use sim::plan::Plan;
 use survive::answer::Answer;
 use survive::worse::Parts;
 
+/// The most changed settings that are listed if none is the cause alone.
+const SHOWN_MAX: usize = 3;
+
 /// Adds that setting to the first of the stages' `answers` that fails, and to those with its cause.
 pub(super) fn add(
     program: &Program,
@@ -33,8 +36,10 @@ pub(super) fn add(
                 .passes(&id, &partial.change))
     };
     let plans = origin.plans.each_ref();
-    let Some((words, _)) = Parts::of(plans, comparison).blame(plans, scratch.path(), cures)? else {
-        return Ok(());
+    let parts = Parts::of(plans, comparison);
+    let words = match parts.blame(plans, scratch.path(), cures)? {
+        Some((words, _)) => vec![words],
+        None => Some(parts.words(plans)).filter(|all| all.len() <= SHOWN_MAX).unwrap_or_default(),
     };
     for broken in answers.iter_mut().flat_map(|answer| &mut answer.broken).filter(|one| one.cause == cause) {
         broken.blame(&words);

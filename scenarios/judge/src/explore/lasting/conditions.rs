@@ -82,7 +82,7 @@ impl Lab {
         let experiment = |condition: Condition| {
             let own = match condition {
                 Condition::Crowd => crowds::requests(&crowds::GROWING) * each,
-                Condition::Endurance => crowds::requests(&crowds::LASTING) * each,
+                Condition::Endurance => crowds::requests(&crowds::LASTING) * each / 2,
                 Condition::Idle => OF_TIMERS,
                 Condition::SlowStop(_) => self.start.cost,
                 Condition::Sizes | Condition::Eviction(_) | Condition::NewAddress => OF_LEARNING * each,

@@ -57,9 +57,16 @@ impl Users<'_> {
         for crowd in all {
             let users =
                 Vec::from_iter(self.all.iter().filter(|user| user.took < TOOK_MAX && !self.is_harmed(user)));
-            if users.is_empty() {
+            let Some(cheapest) = users.iter().copied().min_by_key(|user| user.recorded.label.cost) else {
                 return;
-            }
+            };
+            // Any request counts towards a limit of requests.
+            let users = match crowd.delay.is_zero() {
+                true => {
+                    Vec::from_iter(users.into_iter().flat_map(|user| [user, cheapest, cheapest, cheapest]))
+                }
+                false => users,
+            };
             self.lab.application.wire.borrow_mut().clear();
             self.in_crowd(crowd, &users).await;
             sleep(TOOK_MAX).await;

@@ -1,8 +1,7 @@
 //! Redis at the limit of its memory. It then evicts keys or refuses writes, and only one of those suits its data.
 
-use super::users::{User, Users};
+use super::users::Users;
 use crate::explore::Lab;
-use crate::requests::{self, vary};
 use crate::stores;
 use clients::query::{Language, Store};
 use sim::control;
@@ -16,8 +15,6 @@ const BACKLOG: usize = 3;
 const EVICTING: Duration = Duration::from_millis(10);
 /// The keys that stand for the grown data, and the bytes of each. A quarter of them is too much.
 const BALLAST: (u64, u64) = (64, 32_768);
-/// A shorter text may be in an answer by chance.
-const TEXT_MIN: usize = 3;
 
 /// Those that a recorded request uses.
 pub(super) fn stores(lab: &Lab) -> Vec<Store> {
@@ -52,18 +49,16 @@ impl Users<'_> {
         let limit = memory(&mut store, "maxmemory").await?;
         self.after_eviction(&mut store, limit).await?;
         let snapshot = self.lab.application.snapshot(false).await?;
-        let expiring = Vec::from_iter(
-            snapshot.values().filter(|one| one.role == role).map(|one| one.lifetime.is_some()),
-        );
-        let is_cache = expiring.iter().all(|expires| *expires)
-            || Store::all(&self.lab.application.deployment).iter().all(|judged| judged.role() != role);
-        // Refusing writes is no worse than losing them, nor than growing until the kernel ends it.
-        if self.has_harm() || limit == 0 && !is_cache {
+        let has_expiring = snapshot.values().any(|table| table.role == role && table.lifetime.is_some());
+        let is_cache =
+            Store::all(&self.lab.application.deployment).iter().all(|judged| judged.role() != role);
+        // Refusing writes is no worse than losing them. Nor is it worse than growing without a limit, unless keys could go.
+        if self.has_harm() || limit == 0 && !is_cache && !has_expiring {
             return Ok(());
         }
         if limit > 0 {
             let (keys, bytes) = BALLAST;
-            let lifetime = if expiring.contains(&true) { ", 'ex', 86400" } else { "" };
+            let lifetime = if has_expiring { ", 'ex', 86400" } else { "" };
             let script = format!(
                 "for key = 1, {keys} do redis.pcall('set', 'hogwash:' .. key, string.rep('x', {bytes}){lifetime}) end return 1"
             );
@@ -105,8 +100,9 @@ impl Users<'_> {
                 count += usize::from(user.failure(&self.ask(user).await).is_none());
             }
             self.update(&condition, user, |row| row.sent += count);
-            accepted.push((count, self.shown(user).await));
+            accepted.push(count);
         }
+        let shown = self.shown().await;
         let before = application.snapshot(false).await?;
         set_limit(store, 1).await?;
         sleep(EVICTING).await;
@@ -119,32 +115,10 @@ impl Users<'_> {
             application.restore(&before).await?;
         }
         workers.into_iter().for_each(control::resume);
-        for (user, (jobs, shown)) in self.all.iter().zip(accepted) {
+        for (user, jobs) in self.all.iter().zip(accepted) {
             self.await_jobs(&condition, user, jobs).await;
-            if let Some(shown) = shown {
-                let is_kept = self.shown(user).await.is_some_and(|now| now.is_superset(&shown));
-                let failure = (!is_kept).then(|| "no longer shows what users have sent".to_owned());
-                self.update(&condition, user, |row| row.add(Duration::ZERO, failure));
-            }
         }
+        self.still_shown(&condition, &shown).await;
         Ok(())
-    }
-
-    /// The texts of recorded writes that the answer to `user` has; `None` unless it is a read that works.
-    async fn shown(&self, user: &User<'_>) -> Option<BTreeSet<String>> {
-        user.is_read().then_some(())?;
-        let reply = self.ask(user).await;
-        user.failure(&reply).is_none().then_some(())?;
-        let response = reply.response.ok()?;
-        let writes = self.lab.operations.exchanges.iter().filter(|one| one.has_effect());
-        let sent = writes.flat_map(|one| vary::values(&one.request));
-        let texts = sent.filter(|(place, _)| matches!(place, vary::Place::Body(_))).map(|(_, text)| text);
-        Some(
-            texts
-                .filter(|text| {
-                    text.len() >= TEXT_MIN && vary::is_text(text) && requests::shows(&response, text)
-                })
-                .collect(),
-        )
     }
 }

@@ -9,6 +9,7 @@ use crate::supervisor::{STEADY, TICK, until};
 use crate::{programs, service};
 use futures_util::future::join;
 use sim::control;
+use sim::history::NodeIndex;
 use sim::time::sleep;
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -17,6 +18,8 @@ use std::time::Duration;
 /// The seconds of a slow call. Docker grants 10 s, and Kubernetes 30 s, which few requests need.
 const OF_REQUESTS: [u64; 2] = [3, 8];
 const OF_JOBS: [u64; 2] = [8, 25];
+/// The most that restart one by one.
+const REPLICAS_MAX: usize = 4;
 /// For a program without a grace period of its own.
 const GRACE: Duration = Duration::from_secs(120);
 
@@ -33,6 +36,9 @@ pub(super) fn roles(lab: &Lab) -> BTreeSet<String> {
 impl Users<'_> {
     pub(super) async fn during_stops(&self, role: &str) {
         let is_worker = self.lab.application.wire.borrow().is_worker(role);
+        if !is_worker {
+            self.in_turn(role).await;
+        }
         let users = self.all.iter().rev().filter(|user| user.path.iter().any(|step| step.from == role));
         let length = |user: &User<'_>| if is_worker { user.recorded.longest_pause } else { user.took };
         let Some(user) = users.max_by_key(|user| (length(user).as_secs(), !user.is_read())) else { return };
@@ -52,16 +58,34 @@ impl Users<'_> {
                     || self.lab.application.wire.borrow().steps.iter().any(|step| step.from == role);
                 until(|| !is_worker || has_begun() || now() > end).await;
                 sleep(TICK).await;
-                nodes.iter().for_each(|node| programs::stop(*node, GRACE));
-                until(|| nodes.iter().all(|node| control::process(*node).is_none())).await;
-                // Other questions ask whether it starts again.
-                drop(self.lab.application.start_again(&nodes, STEADY, |_| false).await);
+                self.restart(&nodes).await;
             };
             let condition = format!("{role} is stopped during a call that takes {seconds} s");
             if !self.slowly(&condition, user, role, delay, stop).await {
                 return;
             }
         }
+    }
+
+    /// A program may write what it has in memory when it is stopped, or hand that over to another replica.
+    async fn in_turn(&self, role: &str) {
+        let shown = self.shown().await;
+        // A read that asks no database may have its data from memory.
+        let is_at_risk = |(user, texts): (&User<'_>, &Option<BTreeSet<String>>)| {
+            texts.as_ref().is_some_and(|texts| !texts.is_empty()) && user.path.iter().all(|step| !step.is_sql)
+        };
+        let count = if self.all.iter().zip(&shown).any(is_at_risk) { REPLICAS_MAX } else { 0 };
+        for node in self.watch.replicas(role).into_iter().take(count) {
+            self.restart(&[node]).await;
+        }
+        self.still_shown(&format!("the replicas of {role} restart one by one"), &shown).await;
+    }
+
+    async fn restart(&self, nodes: &[NodeIndex]) {
+        nodes.iter().for_each(|node| programs::stop(*node, GRACE));
+        until(|| nodes.iter().all(|node| control::process(*node).is_none())).await;
+        // Other questions ask whether it starts again.
+        drop(self.lab.application.start_again(nodes, STEADY, |_| false).await);
     }
 
     /// Sends a request, whose first call from `role` takes `delay`, and does something `meanwhile`. Returns whether all is done.

@@ -1,6 +1,7 @@
 //! The recorded requests that can be sent again and again in one state, and the count of how they fare.
 
-use crate::clock::now;
+use crate::aftermath::RECOVERY;
+use crate::clock::{now, retry_until};
 use crate::explore::lasting::watch::Watch;
 use crate::explore::rivals::{PLACES_MAX, texts};
 use crate::explore::steady::removes;
@@ -24,6 +25,8 @@ use std::time::Duration;
 /// The most operations that write, and the most that read.
 const WRITES_MAX: usize = 4;
 const READS_MAX: usize = 6;
+/// A shorter text may be in an answer by chance.
+const TEXT_MIN: usize = 3;
 /// The time between two looks at the jobs.
 const LOOK: Duration = Duration::from_millis(250);
 
@@ -280,6 +283,40 @@ impl<'a> Users<'a> {
             let reply = self.ask(user).await;
             self.count(condition, user, &reply, Duration::ZERO, user.error(&reply));
             self.await_jobs(condition, user, user.failure(&reply).is_none().into()).await;
+        }
+    }
+
+    /// The texts of recorded writes in the answer to `user`; `None` unless it is a read that works.
+    async fn texts_in(&self, user: &User<'_>) -> Option<BTreeSet<String>> {
+        user.is_read().then_some(())?;
+        let reply = self.ask(user).await;
+        user.failure(&reply).is_none().then_some(())?;
+        let response = reply.response.ok()?;
+        let writes = self.lab.operations.exchanges.iter().filter(|one| !requests::is_read(&one.request));
+        let sent = writes.flat_map(|one| vary::values(&one.request));
+        let texts = sent.filter(|(place, _)| matches!(place, Place::Body(_))).map(|(_, text)| text);
+        let is_shown =
+            |text: &String| text.len() >= TEXT_MIN && vary::is_text(text) && requests::shows(&response, text);
+        Some(texts.filter(is_shown).collect())
+    }
+
+    /// Those of each operation.
+    pub(super) async fn shown(&self) -> Vec<Option<BTreeSet<String>>> {
+        let mut all = Vec::new();
+        for user in &self.all {
+            all.push(self.texts_in(user).await);
+        }
+        all
+    }
+
+    /// Counts each read as failed that lacks something which it has [`shown`](Self::shown), also once a proxy has had some time.
+    pub(super) async fn still_shown(&self, condition: &str, shown: &[Option<BTreeSet<String>>]) {
+        for (user, before) in self.all.iter().zip(shown) {
+            let Some(before) = before else { continue };
+            let look = async || self.texts_in(user).await.filter(|now| now.is_superset(before)).ok_or(());
+            let failure = retry_until(RECOVERY, look).await.err();
+            let failure = failure.map(|()| "no longer shows what users have sent".to_owned());
+            self.update(condition, user, |row| row.add(Duration::ZERO, failure));
         }
     }
 
