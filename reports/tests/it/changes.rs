@@ -1,6 +1,7 @@
 //! `survive --from`, on an address book in a git repository. `.ci/changes` has the cases with real frameworks.
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
+mod conditions;
 mod platform;
 mod repositories;
 mod stages;

@@ -174,3 +174,18 @@ pub struct Growth {
     /// The number of requests.
     pub requests: usize,
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_failure_in_a_hundred_is_no_harm_yet_but_no_clean_record_either() {
+        let with = |failed| {
+            let mut row = Tolerance::default();
+            (0..100).for_each(|at| row.add(Duration::ZERO, (at < failed).then(|| "gets status 502".into())));
+            (row.is_served(), row.is_harmed())
+        };
+        assert_eq!([0, 1, 2].map(with), [(true, false), (false, false), (false, true)]);
+    }
+}

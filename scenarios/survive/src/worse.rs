@@ -320,6 +320,9 @@ impl Work<'_, '_> {
             if matches!(question.kind, Kind::AllLosePower | Kind::PowerLoss | Kind::Crash) {
                 harms.excuse_outage();
             }
+            if self.operations.outlast_users() && harms.excuse_slowness() {
+                self.tally.not_judged += 1;
+            }
             if harms.is_empty() {
                 continue;
             } else if self.is_decided() {

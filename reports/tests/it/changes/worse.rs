@@ -84,6 +84,15 @@ fn a_system_that_no_longer_recovers_fails_and_a_slow_answer_warns() {
     project.run(script, 1, &words);
 }
 
+#[test]
+fn an_answer_that_is_slow_anyway_is_no_failure_to_recover() {
+    needs_programs!();
+    let Some(project) = Project::new(WALLETS) else { return };
+    let script = r#"sed -i 's/^    found = /    __import__("time").sleep(8)\n&/' app.py
+        hogwash survive --from HEAD --jobs 1 --no-lines --only worse:crash:web"#;
+    project.run(script, 0, &["Warning: POST /wallets/{id}/deposits takes 8.1 s"]);
+}
+
 /// Lets two replicas roll, and makes each deposit under the lock of a file.
 const LOCKED: &str = r#"sed -i 's|^services:|  rollout: rolling\nvolumes: { data: {} }\n&|; s|, /data\]|, "data:/data"]|
       s|"8000:8000"\]|"8000"]\n    deploy: { replicas: 2 }|; s/ATOMIC: 1/ATOMIC: 0/' compose.yaml

@@ -175,6 +175,12 @@ impl Harms {
         self.0.retain(|place, _| !matches!(place, Place::Requests | Place::Operation(_)));
     }
 
+    /// Takes out what is read from outages, and returns whether there was any.
+    pub(super) fn excuse_slowness(&mut self) -> bool {
+        let excused = [Place::NoRecovery, Place::Requests].map(|place| self.0.remove(&place));
+        excused.iter().any(Option::is_some)
+    }
+
     fn add(&mut self, place: Place, severity: Severity) {
         self.0.entry(place).and_modify(|known| *known = severity.min(*known)).or_insert(severity);
     }
@@ -284,6 +290,38 @@ mod tests {
         let harms = |columns: &[&str]| Harms::of(&race(columns, Reason::LostWrite), &Operations::default());
         let is_less = |now: &[&str]| harms(now).is_less_than(&harms(&["uses", "cents"]));
         assert!(is_less(&["uses"]) && !is_less(&["uses", "cents"]) && !is_less(&["other"]));
+    }
+
+    #[test]
+    fn under_a_condition_only_what_the_old_version_has_served_counts() {
+        let mut study = judge::Study::default();
+        study.footprints.insert("GET /".into(), judge::Footprint::default());
+        let operations = Operations::of(&study, &study);
+        let answer = |(seconds, fails): (u64, bool)| {
+            let mut row = Tolerance { operation: "GET /".into(), ..Tolerance::default() };
+            row.add(std::time::Duration::from_secs(seconds), fails.then(|| "gets status 502".to_owned()));
+            Answer {
+                strain: Some(Strain { tolerances: vec![row], ..Strain::default() }),
+                ..Answer::default()
+            }
+        };
+        let [prompt, queued, late, refused, timed_out] =
+            [(0, false), (5, false), (9, false), (0, true), (30, true)];
+        for (before, now, is_worse) in [
+            (prompt, refused, true),
+            (queued, refused, true),
+            (prompt, late, true),
+            (prompt, timed_out, true),
+            (prompt, queued, false),
+            (queued, timed_out, false),
+            (late, refused, false),
+            (refused, refused, false),
+            (refused, late, false),
+        ] {
+            let mut harms = Harms::of(&answer(now), &operations);
+            harms.subtract(&answer(before), &operations);
+            assert_eq!(!harms.is_empty(), is_worse, "from {before:?} to {now:?}");
+        }
     }
 
     #[test]

@@ -62,6 +62,11 @@ impl Operations {
         (slowest > crate::SECOND_NS).then_some(SLOWER * slowest)
     }
 
+    /// Whether an answer of the new version takes so long without any fault that it counts as an outage.
+    pub(super) fn outlast_users(&self) -> bool {
+        self.new.values().any(|one| one.took_ns >= invariants::tolerances::UNANSWERED_NS)
+    }
+
     pub(super) fn calls(&self, role: &str) -> bool {
         self.new.values().any(|one| one.callees.contains(role))
     }
