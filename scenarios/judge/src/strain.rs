@@ -91,6 +91,8 @@ pub struct Tolerance {
     pub failed: usize,
     /// The number of those that wait until they time out, or until a user would give up.
     pub late: usize,
+    /// The longest delay of one call. An operation with fewer calls gets longer ones.
+    pub delay_ms: u64,
     /// The longest wait, beyond the usual time and the condition's own delay.
     pub waited_ms: u64,
     /// What happens to the first that fails, such as `gets status 502`.
@@ -125,6 +127,11 @@ impl Tolerance {
     /// Whether it does either.
     pub fn is_harmed(&self) -> bool {
         self.fails() || self.is_late()
+    }
+
+    /// Whether its calls were about as slow as those of `other`, or slower.
+    pub fn is_as_hard_as(&self, other: &Self) -> bool {
+        5 * self.delay_ms >= 4 * other.delay_ms
     }
 
     /// Whether all its requests are served.

@@ -29,7 +29,7 @@ const FAMILIES: [(&str, &str); 14] = [
     ("clocks", "clock-behind clock-ahead expired-certificate"),
     (
         "overload",
-        "burst crowd endurance pile leak capacity loaded-stall loaded-restart loaded-replica-loss little-cpu out-of-memory",
+        "burst crowd endurance sizes eviction pile leak capacity loaded-stall loaded-restart loaded-replica-loss little-cpu out-of-memory",
     ),
     (
         "startup",

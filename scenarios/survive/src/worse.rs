@@ -30,6 +30,7 @@ use import::change::Comparison;
 use judge::Study;
 use operations::Operations;
 use sim::plan::Plan;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::PoisonError;
 
@@ -56,6 +57,8 @@ pub struct Order<'a> {
     pub sources: &'a Sources<'a>,
     /// The folder in which to look for the lines of findings, unless they aren't wanted.
     pub project: Option<&'a Path>,
+    /// Whether a baseline may excuse a failure, so that the first one decides nothing.
+    pub has_baseline: bool,
     /// A folder for edited copies of files.
     pub scratch: &'a Path,
     /// Asks the new version.
@@ -119,6 +122,8 @@ struct Work<'a, 'b> {
     operations: Operations,
     touch: Touch,
     tally: Tally,
+    /// The IDs of the questions that aren't wholly judged.
+    unjudged: BTreeSet<String>,
     found: Vec<Regression>,
     /// The setting behind the first failure, in words, and the new version without it unless that is the old one.
     culprit: Option<(String, Option<System<'a>>)>,
@@ -145,6 +150,7 @@ impl System<'_> {
             operations,
             touch,
             tally: Tally::default(),
+            unjudged: BTreeSet::new(),
             found: Vec::new(),
             culprit: None,
         };
@@ -168,7 +174,7 @@ impl Work<'_, '_> {
 
     /// Whether further proofs aren't worth their starts.
     fn is_decided(&self) -> bool {
-        self.has_failure() && !self.order.comparison.change.is_thorough
+        self.has_failure() && !self.order.comparison.change.is_thorough && !self.order.has_baseline
     }
 
     /// Asks the new version as many of `touched` as the `budget` allows. Each answer comes with its question.
@@ -185,8 +191,8 @@ impl Work<'_, '_> {
         let answers =
             if chosen.is_empty() { Vec::new() } else { (self.order.ask)(&self.new.system, &chosen, start)? };
         self.tally.left += all - answers.len();
-        self.tally.not_judged +=
-            answers.iter().filter(|one| !is_tested(one) || !one.unseen.is_empty()).count();
+        let unjudged = answers.iter().filter(|one| !is_tested(one) || !one.unseen.is_empty());
+        self.unjudged.extend(unjudged.map(|answer| answer.id.clone()));
         self.tally.asked.extend(answers.iter().map(|answer| answer.id.clone()));
         let with_question =
             |answer: Answer| Some((chosen.iter().find(|one| answer.is_to(one))?.clone(), answer));
@@ -220,7 +226,7 @@ impl Work<'_, '_> {
                 continue;
             }
             if one.may_be_chance() && self.is_decided() {
-                self.tally.not_judged += 1;
+                self.unjudged.insert(one.answer.id);
             } else {
                 self.add(self.against_old(one)?, start)?;
             }
@@ -321,12 +327,12 @@ impl Work<'_, '_> {
                 harms.excuse_outage();
             }
             if self.operations.outlast_users() && harms.excuse_slowness() {
-                self.tally.not_judged += 1;
+                self.unjudged.insert(answer.id.clone());
             }
             if harms.is_empty() {
                 continue;
             } else if self.is_decided() {
-                self.tally.not_judged += 1;
+                self.unjudged.insert(answer.id);
                 continue;
             } else if old_start.is_none() {
                 old_start = Some(self.old.system.start(&|_| {})?.ok());
@@ -398,7 +404,9 @@ impl Work<'_, '_> {
         tracing::info!(id = one.question.id, proof = ?one.proof, is_new = !one.harms.is_empty(), "harm is compared");
         self.tally.removed += usize::from(one.has_less_harm(&self.operations));
         if !one.is_finding() {
-            self.tally.not_judged += usize::from(one.proof == Proof::Unasked && !one.harms.is_empty());
+            if one.proof == Proof::Unasked && !one.harms.is_empty() {
+                self.unjudged.insert(one.answer.id.clone());
+            }
             self.tally.known += usize::from(one.answer.has_failed() && one.harms.is_empty());
         } else if one.is_accepted(&judge::accepted_by(&self.new.system.plan)) {
             self.tally.accepted += 1;
@@ -429,9 +437,13 @@ impl Work<'_, '_> {
             self.tell("taking a part of the change back …");
             Ok(is_cured(&system.with_plan(plan)))
         };
-        let culprit =
-            self.touch.parts.blame([self.order.plans[0], &system.plan], self.order.scratch, cures)?;
-        self.culprit = culprit.map(|(words, without)| (words, without.map(|plan| system.with_plan(plan))));
+        let (parts, plans) = (&self.touch.parts, [self.order.plans[0], &system.plan]);
+        self.culprit = match parts.only(plans) {
+            Some(words) => Some((words, None)),
+            None => parts
+                .blame(plans, self.order.scratch, cures)?
+                .map(|(words, without)| (words, Some(system.with_plan(without)))),
+        };
         Ok(self.culprit.as_ref().map(|(words, _)| words.clone()))
     }
 
@@ -448,6 +460,7 @@ impl Work<'_, '_> {
             answer.id = format!("{WORD}:{}", answer.id);
             answer.since = Some(invariants::release::Release::V0_9);
         }
+        self.tally.not_judged = self.unjudged.len();
         self.tally.note(&answers);
         (self.tally, answers)
     }

@@ -73,6 +73,27 @@ fn a_stage_that_fails_names_the_setting_behind_it() {
 }
 
 #[test]
+fn a_wrong_secret_is_named_and_not_its_harmless_neighbour() {
+    needs_programs!();
+    let keyed = r#"echo '    env_file: web.env' >>compose.yaml; echo TOKEN=old-horse-7391 >web.env
+        sed -i 's/if size > BYTES/if "old" not in os.environ["TOKEN"] or size > BYTES/' app.py"#;
+    let Some(project) = Project::new(&format!("{LIMITED}\n{keyed}")) else { return };
+    let script = "sed -i s/old/new/ web.env; sed -i s/red/green/ compose.yaml
+        hogwash survive --from HEAD --jobs 1 --only change:rollout";
+    project.run(script, 1, &["TOKEN of web differs; with that taken back"]);
+    project.run("grep -r horse ../store", 1, &[]);
+}
+
+#[test]
+fn a_server_may_begin_to_refuse_fields_that_it_does_not_know() {
+    needs_programs!();
+    let Some(project) = Project::new(LIMITED) else { return };
+    let script = r#"sed -i 's/^        with connect() as db:$/        if "?" in self.path:\n            return self.answer(400, {})\n&/' app.py
+        hogwash survive --from HEAD --jobs 1 --no-lines --only worse:sizes"#;
+    project.run(script, 0, &["not in 1 question"]);
+}
+
+#[test]
 fn a_shorter_grace_period_fails_a_slow_request() {
     needs_programs!();
     if ["postgres", "redis"].into_iter().any(crate::survive::is_missing) {

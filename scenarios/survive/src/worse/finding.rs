@@ -70,7 +70,13 @@ impl Regression {
 
     pub(super) fn subtract(&mut self, old: Answer, operations: &Operations) {
         self.harms.subtract(&old, operations);
-        let was_hidden = self.before.is_some() && self.proof == Proof::Unasked;
+        let mut tried = self.harms.clone();
+        tried.0.retain(|place, _| place.was_tried([&old, &self.answer], operations));
+        let is_untried = tried.is_empty() && !self.harms.is_empty();
+        if !is_untried {
+            self.harms = tried;
+        }
+        let was_hidden = is_untried || self.before.is_some() && self.proof == Proof::Unasked;
         self.proof =
             if was_hidden || self.harms.were_hidden(&old) { Proof::Unasked } else { Proof::OldLacksIt };
         self.before.get_or_insert(old);

@@ -44,6 +44,12 @@ impl Place {
         let mut rows = answer.strain.iter().flat_map(|strain| &strain.tolerances);
         rows.find(|row| row.condition == *condition && operations.old_name(&row.operation) == Some(name))
     }
+
+    /// Whether the `old` version got a condition at least as hard as the `new` one's, if this is of a condition.
+    pub(super) fn was_tried(&self, [old, new]: [&Answer; 2], operations: &Operations) -> bool {
+        self.tolerance(new, operations)
+            .is_none_or(|new| self.tolerance(old, operations).is_some_and(|old| old.is_as_hard_as(new)))
+    }
 }
 
 /// Each with the severity that it has if a change brings it in.
@@ -205,8 +211,8 @@ impl Harms {
             (_, Some(before)) => severity.fails() && !before.fails(),
             (Place::Reads, None) => !has_wrong_data,
             (Place::Operation(name), None) => has_worked(name),
-            (Place::Fails(..), None) => place.tolerance(old, operations).is_some_and(Tolerance::is_served),
-            (Place::Waits(..), None) => place.tolerance(old, operations).is_some_and(Tolerance::is_prompt),
+            (Place::Fails(..), None) => place.tolerance(old, operations).is_none_or(Tolerance::is_served),
+            (Place::Waits(..), None) => place.tolerance(old, operations).is_none_or(Tolerance::is_prompt),
             (Place::Data(Part::Table(table), column), None) if has_moved => {
                 operations.had(table, column.as_deref())
             }
@@ -322,6 +328,22 @@ mod tests {
             harms.subtract(&answer(before), &operations);
             assert_eq!(!harms.is_empty(), is_worse, "from {before:?} to {now:?}");
         }
+    }
+
+    #[test]
+    fn a_milder_or_missing_condition_proves_nothing_of_the_old_version() {
+        let mut study = judge::Study::default();
+        study.footprints.insert("GET /".into(), judge::Footprint::default());
+        let answer = |delay_ms: Option<u64>| {
+            let row = |delay_ms| Tolerance { operation: "GET /".into(), delay_ms, ..Tolerance::default() };
+            let tolerances = Vec::from_iter(delay_ms.map(row));
+            Answer { strain: Some(Strain { tolerances, ..Strain::default() }), ..Answer::default() }
+        };
+        let was_tried = |old| {
+            Place::Fails(String::new(), "GET /".into())
+                .was_tried([&answer(old), &answer(Some(2000))], &Operations::of(&study, &study))
+        };
+        assert_eq!([Some(2000), Some(4000), Some(1000), None].map(was_tried), [true, true, false, false]);
     }
 
     #[test]

@@ -101,18 +101,21 @@ impl Parts {
         self.all[..count].iter().map(|one| one.words(plans)).collect()
     }
 
+    /// The only one, in words. The new version without it is the old one.
+    pub(super) fn only(&self, plans: [&Plan; 2]) -> Option<String> {
+        (self.is_whole && self.all.len() == 1).then(|| self.all[0].words(plans))
+    }
+
     /// The one without which a harm is gone, in words, with the new version that lacks it. `cures` gets such versions, whose
-    /// edited files are in the folder `scratch`. If nothing else differs, the old version has shown that, and there is none.
+    /// edited files are in the folder `scratch`.
     pub fn blame(
         &self,
         plans: [&Plan; 2],
         scratch: &Path,
         cures: impl Fn(Plan) -> Result<bool>,
-    ) -> Result<Option<(String, Option<Plan>)>> {
-        match &self.all[..] {
-            [] => return Ok(None),
-            [only] if self.is_whole => return Ok(Some((only.words(plans), None))),
-            _ => {}
+    ) -> Result<Option<(String, Plan)>> {
+        if self.all.is_empty() {
+            return Ok(None);
         }
         let without = |taken: &[Changed]| {
             let mut plan = taken_back(plans[1].clone(), taken, scratch)?;
@@ -121,7 +124,7 @@ impl Parts {
         };
         let Some(one) = bisect(&self.all, |taken| cures(without(taken)?))? else { return Ok(None) };
         let words = format!("{}; with that taken back, the harm is gone", one.words(plans));
-        Ok(Some((words, Some(without(std::slice::from_ref(one))?))))
+        Ok(Some((words, without(std::slice::from_ref(one))?)))
     }
 }
 

@@ -35,11 +35,15 @@ pub(super) fn add(
                 .rehearsal()
                 .passes(&id, &partial.change))
     };
-    let plans = origin.plans.each_ref();
+    let old = import::change::with_own_secrets(origin.plans[0].clone(), &origin.plans[1]);
+    let plans = [&old, &origin.plans[1]];
     let parts = Parts::of(plans, comparison);
     let words = match parts.blame(plans, scratch.path(), cures)? {
         Some((words, _)) => vec![words],
-        None => Some(parts.words(plans)).filter(|all| all.len() <= SHOWN_MAX).unwrap_or_default(),
+        None => {
+            let all = Some(parts.words(plans)).filter(|all| all.len() <= SHOWN_MAX).unwrap_or_default();
+            all.iter().map(|words| format!("{words}; not shown to be the cause")).collect()
+        }
     };
     for broken in answers.iter_mut().flat_map(|answer| &mut answer.broken).filter(|one| one.cause == cause) {
         broken.blame(&words);

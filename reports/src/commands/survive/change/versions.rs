@@ -40,6 +40,7 @@ impl Origin {
         let old = Description::new(self.plans[0].clone(), old);
         let mut partial = compare(old, &Description::new(plan, new), &self.skipped)?;
         partial.change.has_dump = whole.change.has_dump;
+        partial.change.is_thorough = whole.change.is_thorough;
         partial.change.asks_worse = whole.change.asks_worse;
         Ok(partial)
     }

@@ -124,6 +124,7 @@ fn ask(
     };
     let old = import::change::with_own_secrets(plans[0].clone(), plans[1]);
     let order = Order {
+        has_baseline: arguments.baseline.is_some() || arguments.adopt.is_some(),
         scratch: scratch.path(),
         plans: [&old, plans[1]],
         comparison,

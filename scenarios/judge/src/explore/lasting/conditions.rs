@@ -104,18 +104,19 @@ impl Lab {
         self.is_harmed.set(true);
         let users = Users::learn(self).await?;
         let mut report = Report::new("the recording", Lasting::Repeats, &self.terms.accepted);
+        let mut judged = Ok(());
         match condition {
+            _ if users.all.is_empty() => judged = Err("no recorded request can be repeated".to_owned()),
             Condition::Crowd => users.in_crowds(&crowds::GROWING).await,
             Condition::Endurance => users.in_crowds(&crowds::LASTING).await,
             Condition::Idle => users.after_pauses().await,
             Condition::Sizes => users.with_large_requests().await,
             Condition::NewAddress => users.with_new_addresses().await,
-            Condition::SlowStop(role) => users.during_stops(role).await,
-            Condition::Eviction(store) => {
-                if let Err(why) = users.short_of_memory(store).await {
-                    report.not_judged(why);
-                }
-            }
+            Condition::SlowStop(role) => judged = users.during_stops(role).await,
+            Condition::Eviction(store) => judged = users.short_of_memory(store).await,
+        }
+        if let Err(why) = judged {
+            report.not_judged(why);
         }
         let tolerances = users.into_rows();
         report

@@ -12,6 +12,8 @@ use std::time::Duration;
 
 /// The time between the first requests of two users. All at once would overflow a small listen queue.
 const APART: Duration = Duration::from_micros(500);
+/// The time between two crowds.
+const BETWEEN: Duration = Duration::from_secs(3);
 /// An operation that takes longer alone would fill the workers of any system.
 const TOOK_MAX: Duration = Duration::from_secs(3);
 
@@ -29,7 +31,7 @@ const fn crowd(words: &'static str, users: u32, rounds: u32, delay_ms: u64) -> C
     Crowd { words, users, rounds, delay: Duration::from_millis(delay_ms) }
 }
 
-/// A round of each large one is the same work: 16 s for a single worker. The second outlasts three probes of Kubernetes.
+/// A single worker needs 16 s for one round of each large crowd. The 8 users stay for three probes of Kubernetes.
 pub(super) const GROWING: [Crowd; 4] = [
     crowd("its callees take 2 s", 1, 10, 2000),
     crowd("8 users keep coming while callees take 2 s", 8, 20, 2000),
@@ -69,7 +71,7 @@ impl Users<'_> {
             };
             self.lab.application.wire.borrow_mut().clear();
             self.in_crowd(crowd, &users).await;
-            sleep(TOOK_MAX).await;
+            sleep(BETWEEN).await;
         }
     }
 
@@ -80,6 +82,11 @@ impl Users<'_> {
             let counts = Vec::from_iter(counts.filter(|count| *count > 0));
             (callee, crowd.delay.mul_f64(counts.len() as f64 / counts.iter().sum::<usize>() as f64))
         }));
+        for user in users {
+            let longest = calls(user).map(|callee| delays[callee]).max().unwrap_or_default();
+            let delay_ms = u64::try_from(longest.as_millis()).unwrap_or(u64::MAX);
+            self.update(crowd.words, user, |row| row.delay_ms = delay_ms);
+        }
         let visit = async |number: u32| {
             sleep(APART * number).await;
             for round in 0..crowd.rounds {

@@ -97,7 +97,7 @@ impl Users<'_> {
         for user in &self.all {
             let mut count = 0;
             for _ in 0..if user.recorded.has_job() { BACKLOG } else { 0 } {
-                count += usize::from(user.failure(&self.ask(user).await).is_none());
+                count += usize::from(user.is_accepted(&self.ask(user).await));
             }
             self.update(&condition, user, |row| row.sent += count);
             accepted.push(count);

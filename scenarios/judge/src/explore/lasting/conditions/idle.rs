@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-const CLOSES: &str = "a server closes an idle connection just as a request comes";
 const PAUSED: &str = "no request has come for 11 min";
 /// Beyond the usual timeouts of idle connections.
 const PAUSE: Duration = Duration::from_secs(11 * 60);
@@ -24,9 +23,15 @@ const FORGIVEN: Duration = Duration::from_secs(15);
 /// The roles of a caller and its callee.
 type Link = (String, String);
 
+fn closes((caller, callee): &Link) -> String {
+    format!("{callee} closes an idle connection of {caller} just as a request comes")
+}
+
 impl Users<'_> {
     pub(super) async fn after_pauses(&self) {
         let mut kept = self.kept_connections().await;
+        let mut links = BTreeSet::from_iter(kept.values().cloned());
+        links.extend(self.lab.application.wire.borrow().pairs.iter().cloned());
         let begun = now();
         let closed = Rc::new(RefCell::new(BTreeMap::new()));
         let noted = closed.clone();
@@ -39,8 +44,12 @@ impl Users<'_> {
         }));
         sleep(PAUSE).await;
         self.one_by_one(PAUSED).await;
-        self.all.iter().for_each(|user| self.update(CLOSES, user, |_| ()));
-        for (link, idle) in closed.take() {
+        let closed = closed.take();
+        // No request can meet a close that never comes.
+        for link in links.iter().filter(|link| !closed.contains_key(*link)) {
+            self.all.iter().for_each(|user| self.update(&closes(link), user, |_| ()));
+        }
+        for (link, idle) in closed {
             let is_over_link =
                 |user: &&User<'_>| user.path.iter().any(|step| (&step.from, &step.to) == (&link.0, &link.1));
             // What a proxy passes on is no step.
@@ -93,6 +102,6 @@ impl Users<'_> {
         };
         let reply = first(self.ask(user), holding).await;
         release();
-        self.count(CLOSES, user, &reply, longest, user.error(&reply));
+        self.count(&closes(link), user, &reply, longest, user.error(&reply));
     }
 }

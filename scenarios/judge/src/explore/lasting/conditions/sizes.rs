@@ -1,6 +1,6 @@
 //! Requests that mean the same as the recorded ones, but are larger. Each size lies between two usual limits.
 
-use super::users::{User, Users};
+use super::users::{Reply, User, Users};
 use crate::requests::{multipart, vary};
 use decode::HttpRequest;
 use std::time::Duration;
@@ -92,14 +92,28 @@ impl Users<'_> {
         }
     }
 
-    /// Returns whether `user` has that `part`.
+    /// Counts a request of `user` with more `bytes` in `part`. Returns whether it has such a part that may grow.
     async fn send_padded(&self, condition: &str, user: &User<'_>, part: Part, bytes: usize) -> bool {
         let Some(request) = padded(&user.unique, self.request(user), part, bytes) else { return false };
-        self.lab.application.wire.borrow_mut().clear();
-        let reply = self.send(&request).await;
-        self.count(condition, user, &reply, Duration::ZERO, user.failure(&reply));
-        self.jobs(user).settle().await;
+        let reply = self.send_alone(user, &request).await;
+        // An application may rightly limit a text, or refuse a field that it doesn't know.
+        let failure = if part == Part::Text { user.error(&reply) } else { user.failure(&reply) };
+        if failure.is_some()
+            && user.error(&reply).is_none()
+            && let Some(small) = padded(&user.unique, self.request(user), part, 1)
+            && !user.is_accepted(&self.send_alone(user, &small).await)
+        {
+            return false;
+        }
+        self.count(condition, user, &reply, Duration::ZERO, failure);
         true
+    }
+
+    async fn send_alone(&self, user: &User<'_>, request: &HttpRequest) -> Reply {
+        self.lab.application.wire.borrow_mut().clear();
+        let reply = self.send(request).await;
+        self.jobs(user).settle().await;
+        reply
     }
 }
 

@@ -34,14 +34,20 @@ pub(super) fn roles(lab: &Lab) -> BTreeSet<String> {
 }
 
 impl Users<'_> {
-    pub(super) async fn during_stops(&self, role: &str) {
+    /// An error says why that can't be judged.
+    pub(super) async fn during_stops(&self, role: &str) -> Result<(), String> {
         let is_worker = self.lab.application.wire.borrow().is_worker(role);
         if !is_worker {
             self.in_turn(role).await;
         }
-        let users = self.all.iter().rev().filter(|user| user.path.iter().any(|step| step.from == role));
         let length = |user: &User<'_>| if is_worker { user.recorded.longest_pause } else { user.took };
-        let Some(user) = users.max_by_key(|user| (length(user).as_secs(), !user.is_read())) else { return };
+        let can_be_slow = |user: &&User<'_>| {
+            let mut own = user.path.iter().filter(|step| step.from == role);
+            own.any(|step| step.kind != Kind::Disk || length(user).as_secs() > 0)
+        };
+        let users = self.all.iter().rev().filter(can_be_slow);
+        let user = users.max_by_key(|user| (length(user).as_secs(), !user.is_read()));
+        let user = user.ok_or(format!("{role} makes no call that could be slowed down"))?;
         for seconds in if is_worker { OF_JOBS } else { OF_REQUESTS } {
             let delay = Duration::from_secs(seconds);
             // A timeout that ends such a call anyway isn't the fault of the stop.
@@ -49,7 +55,7 @@ impl Users<'_> {
             let is_borne = self.slowly(&control, user, role, delay, async {}).await;
             self.forget(&control);
             if !is_borne {
-                return;
+                break;
             }
             let nodes = self.watch.replicas(role);
             let stop = async {
@@ -62,9 +68,10 @@ impl Users<'_> {
             };
             let condition = format!("{role} is stopped during a call that takes {seconds} s");
             if !self.slowly(&condition, user, role, delay, stop).await {
-                return;
+                break;
             }
         }
+        Ok(())
     }
 
     /// A program may write what it has in memory when it is stopped, or hand that over to another replica.
@@ -108,10 +115,8 @@ impl Users<'_> {
         };
         let work = async {
             let (reply, ()) = join(self.ask(user), meanwhile).await;
-            let failure = user.failure(&reply);
-            let is_served = failure.is_none();
-            self.count(condition, user, &reply, delay, failure);
-            let is_done = is_served && self.await_jobs(condition, user, 1).await;
+            self.count(condition, user, &reply, delay, user.failure(&reply));
+            let is_done = user.is_accepted(&reply) && self.await_jobs(condition, user, 1).await;
             // A job's last call is in the log while it still waits.
             sleep(delay).await;
             is_done

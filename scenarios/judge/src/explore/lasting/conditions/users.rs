@@ -53,14 +53,16 @@ impl User<'_> {
             .rfind(|step| step.is_background && step.kind != Kind::Take && step.is_write && is_recorded(step))
     }
 
+    /// Whether `reply` is of the recorded kind.
+    pub(super) fn is_accepted(&self, reply: &Reply) -> bool {
+        reply.response.as_ref().is_ok_and(|own| own.status / 100 == self.recorded.response.status / 100)
+    }
+
     /// How `reply` differs from its usual answer. A limit for each login rightly refuses many requests with the same.
     pub(super) fn failure(&self, reply: &Reply) -> Option<String> {
-        let is_usual = |status: u16| {
-            status / 100 == self.recorded.response.status / 100
-                || status == 429 && !vary::credentials(&self.recorded.request).is_empty()
-        };
+        let has_login = || !vary::credentials(&self.recorded.request).is_empty();
         match &reply.response {
-            Ok(response) if is_usual(response.status) => None,
+            Ok(response) if self.is_accepted(reply) || response.status == 429 && has_login() => None,
             Ok(response) => Some(requests::answer(Some(response)).words()),
             Err(why) => Some(format!("no answer ({why})")),
         }
@@ -123,7 +125,7 @@ fn candidates(lab: &Lab) -> Vec<usize> {
 }
 
 impl<'a> Users<'a> {
-    /// Leaves the stores in the state in which they work.
+    /// Leaves the stores in the state in which they work. There may be none.
     pub(super) async fn learn(lab: &'a Lab) -> Result<Self, Skip> {
         let watch = Watch::new(&lab.application, 0);
         let mut own = Self { lab, all: Vec::new(), watch, turn: Cell::new(1), rows: RefCell::default() };
@@ -141,8 +143,9 @@ impl<'a> Users<'a> {
                 break;
             }
         }
-        let best = best.ok_or(Skip::NotApplicable("no recorded request can be repeated".to_owned()))?;
-        lab.application.restore(&best).await.map_err(Skip::NeedsFreshRun)?;
+        if let Some(best) = best {
+            lab.application.restore(&best).await.map_err(Skip::NeedsFreshRun)?;
+        }
         Ok(own)
     }
 
@@ -177,10 +180,7 @@ impl<'a> Users<'a> {
                 let reply = self.ask(&user).await;
                 let answered = lab.application.logged();
                 jobs.settle().await;
-                if !reply
-                    .response
-                    .is_ok_and(|response| response.status / 100 == recorded.response.status / 100)
-                {
+                if !user.is_accepted(&reply) {
                     continue 'choices;
                 }
                 user.took = reply.took;
@@ -282,7 +282,7 @@ impl<'a> Users<'a> {
             self.lab.application.wire.borrow_mut().clear();
             let reply = self.ask(user).await;
             self.count(condition, user, &reply, Duration::ZERO, user.error(&reply));
-            self.await_jobs(condition, user, user.failure(&reply).is_none().into()).await;
+            self.await_jobs(condition, user, user.is_accepted(&reply).into()).await;
         }
     }
 
@@ -290,7 +290,7 @@ impl<'a> Users<'a> {
     async fn texts_in(&self, user: &User<'_>) -> Option<BTreeSet<String>> {
         user.is_read().then_some(())?;
         let reply = self.ask(user).await;
-        user.failure(&reply).is_none().then_some(())?;
+        user.is_accepted(&reply).then_some(())?;
         let response = reply.response.ok()?;
         let writes = self.lab.operations.exchanges.iter().filter(|one| !requests::is_read(&one.request));
         let sent = writes.flat_map(|one| vary::values(&one.request));
