@@ -164,6 +164,11 @@ fn flags(command: &str) -> Vec<&str> {
     cuts.windows(2).map(|pair| &command[pair[0]..pair[1]]).collect()
 }
 
+fn is_same_flag(old: &str, new: &str) -> bool {
+    let [old, new] = [old, new].map(|flag| flag.strip_prefix(" -")?.split([' ', '=']).next());
+    old.is_some_and(|name| !name.is_empty()) && old == new
+}
+
 fn lines(text: &str) -> Vec<&str> {
     text.split_inclusive('\n').collect()
 }
@@ -192,9 +197,17 @@ impl Changes<'_> {
     }
 
     fn of_pieces(&mut self, [old, new]: [Vec<&str>; 2], name: impl Fn(Range<usize>) -> Name) {
-        for [before, now] in hunks([&old, &new]) {
-            let values = [&old[before], &new[now.clone()]].map(|own| (!own.is_empty()).then(|| own.concat()));
-            self.add(name(now), values);
+        for [mut before, mut now] in hunks([&old, &new]) {
+            let mut add = |before: Range<usize>, now: Range<usize>| {
+                let both = [&old[before], &new[now.clone()]];
+                self.add(name(now), both.map(|own| (!own.is_empty()).then(|| own.concat())));
+            };
+            // A flag with a new value is a setting of its own, whatever has changed next to it.
+            while !before.is_empty() && !now.is_empty() && is_same_flag(old[before.start], new[now.start]) {
+                add(before.start..before.start + 1, now.start..now.start + 1);
+                (before.start, now.start) = (before.start + 1, now.start + 1);
+            }
+            add(before, now);
         }
     }
 
@@ -427,7 +440,7 @@ mod tests {
     fn variables_flags_and_lines_are_named_and_taken_back_one_by_one() {
         let [old, new] = [
             r#"run = 'a -w 4 -t 9', env = { POOL = 5, PASSWORD = 'first' }, texts = { '/c' = "x 1\ny 2\n" }"#,
-            r#"run = 'a -w 1 -t 8', env = { POOL = 50, PASSWORD = 'second' }, texts = { '/c' = "y 2\nz 3\n" }"#,
+            r#"run = 'a -w 1 -t 8 -q', env = { POOL = 50, PASSWORD = 'second' }, texts = { '/c' = "y 2\nz 3\n" }"#,
         ]
         .map(|keys| crate::plan_of(&format!("nodes.web = {{ {keys} }}")));
         let roles = ["web".to_owned()].into();
@@ -437,6 +450,7 @@ mod tests {
             "POOL of web was `5`, and is `50`",
             "the command of web had `-w 4`, and has `-w 1`",
             "the command of web had `-t 9`, and has `-t 8`",
+            "the command of web now has `-q`",
             "/c:1 of web no longer has `x 1`",
             "/c:2 of web now has `z 3`",
         ];

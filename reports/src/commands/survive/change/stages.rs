@@ -39,8 +39,9 @@ pub(super) fn ask_quietly(
     system: &System<'_>,
     Comparison { plan, change, .. }: &Comparison,
 ) -> Result<Staged> {
-    let system = rehearsing(program, system, plan, change);
+    let mut system = rehearsing(program, system, plan, change);
     let mut staged = Staged::new(change, system.upgrade(&|_| {})?);
+    avoid(&mut system.plan, unsafe_stages(&staged.answers));
     let (answers, error) =
         system.ask(&staged.questions(Shard::default()), Vec::new(), &Start::default(), &|_| {});
     staged.add(answers);
