@@ -86,10 +86,7 @@ pub(super) fn rehearse(
     let journals =
         worse::add(program, arguments, &opened, (&origin.plans, &comparison), &sources, &mut whole);
     let mut answers = rehearsal.answers(change, &sources);
-    // Changed code has its stack and its statements to show for it, and many more parts to take back.
-    let has_code =
-        whole.reach.as_ref().is_some_and(|reach| reach.lines > 0) || change.added_migrations.is_some();
-    if change.asks_worse && !has_code && !arguments.no_lines && !system.is_late() && !system.is_stopped() {
+    if blame::is_due(arguments, system, &whole) {
         let latest = system.store.find("latest");
         let blamed = blame::add(program, &opened, (&origin, &comparison), &mut answers);
         notes.extend(blamed.err().map(|error| format!("no setting is blamed: {error}")));

@@ -1,16 +1,26 @@
 //! Names the setting for which a stage fails, by rehearsing that stage without it.
 
 use super::versions::Origin;
-use super::{Opened, say, stages};
+use super::{Opened, SurviveArgs, say, stages};
 use crate::program::Program;
 use anyhow::Result;
 use import::change::Comparison;
 use sim::plan::Plan;
 use survive::answer::Answer;
+use survive::rollout::Whole;
+use survive::system::System;
 use survive::worse::Parts;
 
 /// The most changed settings that are listed if none is the cause alone.
 const SHOWN_MAX: usize = 3;
+
+/// Changed code has its stack and its statements to show for it, and many more parts to take back.
+pub(super) fn is_due(arguments: &SurviveArgs, system: &System<'_>, whole: &Whole) -> bool {
+    let change = &whole.staged.change;
+    let has_code =
+        whole.reach.as_ref().is_some_and(|reach| reach.lines > 0) || change.added_migrations.is_some();
+    change.asks_worse && !has_code && !arguments.no_lines && !system.is_late() && !system.is_stopped()
+}
 
 /// Adds that setting to the first of the stages' `answers` that fails, and to those with its cause.
 pub(super) fn add(
