@@ -283,8 +283,8 @@ impl Work<'_, '_> {
             one.excuse_new_calls(&self.operations);
         } else if let Some(same) = same.filter(|_| one.fails() && one.may_be_chance()) {
             self.on_seeds(1, &mut one, same, [&start, &Start::of(&self.new.study)])?;
-        } else if one.fails() && one.answer.run.is_none() && !one.answer.has_failed() {
-            // Only a failure is confirmed in a stored run of its own, and this one needed the old version to be one.
+        } else if one.fails() && one.answer.run.is_none() {
+            // A survey confirms no mild harm in a fresh run, as the old version's is. A worse one may hide it there.
             match ask_one(&self.new.system, &one.question, &Start::of(&self.new.study))? {
                 Some(again) => one.repeat(again, &self.operations),
                 None => one.proof = Proof::Unasked,
