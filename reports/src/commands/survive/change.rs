@@ -87,10 +87,8 @@ pub(super) fn rehearse(
         worse::add(program, arguments, &opened, (&origin.plans, &comparison), &sources, &mut whole);
     let mut answers = rehearsal.answers(change, &sources);
     if blame::is_due(arguments, system, &whole) {
-        let latest = system.store.find("latest");
         let blamed = blame::add(program, &opened, (&origin, &comparison), &mut answers);
         notes.extend(blamed.err().map(|error| format!("no setting is blamed: {error}")));
-        latest.iter().for_each(|run| drop(run.make_latest()));
     }
     answers.extend(whole.further.clone());
     let rollout = Rollout::of(&whole);

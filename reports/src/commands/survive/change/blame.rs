@@ -48,7 +48,10 @@ pub(super) fn add(
     let old = import::change::with_own_secrets(origin.plans[0].clone(), &origin.plans[1]);
     let plans = [&old, &origin.plans[1]];
     let parts = Parts::of(plans, comparison);
-    let words = match parts.blame(plans, scratch.path(), cures)? {
+    let latest = opened.system.store.find("latest");
+    let blamed = parts.blame(plans, scratch.path(), cures);
+    latest.iter().for_each(|run| drop(run.make_latest()));
+    let words = match blamed? {
         Some((words, _)) => vec![words],
         None => {
             let all = Some(parts.words(plans)).filter(|all| all.len() <= SHOWN_MAX).unwrap_or_default();
