@@ -457,7 +457,10 @@ mod tests {
         let new = ["tags", "other"].map(|table| entry(table, Change::Removed("0".to_owned()), ""));
         for (row, is_named) in [("title=Tea", true), ("token=abc", false)] {
             let tables = stores::tests::table("other", &[row]);
-            assert_eq!(further_deletion([&new[..1], &new], &tables, &sent).is_some(), is_named, "{row}");
+            let renamed = stores::tests::table("renamed", &[row]);
+            let found = |old_tables| further_deletion([&new[..1], &new], [old_tables, &tables], &sent);
+            assert_eq!(found(&tables).is_some(), is_named, "{row}");
+            assert_eq!(found(&renamed), None, "{row}");
         }
     }
 
