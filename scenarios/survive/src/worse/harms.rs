@@ -6,6 +6,7 @@ use crate::cause::Cause;
 use invariants::effects::Damage;
 use invariants::outcomes::{Difference, Mismatch, Part, Reason, Severity};
 use judge::strain::Tolerance;
+use sim::history::FailureKind;
 use std::collections::BTreeMap;
 
 /// An operation is down if one of so many requests fails. Fewer may just have been under way at the fault.
@@ -148,8 +149,10 @@ impl Harms {
                 (!answer.is_back_in_time).then_some((Place::NoRecovery, Reason::OthersFail.severity())),
             );
         }
-        all.0
-            .extend((!answer.failed.is_empty()).then_some((Place::Requests, Reason::Unexplained.severity())));
+        // Whether a rate limit refuses the odd request depends on the pace of each version's load.
+        let limited = FailureKind::Status(429).label();
+        let has_failure = answer.failed.keys().any(|kind| *kind != limited);
+        all.0.extend(has_failure.then_some((Place::Requests, Reason::Unexplained.severity())));
         let under_load =
             answer.operations.iter().filter(|(_, served)| served.is_down()).map(|(name, _)| name);
         let in_piles = answer.strain.iter().flat_map(|strain| &strain.dependencies).flat_map(|row| {
@@ -344,6 +347,15 @@ mod tests {
                 .was_tried([&answer(old), &answer(Some(2000))], &Operations::of(&study, &study))
         };
         assert_eq!([Some(2000), Some(4000), Some(1000), None].map(was_tried), [true, true, false, false]);
+    }
+
+    #[test]
+    fn the_odd_refusal_of_a_rate_limit_is_no_harm() {
+        let is_harm = |kind: &str| {
+            let answer = Answer { failed: [(kind.to_owned(), 3)].into(), ..Answer::default() };
+            !Harms::of(&answer, &Operations::default()).is_empty()
+        };
+        assert_eq!(["status 429", "status 502", "timeout"].map(is_harm), [false, true, true]);
     }
 
     #[test]

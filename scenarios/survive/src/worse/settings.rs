@@ -371,6 +371,9 @@ impl Changed {
             let mask = Mask::of_plan(plans[side]);
             // That leaves the harmless values of an `env_file` readable.
             let text = format!("{prefix}{}", mask.conceal(&mask.reveal(self.values[side].as_ref()?)));
+            if !prefix.is_empty() && text.contains("{secret:") {
+                return Some("`***`".to_owned());
+            }
             let shown = |line| match self.name {
                 Name::Lines { .. } => quoted_code(&without_keys(line), &mask),
                 _ => quoted_code(line, &mask),
