@@ -141,7 +141,7 @@ fn others_wait_for_the_port_of_rabbitmq_and_not_for_its_tools() {
 
 #[test]
 fn a_health_check_for_bash_gets_bash() {
-    let compose = "services:\n  api: { command: api, healthcheck: { test: [CMD, bash, -c, ': </dev/tcp/localhost/80'] } }\n  \
+    let compose = "services:\n  api: { command: python3 -m http.server, healthcheck: { test: [CMD, bash, -c, ': </dev/tcp/localhost/80'] } }\n  \
                    web: { image: nginx, depends_on: { api: { condition: service_healthy } } }";
     let text = imported(compose, &[]);
     assert!(text.contains("bash -c ': </dev/tcp/localhost/80'"), "{text}");

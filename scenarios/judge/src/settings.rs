@@ -20,8 +20,6 @@ pub(crate) const CHANGE: &str = "workload.change";
 pub const START_DATE: &str = "workload.start-date";
 /// The setting of the runs that are compared with those of another version, and record more for that.
 pub const COMPARED: &str = "workload.compared";
-/// The stores that experiments restore, and don't judge.
-pub(crate) const CACHE_URLS: &str = "workload.cache-urls";
 const RULES: &str = "workload.rules";
 /// The longest that a run may take in simulated time. It ends when its experiments are made.
 pub const RUN_NS: u64 = 6 * 3_600_000_000_000;

@@ -26,6 +26,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+/// The setting with the stores that experiments restore, and don't judge.
+pub(crate) const CACHE_URLS: &str = "workload.cache-urls";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Row {
     /// The form from which its store makes it again. If its store reuses IDs, what tells it from other rows that had its ID.
@@ -159,7 +162,7 @@ impl Stores {
     /// Those that can be read, and why each other can't.
     pub(crate) async fn open(deployment: &Deployment, local: Rc<RefCell<Local>>) -> (Self, Vec<String>) {
         let (mut stores, mut reasons) = (Self::default(), Vec::new());
-        let caches = query::Store::all_in(deployment, crate::settings::CACHE_URLS);
+        let caches = query::Store::all_in(deployment, CACHE_URLS);
         stores.caches.extend(caches.iter().map(|cache| cache.role().to_owned()));
         for server in query::Store::all(deployment).into_iter().chain(caches) {
             let role = server.role().to_owned();

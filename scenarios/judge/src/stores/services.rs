@@ -100,17 +100,13 @@ pub(crate) fn products(deployment: &Deployment) -> BTreeMap<String, Product> {
 
 /// The scheme, role and port of each URL of a store that hogwash's clients can use.
 pub(crate) fn beside(deployment: &Deployment) -> impl Iterator<Item = (&str, &str, Option<u16>)> {
-    servers(deployment.setting("workload.beside"))
-        .chain(servers(deployment.setting(crate::settings::CACHE_URLS)))
+    servers(deployment.setting("workload.beside")).chain(servers(deployment.setting(super::CACHE_URLS)))
 }
 
 /// The roles whose data may be lost.
 pub(crate) fn caches(deployment: &Deployment) -> BTreeSet<&str> {
     let memcached = beside(deployment).filter(|(scheme, ..)| *scheme == "memcached");
-    memcached
-        .chain(servers(deployment.setting(crate::settings::CACHE_URLS)))
-        .map(|(_, role, _)| role)
-        .collect()
+    memcached.chain(servers(deployment.setting(super::CACHE_URLS))).map(|(_, role, _)| role).collect()
 }
 
 fn servers(urls: &str) -> impl Iterator<Item = (&str, &str, Option<u16>)> {

@@ -20,7 +20,7 @@ const BALLAST: (u64, u64) = (64, 32_768);
 pub(super) fn stores(lab: &Lab) -> Vec<Store> {
     let deployment = &lab.application.deployment;
     let mut all = Store::all(deployment);
-    all.extend(Store::all_in(deployment, crate::settings::CACHE_URLS));
+    all.extend(Store::all_in(deployment, stores::CACHE_URLS));
     let mut used =
         BTreeSet::from_iter(lab.operations.exchanges.iter().flat_map(|one| &one.path).map(|step| &*step.to));
     all.retain(|store| store.language() == Language::Lua && used.remove(store.role()));
