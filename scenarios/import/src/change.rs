@@ -57,6 +57,8 @@ pub struct Comparison {
     pub change: Change,
     /// A sentence for each service that differs.
     pub differences: Vec<String>,
+    /// Whether they all differ in the same single way, such as in their variables.
+    pub is_single: bool,
     /// The differences that no run has.
     pub unapplied: Vec<String>,
     /// The fields that differ, and can change nothing.
@@ -243,6 +245,7 @@ pub fn compare(old: Description, new: &Description, skipped: &[PathBuf]) -> Resu
         inert: (!inert.is_empty()).then(|| crate::notes::some_of(&inert)),
         unapplied,
         lines: contents::added_lines(&pairs, &skipped),
+        is_single: BTreeSet::from_iter(all.iter().flat_map(|own| &own.words)).len() <= 1,
         files: all.iter().flat_map(|own| own.changed.clone()).collect(),
         plan,
         change,

@@ -10,6 +10,7 @@ mod first_use;
 mod footprints;
 mod fresh;
 mod generators;
+mod harmful;
 mod lab;
 mod lasting;
 mod list;
@@ -127,11 +128,13 @@ impl Lab {
             let at = async |focus: Option<&Focus>| {
                 self.retry_if_rate_limited(async || self.make(listed, focus.cloned()).await).await
             };
-            // The code may have changed since, so only a failure there is enough.
+            // The code may have changed since, so only a failure there is enough. Between versions, a mild one counts too.
             if let Some(focus) = self.lesson.focus.get(&listed.experiment.id)
                 && let Ok(comparison) = at(Some(focus)).await
                 && let Some(verdict) = comparison.verdict()
-                && (verdict.severity.fails() || self.only_shows_calls())
+                && (verdict.severity.fails()
+                    || self.application.is_compared() && verdict.is_finding()
+                    || self.only_shows_calls())
             {
                 return Ok(comparison);
             }
@@ -160,7 +163,13 @@ impl Lab {
         Listed { operation, kind, .. }: &Listed,
         focus: Option<Focus>,
     ) -> Result<Comparison, Skip> {
-        let (operation, mut worst) = (&self.operations.all[*operation], races::Worst::at(focus));
+        let operation = &self.operations.all[*operation];
+        let mut worst = match (focus, kind) {
+            (None, Kind::Race(_)) if self.application.is_compared() && !self.only_shows_calls() => {
+                races::Worst::of_all_schedules()
+            }
+            (focus, _) => races::Worst::at(focus),
+        };
         let first = operation.exchanges[0];
         self.application.front.pinned.take();
         self.application.wire.borrow_mut().recorder.begin_experiment();
@@ -194,7 +203,9 @@ impl Lab {
             self.race_with_memory(&mut worst).await
         }
         .await;
-        self.application.wire.borrow_mut().recorder.focus = worst.focus.take();
+        let recorder = &mut self.application.wire.borrow_mut().recorder;
+        recorder.focus = worst.focus.take();
+        recorder.other_schedules = worst.other_schedules(ended.is_ok());
         worst.finish(ended)
     }
 

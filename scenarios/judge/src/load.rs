@@ -281,7 +281,7 @@ impl Load {
     }
 
     fn note_served(&self, request: &HttpRequest, write: Option<&Write>, sent_ns: u64, is_served: bool) {
-        if !self.application.deployment.setting(crate::settings::COMPARED).is_empty() {
+        if self.application.is_compared() {
             let operation = write.map_or_else(|| requests::kind(request), |write| write.name.clone());
             let json = serde_json::json!(Served { is_served, operation, sent_ns }).to_string();
             crate::secrets::record_as::<Served>(Fact::Lesson { json });

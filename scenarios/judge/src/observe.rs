@@ -142,6 +142,11 @@ impl Application {
         }
     }
 
+    /// See [`COMPARED`](crate::COMPARED).
+    pub(crate) fn is_compared(&self) -> bool {
+        !self.deployment.setting(crate::settings::COMPARED).is_empty()
+    }
+
     /// Those that can be read, and why each other can't.
     pub(crate) async fn open_stores(&self) -> (Stores, Vec<String>) {
         let local = self.wire.borrow().local.clone();

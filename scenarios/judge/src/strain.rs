@@ -9,7 +9,7 @@ use std::time::Duration;
 /// A request that waits no longer than this is served at once. One that fails later has run into a timeout.
 const PROMPT: Duration = Duration::from_millis(2500);
 /// After this wait, its user gives up.
-const PATIENCE: Duration = Duration::from_secs(7);
+const WAIT_MAX: Duration = Duration::from_secs(7);
 /// One in so many requests may fail, as when a server replaces a worker.
 const FAILING_MAX: usize = 100;
 
@@ -108,7 +108,7 @@ impl Tolerance {
         match failure {
             Some(_) if waited <= PROMPT => self.failed += 1,
             Some(_) => self.late += 1,
-            None => self.late += usize::from(waited > PATIENCE),
+            None => self.late += usize::from(waited > WAIT_MAX),
         }
         self.waited_ms = self.waited_ms.max(u64::try_from(waited.as_millis()).unwrap_or(u64::MAX));
         self.failure = self.failure.take().or(failure);

@@ -16,6 +16,19 @@ pub struct Timelines {
     /// Set for a race.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub focus: Option<crate::lesson::Focus>,
+    /// Set for a race in a run that is [compared](crate::COMPARED), unless only its focus was tried.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_schedules: Option<OtherSchedules>,
+}
+
+/// The schedules of a race that do other harm than its worst one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct OtherSchedules {
+    /// One for each further harm.
+    pub all: Vec<crate::lesson::Focus>,
+    /// Whether there can be no more.
+    pub is_whole: bool,
 }
 
 /// How a cause that stays has spread, and what it has left.

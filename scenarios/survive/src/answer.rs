@@ -255,6 +255,9 @@ pub struct Answer {
     /// What a pile or a search for leaks has measured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strain: Option<judge::strain::Strain>,
+    /// Those of a race that fails, if two versions are compared.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_schedules: Option<judge::timeline::OtherSchedules>,
     /// The targets that it missed, each with its cause.
     pub symptoms: Vec<Symptom>,
     /// All that explains the outcome, in sentences.

@@ -10,12 +10,13 @@ mod harms;
 mod operations;
 mod settings;
 mod tally;
+mod version;
 
 pub(crate) use harms::harms_other_data;
 pub use settings::Parts;
 pub use tally::Tally;
 
-use crate::answer::{Answer, Outcome};
+use crate::answer::Answer;
 use crate::change::Sources;
 use crate::question::{Kind, Question};
 use crate::reach::Reach;
@@ -27,12 +28,12 @@ use choice::{Budget, Touch};
 use finding::{Proof, Regression};
 use harms::Harms;
 use import::change::Comparison;
-use judge::Study;
+use judge::timeline::OtherSchedules;
 use operations::Operations;
 use sim::plan::Plan;
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::PoisonError;
+use version::{Version, ask_one, is_tested};
 
 /// Begins the IDs of these questions, and selects them all in `--only`.
 pub const WORD: &str = "worse";
@@ -75,46 +76,6 @@ pub fn names_several(words: &str) -> bool {
     words == WORD || families::names().contains(&words)
 }
 
-/// One version, with what its recording shows.
-struct Version<'a> {
-    system: System<'a>,
-    study: Study,
-}
-
-impl<'a> Version<'a> {
-    /// `None` if it has no recording.
-    fn study(base: &System<'a>, plan: &Plan, jobs: usize) -> Result<Option<Self>> {
-        let mut plan = crate::costs::without(plan);
-        plan.settings.insert(judge::COMPARED.to_owned(), "true".to_owned());
-        let mut system = System { jobs, ..base.with_plan(plan) };
-        Ok(system.list_experiments(&|_, _| {})?.map(|study| Self { system, study }))
-    }
-
-    /// Asks `system`, which is its own on some seed, unless an earlier push has.
-    fn recall(&self, system: &System<'_>, question: &Question, start: &Start) -> Result<Option<Answer>> {
-        let focus =
-            system.studied.focus.lock().unwrap_or_else(PoisonError::into_inner).get(&question.id).cloned();
-        let about = format!("{} {question:?} {focus:?} {}", system.plan.seed, start.ready_ns);
-        self.system.kept_answer(&about, || ask_one(system, question, start))
-    }
-}
-
-/// The answer to one question, in a stored run. `None` if that has tested nothing which it could have.
-fn ask_one(system: &System<'_>, question: &Question, start: &Start) -> Result<Option<Answer>> {
-    let question = Question { is_last: true, is_skipped: false, untested: None, ..question.clone() };
-    let (mut answers, error) = system.ask(&[question], Vec::new(), start, &|_| {});
-    error.map_or(Ok(answers.pop().filter(is_tested)), Err)
-}
-
-fn on_seed<'a>(system: &System<'a>, number: u64) -> System<'a> {
-    system.with_plan(Plan { seed: system.plan.seed.wrapping_add(number), ..system.plan.clone() })
-}
-
-fn is_tested(answer: &Answer) -> bool {
-    let has_result = answer.is_void || !matches!(answer.outcome, Outcome::Undecided | Outcome::NotTested);
-    has_result && !answer.is_unconfirmed
-}
-
 struct Work<'a, 'b> {
     order: &'b Order<'b>,
     old: Version<'a>,
@@ -124,6 +85,9 @@ struct Work<'a, 'b> {
     tally: Tally,
     /// The IDs of the questions that aren't wholly judged.
     unjudged: BTreeSet<String>,
+    /// Those of the questions whose harm the old version has too, and of those that have less.
+    known: BTreeSet<String>,
+    removed: BTreeSet<String>,
     found: Vec<Regression>,
     /// The setting behind the first failure, in words, and the new version without it unless that is the old one.
     culprit: Option<(String, Option<System<'a>>)>,
@@ -151,6 +115,8 @@ impl System<'_> {
             touch,
             tally: Tally::default(),
             unjudged: BTreeSet::new(),
+            known: BTreeSet::new(),
+            removed: BTreeSet::new(),
             found: Vec::new(),
             culprit: None,
         };
@@ -220,18 +186,63 @@ impl Work<'_, '_> {
         // What needs further seeds comes last, when another failure may have made it needless.
         answers.sort_by_key(|(question, _)| finding::has_crowd(question));
         for (question, answer) in answers {
-            let harms = Harms::of(&answer, &self.operations);
-            let one = Regression::new(question, answer, harms);
-            if !one.worst().fails() {
-                continue;
+            let others = answer.other_schedules.clone();
+            let mut is_settled = self.prove(&question, answer, start)?;
+            let Some(OtherSchedules { all, mut is_whole }) = others else { continue };
+            // The worst schedule of a race may be known, and a milder one new.
+            for focus in &all {
+                if is_settled || self.is_decided() {
+                    is_whole = false;
+                    break;
+                }
+                match ask_one(&self.new.system, &question, Some(focus), start)? {
+                    Some(answer) => is_settled = self.prove(&question, answer, start)?,
+                    None => is_whole = false,
+                }
             }
-            if one.may_be_chance() && self.is_decided() {
-                self.unjudged.insert(one.answer.id);
-            } else {
-                self.add(self.against_old(one)?, start)?;
+            if !is_whole && !is_settled {
+                self.unjudged.insert(question.id);
             }
         }
         Ok(())
+    }
+
+    /// Compares an `answer` of the new version. Returns whether it is a finding, or accepted.
+    fn prove(&mut self, question: &Question, answer: Answer, start: &Start) -> Result<bool> {
+        let harms = Harms::of(&answer, &self.operations);
+        let focus = self.new.system.studied.focus().get(&question.id).cloned();
+        let one = Regression { focus, ..Regression::new(question.clone(), answer, harms) };
+        if !one.worst().fails() {
+            return Ok(false);
+        } else if one.may_be_chance() && self.is_decided() {
+            self.unjudged.insert(one.answer.id);
+            return Ok(false);
+        }
+        let one = self.against_old(one)?;
+        let is_finding = one.is_finding();
+        self.add(one, start).map(|()| is_finding)
+    }
+
+    /// Takes out the harms that the old version has in `question`: under the same schedule, or else under another.
+    /// Returns whether it has answered.
+    fn subtract_old(&self, one: &mut Regression, question: &Question, start: &Start) -> Result<bool> {
+        let mut schedules = vec![one.focus.clone()];
+        let mut next = 0;
+        while let Some(focus) = schedules.get(next).filter(|_| one.worst().fails()) {
+            let Some(answer) = self.old.recall(&self.old.system, question, focus.as_ref(), start)? else {
+                return Ok(false);
+            };
+            let further = match &answer.other_schedules {
+                Some(others) => others.all.iter().cloned().map(Some).collect(),
+                // It has failed at the focus, and so tried no other schedule.
+                None if next == 0 && answer.has_failed() => vec![None],
+                None => Vec::new(),
+            };
+            schedules.extend(Vec::from_iter(further.into_iter().filter(|focus| !schedules.contains(focus))));
+            one.subtract(answer, &self.operations);
+            next += 1;
+        }
+        Ok(true)
     }
 
     /// Takes out the harms that the old version has under the same schedule.
@@ -240,9 +251,6 @@ impl Work<'_, '_> {
             return Ok(Regression { proof: Proof::NewOperation, ..one });
         };
         self.tell(&format!("asking the old version: {}", one.question.name));
-        let [old, new] = [&self.old, &self.new].map(|version| &version.system.studied.focus);
-        let focus = new.lock().unwrap_or_else(PoisonError::into_inner).get(&one.question.id).cloned();
-        old.lock().unwrap_or_else(PoisonError::into_inner).extend(focus.map(|focus| (id.clone(), focus)));
         let start = Start::of(&self.old.study);
         let all = questions::experiments(&start);
         let same = all.iter().find(|question| question.id == id);
@@ -269,13 +277,7 @@ impl Work<'_, '_> {
         siblings.truncate(SIBLINGS_MAX);
         let mut is_open = false;
         for question in same.into_iter().chain(siblings) {
-            match self.old.recall(&self.old.system, question, &start)? {
-                Some(answer) => one.subtract(answer, &self.operations),
-                None => is_open = true,
-            }
-            if one.harms.is_empty() {
-                break;
-            }
+            is_open |= !self.subtract_old(&mut one, question, &start)?;
         }
         if is_open {
             one.proof = Proof::Unasked;
@@ -285,7 +287,7 @@ impl Work<'_, '_> {
             self.on_seeds(1, &mut one, same, [&start, &Start::of(&self.new.study)])?;
         } else if one.fails() && one.answer.run.is_none() {
             // A survey confirms no mild harm in a fresh run, as the old version's is. A worse one may hide it there.
-            match ask_one(&self.new.system, &one.question, &Start::of(&self.new.study))? {
+            match ask_one(&self.new.system, &one.question, one.focus.as_ref(), &Start::of(&self.new.study))? {
                 Some(again) => one.repeat(again, &self.operations),
                 None => one.proof = Proof::Unasked,
             }
@@ -356,8 +358,7 @@ impl Work<'_, '_> {
     fn without_faults(&mut self, failure: Failure) -> Result<()> {
         let why = failure.reasons.join("; ");
         for number in 0..SEEDS {
-            let serves =
-                |version: &Version<'_>| anyhow::Ok(on_seed(&version.system, number).start(&|_| {})?.is_ok());
+            let serves = |version: &Version<'_>| anyhow::Ok(version.on_seed(number).start(&|_| {})?.is_ok());
             let is_new = serves(&self.old)? && (number == 0 || !serves(&self.new)?);
             anyhow::ensure!(is_new, "the new version serves no steady load: {why}");
         }
@@ -380,12 +381,15 @@ impl Work<'_, '_> {
         [old_start, new_start]: [&Start; 2],
     ) -> Result<()> {
         for number in first..SEEDS {
-            let Some(before) = self.old.recall(&on_seed(&self.old.system, number), same, old_start)? else {
+            let Some(before) =
+                self.old.recall(&self.old.on_seed(number), same, one.focus.as_ref(), old_start)?
+            else {
                 break;
             };
             one.subtract(before, &self.operations);
             if !one.harms.is_empty() && (number > 0 || one.answer.run.is_none()) {
-                let Some(again) = ask_one(&on_seed(&self.new.system, number), &one.question, new_start)?
+                let Some(again) =
+                    ask_one(&self.new.on_seed(number), &one.question, one.focus.as_ref(), new_start)?
                 else {
                     break;
                 };
@@ -402,12 +406,12 @@ impl Work<'_, '_> {
 
     fn add(&mut self, mut one: Regression, start: &Start) -> Result<()> {
         tracing::info!(id = one.question.id, proof = ?one.proof, is_new = !one.harms.is_empty(), "harm is compared");
-        self.tally.removed += usize::from(one.has_less_harm(&self.operations));
+        self.removed.extend(one.has_less_harm(&self.operations).then(|| one.answer.id.clone()));
         if !one.is_finding() {
             if one.proof == Proof::Unasked && !one.harms.is_empty() {
                 self.unjudged.insert(one.answer.id.clone());
             }
-            self.tally.known += usize::from(one.answer.has_failed() && one.harms.is_empty());
+            self.known.extend((one.answer.has_failed() && one.harms.is_empty()).then_some(one.answer.id));
         } else if one.is_accepted(&judge::accepted_by(&self.new.system.plan)) {
             self.tally.accepted += 1;
         } else {
@@ -423,7 +427,7 @@ impl Work<'_, '_> {
     fn blame(&mut self, one: &Regression, start: &Start) -> Result<Option<String>> {
         let is_cured = |system: &System<'_>| {
             // Half of a change may not even start.
-            let answer = ask_one(system, &one.question, start).unwrap_or_default();
+            let answer = ask_one(system, &one.question, one.focus.as_ref(), start).unwrap_or_default();
             answer.is_some_and(|answer| {
                 !answer.is_void && one.harms.is_disjoint(&Harms::of(&answer, &self.operations))
             })
@@ -461,6 +465,8 @@ impl Work<'_, '_> {
             answer.since = Some(invariants::release::Release::V0_9);
         }
         self.tally.not_judged = self.unjudged.len();
+        self.tally.known = self.known.len();
+        self.tally.removed = self.removed.len();
         self.tally.note(&answers);
         (self.tally, answers)
     }

@@ -99,8 +99,9 @@ fn a_shorter_grace_period_fails_a_slow_request() {
     if ["postgres", "redis"].into_iter().any(crate::survive::is_missing) {
         return;
     }
+    // The first operation gives up on its call after 2 s, so another must be stopped.
     let patient = r#"rm -r ./*; cp "$CONTACTS"/../pools/*.* .
-        sed -i 's/6379), 2)/6379))/; s/^import os/&, signal; signal.signal(signal.SIGTERM, signal.SIG_IGN)/' app.py"#;
+        sed -i 's/^import os/&, signal; signal.signal(signal.SIGTERM, signal.SIG_IGN)/' app.py"#;
     let Some(project) = Project::new(patient) else { return };
     let script = r"sed -i 's/^    ports:/    stop_grace_period: 1s\n&/' compose.yaml
         hogwash survive --from HEAD --jobs 1 --no-lines --only worse:slow-stop:web";

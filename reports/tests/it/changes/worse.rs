@@ -58,6 +58,55 @@ fn neither_a_known_race_nor_its_fix_is_blamed() {
     project.run(&fix, 0, &["not in 1 question about faults and load, on small tables\n"]);
 }
 
+/// A deposit then also writes a receipt. Unless `IGNORE` is set, that fails for the loser of another race.
+const RECEIPTS: &str = r#"sed -i 's/^    return bool(found)/    receipt(db, wallet)\n&/; $d' app.py
+    sed -i 's/ATOMIC: 1/ATOMIC: 0, IGNORE: OR IGNORE/' compose.yaml
+    cat >>app.py <<'END'
+    setup.execute("CREATE TABLE IF NOT EXISTS receipts (wallet INTEGER PRIMARY KEY)")
+
+def receipt(db, wallet):
+    if not db.execute("SELECT wallet FROM receipts WHERE wallet = ?", [wallet]).fetchall():
+        db.execute(f"INSERT {os.environ['IGNORE']} INTO receipts VALUES (?)", [wallet])
+
+class Guarded(Handler):
+    def do_POST(self):
+        try:
+            super().do_POST()
+        except sqlite3.IntegrityError:
+            self.answer(500, {})
+
+ThreadingHTTPServer(("", 8000), Guarded).serve_forever()
+END"#;
+const UNGUARDED: &str = "sed -i 's/OR IGNORE/OR FAIL/' compose.yaml";
+
+#[test]
+fn a_known_lost_update_hides_no_new_server_error_of_another_schedule() {
+    needs_programs!();
+    let Some(project) = Project::new(&format!("{WALLETS}\n{RECEIPTS}")) else { return };
+    let words = ["status 500", "IGNORE of web was `OR IGNORE`, and is `OR FAIL`; with that taken back"];
+    project.run(&format!("{UNGUARDED}; sed -i s/red/green/ compose.yaml; {RACE}"), 1, &words);
+}
+
+#[test]
+fn the_fix_of_a_lost_update_is_not_blamed_for_the_server_error_behind_it() {
+    needs_programs!();
+    let Some(project) = Project::new(&format!("{WALLETS}\n{RECEIPTS}\n{UNGUARDED}")) else { return };
+    for edit in ["s/red/green/", "s/ATOMIC: 0/ATOMIC: 1/"] {
+        let known = "; 1 with harm that the old version has too";
+        project.run(&format!("sed -i '{edit}' compose.yaml; {RACE}"), 0, &[known]);
+    }
+}
+
+#[test]
+fn a_mount_is_named_and_not_the_only_changed_variable() {
+    needs_programs!();
+    let by_file = r#"sed -i 's|os.environ\["ATOMIC"\] == "1"|os.path.exists("/etc/atomic")|' app.py
+        touch atomic; sed -i 's|, /data\]|, "./atomic:/etc/atomic"&|' compose.yaml"#;
+    let Some(project) = Project::new(&format!("{WALLETS}\n{by_file}")) else { return };
+    let script = format!(r#"sed -i 's|, "./atomic:/etc/atomic"||; s/red/green/' compose.yaml; {RACE}"#);
+    project.run(&script, 1, &["web no longer mounts /etc/atomic; with that taken back"]);
+}
+
 #[test]
 fn the_next_push_takes_the_old_versions_answers_until_that_changes() {
     needs_programs!();

@@ -1,6 +1,7 @@
 //! Tries the schedules of two actors in one state, and keeps the worst outcome.
 
 use super::exact::{Remembered, in_branch};
+use super::harmful::HarmfulSchedules;
 use super::scene::{Order, Scene, is_right, letter};
 use super::schedule::Hold;
 use super::{Lab, Skip};
@@ -8,6 +9,7 @@ use crate::lesson::Focus;
 use crate::observe::operations::Access;
 use crate::observe::step::{Address, Kind, Step, site};
 use crate::observe::wire::Moment;
+use crate::timeline::OtherSchedules;
 use invariants::effects::Damage;
 use invariants::outcomes::{Class, Comparison, Disturbance, Reason, Release, Schedule, Severity};
 use sim::history::Digest;
@@ -48,6 +50,8 @@ pub(super) struct Worst {
     offered: Vec<usize>,
     /// Where the worst comparison is from.
     pub(super) focus: Option<Focus>,
+    /// If it is set, no harm ends the search.
+    harmful: Option<HarmfulSchedules>,
 }
 
 impl Worst {
@@ -55,9 +59,17 @@ impl Worst {
         Self { wanted, ..Self::default() }
     }
 
+    pub(super) fn of_all_schedules() -> Self {
+        Self { harmful: Some(HarmfulSchedules::default()), ..Self::default() }
+    }
+
+    pub(super) fn other_schedules(&self, is_whole: bool) -> Option<OtherSchedules> {
+        Some(self.harmful.as_ref()?.beside(&self.found.as_ref()?.1, is_whole))
+    }
+
     /// Whether no further schedule could change the answer.
     pub(super) fn is_final(&self) -> bool {
-        self.is_high() || self.wanted.is_some() && self.is_tried()
+        self.is_high() && self.harmful.is_none() || self.wanted.is_some() && self.is_tried()
     }
 
     fn is_high(&self) -> bool {
@@ -224,15 +236,20 @@ impl Worst {
                 matches!(comparison.setup.schedule, Schedule::Hold { until: Release::Blocked, .. });
             blocking.extend(hold.filter(|_| is_blocked).cloned());
             let needs_verdict = self.wanted.is_none() || !scene.lab.only_shows_calls();
-            if needs_verdict && !is_right(&comparison) && self.is_worse(&comparison) && !self.is_high() {
+            let is_worst = !is_right(&comparison) && self.is_worse(&comparison) && !self.is_high();
+            let is_other = self.harmful.as_ref().is_some_and(|all| all.lack(&comparison));
+            let focus = scene.exact.is_none().then_some(focus);
+            if needs_verdict && (is_worst || is_other) {
                 comparison = examine(scene, hold, comparison, further).await?;
+                self.harmful.iter_mut().for_each(|all| all.add(focus.clone(), &comparison));
             }
             if self.is_worse(&comparison) {
-                self.focus = scene.exact.is_none().then_some(focus);
+                self.focus = focus;
                 failing = (scene.exact.is_some() && !is_right(&comparison)).then_some(schedule);
             }
             self.add(Ok(comparison))?;
-            if self.is_high() && self.found.iter().all(|(_, comparison)| !comparison.step.is_empty()) {
+            let has_step = self.found.iter().all(|(_, comparison)| !comparison.step.is_empty());
+            if self.is_high() && has_step && self.harmful.is_none() {
                 break;
             }
         }

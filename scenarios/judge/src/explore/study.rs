@@ -43,7 +43,7 @@ impl Lab {
         study.notes.extend(application.store_roles.is_empty().then(|| {
             "only calls to other services and reads are judged, since no request writes to a store that hogwash reads".to_owned()
         }));
-        if !application.deployment.setting(crate::settings::COMPARED).is_empty() {
+        if application.is_compared() {
             study.footprints =
                 super::footprints::all(&self.operations, &application.wire.borrow().disks.synced);
             study.columns = super::footprints::columns(&self.operations);

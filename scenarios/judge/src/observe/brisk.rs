@@ -44,7 +44,7 @@ impl Application {
     ) -> Result<Vec<Exchange>, Failure> {
         self.until_up(START).await.map_err(Failure::Down)?;
         // Elsewhere, a cost profile may count the logins.
-        if !self.deployment.setting(crate::settings::COMPARED).is_empty() {
+        if self.is_compared() {
             self.speed_up_logins().await;
         }
         let localhost = self.prepare(shell).await?;

@@ -97,6 +97,7 @@ pub(crate) struct Recorder {
     count: u64,
     /// That of the experiment's result.
     pub(crate) focus: Option<crate::lesson::Focus>,
+    pub(crate) other_schedules: Option<crate::timeline::OtherSchedules>,
 }
 
 fn digest<'a>(entries: impl Iterator<Item = &'a Entry>) -> u64 {
@@ -123,6 +124,7 @@ impl Recorder {
     pub(crate) fn begin_experiment(&mut self) {
         linux::stacks::want_dumps();
         (self.attempts, self.focus) = (vec![Attempt::default()], None);
+        self.other_schedules = None;
     }
 
     /// Records nothing until the next experiment begins.
@@ -490,6 +492,7 @@ impl Recorder {
                 serial_timeline: events(serial.filter(|attempt| !attempt.is_disturbed)),
                 trail: None,
                 focus: self.focus.clone(),
+                other_schedules: self.other_schedules.clone(),
             }
         });
         let timelines = timelines.or_else(|| linux::stacks::are_watched().then(|| self.longest_attempts()));

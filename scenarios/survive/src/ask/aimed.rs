@@ -13,9 +13,9 @@ use scenarios::sandbox::Cut;
 use scenarios::store::StoredRun;
 use sim::history::Fact;
 use sim::plan::Plan;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How often a run checks whether its time is up.
@@ -45,7 +45,7 @@ impl System<'_> {
     /// The run of `ids`, whose races begin where they have failed.
     pub(crate) fn focused(&self, planning: Planning, ids: &[&str]) -> Plan {
         let mut plan = planning(&self.plan_for_judge(), ids);
-        let mut known = self.studied.focus.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut known = self.studied.focus().clone();
         known.retain(|id, _| ids.contains(&id.as_str()));
         judge::focus(&mut plan, known);
         plan
@@ -55,11 +55,7 @@ impl System<'_> {
         if let Fact::Compare { experiment, json } = fact
             && let Ok(Timelines { focus: Some(focus), .. }) = serde_json::from_str(json)
         {
-            self.studied
-                .focus
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .insert(experiment.clone(), focus);
+            self.studied.focus().insert(experiment.clone(), focus);
         }
     }
 }
@@ -199,6 +195,8 @@ impl Work<'_> {
             return Ok(());
         }
         let mut answer = answer(&self.questions[index], &watching);
+        // A confirmation tries only the worst schedule.
+        answer.other_schedules = answer.other_schedules.or_else(|| before?.other_schedules.clone());
         match run {
             Some(run) if answer.has_failed() && (before.is_some() || !answer.is_tolerated()) => {
                 answer.run = Some(run.name());

@@ -10,6 +10,7 @@ use crate::story::Story;
 use invariants::outcomes::{Comparison, Disturbance, Severity, Verdict};
 use judge::Reply;
 use judge::change::News;
+use judge::timeline::Timelines;
 use sim::history::Fact;
 
 fn unasked(question: &Question) -> Answer {
@@ -43,6 +44,10 @@ pub(super) fn of_fact(question: &Question, fact: &Fact) -> Option<Answer> {
                 other => Answer { causes: Vec::from_iter(other.err()), ..unasked(question) },
             };
             answer.strain = judge::strain::Strain::of_json(json);
+            if answer.has_failed() {
+                answer.other_schedules =
+                    serde_json::from_str(json).ok().and_then(|all: Timelines| all.other_schedules);
+            }
             for broken in &mut answer.broken {
                 broken.story = Story::of_json(json, &question.name).map(Box::new);
                 broken.story.iter().for_each(|story| broken.headline.clone_from(&story.headline));

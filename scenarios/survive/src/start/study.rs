@@ -57,8 +57,7 @@ pub struct Studied {
     pub(crate) trunks: Trunks,
     /// Whether its answers are only the parts of a result. They may lead to further questions, which need those trunks.
     pub is_part: bool,
-    /// By question, where its race has failed.
-    pub(crate) focus: Mutex<BTreeMap<String, judge::Focus>>,
+    focus: Mutex<BTreeMap<String, judge::Focus>>,
     /// The run for the lines, if a job has made it already.
     pub(crate) watched: Mutex<Option<crate::lines::Watched>>,
 }
@@ -72,6 +71,11 @@ impl Studied {
     /// A digest of the machine's programs and libraries that the system has used.
     pub fn programs(&self) -> Digest {
         Digest::of(format!("{:?}", self.used()).as_bytes())
+    }
+
+    /// By question, where its race has failed.
+    pub(crate) fn focus(&self) -> MutexGuard<'_, BTreeMap<String, judge::Focus>> {
+        self.focus.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn used(&self) -> MutexGuard<'_, Programs> {

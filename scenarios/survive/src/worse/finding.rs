@@ -31,6 +31,8 @@ pub(super) enum Proof {
 pub(super) struct Regression {
     pub(super) question: Question,
     pub(super) answer: Answer,
+    /// The schedule of a race.
+    pub(super) focus: Option<judge::Focus>,
     pub(super) harms: Harms,
     pub(super) before: Option<Answer>,
     pub(super) proof: Proof,
@@ -40,7 +42,7 @@ pub(super) struct Regression {
 
 impl Regression {
     pub(super) fn new(question: Question, answer: Answer, harms: Harms) -> Self {
-        Self { question, answer, harms, before: None, proof: Proof::Unasked, setting: None }
+        Self { question, answer, focus: None, harms, before: None, proof: Proof::Unasked, setting: None }
     }
 
     /// That of a version which no longer serves a steady load, for this reason.
@@ -274,6 +276,7 @@ impl Regression {
             causes: vec![own.headline],
             broken: vec![broken],
             symptoms: Vec::new(),
+            other_schedules: None,
             ..self.answer
         }
     }

@@ -35,6 +35,11 @@ enum Name {
         lines: Range<usize>,
         host: Option<PathBuf>,
     },
+    /// What only one version mounts at `target`, by the setting `key`.
+    Mount {
+        key: &'static str,
+        target: String,
+    },
     /// A JSON pointer into its workload.
     Field(String),
     /// What all its nodes have. That can't be taken back.
@@ -60,6 +65,8 @@ pub struct Parts {
     settings: usize,
     /// Whether no other file differs.
     pub(super) is_whole: bool,
+    /// Whether the services differ in one way. Some ways, such as a host name, are no part.
+    is_single: bool,
 }
 
 /// The roles of the services that `change` replaces or reconfigures.
@@ -81,7 +88,12 @@ impl Parts {
         };
         let has_same_images =
             changed_roles(&comparison.change).iter().all(|role| has_same_image(plans, role));
-        Self { is_whole: has_same_images && comparison.files.iter().all(has), all, settings }
+        Self {
+            is_whole: has_same_images && comparison.files.iter().all(has),
+            is_single: comparison.is_single,
+            all,
+            settings,
+        }
     }
 
     /// Whether a setting of `role` differs.
@@ -103,7 +115,7 @@ impl Parts {
 
     /// The only one, in words. The new version without it is the old one.
     pub(super) fn only(&self, plans: [&Plan; 2]) -> Option<String> {
-        (self.is_whole && self.all.len() == 1).then(|| self.all[0].words(plans))
+        (self.is_whole && self.is_single && self.all.len() == 1).then(|| self.all[0].words(plans))
     }
 
     /// The one without which a harm is gone, in words, with the new version that lacks it. `cures` gets such versions, whose
@@ -149,6 +161,20 @@ fn assign(plan: &mut Plan, key: String, edit: impl FnOnce(&mut Table)) {
     plan.settings.insert(key, words.join(" "));
 }
 
+/// The words `SOURCE:TARGET` of the setting `key`, by their target.
+fn mounts(plan: &Plan, key: &str) -> Table {
+    let words = programs::words(setting(plan, key)).unwrap_or_default();
+    words.iter().filter_map(|word| Some((word.rsplit_once(':')?.1.to_owned(), word.clone()))).collect()
+}
+
+/// Puts `word` in the place of what the setting `key` mounts at `target`.
+fn remount(plan: &mut Plan, key: String, target: &str, word: Option<String>) {
+    let mut all = programs::words(setting(plan, &key)).unwrap_or_default();
+    all.retain(|own| !own.ends_with(&format!(":{target}")));
+    all.extend(word);
+    plan.settings.insert(key, Vec::from_iter(all.iter().map(|own| quoted(own))).join(" "));
+}
+
 fn keys(plan: &Plan, role: &str) -> Table {
     let own = |(name, value): (&String, &String)| {
         let key = name.strip_prefix(role)?.strip_prefix('.')?;
@@ -192,6 +218,17 @@ impl Changes<'_> {
         for key in BTreeSet::from_iter(both.iter().flat_map(BTreeMap::keys)) {
             if !PLACES.contains(&key.as_str()) {
                 self.add(name(key.clone()), both.each_ref().map(|own| own.get(key).cloned()));
+            }
+        }
+    }
+
+    /// Sources don't count, since they name each version's folder.
+    fn of_mounts(&mut self, plans: [&Plan; 2], key: &'static str) {
+        let both = plans.map(|plan| mounts(plan, &format!("{}.{key}", self.role)));
+        for target in both.iter().flat_map(BTreeMap::keys) {
+            let values = both.each_ref().map(|own| own.get(target).cloned());
+            if values.contains(&None) {
+                self.add(Name::Mount { key, target: target.clone() }, values);
             }
         }
     }
@@ -259,6 +296,8 @@ fn changed(plans: [&Plan; 2], roles: &BTreeSet<String>) -> Vec<Changed> {
             let both = texts.each_ref().map(|own| lines(own.get(path).map_or("", String::as_str)));
             changes.of_pieces(both, |lines| Name::Lines { path: path.clone(), lines, host: None });
         }
+        changes.of_mounts(plans, "volumes");
+        changes.of_mounts(plans, "shared");
         changes.of_deployment(plans);
     }
     all
@@ -307,6 +346,10 @@ fn taken_back(mut plan: Plan, taken: &[Changed], scratch: &Path) -> Result<Plan>
                 assign(&mut plan, format!("{role}.texts"), |all| {
                     let text = all.entry(path.clone()).or_default();
                     *text = spliced(lines(text), at);
+                    // An empty file would hide that of the image.
+                    if text.is_empty() {
+                        all.remove(path);
+                    }
                 })
             }
             Name::Lines { path, lines: at, host: Some(host) } => {
@@ -314,6 +357,7 @@ fn taken_back(mut plan: Plan, taken: &[Changed], scratch: &Path) -> Result<Plan>
                 anyhow::ensure!(at.end <= lines(text).len(), "{} has changed meanwhile", host.display());
                 *text = spliced(lines(text), at);
             }
+            Name::Mount { key, target } => remount(&mut plan, format!("{role}.{key}"), target, old.clone()),
             Name::Field(pointer) => _ = set_field(&mut plan, role, pointer, old.as_deref()),
             Name::Nodes(_) => {}
         }
@@ -324,11 +368,7 @@ fn taken_back(mut plan: Plan, taken: &[Changed], scratch: &Path) -> Result<Plan>
             fs::write(&copy, text)?;
             fs::set_permissions(&copy, host.metadata()?.permissions())?;
         }
-        let volumes = plan.settings.entry(format!("{role}.volumes")).or_default();
-        let mut all = programs::words(volumes).unwrap_or_default();
-        all.retain(|volume| !volume.ends_with(&format!(":{path}")));
-        all.push(format!("{}:{path}", copy.display()));
-        *volumes = Vec::from_iter(all.iter().map(|volume| quoted(volume))).join(" ");
+        remount(&mut plan, format!("{role}.volumes"), path, Some(format!("{}:{path}", copy.display())));
     }
     Ok(plan)
 }
@@ -385,6 +425,8 @@ impl Changed {
             Name::Variable(name) | Name::Key(name) => name.clone(),
             Name::Flags(_) => "the command".to_owned(),
             Name::Lines { path, lines, .. } => format!("{path}:{}", lines.start + 1),
+            Name::Mount { target, .. } if new.is_some() => return format!("{role} now mounts {target}"),
+            Name::Mount { target, .. } => return format!("{role} no longer mounts {target}"),
             Name::Field(pointer) => {
                 pointer.trim_start_matches("/containers/0").trim_matches('/').replace('/', ".")
             }
@@ -442,8 +484,8 @@ mod tests {
     #[test]
     fn variables_flags_and_lines_are_named_and_taken_back_one_by_one() {
         let [old, new] = [
-            r#"run = 'a -w 4 -t 9', env = { POOL = 5, PASSWORD = 'first' }, texts = { '/c' = "x 1\ny 2\n" }"#,
-            r#"run = 'a -w 1 -t 8 -q', env = { POOL = 50, PASSWORD = 'second' }, texts = { '/c' = "y 2\nz 3\n" }"#,
+            r#"run = 'a -w 4 -t 9', shared = 'old_a:/a old_b:/b', env = { POOL = 5, PASSWORD = 'first' }, texts = { '/c' = "x 1\ny 2\n" }"#,
+            r#"run = 'a -w 1 -t 8 -q', shared = 'new_a:/a new_d:/d', env = { POOL = 50, PASSWORD = 'second' }, texts = { '/c' = "y 2\nz 3\n" }"#,
         ]
         .map(|keys| crate::plan_of(&format!("nodes.web = {{ {keys} }}")));
         let roles = ["web".to_owned()].into();
@@ -456,6 +498,8 @@ mod tests {
             "the command of web now has `-q`",
             "/c:1 of web no longer has `x 1`",
             "/c:2 of web now has `z 3`",
+            "web no longer mounts /b",
+            "web now mounts /d",
         ];
         assert_eq!(Vec::from_iter(all.iter().map(|one| one.words([&old, &new]))), expected);
         for left in 0..all.len() {

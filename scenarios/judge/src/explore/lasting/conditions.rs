@@ -62,7 +62,7 @@ impl Condition {
 impl Lab {
     /// The likeliest to tell two versions apart come first. Only a run that is [compared](crate::COMPARED) has any.
     fn conditions(&self) -> Vec<Condition> {
-        if self.application.deployment.setting(crate::settings::COMPARED).is_empty() {
+        if !self.application.is_compared() {
             return Vec::new();
         }
         let mut all = vec![Condition::Crowd, Condition::Idle, Condition::Sizes];

@@ -12,6 +12,7 @@ use sim::control;
 use sim::history::NodeIndex;
 use sim::time::sleep;
 use std::cell::Cell;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -45,18 +46,19 @@ impl Users<'_> {
             let mut own = user.path.iter().filter(|step| step.from == role);
             own.any(|step| step.kind != Kind::Disk || length(user).as_secs() > 0)
         };
-        let users = self.all.iter().rev().filter(can_be_slow);
-        let user = users.max_by_key(|user| (length(user).as_secs(), !user.is_read()));
-        let user = user.ok_or(format!("{role} makes no call that could be slowed down"))?;
-        for seconds in if is_worker { OF_JOBS } else { OF_REQUESTS } {
+        let mut users = Vec::from_iter(self.all.iter().filter(can_be_slow));
+        users.sort_by_key(|user| (Reverse(length(user).as_secs()), user.is_read()));
+        if users.is_empty() {
+            return Err(format!("{role} makes no call that could be slowed down"));
+        }
+        let lengths = if is_worker { OF_JOBS } else { OF_REQUESTS };
+        for seconds in lengths {
             let delay = Duration::from_secs(seconds);
-            // A timeout that ends such a call anyway isn't the fault of the stop.
-            let control = format!("a call of {role} takes {seconds} s");
-            let is_borne = self.slowly(&control, user, role, delay, async {}).await;
-            self.forget(&control);
-            if !is_borne {
-                break;
-            }
+            let user = match self.first_to_bear(&users, role, delay).await {
+                Some(user) => user,
+                None if seconds > lengths[0] => break,
+                None => return Err(format!("no operation of {role} outlasts a call of {seconds} s")),
+            };
             let nodes = self.watch.replicas(role);
             let stop = async {
                 let end = now() + self.jobs(user).quiet();
@@ -72,6 +74,24 @@ impl Users<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The first of `users` that works with a slow call. A timeout that ends it anyway isn't the fault of a stop.
+    async fn first_to_bear<'u>(
+        &self,
+        users: &[&'u User<'u>],
+        role: &str,
+        delay: Duration,
+    ) -> Option<&'u User<'u>> {
+        const CONTROL: &str = "a call is slow";
+        for user in users {
+            let is_borne = self.slowly(CONTROL, user, role, delay, async {}).await;
+            self.forget(CONTROL);
+            if is_borne {
+                return Some(user);
+            }
+        }
+        None
     }
 
     /// A program may write what it has in memory when it is stopped, or hand that over to another replica.
