@@ -10,7 +10,7 @@ pub(crate) mod words;
 
 pub use overview::StageOverview;
 pub use places::Sources;
-pub(crate) use places::quoted_code;
+pub(crate) use places::{is_code, quoted_code};
 pub(crate) use questions::without_load;
 pub use questions::{Subject, subject};
 pub use scope::Qualification;

@@ -17,6 +17,7 @@ use crate::seen::{Watcher, Watching};
 use crate::system::{System, unshared};
 pub(crate) use diff::hunks;
 use edits::Edits;
+pub(crate) use edits::name as name_of_file;
 use import::change::Comparison;
 use judge::report::{Outcome, Request};
 use judge::{Failure, Reply, Report};
@@ -68,6 +69,9 @@ pub struct Function {
     pub file: String,
     /// Its first changed line.
     pub line: usize,
+    /// Its last line.
+    #[serde(default)]
+    pub last_line: usize,
     /// Empty if it has none.
     pub name: String,
     /// Whether a package manager has installed it.

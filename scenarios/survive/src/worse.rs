@@ -4,6 +4,7 @@
 //! studies, reach --choice--> questions --new version--> harms --old version--> new harms --take back--> findings
 //! ```
 
+mod blame;
 mod choice;
 mod finding;
 mod harms;
@@ -90,7 +91,7 @@ struct Work<'a, 'b> {
     removed: BTreeSet<String>,
     found: Vec<Regression>,
     /// The setting behind the first failure, in words, and the new version without it unless that is the old one.
-    culprit: Option<(String, Option<System<'a>>)>,
+    setting: Option<(String, Option<System<'a>>)>,
 }
 
 impl System<'_> {
@@ -118,7 +119,7 @@ impl System<'_> {
             known: BTreeSet::new(),
             removed: BTreeSet::new(),
             found: Vec::new(),
-            culprit: None,
+            setting: None,
         };
         if let Err(error) = work.experiments().and_then(|()| work.under_load()) {
             work.tally = work.tally.cut_short(&error.to_string());
@@ -416,39 +417,11 @@ impl Work<'_, '_> {
             self.tally.accepted += 1;
         } else {
             if one.fails() {
-                one.setting = self.blame(&one, start)?;
+                one.culprit = self.blame(&one, start)?;
             }
             self.found.push(one);
         }
         Ok(())
-    }
-
-    /// The changed setting without which the harms of `one` are gone. Only the first failure is worth a search.
-    fn blame(&mut self, one: &Regression, start: &Start) -> Result<Option<String>> {
-        let is_cured = |system: &System<'_>| {
-            // Half of a change may not even start.
-            let answer = ask_one(system, &one.question, one.focus.as_ref(), start).unwrap_or_default();
-            answer.is_some_and(|answer| {
-                !answer.is_void && one.harms.is_disjoint(&Harms::of(&answer, &self.operations))
-            })
-        };
-        if self.has_failure() {
-            let culprit = self.culprit.as_ref().filter(|(_, without)| without.as_ref().is_none_or(is_cured));
-            return Ok(culprit.map(|(words, _)| words.clone()));
-        }
-        let system = &self.new.system;
-        let cures = |plan| {
-            self.tell("taking a part of the change back …");
-            Ok(is_cured(&system.with_plan(plan)))
-        };
-        let (parts, plans) = (&self.touch.parts, [self.order.plans[0], &system.plan]);
-        self.culprit = match parts.only(plans) {
-            Some(words) => Some((words, None)),
-            None => parts
-                .blame(plans, self.order.scratch, cures)?
-                .map(|(words, without)| (words, Some(system.with_plan(without)))),
-        };
-        Ok(self.culprit.as_ref().map(|(words, _)| words.clone()))
     }
 
     fn finish(mut self) -> (Tally, Vec<Answer>) {

@@ -170,6 +170,16 @@ fn what_works_for_one_client_may_fail_for_several_during_the_rollout() {
 }
 
 #[test]
+fn only_the_changed_code_that_the_harmed_request_runs_is_quoted() {
+    needs_programs!();
+    let Some(project) = Project::new(&format!("{WALLETS}\n{LOCKED}")) else { return };
+    let edit = r"sed -i '/fcntl.flock/d' app.py; printf '\ndef unused():\n    return 7\n' >>app.py";
+    let words = ["these requests run changed code", "/app/app.py:14 of web no longer has `fcntl.flock("];
+    let text = project.run(&format!("{edit}; {RACE}"), 1, &words);
+    assert!(!text.contains("return 7"), "{text}");
+}
+
+#[test]
 fn a_removed_line_is_named_and_commits_must_stay_synced() {
     needs_programs!();
     let Some(project) = Project::new(&format!("{WALLETS}\n{LOCKED}")) else { return };

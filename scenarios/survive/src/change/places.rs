@@ -82,8 +82,8 @@ pub(crate) fn quoted_code(code: &str, mask: &Mask) -> String {
     sim::text::harmless(&short(&secrets.fold(code.clone(), |text, secret| text.replace(secret, "***"))))
 }
 
-fn is_code(line: &Line) -> bool {
-    let text = line.text.trim();
+pub(crate) fn is_code(text: &str) -> bool {
+    let text = text.trim();
     !text.is_empty() && !["#", "//", "-- ", "/*"].iter().any(|mark| text.starts_with(mark))
 }
 
@@ -148,7 +148,7 @@ impl Sources<'_> {
         if let Some(statement) = statement {
             let wanted = format!("{statement} {}", error.as_deref().unwrap_or_default());
             let line = likeliest(self.added, &wanted, |line| {
-                (&line.text, usize::from(is_code(line)) * if line.is_in_new_file { 3 } else { 1 })
+                (&line.text, usize::from(is_code(&line.text)) * if line.is_in_new_file { 3 } else { 1 })
             });
             // The statement may be in a package, of which the team's files have only the version.
             let is_its_own = |line: &&Line| {
@@ -156,7 +156,7 @@ impl Sources<'_> {
             };
             return Some((statement.clone(), line.filter(is_its_own)));
         }
-        let code = self.added.iter().filter(|line| is_code(line));
+        let code = self.added.iter().filter(|line| is_code(&line.text));
         if let [only] = Vec::from_iter(code.clone())[..]
             && self.differs_only_in(only, change)
         {
@@ -165,7 +165,7 @@ impl Sources<'_> {
         let mut code = Vec::from_iter(code.filter(|_| error.is_some()));
         code.sort_by_key(|line| !line.is_in_new_file);
         let line = naming(code.into_iter(), &names, |line| &line.text)?;
-        Some(("this new line names what the error names".to_owned(), Some(line)))
+        Some(("likely cause: the error mentions a name in this new line".to_owned(), Some(line)))
     }
 
     /// Whether the versions are equal but for the one `added` line, which may replace another. Then the control shows its effect.
@@ -305,7 +305,7 @@ impl Sources<'_> {
 
     /// The first `most` added lines of code, each with its place.
     pub(crate) fn added_code(&self, most: usize) -> Vec<String> {
-        let lines = self.added.iter().filter(|line| is_code(line)).take(most);
+        let lines = self.added.iter().filter(|line| is_code(&line.text)).take(most);
         lines
             .map(|line| self.location(&line.file, line.number))
             .map(|at| format!("{at}: {}", at.code))

@@ -80,7 +80,7 @@ fn is_workspace(file: &str) -> bool {
 }
 
 /// Its name for a reader, and whether it is a library's.
-fn name(changed: &ChangedFile) -> (String, bool) {
+pub(crate) fn name(changed: &ChangedFile) -> (String, bool) {
     let on_host = changed.new.as_ref().or(changed.old.as_ref()).and_then(|file| file.canonicalize().ok());
     let on_host = on_host.unwrap_or_default();
     let here = Path::new(".").canonicalize().unwrap_or_default();

@@ -141,6 +141,7 @@ impl Tally<'_> {
             let function = Function {
                 file: edit.file.clone(),
                 line: lines.keys().next().copied().unwrap_or(first),
+                last_line: outline[&first].last,
                 name: sim::text::harmless(&outline[&first].name),
                 is_library: edit.source.is_library,
             };

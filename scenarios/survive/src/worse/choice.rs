@@ -189,7 +189,10 @@ impl Touch {
             let repeat =
                 repeats.entry(question.sort().to_owned()).and_modify(|count| *count += 1).or_default();
             let is_far = has_direct && !is_direct(&question) || operations.old_id(&question).is_none();
-            (weight * (1 + (*turn).min(4) + 2 * *repeat) * if is_far { 3 } else { 1 }, question)
+            // Each rival of a changed write sets other columns, so its race repeats little.
+            let repeat =
+                if question.sort() == "with" && is_direct(&question) { *repeat / 2 } else { 2 * *repeat };
+            (weight * (1 + (*turn).min(4) + repeat) * if is_far { 3 } else { 1 }, question)
         }));
         ranked.sort_by_key(|(rank, _)| *rank);
         ranked.into_iter().map(|(_, question)| question).collect()

@@ -1,5 +1,6 @@
 //! New harm as a finding: what happened before, what happens now, and what has changed.
 
+use super::blame::Culprit;
 use super::choice::Touch;
 use super::harms::{Harms, Place, place_of, places};
 use super::operations::Operations;
@@ -36,13 +37,12 @@ pub(super) struct Regression {
     pub(super) harms: Harms,
     pub(super) before: Option<Answer>,
     pub(super) proof: Proof,
-    /// The setting that is shown to cause it, in words.
-    pub(super) setting: Option<String>,
+    pub(super) culprit: Option<Culprit>,
 }
 
 impl Regression {
     pub(super) fn new(question: Question, answer: Answer, harms: Harms) -> Self {
-        Self { question, answer, focus: None, harms, before: None, proof: Proof::Unasked, setting: None }
+        Self { question, answer, focus: None, harms, before: None, proof: Proof::Unasked, culprit: None }
     }
 
     /// That of a version which no longer serves a steady load, for this reason.
@@ -249,14 +249,26 @@ impl Regression {
         let mut story = own.story.clone().unwrap_or(bare.into());
         story.headline.clone_from(&own.headline);
         story.before = self.before(operations);
-        story.change = self.setting.clone().map_or(change.to_vec(), |setting| vec![setting]);
+        story.change = match &self.culprit {
+            Some(Culprit::Setting(words)) => vec![words.clone()],
+            Some(Culprit::Code { lines, .. }) => {
+                let more = (lines.len() > SHOWN_MAX).then(|| format!("and {} more", lines.len() - SHOWN_MAX));
+                let lead = "these requests run changed code:".to_owned();
+                [lead].into_iter().chain(lines.iter().take(SHOWN_MAX).cloned()).chain(more).collect()
+            }
+            None => change.to_vec(),
+        };
+        let is_for_all = is_for_all && !matches!(self.culprit, Some(Culprit::Code { .. }));
         let mut evidence = story.wrong.clone();
         evidence.extend(story.before.iter().take(1).map(|line| format!("before: {line}")));
         evidence.extend(story.change.iter().map(|line| format!("change: {line}")));
         story.told = evidence.len();
         evidence.push(format!("if that is intended, add to the rules file: {}", self.accepting(is_for_all)));
-        let cause = match &self.setting {
-            Some(_) => "setting",
+        let cause = match &self.culprit {
+            Some(Culprit::Setting(_)) => "setting",
+            Some(Culprit::Code { functions, .. }) => {
+                &format!("code:{}", Vec::from_iter(functions.iter().cloned()).join(","))
+            }
             None if is_for_all && self.fails() => families::of(&self.question),
             None => &own.cause,
         };
@@ -320,7 +332,7 @@ pub(super) fn answers(
     touch: &Touch,
     operations: &Operations,
 ) -> Vec<Answer> {
-    all.sort_by_key(|one| (!one.fails(), one.setting.is_none(), one.worst()));
+    all.sort_by_key(|one| (!one.fails(), one.culprit.is_none(), one.worst()));
     let mut of_new_operations = 0..SHOWN_MAX;
     all.retain(|one| one.proof != Proof::NewOperation || of_new_operations.next().is_some());
     let change = change(order, touch);

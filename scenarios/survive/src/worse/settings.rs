@@ -1,7 +1,7 @@
 //! The settings and lines that a change alters, and the search for the one that matters.
 
-use crate::change::quoted_code;
-use crate::reach::hunks;
+use crate::change::{is_code, quoted_code};
+use crate::reach::{Function, Reach, hunks, name_of_file};
 use crate::setting;
 use anyhow::Result;
 use import::change::{ChangedFile, Comparison};
@@ -14,7 +14,7 @@ use sim::secrets::Mask;
 use sim::text::quoted;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 
 /// Keys and variables that say where a version's files are, or that follow from the name of its folder.
@@ -57,7 +57,7 @@ struct Changed {
 }
 
 /// The parts of a change that can be named, and mostly taken back.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Parts {
     /// The settings come first, and then the changed lines of the team's files if those are few.
     all: Vec<Changed>,
@@ -67,6 +67,8 @@ pub struct Parts {
     pub(super) is_whole: bool,
     /// Whether the services differ in one way. Some ways, such as a host name, are no part.
     is_single: bool,
+    /// By its place on the host, the name that [`Reach`] has for each changed file.
+    names: BTreeMap<PathBuf, String>,
 }
 
 /// The roles of the services that `change` replaces or reconfigures.
@@ -88,7 +90,9 @@ impl Parts {
         };
         let has_same_images =
             changed_roles(&comparison.change).iter().all(|role| has_same_image(plans, role));
+        let named = |file: &ChangedFile| Some((file.new.clone()?, name_of_file(file).0));
         Self {
+            names: comparison.files.iter().filter(|file| has(file)).filter_map(named).collect(),
             is_whole: has_same_images && comparison.files.iter().all(has),
             is_single: comparison.is_single,
             all,
@@ -118,6 +122,54 @@ impl Parts {
         (self.is_whole && self.is_single && self.all.len() == 1).then(|| self.all[0].words(plans))
     }
 
+    /// Whether `one` touches these `numbers` of lines in `file`. A deletion touches its neighbours.
+    fn touches(&self, one: &Changed, file: &str, numbers: RangeInclusive<usize>) -> bool {
+        let Name::Lines { lines, host: Some(host), .. } = &one.name else { return false };
+        let ends = [lines.start + 1, lines.end];
+        self.names.get(host).is_some_and(|name| name == file)
+            && ends.iter().any(|end| end >= numbers.start())
+            && ends.iter().any(|end| end <= numbers.end())
+    }
+
+    fn is_in(&self, one: &Changed, function: &Function) -> bool {
+        self.touches(one, &function.file, function.line..=function.last_line)
+    }
+
+    /// Only the changed code of these `functions`.
+    pub(super) fn within(&self, functions: &BTreeSet<&Function>) -> Self {
+        let mut own = Self { is_whole: true, settings: 0, ..self.clone() };
+        own.all.retain(|one| one.has_code() && functions.iter().any(|function| self.is_in(one, function)));
+        own
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.all.len()
+    }
+
+    /// Without comments, and the code that requests run or leave out.
+    pub(super) fn without_code(&self, reach: &Reach) -> Self {
+        let is_traced = |one: &Changed| {
+            reach.operations.values().flatten().any(|function| self.is_in(one, function))
+                || reach
+                    .unreached
+                    .iter()
+                    .any(|own| own.lines.iter().any(|line| self.touches(one, &own.file, *line..=*line)))
+        };
+        let mut rest = self.clone();
+        rest.all.retain(|one| one.has_code() && !is_traced(one));
+        rest
+    }
+
+    /// Whether a harm is gone without all of them. The arguments are those of [`Self::blame`].
+    pub(super) fn have_cause(
+        &self,
+        plans: [&Plan; 2],
+        scratch: &Path,
+        cures: impl Fn(Plan) -> Result<bool>,
+    ) -> Result<bool> {
+        Ok(!self.all.is_empty() && cures(without(plans, &self.all, scratch)?)?)
+    }
+
     /// The one without which a harm is gone, in words, with the new version that lacks it. `cures` gets such versions, whose
     /// edited files are in the folder `scratch`.
     pub fn blame(
@@ -129,15 +181,18 @@ impl Parts {
         if self.all.is_empty() {
             return Ok(None);
         }
-        let without = |taken: &[Changed]| {
-            let mut plan = taken_back(plans[1].clone(), taken, scratch)?;
-            plan.secrets.extend(plans[0].secrets.clone());
-            anyhow::Ok(plan)
-        };
+        let without = |taken: &[Changed]| without(plans, taken, scratch);
         let Some(one) = bisect(&self.all, |taken| cures(without(taken)?))? else { return Ok(None) };
         let words = format!("{}; with that taken back, the harm is gone", one.words(plans));
         Ok(Some((words, without(std::slice::from_ref(one))?)))
     }
+}
+
+/// The new of the `plans`, with the old values of `taken` and their secrets.
+fn without(plans: [&Plan; 2], taken: &[Changed], scratch: &Path) -> Result<Plan> {
+    let mut plan = taken_back(plans[1].clone(), taken, scratch)?;
+    plan.secrets.extend(plans[0].secrets.clone());
+    Ok(plan)
 }
 
 pub(super) fn has_same_image(plans: [&Plan; 2], role: &str) -> bool {
@@ -390,7 +445,7 @@ fn set_field(plan: &mut Plan, role: &str, pointer: &str, value: Option<&str>) ->
 /// A file's `line` without what may be a key that nothing names: a bare value, or a long run of letters and digits.
 fn without_keys(line: &str) -> String {
     let line = line.trim();
-    let is_one_word = !line.trim_end_matches('=').contains([' ', '\t', '=', '(']);
+    let is_one_word = !line.trim_end_matches('=').contains([' ', '\t', '=', '(']) && !line.ends_with(':');
     if is_one_word || line.split('"').step_by(2).all(|outside| outside.trim().is_empty()) {
         return if line.len() > 3 { "***" } else { line }.to_owned();
     }
@@ -403,6 +458,12 @@ fn without_keys(line: &str) -> String {
 }
 
 impl Changed {
+    /// Whether it is more than comments and empty lines.
+    fn has_code(&self) -> bool {
+        !matches!(self.name, Name::Lines { host: Some(_), .. })
+            || self.values.iter().flatten().flat_map(|text| text.lines()).any(is_code)
+    }
+
     /// Its old and new value in a sentence, without the secrets of either version.
     fn words(&self, plans: [&Plan; 2]) -> String {
         let role = self.roles.join(" and ");
@@ -418,7 +479,9 @@ impl Changed {
                 Name::Lines { .. } => quoted_code(&without_keys(line), &mask),
                 _ => quoted_code(line, &mask),
             };
-            let text = Vec::from_iter(text.lines().map(shown)).join(" ");
+            let has_code = text.lines().any(is_code);
+            let lines = text.lines().filter(|line| is_code(line) || !has_code);
+            let text = Vec::from_iter(lines.map(shown)).join(" ");
             Some(format!("`{}`", crate::logs::short(text.strip_prefix(&prefix).unwrap_or(&text).trim())))
         });
         let name = match &self.name {

@@ -76,7 +76,7 @@ impl Tally {
     pub fn words(&self) -> String {
         let asked = counted(self.asked.len(), "question");
         let first = match (self.answer, &self.obstacle) {
-            (Verdict::Yes, _) => format!("yes, in {asked} about faults and load"),
+            (Verdict::Yes, _) => format!("yes, after {asked} about faults and load"),
             (Verdict::No, _) => format!("not in {asked} about faults and load, on small tables"),
             (Verdict::NotKnown, Some(why)) => format!("not known: {}", crate::logs::short(why)),
             (Verdict::NotKnown, None) if self.is_open() => "not known".to_owned(),
