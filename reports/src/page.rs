@@ -64,7 +64,7 @@ impl<'a> Page<'a> {
             reproduce: reproduce.line(),
             shrink: reproduce.minimize().unwrap_or_default(),
             happened: Happened::of(run.events()),
-            why: cause::described(&run.plan, stack),
+            why: cause::described(&run.plan.scenario, run.plan.variant.as_deref(), stack),
             settings: changed_settings(&run.plan, stack),
             sharing: sharing(run),
             again: None,

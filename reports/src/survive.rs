@@ -154,9 +154,13 @@ impl<'a> Survey<'a> {
     }
 
     fn summary(&self) -> impl Iterator<Item = (&str, String)> {
+        let failure = self.findings().into_iter().find(|finding| self.is_failed_by(finding));
+        let change = failure.and_then(|finding| finding.story).map(|story| story.change).unwrap_or_default();
+        let cause =
+            change.first().filter(|_| change.len() == 1).map(|words| ("Which change?", words.clone()));
         self.rollout
             .iter()
-            .flat_map(|rollout| rollout.summary.lines())
+            .flat_map(move |rollout| rollout.summary.lines().chain(cause.clone()))
             .map(|(label, text)| (label, sim::text::harmless(&text)))
     }
 

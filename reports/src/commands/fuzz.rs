@@ -15,6 +15,8 @@ use crate::forms::swept;
 use crate::interrupt;
 use crate::page::Page;
 use crate::program::Program;
+use crate::run::cause::described;
+use crate::run::clues;
 use crate::run::conclusion::listed;
 use crate::run::past::PastRun;
 use crate::run::reproduce::{self, Started};
@@ -23,9 +25,11 @@ use anyhow::Result;
 use scenarios::expectation::Judgement;
 use scenarios::fuzz::sweep::{self, Find, Swept};
 use scenarios::fuzz::{self, Batch, Distinct, Event, Events, Results, Run, RunResult, Summary, Target};
+use scenarios::runner::{self, Options, Until};
 use scenarios::store::{Broken, Store};
 use scenarios::{describe, planner, replay, usual};
 use serde_json::{Value, json};
+use sim::fault::Inject;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::text::counted;
@@ -388,6 +392,11 @@ fn failure(program: &Program, one: &fuzz::Failure, started: &Started, with_page:
             Some(strike) => strike.faults.clone(),
             None => run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),
         },
+        unsynced: run
+            .as_ref()
+            .filter(|_| with_page && one.trouble.is_none())
+            .map(|run| unsynced(program, &run.plan))
+            .unwrap_or_default(),
         is_error: one.is_error,
         first: one.first.clone(),
         runs: one.runs,
@@ -411,6 +420,15 @@ fn cause(plan: &Plan, stack: &dyn Stack) -> Vec<String> {
         cause.push(format!("with {}", changed.join(" ")));
     }
     cause.iter().map(|cause| brief(cause)).collect()
+}
+
+/// What its last power losses take from programs. A stored run lacks that, so it is made again.
+fn unsynced(program: &Program, plan: &Plan) -> Vec<String> {
+    let cuts_power = plan.faults.iter().any(|fault| matches!(fault.inject, Inject::PowerLoss(_)));
+    let options = Options { until: Until::AnyBroken, ..Options::default() };
+    let report = (plan.is_programs() && cuts_power).then(|| runner::run(plan, &program.stack, options));
+    let mut all = Vec::from_iter(report.iter().flatten().flat_map(clues::lost_files));
+    all.split_off(all.len().saturating_sub(CAUSES_MOST))
 }
 
 /// Writes the page of the run of a plan, beside it.
@@ -504,7 +522,7 @@ fn show(
             counted(summary.partitions, "partition")
         );
     }
-    show_expected(summary, program.common.verbose > 0);
+    show_expected(program, summary, how.started);
     report.lines().iter().for_each(|line| println!("{line}"));
     println!("{}", report.outcome());
     let left = counted(how.left, "run");
@@ -521,12 +539,14 @@ fn show(
 }
 
 /// The laws that broke without a failure. A known failure covers its whole law, so each way in which that broke is shown, since
-/// one may be new; for variants, which exist to break laws, only if `all` are wanted.
-fn show_expected(summary: &Summary, all: bool) {
+/// one may be new; for variants, which exist to break laws, only with `-v` or if the batch has no other.
+fn show_expected(program: &Program, summary: &Summary, started: &Started) {
     let mut expected: BTreeMap<String, Vec<&Distinct>> = BTreeMap::new();
     for one in summary.distinct.iter().filter(|one| one.expected) {
         expected.entry(batch::target(&one.first)).or_default().push(one);
     }
+    let is_alone = expected.len() == 1;
+    let all = is_alone || program.common.verbose > 0;
     for (target, distinct) in expected {
         let laws: BTreeSet<&str> = distinct.iter().map(|one| one.broken.invariant.as_str()).collect();
         let laws: Vec<&str> = laws.into_iter().collect();
@@ -534,6 +554,17 @@ fn show_expected(summary: &Summary, all: bool) {
         for one in distinct.iter().filter(|one| all || one.first.variant.is_none()) {
             let (runs, message) = (counted(one.runs, "run"), harmless(&brief(&one.broken.message)));
             println!("     {runs}, such as seed {}: {message}", one.first.seed);
+        }
+        let Distinct { first, plan, .. } = distinct[0];
+        if is_alone && first.variant.is_some() {
+            let described = described(&first.scenario, first.variant.as_deref(), program.stack.as_ref());
+            for (label, text) in ["scenario", "variant"].into_iter().zip(described) {
+                println!("     {label}: {}", text.replace('\n', " "));
+            }
+            println!(
+                "     these runs pass, since the variant is allowed to break that; without `--variant`, you get the safe settings"
+            );
+            println!("     See one: {}", started.command(&program.call(), first, plan.as_deref()));
         }
     }
 }

@@ -43,12 +43,15 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
     let unbuilt = project.build(&program.common.store, arguments.compose.build, &say)?;
     if !unbuilt.is_empty() {
         say(&format!(
-            "note: `--build` installs what the Dockerfiles of {} do; without it, this machine must have it",
-            unbuilt.join(", ")
+            "note: `--build` installs what the Dockerfiles of {} do, such as their libraries, into {}. Without it, \
+             these services start only if this machine has those libraries",
+            unbuilt.join(", "),
+            program.common.store.display()
         ));
     }
     let text = project.scenario(output.parent().unwrap_or(Path::new("")));
     std::fs::write(&output, text).with_context(|| format!("`{}` can't be written", output.display()))?;
+    say("wrote a scenario, which describes your services to the simulator:");
     println!("{}", output.display());
     let (call, output) = (program.call(), quoted(&output.display().to_string()));
     let first = if unbuilt.is_empty() { "" } else { "this command again with `--build --force`, then " };

@@ -7,6 +7,7 @@ use crate::exit::Exit;
 use crate::forms::{elle, github, issue, json, junit, ledger, path, pcap, perfetto};
 use crate::page::Page;
 use crate::program::Program;
+use crate::run::cause::described;
 use crate::run::past::PastRun;
 use crate::run::path::{last_ns, paths};
 use crate::run::reproduce::Reproduce;
@@ -48,7 +49,10 @@ pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> 
         ReportFormat::Json => json::report(&run),
         ReportFormat::Elle => elle::history(&run)?,
         ReportFormat::Ledger => ledger::of_run(&run),
-        ReportFormat::Issue => issue::text(&run),
+        ReportFormat::Issue => {
+            let about = described(&run.plan.scenario, run.plan.variant.as_deref(), program.stack.as_ref());
+            issue::with_description(&run, &about)
+        }
         ReportFormat::Github => {
             github::summarize(&github::summary(&run, &reproduce))?;
             github::annotations(&run, &reproduce)

@@ -161,7 +161,7 @@ fn show(shrunk: &Shrunk) {
     println!("  from {}", size(&shrunk.before));
     println!("  to   {}, in {}", size(&shrunk.after), counted(shrunk.runs, "run"));
     for lost in clues::lost_files(&shrunk.report).filter(|_| shrunk.plan.is_programs()) {
-        println!("  lost with the power, since it wasn't on disk yet: {}", harmless(&lost));
+        println!("  {}: {}", clues::UNSYNCED, harmless(&lost));
     }
 }
 

@@ -3,6 +3,7 @@
 
 use crate::forms::github;
 use crate::forms::spool::{Spool, Text};
+use crate::run::clues;
 use crate::run::conclusion::listed;
 use crate::run::reproduce::{Started, is_file, quoted};
 use crate::run::words::brief;
@@ -40,6 +41,8 @@ pub(crate) struct Failure {
     pub(crate) is_error: bool,
     /// Faults and changed settings of the first run, if its plan is at hand.
     pub(crate) cause: Vec<String>,
+    /// What power losses took from its disks.
+    pub(crate) unsynced: Vec<String>,
     /// Number of runs.
     pub(crate) runs: u64,
     /// The first.
@@ -270,6 +273,7 @@ impl<'a> Batch<'a> {
             let message = one.message.lines().skip(usize::from(one.laws.is_empty()));
             lines.extend(message.map(|line| format!("     {}", brief(line))));
             lines.extend(one.cause.iter().map(|cause| format!("     {cause}")));
+            lines.extend(one.unsynced.iter().map(|files| format!("     {}: {files}", clues::UNSYNCED)));
             lines.extend(one.outage.map(|outage| format!("     outage: {outage}")));
             lines.extend(one.which().map(|seeds| format!("     {seeds}")));
             if one.cause.len() > 1 && !one.is_error {

@@ -2,10 +2,11 @@
 
 use crate::run::past::PastRun;
 use invariants::LAWS;
-use render::markdown::{self, escaped};
+use render::markdown::{self, code, escaped, prose};
 use scenarios::{describe, plan_file};
 use sim::duration_text;
 use sim::history::Event;
+use sim::plan::Plan;
 use sim::stack::program_roles;
 use std::fmt::Write;
 
@@ -14,6 +15,11 @@ const LINES_MOST: usize = 20;
 
 /// A bug report in Markdown about the first violation. It marks what is left to fill in.
 pub fn text(run: &PastRun) -> String {
+    with_description(run, &[])
+}
+
+/// The same, with these paragraphs about its scenario.
+pub(crate) fn with_description(run: &PastRun, paragraphs: &[String]) -> String {
     let Some(broken) = run.capsule.violations.first() else {
         return "No law was broken in this run: there is nothing to report.\n".to_owned();
     };
@@ -22,11 +28,12 @@ pub fn text(run: &PastRun) -> String {
     let mut text = format!(
         "<!-- A draft: a fault is one once its maintainers say so. Fill in each TODO, and check that nobody reported it before. -->\n\
          # {}\n\n\
-         {at} after the start, in simulated time, this did not hold: {law}.\n\n\
+         {at} after the start, in simulated time, this did not hold: {law}.\n\n{}\
          **What the documentation promises:** TODO: quote it, with a link and its version.\n\n\
          **Version:** TODO\n\n**On a real machine:** TODO: whether it happens there too, or why that can't be tried.\n\n\
          ## Programs\n\n",
         escaped(&broken.message),
+        circumstances(&run.plan, paragraphs),
     );
     for role in program_roles(&run.plan.settings) {
         let count = run.plan.nodes.iter().filter(|node| node.role == role).count();
@@ -37,11 +44,7 @@ pub fn text(run: &PastRun) -> String {
             }
         }
     }
-    text.push_str("## What went wrong around them\n\n");
-    for fault in &run.plan.faults {
-        let _ = writeln!(text, "- {}", escaped(&describe::fault(fault)));
-    }
-    let _ = write!(text, "\n## What shows it\n\n{}", block(&broken.evidence.join("\n")));
+    let _ = write!(text, "## What shows it\n\n{}", block(&broken.evidence.join("\n")));
     let _ = write!(text, "The programs' last lines before:\n\n{}", block(&last_lines(run, broken.at_ns)));
     let _ = write!(
         text,
@@ -50,6 +53,21 @@ pub fn text(run: &PastRun) -> String {
         block(&plan_file::write(&run.plan))
     );
     text
+}
+
+/// What the scenario is about, its faults, and the settings that differ from its own.
+fn circumstances(plan: &Plan, paragraphs: &[String]) -> String {
+    let mut text = String::from_iter(paragraphs.iter().map(|own| format!("{}\n\n", prose(own))));
+    for fault in &plan.faults {
+        let _ = writeln!(text, "- Fault: {}", escaped(&describe::fault_in(plan, fault)));
+    }
+    for (name, usual) in &plan.usual {
+        if let Some(value) = plan.settings.get(name).filter(|value| *value != usual) {
+            let _ =
+                writeln!(text, "- Setting: {} is {}, instead of {}", escaped(name), code(value), code(usual));
+        }
+    }
+    text + "\n"
 }
 
 /// The programs' output until `at_ns`, with times.

@@ -122,7 +122,8 @@ fn header(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
             markup.prose(&format!("{sentence}."));
         });
     }
-    if let Some(lead) = lead(data) {
+    let outage = page.run.capsule.outage.filter(|_| broken).map(|own| format!("An outage of {own}."));
+    if let Some(lead) = lead(data).or(outage) {
         markup.leaf("p", &[("class", &"lead")], lead);
     }
     markup.element("ul", &[("class", &"violations")], |markup| {

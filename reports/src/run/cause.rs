@@ -26,12 +26,12 @@ pub(crate) fn shared(plan: &Plan, happened: &Happened) -> Vec<(&'static str, Str
 }
 
 /// The descriptions of a built-in scenario and its variant.
-pub(crate) fn described(plan: &Plan, stack: &dyn Stack) -> Vec<String> {
-    let built_in = library::BUILT_IN.iter().any(|(name, _)| *name == plan.scenario);
-    let Some(scenario) = built_in.then(|| library::find(&plan.scenario, stack).ok()).flatten() else {
+pub(crate) fn described(name: &str, variant: Option<&str>, stack: &dyn Stack) -> Vec<String> {
+    let built_in = library::BUILT_IN.iter().any(|(own, _)| *own == name);
+    let Some(scenario) = built_in.then(|| library::find(name, stack).ok()).flatten() else {
         return Vec::new();
     };
-    let variant = scenario.variants.iter().find(|variant| Some(&variant.name) == plan.variant.as_ref());
+    let variant = scenario.variants.iter().find(|own| Some(own.name.as_str()) == variant);
     let whys = [Some(&scenario.why), variant.map(|variant| &variant.why)];
     whys.into_iter().flatten().map(|why| why.trim().to_owned()).collect()
 }

@@ -8,6 +8,8 @@ use sim::duration_text::readable;
 use sim::history::NodeIndex;
 use sim::world::PowerLoss;
 
+/// Introduces a sentence of [`lost_files`].
+pub(crate) const UNSYNCED: &str = "lost with the power, since it wasn't on disk yet";
 /// Number of files in a sentence.
 const FILES_MOST: usize = 3;
 /// Number of log lines that are quoted.

@@ -5,6 +5,7 @@ use crate::run::happened::Happened;
 use crate::run::measures::Figures;
 use crate::run::sharing::Sharing;
 use crate::run::words::brief;
+use invariants::tolerances::UNANSWERED_NS;
 use invariants::{Verdict, Violation, processes};
 use render::figures::rough;
 use render::terminal::Paint;
@@ -121,6 +122,11 @@ pub(crate) fn lines(
     lines.extend(promised(sharing));
     lines.extend(figures.and_then(Figures::line).map(|text| line("requests", &text)));
     lines.extend(report.outage.map(|outage| line("outage", &outage.to_string())));
+    if report.outage.zip(figures).is_some_and(|(outage, figures)| figures.has_fewer_failures(outage.failed)) {
+        let text =
+            format!("that includes those which waited over {}, and succeeded later", readable(UNANSWERED_NS));
+        lines.push(line("", &text));
+    }
     if report.nothing_served.is_none() {
         lines.extend(names("held", &report.laws, |law| law.finding.verdict == Verdict::Held));
         lines.extend(remarks(&report.laws));
@@ -138,7 +144,7 @@ fn lesson(report: &RunReport, stack: &dyn Stack) -> Vec<String> {
     if report.plan.variant.is_none() || RunVerdict::of(&report.laws) != RunVerdict::AsExpected {
         return Vec::new();
     }
-    let described = super::cause::described(&report.plan, stack);
+    let described = super::cause::described(&report.plan.scenario, report.plan.variant.as_deref(), stack);
     let rows = ["scenario", "variant"].into_iter().zip(described);
     let next = "this variant is meant to fail: run it without `--variant` to compare the safe settings";
     rows.flat_map(|(label, text)| lines_of(label, &text.replace('\n', " ")))

@@ -79,6 +79,12 @@ impl Figures {
         lines
     }
 
+    /// Whether fewer than `count` requests have failed for good.
+    #[expect(clippy::cast_precision_loss, reason = "for a share")]
+    pub(crate) fn has_fewer_failures(&self, count: u64) -> bool {
+        self.availability.is_some_and(|share| ((1.0 - share) * self.requests as f64).round() < count as f64)
+    }
+
     /// The most important figures in short; `None` without requests.
     pub(crate) fn line(&self) -> Option<String> {
         let latency = self.latency_ns.p99_ns.map(|ns| format!(", p99 {}", sim::duration_text::readable(ns)));

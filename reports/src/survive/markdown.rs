@@ -5,7 +5,8 @@ use render::markdown::{code, escaped, prose};
 use std::fmt::Write;
 
 pub(crate) fn markdown(survey: &Survey<'_>) -> String {
-    let mut text = format!("### {}\n\n{}\n\n", escaped(&survey.title()), prose(&survey.effort()));
+    let lead = if survey.rollout.is_some() { "Rehearsal of a change to " } else { "" };
+    let mut text = format!("### {lead}{}\n\n{}\n\n", escaped(&survey.title()), prose(&survey.effort()));
     list(&mut text, "", survey.summary().map(|(label, answer)| format!("**{label}** {}", prose(&answer))));
     if !survey.stages().is_empty() {
         text.push('\n');

@@ -36,8 +36,12 @@ pub(crate) fn html(survey: &Survey<'_>) -> String {
     };
     document(&title, |body| {
         paragraph(body, "", &format!("{}. {}.", survey.title(), survey.effort()));
-        for (label, answer) in survey.summary() {
-            body.element("p", &[], |line| {
+        let has_failed = survey.answers.iter().any(|answer| survey.fails(answer));
+        let classes = [if has_failed { "verdict bad" } else { "verdict open" }]
+            .into_iter()
+            .chain(std::iter::repeat(""));
+        for ((label, answer), class) in survey.summary().zip(classes) {
+            body.element("p", &[("class", &class)], |line| {
                 line.leaf("b", &[], format!("{label} "));
                 line.prose(&answer);
             });
@@ -48,7 +52,7 @@ pub(crate) fn html(survey: &Survey<'_>) -> String {
         body.leaf("h2", &[], survey.verdict());
         let findings = Vec::from_iter((1..).map(|rank| format!("finding-{rank}")).zip(survey.findings()));
         body.element("ol", &[], |list| {
-            for (id, one) in &findings {
+            for (id, one) in findings.iter().filter(|_| survey.rollout.is_none() || findings.len() > 2) {
                 list.element("li", &[], |item| {
                     item.element("a", &[("href", &format!("#{id}"))], |link| {
                         link.prose(&words::headline(one))
@@ -58,11 +62,17 @@ pub(crate) fn html(survey: &Survey<'_>) -> String {
             }
         });
         survey.start.warnings.iter().for_each(|line| paragraph(body, "warning", &format!("Warning: {line}")));
-        list(body, "", &[survey.traffic(), survey.changes()].concat());
+        let about = [survey.traffic(), survey.changes()].concat();
+        if survey.rollout.is_none() {
+            list(body, "", &about);
+        }
         body.element("ol", &[], |list| findings.iter().for_each(|(id, one)| finding(list, survey, id, one)));
         if survey.rollout.is_none() {
             body.leaf("h2", &[], "roles and links");
             body.element("div", &[("class", &"scroll")], |frame| picture::draw(frame, survey));
+        } else {
+            body.leaf("h2", &[], "the change");
+            list(body, "", &about);
         }
         super::dependencies::html(body, survey.answers);
         for (title, lines) in

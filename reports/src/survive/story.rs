@@ -32,7 +32,10 @@ pub(super) fn conclusions(story: &Story) -> Vec<(&'static str, Vec<String>)> {
 
 /// Those, with what only the survey knows.
 pub(super) fn all_conclusions(finding: &Finding<'_>, story: &Story) -> Vec<(&'static str, Vec<String>)> {
-    let others = &finding.answers[1..];
+    let damage = |answer: &Answer| Some(answer.broken.first()?.differences.first()?.damage);
+    let mut others = finding.answers[1..].to_vec();
+    // One changed line may do several kinds of harm.
+    others.sort_by_key(|answer| !story.before.is_empty() && damage(answer) == damage(finding.answers[0]));
     let question = |answer: &&Answer| {
         match answer.broken.iter().find_map(|broken| broken.story.as_ref()) {
             // It may be another bug.

@@ -7,6 +7,7 @@ use super::question::{Effect, Kind, Question, Spare};
 use super::roles::Role;
 use super::seen::Seen;
 use super::targets::Targets;
+use invariants::effects::Damage;
 use invariants::logs::{Repeated, Severity};
 use serde::{Deserialize, Serialize};
 use sim::history::FailureKind;
@@ -150,10 +151,16 @@ impl Case<'_> {
         symptoms
     }
 
+    /// Whether acknowledged requests of a recording have lost their effects.
+    pub(crate) fn has_lost_requests(&self) -> bool {
+        self.answer.broken.iter().any(|broken| matches!(broken.damage, Some((Damage::Lost, _))))
+    }
+
     /// The stores that may have lost a write with their memory: those that were hit, and are configured to confirm early.
     pub(crate) fn unsafe_stores(&self) -> impl Iterator<Item = &Role> {
         let Self { question, answer, .. } = self;
-        let has_users_loss = answer.lost.keys().any(|store| !answer.probed.contains(store));
+        let has_users_loss =
+            answer.lost.keys().any(|store| !answer.probed.contains(store)) || self.has_lost_requests();
         self.roles.iter().filter(move |role| {
             let confirms_early = role.instance.as_ref().is_some_and(|instance| {
                 !instance.manages_failover()
@@ -345,7 +352,9 @@ impl Case<'_> {
             let line = early.max_by_key(|line| line.last_ns)?;
             Some(format!("{role} logs during the fault: {}", short(&line.line)))
         };
-        lasting.map(quote).chain(workers.iter().filter_map(last)).take(QUOTES_MOST).collect()
+        let stores = self.unsafe_stores().filter(|_| self.has_lost_requests());
+        let early = stores.filter_map(|role| Some(role.instance.as_ref()?.product.loss_advice(&role.name)));
+        early.chain(lasting.map(quote).chain(workers.iter().filter_map(last)).take(QUOTES_MOST)).collect()
     }
 
     /// What a power loss took from each node that `counts`.

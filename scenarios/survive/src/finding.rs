@@ -235,7 +235,8 @@ fn finding(mut signs: Vec<Sign<'_>>) -> (Finding<'_>, Option<Damage>) {
         (sign.severity(), broken.is_none_or(|broken| broken.law != crate::change::LAW).then_some(merits))
     });
     let mut answers: Vec<&Answer> = signs.iter().map(|sign| sign.answer).collect();
-    answers.dedup_by_key(|answer| &answer.question);
+    let mut questions = BTreeSet::new();
+    answers.retain(|answer| questions.insert(&answer.question));
     // Causes with one key may differ in their role: one sign for each.
     let mut distinct: Vec<&Sign<'_>> = Vec::new();
     for sign in &signs {

@@ -88,7 +88,7 @@ impl Safeguard {
 /// What may save the data that a failure has lost.
 pub(crate) fn durable(case: &Case<'_>, plan: &Plan) -> Safeguard {
     let mut safeguard = Safeguard::default();
-    if case.targets.is_too_much(case.answer) {
+    if case.targets.is_too_much(case.answer) || case.has_lost_requests() {
         case.unsafe_stores().for_each(|store| safeguard.make_durable(store, plan));
     }
     safeguard

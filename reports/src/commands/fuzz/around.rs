@@ -11,9 +11,11 @@ use crate::run::reproduce::quoted;
 use crate::run::words::brief;
 use anyhow::Result;
 use review::models::intervals::clopper_pearson;
+use scenarios::describe;
 use scenarios::fuzz::around::{Around, Conclusion, Example, RUNS_LEAST, Rate, Search};
 use scenarios::{fuzz, replay};
 use serde_json::{Value, json};
+use sim::plan::Plan;
 use sim::text::{counted, harmless, length};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -46,7 +48,7 @@ pub(super) fn around(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         if program.json() {
             println!("{}", line(name, &around));
         } else {
-            lines(&program.call(), name, &around, recorded.plan.workload.rate_per_s)
+            lines(&program.call(), name, &around, &recorded.plan)
                 .iter()
                 .for_each(|line| println!("{}", harmless(line)));
         }
@@ -105,7 +107,14 @@ fn reach(rate: &Rate, rate_per_s: f64) -> String {
     text + "; a bug that needs more stays hidden"
 }
 
-fn lines(call: &str, name: &str, around: &Around, rate_per_s: f64) -> Vec<String> {
+/// The run that is varied: its faults, and its values of the `changed` settings.
+fn original(plan: &Plan, changed: &[String]) -> String {
+    let values = changed.iter().filter_map(|name| Some(format!("{name} was {}", plan.settings.get(name)?)));
+    let parts = Vec::from_iter(describe::faults(plan).into_iter().chain(values).map(|part| brief(&part)));
+    format!("is the original run: {}", parts.join("; "))
+}
+
+fn lines(call: &str, name: &str, around: &Around, plan: &Plan) -> Vec<String> {
     let (Around { now, before, changed, .. }, conclusion) = (around, around.conclusion());
     let title = match conclusion {
         Conclusion::Fails if before.is_some() => "STILL FAILS",
@@ -124,8 +133,9 @@ fn lines(call: &str, name: &str, around: &Around, rate_per_s: f64) -> Vec<String
         ]);
     }
     rows.push(("now", rate(now)));
+    rows.extend((conclusion == Conclusion::Hidden).then(|| ("the plan", original(plan, changed))));
     if matches!(conclusion, Conclusion::Fixed | Conclusion::Unproven) && now.longest_fault_ns > 0 {
-        rows.push(("tried", reach(now, rate_per_s)));
+        rows.push(("tried", reach(now, plan.workload.rate_per_s)));
     }
     rows.extend(
         now.unjudged
@@ -138,7 +148,7 @@ fn lines(call: &str, name: &str, around: &Around, rate_per_s: f64) -> Vec<String
             Some("change the program and repeat this command, or try a setting with `--set`".to_owned())
         }
         (Conclusion::Hidden, _) => Some(
-            "the original run passes now, but with other timing the same failure returns, as below. Replay that, fix its cause, and repeat this command".to_owned(),
+            "the original run passes now, but with longer faults or other timing the same failure returns, as below. So the change has only moved the bug. Replay that, fix its cause, and repeat this command".to_owned(),
         ),
         (Conclusion::Unproven, _) if now.lacks_verdicts() => Some(
             "the plan or many variations have no verdict: replay the plan, and remove any reasons above"

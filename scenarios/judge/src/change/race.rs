@@ -51,7 +51,10 @@ pub(super) async fn ask(examiner: &mut Examiner, origin: Origin<'_>, trial: &Tri
         !examiner.is_accepted(&Finding::new(Harm::Fails, script.name(*index), stage.clone(), Vec::new()))
     });
     let unjudged = untried.first().map(|index| {
-        format!("{} doesn't work with each replica alone, or the run can't branch", script.name(*index))
+        format!(
+            "{} doesn't work with each replica alone, or hogwash can't copy this system's state to repeat it",
+            script.name(*index)
+        )
     });
     let mut by_request = BTreeMap::<usize, Vec<String>>::new();
     wrong.into_iter().for_each(|((index, _), words)| by_request.entry(index).or_default().push(words));

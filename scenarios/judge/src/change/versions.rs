@@ -302,6 +302,7 @@ pub(super) fn spread(change: &Change, finding: &Finding) -> Option<String> {
         Update::Push => format!(
             "nothing restarts {name} for the change, so no health check sees it: later, {all} of {all} replicas fail together"
         ),
+        _ if all == 1 => format!("no health check stops the rollout of {name}"),
         _ => format!("no health check stops the rollout: {all} of {all} replicas of {name} fail together"),
     })
 }

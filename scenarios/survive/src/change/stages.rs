@@ -91,8 +91,10 @@ fn progress(news: &News) -> Option<String> {
             ))
         }
         News::Upgraded(answer) if answer.unjudged.is_none() => {
-            let result =
-                answer.findings.first().map_or("no start or request fails".to_owned(), words::headline);
+            let result = answer.findings.first().map_or(
+                "no start or request fails once it is finished; the stages on the way come next".to_owned(),
+                words::headline,
+            );
             Some(format!("the upgrade itself: {result}"))
         }
         News::Answer(answer) => {

@@ -106,7 +106,9 @@ pub(super) fn safe_way(
         {
             "let workers accept old and new jobs, and deploy them before whatever queues the new ones"
         }
-        (_, StageKind::Pushed) => "check the configuration before it is used, and roll it out like code",
+        (Harm::NoStart, StageKind::Pushed) => {
+            "check the configuration before it is used, and roll it out like code"
+        }
         (Harm::NoStart, StageKind::Finished) if needs_old_data => {
             "repair the existing rows before the statement that needs that"
         }

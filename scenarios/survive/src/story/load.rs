@@ -7,6 +7,8 @@ use crate::question::Spare;
 use invariants::effects::Damage;
 use sim::text::counted;
 
+const SYNC: &str = "let the store sync each write to a volume before it confirms it";
+
 /// The story of `cause` in `answer`, unless its evidence is one already, as for an overload or a cluster's manifests.
 pub(crate) fn under_load(
     answer: &Answer,
@@ -19,6 +21,11 @@ pub(crate) fn under_load(
     }
     let damage = broken.and_then(|broken| broken.damage.as_ref());
     let (expected, fix) = match (cause, damage) {
+        (Cause::Law { .. }, Some((Damage::Lost, _)))
+            if answer.is_back_in_time && answer.safeguards.iter().any(|tried| tried.survived) =>
+        {
+            (promise(Damage::Lost), SYNC)
+        }
         (Cause::Law { .. }, Some((damage, _))) => (promise(*damage), fixes::general(*damage)),
         _ if broken.is_some_and(|broken| broken.law == invariants::leaks::LEAKS.name) => {
             ("a fault leaves nothing behind", "release connections, files and threads after an error too")
@@ -77,11 +84,7 @@ fn steps(answer: &Answer) -> Vec<Step> {
     };
     let together = if answer.only_together { " (each fault alone is survived)" } else { "" };
     vec![
-        step(
-            Kind::Request,
-            USERS,
-            format!("send a steady load, {} in all", counted(answer.requests, "request")),
-        ),
+        step(Kind::Request, USERS, "send a steady load".to_owned()),
         step(Kind::Fault, "fault", format!("{}{together}", answer.question)),
         step(Kind::Answer, USERS, seen),
         step(Kind::Answer, "system", end),
@@ -98,7 +101,7 @@ fn remedy(cause: &Cause) -> Option<(&'static str, &'static str)> {
         Cause::Lost { .. } => {
             (KEPT, "confirm a write only once it is synced to a volume, or stored by enough replicas")
         }
-        Cause::NotDurable { .. } => (KEPT, "let the store sync each write to a volume before it confirms it"),
+        Cause::NotDurable { .. } => (KEPT, SYNC),
         Cause::OneDisk { .. } => (KEPT, "keep a replica or a backup on another disk"),
         Cause::CrashLoop { .. } => (
             BACK,
