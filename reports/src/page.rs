@@ -12,6 +12,8 @@ mod story;
 
 pub(crate) use data::{Down, downs, fault_times, groups};
 
+pub(crate) use passage::EVENTS_MOST;
+
 use crate::run::cause;
 use crate::run::happened::Happened;
 use crate::run::past::PastRun;

@@ -321,7 +321,9 @@ impl<'a> Survey<'a> {
     /// What else a reader must know to trust the answers.
     fn caveats(&self) -> Vec<String> {
         let of_faults = self.rollout.is_none().then(|| words::caveats(self.plan, self.start, self.answers));
-        [self.notes.clone(), of_faults.unwrap_or_default()].concat()
+        let rules = (self.rollout.is_some() && self.answers.iter().any(|answer| self.fails(answer)))
+            .then(|| "the rules file is a text file of yours, which `--rules FILE` names".to_owned());
+        [self.notes.clone(), of_faults.unwrap_or_default(), Vec::from_iter(rules)].concat()
     }
 
     /// The system's name, and its roles with their numbers of nodes.

@@ -13,18 +13,19 @@ use crate::forms::batch::{self, Failure};
 use crate::forms::github;
 use crate::forms::swept;
 use crate::interrupt;
-use crate::page::Page;
+use crate::page::{EVENTS_MOST, Page};
 use crate::program::Program;
 use crate::run::cause::described;
 use crate::run::clues;
 use crate::run::conclusion::listed;
 use crate::run::past::PastRun;
 use crate::run::reproduce::{self, Started};
-use crate::run::words::brief;
+use crate::run::words::{brief, law_in_words};
 use anyhow::Result;
 use scenarios::expectation::Judgement;
 use scenarios::fuzz::sweep::{self, Find, Swept};
 use scenarios::fuzz::{self, Batch, Distinct, Event, Events, Results, Run, RunResult, Summary, Target};
+use scenarios::replay::Recorded;
 use scenarios::runner::{self, Options, Until};
 use scenarios::store::{Broken, Store};
 use scenarios::{describe, planner, replay, usual};
@@ -395,8 +396,7 @@ fn failure(program: &Program, one: &fuzz::Failure, started: &Started, with_page:
         unsynced: run
             .as_ref()
             .filter(|_| with_page && one.trouble.is_none())
-            .map(|run| unsynced(program, &run.plan))
-            .unwrap_or_default(),
+            .and_then(|run| unsynced(program, run)),
         is_error: one.is_error,
         first: one.first.clone(),
         runs: one.runs,
@@ -422,13 +422,17 @@ fn cause(plan: &Plan, stack: &dyn Stack) -> Vec<String> {
     cause.iter().map(|cause| brief(cause)).collect()
 }
 
-/// What its last power losses take from programs. A stored run lacks that, so it is made again.
-fn unsynced(program: &Program, plan: &Plan) -> Vec<String> {
+/// What the last power loss before its violation takes from programs. A stored run lacks that, so a short one is made again.
+fn unsynced(program: &Program, Recorded { plan, run, .. }: &Recorded) -> Option<String> {
+    let (_, summary) = run.as_ref()?;
     let cuts_power = plan.faults.iter().any(|fault| matches!(fault.inject, Inject::PowerLoss(_)));
+    (plan.is_programs() && cuts_power && summary.events <= EVENTS_MOST).then_some(())?;
+    let at_ns = summary.violations.first()?.at_ns;
     let options = Options { until: Until::AnyBroken, ..Options::default() };
-    let report = (plan.is_programs() && cuts_power).then(|| runner::run(plan, &program.stack, options));
-    let mut all = Vec::from_iter(report.iter().flatten().flat_map(clues::lost_files));
-    all.split_off(all.len().saturating_sub(CAUSES_MOST))
+    let mut report = runner::run(plan, &program.stack, options).ok()?;
+    report.power_losses.retain(|loss| loss.at_ns <= at_ns);
+    let (files, at) = (clues::lost_files(&report).last()?, sim::duration_text::readable(at_ns));
+    Some(format!("likely cause: data is {}: {files}. The failure follows at {at}", clues::UNSYNCED))
 }
 
 /// Writes the page of the run of a plan, beside it.
@@ -550,20 +554,27 @@ fn show_expected(program: &Program, summary: &Summary, started: &Started) {
     for (target, distinct) in expected {
         let laws: BTreeSet<&str> = distinct.iter().map(|one| one.broken.invariant.as_str()).collect();
         let laws: Vec<&str> = laws.into_iter().collect();
-        println!("no failure: {target} broke {}, as expected or beyond design", listed(&laws));
+        println!(
+            "counts as passed: {target} breaks these checks, and its scenario allows that: {}",
+            listed(&laws)
+        );
         for one in distinct.iter().filter(|one| all || one.first.variant.is_none()) {
             let (runs, message) = (counted(one.runs, "run"), harmless(&brief(&one.broken.message)));
             println!("     {runs}, such as seed {}: {message}", one.first.seed);
+            println!("         that breaks {}", law_in_words(&one.broken.invariant));
         }
         let Distinct { first, plan, .. } = distinct[0];
         if is_alone && first.variant.is_some() {
             let described = described(&first.scenario, first.variant.as_deref(), program.stack.as_ref());
-            for (label, text) in ["scenario", "variant"].into_iter().zip(described) {
+            for (label, text) in ["scenario", "variant"].into_iter().zip(&described) {
                 println!("     {label}: {}", text.replace('\n', " "));
             }
-            println!(
-                "     these runs pass, since the variant is allowed to break that; without `--variant`, you get the safe settings"
-            );
+            let example = if described.is_empty() {
+                ""
+            } else {
+                "this is a built-in example, so you have nothing to fix; "
+            };
+            println!("     next: {example}to see what the variant changes, run it without `--variant`");
             println!("     See one: {}", started.command(&program.call(), first, plan.as_deref()));
         }
     }
@@ -582,7 +593,11 @@ fn show_marks(program: &Program, summary: &Summary, required: bool) {
         return;
     }
     let never = never_reached(program, summary);
-    println!("{} of {} reached", listed - never.len(), counted(listed, "mark"));
+    println!(
+        "coverage of the service's code: {} of {} reached",
+        listed - never.len(),
+        counted(listed, "mark")
+    );
     if required || program.common.verbose > 0 {
         never.iter().for_each(|mark| println!("  never: {mark}"));
     }

@@ -3,7 +3,6 @@
 
 use crate::forms::github;
 use crate::forms::spool::{Spool, Text};
-use crate::run::clues;
 use crate::run::conclusion::listed;
 use crate::run::reproduce::{Started, is_file, quoted};
 use crate::run::words::brief;
@@ -21,6 +20,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::path::Path;
 
+const UNSYNCED_FIX: &str = "usual fix: the power can fail before any sync ends, so confirm work only after that, and make it safe to repeat";
 /// Maximum number of laws in a failure's first line.
 const LAWS_MOST: usize = 4;
 
@@ -41,8 +41,8 @@ pub(crate) struct Failure {
     pub(crate) is_error: bool,
     /// Faults and changed settings of the first run, if its plan is at hand.
     pub(crate) cause: Vec<String>,
-    /// What power losses took from its disks.
-    pub(crate) unsynced: Vec<String>,
+    /// What a power loss took from its disks.
+    pub(crate) unsynced: Option<String>,
     /// Number of runs.
     pub(crate) runs: u64,
     /// The first.
@@ -273,11 +273,21 @@ impl<'a> Batch<'a> {
             let message = one.message.lines().skip(usize::from(one.laws.is_empty()));
             lines.extend(message.map(|line| format!("     {}", brief(line))));
             lines.extend(one.cause.iter().map(|cause| format!("     {cause}")));
-            lines.extend(one.unsynced.iter().map(|files| format!("     {}: {files}", clues::UNSYNCED)));
+            lines.extend(
+                one.unsynced
+                    .iter()
+                    .flat_map(|cause| [cause, UNSYNCED_FIX])
+                    .map(|line| format!("     {line}")),
+            );
             lines.extend(one.outage.map(|outage| format!("     outage: {outage}")));
             lines.extend(one.which().map(|seeds| format!("     {seeds}")));
             if one.cause.len() > 1 && !one.is_error {
-                lines.push("     `hogwash shrink` finds which of these the failure needs".to_owned());
+                let run = ["run", "replay"]
+                    .iter()
+                    .find_map(|verb| one.reproduce.strip_prefix(&format!("{} {verb} ", self.call)));
+                lines.extend(
+                    run.map(|run| format!("     Find the faults that it needs: {} shrink {run}", self.call)),
+                );
             }
             lines.push(format!("     Reproduce with: {}", one.reproduce));
             lines.extend(one.page.iter().map(|page| format!("     Page: {page}")));

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Runs with more events aren't repeated: it would take too long.
-pub(super) const EVENTS_MOST: u64 = 1_000_000;
+pub(crate) const EVENTS_MOST: u64 = 1_000_000;
 /// A client sends a request within this time of its event.
 const SENT_WITHIN_NS: u64 = 1_000;
 /// Messages within this time of each other can be mistaken for each other.

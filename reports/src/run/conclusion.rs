@@ -145,7 +145,10 @@ fn lesson(report: &RunReport, stack: &dyn Stack) -> Vec<String> {
         return Vec::new();
     }
     let described = super::cause::described(&report.plan.scenario, report.plan.variant.as_deref(), stack);
-    let rows = ["scenario", "variant"].into_iter().zip(described);
+    let is_model = !described.is_empty() && !report.plan.is_programs();
+    let model = is_model
+        .then(|| ("system", "the built-in service, which resizes pictures, acts this out".to_owned()));
+    let rows = ["scenario", "variant"].into_iter().zip(described).chain(model);
     let next = "this variant is meant to fail: run it without `--variant` to compare the safe settings";
     rows.flat_map(|(label, text)| lines_of(label, &text.replace('\n', " ")))
         .chain([line("next", next)])

@@ -208,6 +208,13 @@ fn with_fields(fact: &Fact) -> String {
     format!("{}{}", fact.word(), fields.collect::<String>())
 }
 
+/// The name of a law, and what it promises.
+pub(crate) fn law_in_words(name: &str) -> String {
+    let sentence =
+        invariants::LAWS.iter().find(|law| law.name == name).map(|law| format!(": {}", law.sentence));
+    format!("the check `{name}`{}", sentence.unwrap_or_default())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

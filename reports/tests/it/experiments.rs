@@ -344,6 +344,22 @@ fn a_second_call_records_nothing_unless_a_file_has_changed_or_its_study_is_damag
 }
 
 #[test]
+fn requests_that_redis_loses_are_tried_again_with_its_log() {
+    needs_programs!();
+    if is_missing("redis") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("forgets.yaml"), "services: { redis: { command: redis-server } }")
+        .unwrap();
+    let checkout = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/survive/systems/checkout");
+    let (_, text) = survive(folder.path(), "", &["power-loss:redis"], &[checkout, "-f", "forgets.yaml"]);
+    for words in ["let the store sync each write", "survived with `--appendonly yes --appendfsync always`"] {
+        assert!(text.contains(words), "{text}");
+    }
+}
+
+#[test]
 fn a_review_counts_the_acknowledged_writes_that_an_application_loses() {
     needs_programs!();
     if is_missing("redis") {

@@ -176,12 +176,16 @@ fn a_search_minds_neither_expected_violations_nor_the_outages_of_its_longer_faul
     let scenario = std::fs::read_to_string(folder.0.path().join("x.toml")).unwrap();
     folder.write("x.toml", &scenario.replace("LIMIT=2", "LIMIT=2 HOT=1"));
     folder.expect("run x.toml", 1, &["processes"]);
-    folder.expect("fuzz latest --around --seeds 2 --set db.env=LIMIT=2", 0, &["the plan holds; 0 of 2"]);
+    folder.expect(
+        "fuzz latest --around --seeds 2 --set db.env=LIMIT=2",
+        0,
+        &["the original run passes; 0 of 2"],
+    );
 
     let single = CLUSTER.replace("count = 3", "");
     let folder = Folder::new(&format!("objectives.errors-for = '2s'\n{single}{}", pause(3, 1)), STORE);
     folder.expect("run x.toml", 0, &[]);
-    folder.expect("fuzz latest --around --seeds 5", 0, &["the plan holds; 0 of"]);
+    folder.expect("fuzz latest --around --seeds 5", 0, &["the original run passes; 0 of"]);
 }
 
 #[test]
@@ -227,7 +231,7 @@ fn a_longer_timeout_is_told_from_a_fix() {
     folder.expect(
         &format!("{around} --set db.env=LIMIT=9 --fail-fast"),
         1,
-        &["HIDDEN", "before    the plan fails; 8 of"],
+        &["HIDDEN", "before    the original run fails; 8 of"],
     );
     // Only a very long pause outlasts this limit.
     folder.expect(&format!("{around} --set db.env=LIMIT=70"), 1, &["HIDDEN", "1 of 37"]);

@@ -478,7 +478,7 @@ impl Answer {
     /// How long after the faults the system serves again.
     pub fn recovery(&self) -> String {
         match (self.back_ns, self.waited_ns) {
-            (Some(0), _) => "back at once".to_owned(),
+            (Some(0), _) => "back when the fault ends".to_owned(),
             (Some(back_ns), _) => format!("back after {}", seconds(back_ns)),
             (None, Some(waited_ns)) => format!("not back in {} s", waited_ns / SECOND_NS),
             (None, None) => "never back".to_owned(),

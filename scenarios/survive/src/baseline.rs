@@ -99,8 +99,12 @@ fn is_graver(known: &Broken, broken: &Broken) -> bool {
 
 /// Baselines without IDs have a broken law only as a sentence among their causes.
 fn is_new(earlier: &Answer, broken: &Broken) -> bool {
-    !earlier.id.is_empty()
-        && earlier.broken.iter().all(|known| known.cause != broken.cause || is_graver(known, broken))
+    // The cause of a regression names what is blamed, and so depends on the rest of the change.
+    let is_same = |known: &Broken| match broken.law == crate::worse::WORD {
+        true => (&known.damage, known.is_outage) == (&broken.damage, broken.is_outage),
+        false => known.cause == broken.cause,
+    };
+    !earlier.id.is_empty() && earlier.broken.iter().all(|known| !is_same(known) || is_graver(known, broken))
 }
 
 /// Puts the experiments first whose operations are new, or take other steps than they did `before`.

@@ -92,6 +92,10 @@ impl<'a> Sign<'a> {
         self.broken?.story.as_deref()
     }
 
+    fn is_of_stage(&self) -> bool {
+        self.broken.is_some_and(|broken| broken.law == crate::change::LAW)
+    }
+
     fn has_lines_of(&self, other: &Self) -> bool {
         self.story().zip(other.story()).is_some_and(|(own, other)| own.has_cause_of(other))
     }
@@ -193,6 +197,12 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
             None => places.push(cause),
         }
     }
+    for signs in places.iter_mut().filter(|signs| signs.iter().all(Sign::is_of_stage)) {
+        signs.sort_by_key(|sign| {
+            let mut all = answers.iter().flat_map(|answer| &answer.broken);
+            all.position(|broken| sign.broken.is_some_and(|own| std::ptr::eq(own, broken)))
+        });
+    }
     let mut findings = Vec::from_iter(places.into_iter().map(finding));
     findings.sort_by_key(|(finding, damage)| {
         let is_of_law = matches!(finding.cause, Cause::Law { .. });
@@ -232,7 +242,7 @@ fn finding(mut signs: Vec<Sign<'_>>) -> (Finding<'_>, Option<Damage>) {
             !answer.safeguards.iter().any(|tried| tried.survived),
         );
         // A rehearsal's first line names its first failure, so its finding does too.
-        (sign.severity(), broken.is_none_or(|broken| broken.law != crate::change::LAW).then_some(merits))
+        (sign.severity(), (!sign.is_of_stage()).then_some(merits))
     });
     let mut answers: Vec<&Answer> = signs.iter().map(|sign| sign.answer).collect();
     let mut questions = BTreeSet::new();

@@ -225,14 +225,16 @@ impl Work<'_, '_> {
     }
 
     /// Takes out the harms that the old version has in `question`: under the same schedule, or else under another.
-    /// Returns whether it has answered.
+    /// Returns whether it has answered in full.
     fn subtract_old(&self, one: &mut Regression, question: &Question, start: &Start) -> Result<bool> {
         let mut schedules = vec![one.focus.clone()];
         let mut next = 0;
+        let mut is_whole = true;
         while let Some(focus) = schedules.get(next).filter(|_| one.worst().fails()) {
             let Some(answer) = self.old.recall(&self.old.system, question, focus.as_ref(), start)? else {
                 return Ok(false);
             };
+            is_whole &= answer.other_schedules.as_ref().is_none_or(|others| others.is_whole);
             let further = match &answer.other_schedules {
                 Some(others) => others.all.iter().cloned().map(Some).collect(),
                 // It has failed at the focus, and so tried no other schedule.
@@ -243,7 +245,7 @@ impl Work<'_, '_> {
             one.subtract(answer, &self.operations);
             next += 1;
         }
-        Ok(true)
+        Ok(is_whole || !one.worst().fails())
     }
 
     /// Takes out the harms that the old version has under the same schedule.

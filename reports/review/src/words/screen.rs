@@ -92,7 +92,11 @@ fn headline(claim: &ClaimAnswer, answer: &Answer) -> String {
             format!("down {} a year; the target allows {}", time_a_year(figure), YEAR.with(claim.target, 2))
         }
     };
-    text + &lacking(claim, answer).replacen(". ", "\n  ", 1)
+    let leaning = figure.value().filter(|_| is_mean(claim) && claim.open.is_some()).map(|value| {
+        let word = if value > claim.target { "misses" } else { "meets" };
+        format!(". The estimate {word} the target, but is too uncertain")
+    });
+    text + &leaning.unwrap_or_default() + &lacking(claim, answer).replacen(". ", "\n  ", 1)
 }
 
 fn earned(claim: &ClaimAnswer, answer: &Answer) -> String {
@@ -174,7 +178,7 @@ fn of_file(answer: &Answer) -> Vec<String> {
             &format!("  {}", software::GUESSED),
             guessed.map(|all| {
                 format!(
-                    "{} a month, which the verdict leaves out",
+                    "{} a month, with bad releases, configs and poison at default rates; not part of the verdict",
                     say(&share_of_time(all.down_hours.clone()), MONTH)
                 )
             }),

@@ -8,7 +8,7 @@ use crate::interrupt;
 use crate::program::Program;
 use crate::run::conclusion::{lines_of, listed};
 use crate::run::reproduce::quoted;
-use crate::run::words::brief;
+use crate::run::words::{brief, law_in_words};
 use anyhow::Result;
 use review::models::intervals::clopper_pearson;
 use scenarios::describe;
@@ -85,13 +85,13 @@ fn line(name: &str, around: &Around) -> Value {
 }
 
 fn rate(rate: &Rate) -> String {
-    let plan = rate.plan_fails.map_or("has no verdict", |fails| if fails { "fails" } else { "holds" });
+    let plan = rate.plan_fails.map_or("has no verdict", |fails| if fails { "fails" } else { "passes" });
     let Some([low, high]) = interval(rate) else {
-        return format!("the plan {plan}; no variation has a verdict");
+        return format!("the original run {plan}; no variation has a verdict");
     };
     let (low, high) = ((100.0 * low).floor(), (100.0 * high).ceil());
     format!(
-        "the plan {plan}; {} of {} fail ({low} to {high} %, at 95 % confidence)",
+        "the original run {plan}; {} of {} fail ({low} to {high} %, at 95 % confidence)",
         rate.failed,
         counted(rate.runs, "variation")
     )
@@ -110,8 +110,14 @@ fn reach(rate: &Rate, rate_per_s: f64) -> String {
 /// The run that is varied: its faults, and its values of the `changed` settings.
 fn original(plan: &Plan, changed: &[String]) -> String {
     let values = changed.iter().filter_map(|name| Some(format!("{name} was {}", plan.settings.get(name)?)));
-    let parts = Vec::from_iter(describe::faults(plan).into_iter().chain(values).map(|part| brief(&part)));
-    format!("is the original run: {}", parts.join("; "))
+    let parts = Vec::from_iter(
+        plan.faults
+            .iter()
+            .map(|fault| describe::fault_in(plan, fault))
+            .chain(values)
+            .map(|part| brief(&part)),
+    );
+    parts.join("; ")
 }
 
 fn lines(call: &str, name: &str, around: &Around, plan: &Plan) -> Vec<String> {
@@ -133,7 +139,7 @@ fn lines(call: &str, name: &str, around: &Around, plan: &Plan) -> Vec<String> {
         ]);
     }
     rows.push(("now", rate(now)));
-    rows.extend((conclusion == Conclusion::Hidden).then(|| ("the plan", original(plan, changed))));
+    rows.extend((conclusion == Conclusion::Hidden).then(|| ("original", original(plan, changed))));
     if matches!(conclusion, Conclusion::Fixed | Conclusion::Unproven) && now.longest_fault_ns > 0 {
         rows.push(("tried", reach(now, plan.workload.rate_per_s)));
     }
@@ -180,8 +186,9 @@ fn lines(call: &str, name: &str, around: &Around, plan: &Plan) -> Vec<String> {
 }
 
 fn example(call: &str, Example { law, message, faults, plan, .. }: &Example) -> Vec<String> {
-    let mut lines = lines_of(law, &brief(message));
-    lines.extend(faults.iter().flat_map(|fault| lines_of("fault", fault)));
+    let mut lines = Vec::from_iter(faults.iter().flat_map(|fault| lines_of("fault", fault)));
+    lines.extend(lines_of("leads to", &brief(message)));
+    lines.extend(lines_of("breaks", &law_in_words(law)));
     lines.push(format!("Reproduce with: {call} replay {}", quoted(plan)));
     lines
 }

@@ -9,6 +9,7 @@ use base64::Engine;
 use clap::Args;
 use judge::report::{Outcome, Report, Request, Unreached};
 use serde_json::{Value, json};
+use sim::plan::Plan;
 use sim::text::counted;
 use std::path::{Path, PathBuf};
 use survive::start::Recorded;
@@ -72,7 +73,7 @@ pub(crate) fn record(program: &Program, arguments: &RecordArgs) -> Result<Exit> 
     say_notes(program, &opened.notes());
     let (report, lines) =
         (&recorded.report, String::from_iter(json_lines(&recorded).iter().map(|line| format!("{line}\n"))));
-    print!("{}", if program.json() { lines.clone() } else { text(program, &recorded) });
+    print!("{}", if program.json() { lines.clone() } else { text(program, &recorded, &opened.system.plan) });
     if let Some(path) = &arguments.json {
         write(path, lines.as_bytes())?;
     }
@@ -133,7 +134,7 @@ fn json_lines(Recorded { report, logs, crashes, run }: &Recorded) -> Vec<Value> 
     report.requests.iter().zip(logs).map(request).chain([end]).collect()
 }
 
-fn text(program: &Program, Recorded { report, logs, crashes, run }: &Recorded) -> String {
+fn text(program: &Program, Recorded { report, logs, crashes, run }: &Recorded, plan: &Plan) -> String {
     let mut lines = Vec::new();
     for (Request { operation, line, file, status, outcome, effects, why, .. }, logs) in
         report.requests.iter().zip(logs)
@@ -183,6 +184,17 @@ fn text(program: &Program, Recorded { report, logs, crashes, run }: &Recorded) -
         counted(all, "request"),
         counted(report.experiments, "experiment")
     ));
+    if failed > 0 {
+        let file = plan
+            .settings
+            .get(programs::effects::DESCRIPTION)
+            .filter(|_| report.requests.iter().any(|one| one.line.is_some()));
+        let place = file.map_or("your smoke test", String::as_str);
+        lines.push(format!("next: correct what fails in {place}, and record again"));
+    }
+    lines.extend(crashes.iter().map(|(role, _)| {
+        format!("next: {role} crashes without any fault, so correct its code or its settings")
+    }));
     lines.extend(
         run.iter()
             .filter(|_| failed > 0 || !crashes.is_empty())

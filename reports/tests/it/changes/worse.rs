@@ -175,8 +175,35 @@ fn only_the_changed_code_that_the_harmed_request_runs_is_quoted() {
     let Some(project) = Project::new(&format!("{WALLETS}\n{LOCKED}")) else { return };
     let edit = r"sed -i '/fcntl.flock/d' app.py; printf '\ndef unused():\n    return 7\n' >>app.py";
     let words = ["these requests run changed code", "/app/app.py:14 of web no longer has `fcntl.flock("];
-    let text = project.run(&format!("{edit}; {RACE}"), 1, &words);
+    let races = "hogwash survive --from HEAD --only races";
+    let text = project.run(&format!("{edit}; {races} --json ../known.jsonl"), 1, &words);
     assert!(!text.contains("return 7"), "{text}");
+    let alone =
+        format!("sed -i '/^def unused/,$d' app.py; sed -i '$d' app.py; {races} --baseline ../known.jsonl");
+    project.run(&alone, 0, &["nothing is worse than the baseline"]);
+}
+
+#[test]
+fn a_setting_is_named_although_the_request_also_runs_changed_code() {
+    needs_programs!();
+    let Some(project) = Project::new(WALLETS) else { return };
+    let edit = r"sed -i 's/^import sqlite3/&\nimport time/; s/^    found = /    time.time()\n&/' app.py";
+    let script = format!("{RACY}; {edit}; hogwash survive --from HEAD --only races");
+    project.run(&script, 1, &["Which change? ATOMIC of web was `1`, and is `0`; with that taken back"]);
+}
+
+#[test]
+fn a_job_that_ends_its_worker_is_one_finding() {
+    needs_programs!();
+    let Some(project) = Project::new(r#"rm -r ./*; cp -R "$CONTACTS"/../../changes/desk/. ."#) else {
+        return;
+    };
+    let edit = "sed -i '/^  worker:/,$s/SMTP_HOST: mail.example.com/SMTP_HOST: localhost/' compose.yaml";
+    project.run(
+        &format!("{edit}; hogwash survive --from HEAD"),
+        1,
+        &["\n1 finding", "SMTP_HOST of worker was"],
+    );
 }
 
 #[test]

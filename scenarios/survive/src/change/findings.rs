@@ -15,14 +15,15 @@ fn since(id: &str) -> Option<Release> {
         .then_some(Release::V0_9)
 }
 
-/// The one of `all` that has the cause of `finding`. If a request or job ends a program, only its finding has the error.
-fn explaining<'a>(finding: &'a Finding, all: &'a [Finding], change: &Change) -> &'a Finding {
+/// `finding`, with the clues that another of `all` has for it. If a request or job ends a program, only its finding has the error.
+fn explained(finding: &Finding, all: &[Finding], change: &Change) -> Finding {
     let is_silent_end = finding.harm == change::Harm::NoStart && finding.clues.error.is_none();
     let has_its_error = |Finding { clues, .. }: &&Finding| {
         clues.error.is_some()
             && clues.role.as_ref().is_some_and(|role| change.name_of(role) == finding.subject)
     };
-    all.iter().rfind(has_its_error).filter(|_| is_silent_end).unwrap_or(finding)
+    let source = all.iter().rfind(has_its_error).filter(|_| is_silent_end).unwrap_or(finding);
+    Finding { clues: source.clues.clone(), ..finding.clone() }
 }
 
 impl Rehearsal {
@@ -30,8 +31,8 @@ impl Rehearsal {
     pub fn answers(&self, change: &Change, sources: &Sources<'_>) -> Vec<Answer> {
         let answer = |change::Answer { question, findings, unjudged, .. }: &change::Answer| {
             let broken = Vec::from_iter(findings.iter().map(|finding| Broken {
-                cause: format!("{LAW}:{}", explaining(finding, findings, change).cause()),
-                ..self.broken(finding, &question.text, change, sources)
+                cause: format!("{LAW}:{}", finding.cause()),
+                ..self.broken(&explained(finding, findings, change), &question.text, change, sources)
             }));
             let answer = Answer {
                 id: question.id.clone(),

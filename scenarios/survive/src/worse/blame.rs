@@ -19,7 +19,8 @@ pub(super) enum Culprit {
     /// The harm is gone without it. In words.
     Setting(String),
     /// The changed code that the harmed operations run: the names of its functions, and its lines in words.
-    Code { functions: BTreeSet<String>, lines: Vec<String> },
+    /// The changed settings remain suspects, since some can't be taken back.
+    Code { functions: BTreeSet<String>, lines: Vec<String>, settings: Vec<String> },
 }
 
 impl<'a> Work<'a, '_> {
@@ -40,6 +41,7 @@ impl<'a> Work<'a, '_> {
         let of_code = (code.count() > 0).then(|| Culprit::Code {
             functions: run.iter().map(|function| function.name.clone()).collect(),
             lines: code.words(self.order.plans),
+            settings: self.touch.parts.settings().words(self.order.plans),
         });
         Ok(setting.map(|(words, _)| Culprit::Setting(words.clone())).or(of_code))
     }
@@ -62,11 +64,14 @@ impl<'a> Work<'a, '_> {
             Ok(self.harmless_answer(&system.with_plan(plan), one, start).is_some_and(|own| !own.is_void))
         };
         let rest = self.order.reach.filter(|_| code.count() > 0).map(|reach| all.without_code(reach));
-        let suspects = match &rest {
-            None => all,
-            Some(rest) if rest.have_cause(plans, self.order.scratch, cures)? => rest,
-            Some(_) if SEARCHED_PLACES.contains(&code.count()) => code,
-            Some(_) => return Ok(None),
+        let mut suspects = rest.is_none().then_some(all);
+        for some in rest.iter().flatten() {
+            if suspects.is_none() && some.have_cause(plans, self.order.scratch, cures)? {
+                suspects = Some(some);
+            }
+        }
+        let Some(suspects) = suspects.or(SEARCHED_PLACES.contains(&code.count()).then_some(code)) else {
+            return Ok(None);
         };
         let found = suspects.blame(plans, self.order.scratch, cures)?;
         let found = found.map(|(words, without)| (words, system.with_plan(without)));

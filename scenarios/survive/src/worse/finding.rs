@@ -251,10 +251,16 @@ impl Regression {
         story.before = self.before(operations);
         story.change = match &self.culprit {
             Some(Culprit::Setting(words)) => vec![words.clone()],
-            Some(Culprit::Code { lines, .. }) => {
+            Some(Culprit::Code { lines, settings, .. }) => {
                 let more = (lines.len() > SHOWN_MAX).then(|| format!("and {} more", lines.len() - SHOWN_MAX));
+                let also = settings.iter().take(SHOWN_MAX).map(|words| format!("besides, {words}"));
                 let lead = "these requests run changed code:".to_owned();
-                [lead].into_iter().chain(lines.iter().take(SHOWN_MAX).cloned()).chain(more).collect()
+                [lead]
+                    .into_iter()
+                    .chain(lines.iter().take(SHOWN_MAX).cloned())
+                    .chain(more)
+                    .chain(also)
+                    .collect()
             }
             None => change.to_vec(),
         };

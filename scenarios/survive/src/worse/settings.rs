@@ -57,7 +57,7 @@ struct Changed {
 }
 
 /// The parts of a change that can be named, and mostly taken back.
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub struct Parts {
     /// The settings come first, and then the changed lines of the team's files if those are few.
     all: Vec<Changed>,
@@ -137,17 +137,16 @@ impl Parts {
 
     /// Only the changed code of these `functions`.
     pub(super) fn within(&self, functions: &BTreeSet<&Function>) -> Self {
-        let mut own = Self { is_whole: true, settings: 0, ..self.clone() };
-        own.all.retain(|one| one.has_code() && functions.iter().any(|function| self.is_in(one, function)));
-        own
+        self.such(|one| one.has_code() && functions.iter().any(|function| self.is_in(one, function)))
     }
 
     pub(super) fn count(&self) -> usize {
         self.all.len()
     }
 
-    /// Without comments, and the code that requests run or leave out.
-    pub(super) fn without_code(&self, reach: &Reach) -> Self {
+    /// Without comments, and the code that requests run or leave out. The declarations in the files of that code come
+    /// second, since it may not work without them.
+    pub(super) fn without_code(&self, reach: &Reach) -> [Self; 2] {
         let is_traced = |one: &Changed| {
             reach.operations.values().flatten().any(|function| self.is_in(one, function))
                 || reach
@@ -155,9 +154,22 @@ impl Parts {
                     .iter()
                     .any(|own| own.lines.iter().any(|line| self.touches(one, &own.file, *line..=*line)))
         };
-        let mut rest = self.clone();
-        rest.all.retain(|one| one.has_code() && !is_traced(one));
-        rest
+        let is_beside_code = |one: &Changed| {
+            reach.operations.values().flatten().any(|own| self.touches(one, &own.file, 0..=usize::MAX))
+        };
+        [false, true].map(|is_beside| {
+            self.such(|one| one.has_code() && !is_traced(one) && is_beside_code(one) == is_beside)
+        })
+    }
+
+    /// Without the lines of the team's files.
+    pub(super) fn settings(&self) -> Self {
+        self.such(|one| self.all[..self.settings].contains(one))
+    }
+
+    fn such(&self, is_kept: impl Fn(&Changed) -> bool) -> Self {
+        let all = self.all.iter().filter(|one| is_kept(one)).cloned().collect();
+        Self { all, is_whole: true, ..Self::default() }
     }
 
     /// Whether a harm is gone without all of them. The arguments are those of [`Self::blame`].

@@ -50,7 +50,7 @@ fn obstacle(
         () if !only.is_empty() && !is_named => "`--only worse` asks that",
         () if system.is_late() || system.is_stopped() => "there was no time to ask",
         () if !whole.staged.serves() && (fails || !whole.staged.upgrade.has_started) => {
-            "the new version hasn't served"
+            "the new version fails without any fault"
         }
         () if fails && !wants_all => "fix the rollout first, or add `--all`",
         () if whole.staged.upgrade.qualifications.contains(&Qualification::UpgradeOnly) => {
