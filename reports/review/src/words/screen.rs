@@ -2,10 +2,12 @@
 
 use super::claims::{MONTH, SEEDS_MAX, lacking, result};
 use super::summary::{YEAR, time_a_year};
-use super::{SUMMARY, cell, effects, grounds, interrupted, limit, say, software, summary, table, verdict};
-use crate::answer::{Answer, ClaimAnswer, ClaimVerdict, HEADS, MitigationAnswer, Open};
+use super::{
+    SUMMARY, TIME, cell, effects, grounds, interrupted, limit, say, software, summary, table, verdict,
+};
+use crate::answer::{Answer, ClaimAnswer, ClaimVerdict, Column, HEADS, MitigationAnswer, Open};
 use crate::compose::share_of_time;
-use crate::figures::percent;
+use crate::figures::{percent, two_digits};
 use crate::file::Measure;
 use sim::text::{counted, harmless, quoted};
 
@@ -163,6 +165,18 @@ fn in_short(answer: &Answer) -> Vec<String> {
     [format!("{}: {}", answer.why, claims.join("; "))].into_iter().chain(details).collect()
 }
 
+/// How often the largest cause happens, and for how long.
+fn largest_event(claim: &ClaimAnswer, answer: &Answer) -> Option<String> {
+    let largest = answer.contributors.iter().find(|one| one.measure == claim.measure)?;
+    let event = answer.events.iter().find(|event| event.name == largest.name)?;
+    Some(format!(
+        "{}: {} times a year, for {}",
+        event.name,
+        two_digits(event.per_year),
+        TIME.with(event.hours, 2)
+    ))
+}
+
 fn of_file(answer: &Answer) -> Vec<String> {
     let mut lines = Vec::new();
     for claim in answer.claims.iter().take(ITEMS_MOST) {
@@ -171,8 +185,11 @@ fn of_file(answer: &Answer) -> Vec<String> {
             |one: &MitigationAnswer| if is_downtime { one.down_hours.value } else { one.losses.value };
         let best = answer.mitigations.iter().min_by(|one, other| change(one).total_cmp(&change(other)));
         let best = best.filter(|one| change(one) < 0.0);
-        let mut all =
-            claim.columns().map(|(name, column)| vec![format!("  {name}"), cell(claim, column)]).to_vec();
+        let row = |(name, column): (&str, &Column)| {
+            let mark = if std::ptr::eq(column, &claim.correlated) { "  ← the verdict" } else { "" };
+            vec![format!("  {name}"), cell(claim, column) + mark]
+        };
+        let mut all = claim.columns().map(row).to_vec();
         let guessed = answer.software.with_guesses.as_ref().filter(|_| is_downtime);
         all.extend(rows(
             &format!("  {}", software::GUESSED),
@@ -184,6 +201,7 @@ fn of_file(answer: &Answer) -> Vec<String> {
             }),
         ));
         all.extend(rows("  largest causes", [summary::largest_causes(claim, answer)]));
+        all.extend(rows("  your input", largest_event(claim, answer)));
         all.extend(rows(
             "  advice",
             best.map(|one| {

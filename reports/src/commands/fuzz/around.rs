@@ -154,7 +154,7 @@ fn lines(call: &str, name: &str, around: &Around, plan: &Plan) -> Vec<String> {
             Some("change the program and repeat this command, or try a setting with `--set`".to_owned())
         }
         (Conclusion::Hidden, _) => Some(
-            "the original run passes now, but with longer faults or other timing the same failure returns, as below. So the change has only moved the bug. Replay that, fix its cause, and repeat this command".to_owned(),
+            "the original run passes now, but with longer faults or other timing the same failure returns, as below. So the program still doesn't recover from that fault. Replay it, make the program recover whenever the fault comes and however long it lasts, and repeat this command".to_owned(),
         ),
         (Conclusion::Unproven, _) if now.lacks_verdicts() => Some(
             "the plan or many variations have no verdict: replay the plan, and remove any reasons above"
