@@ -94,6 +94,8 @@ pub struct Program {
     pub shared: Vec<(String, String)>,
     /// Whether `io_setup` and its kin fail, as they did until 0.7.0.
     pub lacks_async_io: bool,
+    /// The least time that a read of the wall clock takes. It stands for the code between two reads.
+    pub wall_read_ns: u64,
     /// What its computing costs; by default nothing.
     pub computing: Option<cost::Computing>,
     /// What its disk keeps at a power loss; by default as ext4.

@@ -42,6 +42,27 @@ fn the_new_version_is_not_right_by_definition() {
 }
 
 #[test]
+fn a_count_that_is_accepted_to_differ_is_no_lost_data_among_more_rows() {
+    needs_programs!();
+    let old = r#"sed -i 's/"id": number/&, "of": len(rows)/' app.py
+        printf '\nPOST http://localhost:8000/contacts\n{"address": "bo@example.com"}\n' >>requests.hurl"#;
+    let Some(project) = Project::new(old) else { return };
+    let script =
+        "sed -i 's/len(rows)/& ** 2/' app.py; echo 'accept differs in the change for GET /contacts' >../rules
+        hogwash survive --from HEAD --only varied-data --rules ../rules";
+    project.run(script, 0, &["repeated or incomplete: works"]);
+}
+
+#[test]
+fn ids_from_successive_microseconds_differ() {
+    needs_programs!();
+    let edit = r"sed -i 's/^import json/import json, time/
+        s/^        contact = /        assert time.time_ns() \/\/ 1000 != time.time_ns() \/\/ 1000\n&/' app.py";
+    let Some(project) = Project::new(edit) else { return };
+    project.run("hogwash record", 0, &["2 of 2 requests work"]);
+}
+
+#[test]
 fn a_migration_must_keep_rows_that_no_read_shows() {
     needs_programs!();
     let cases = [

@@ -86,14 +86,32 @@ impl Book {
                 },
             )
         };
+        let mut clients = clients.clone();
+        for seen in &mut clients.seen {
+            if let Event::Answer(slot, outcome) = &mut seen.event {
+                outcome.answer.mask_places(&self.recomputed(slot.request), &self.script.sent);
+            }
+        }
         let mut same = clients.clone();
         same.seen.retain(|seen| matches!(&seen.event, Event::Answer(slot, _) if is_kept(slot)));
         Self {
             new: Some([same.clone(), same]),
             known: self.known.clone(),
             is_worn: true,
-            ..Self::new(self.script.clone(), clients.clone())
+            ..Self::new(self.script.clone(), clients)
         }
+    }
+
+    /// The fields that both versions give for the operation of `request`, at times with other values.
+    fn recomputed(&self, request: usize) -> BTreeSet<String> {
+        let name = self.script.name(request);
+        let slots = self.old.answers().filter(|(slot, _)| self.script.name(slot.request) == name);
+        let mut all = BTreeSet::new();
+        for [old, new, _] in slots.filter_map(|(slot, _)| self.references(slot)?.all()) {
+            let is_in_both = |place: &String| [old, new].iter().all(|own| !own.answer.at(place).is_empty());
+            all.extend(old.answer.differing(&new.answer).into_iter().filter(is_in_both));
+        }
+        all
     }
 
     /// The outcome of a request that doesn't get the answer of the recording when it is sent again.

@@ -290,6 +290,8 @@ pub struct Page {
     pub wall_ns: u64,
     /// Time that reads of the clock took, and that hasn't passed on the node yet.
     pub ahead_ns: u64,
+    /// The least time that a read of the wall clock takes.
+    pub wall_read_ns: u64,
     /// The state of the random numbers for the clock's jitter.
     pub jitter: u64,
     /// The measured time between two reads of the clock in a long loop, or 0.

@@ -107,6 +107,7 @@ impl Host {
         let changes = Arc::new(Changes::default());
         let costs = Account::new(program.computing.clone(), &names[me]);
         shared.with(|page| page.jitter = sim::node::stream("jitter").next_u64());
+        shared.with(|page| page.wall_read_ns = program.wall_read_ns);
         let host = Self {
             costs,
             shared,

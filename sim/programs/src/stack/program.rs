@@ -146,6 +146,8 @@ impl Keys<'_> {
             processes: self.get("processes").parse().ok(),
             user: self.get("user").parse().ok(),
             lacks_async_io: deployment.setting(super::host::ASYNC_IO) == "false",
+            // Applications make IDs from microseconds. Plans up to 0.8.0 replay with their own clock.
+            wall_read_ns: if clients::revision(deployment) > 2 { 1_000 } else { 0 },
             ..Program::default()
         }
     }
