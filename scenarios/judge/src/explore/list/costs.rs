@@ -7,6 +7,7 @@ use crate::explore::generators::BURST;
 use crate::explore::rivals::Rivals;
 use crate::explore::strikes::Fault;
 use crate::lesson::Forgetting;
+use crate::observe::step;
 
 /// About how many requests a race sends, an experiment with one request, and one with an aftermath.
 const OF_RACE: u64 = 24;
@@ -17,10 +18,18 @@ impl Lab {
     /// Of one request of `operation`, with the restart that it may need.
     fn request_cost(&self, operation: usize) -> u64 {
         let all = self.operations.all[operation].exchanges.iter().copied();
-        let restarts = self.forgetting(all.clone()) >= Some(Forgetting::Restart);
+        let restarts = self.forgetting(all.clone()) >= Some(Forgetting::Restart)
+            // A comparison has no time to find that out. Who keeps data in plain files mostly has it in memory too.
+            || self.application.is_compared() && self.has_only_files(operation);
         // The first also loads code.
         all.map(|index| self.exchange(index).label.cost).min().unwrap_or(0)
             + u64::from(restarts) * self.start.cost
+    }
+
+    fn has_only_files(&self, operation: usize) -> bool {
+        let exchanges = self.operations.all[operation].exchanges.iter();
+        let mut steps = exchanges.flat_map(|index| &self.exchange(*index).path).peekable();
+        steps.peek().is_some() && steps.all(|step| step.kind == step::Kind::Disk && !step.is_sql)
     }
 
     pub(super) fn cost(&self, operation: usize, kind: &Kind) -> u64 {
