@@ -131,11 +131,11 @@ impl<'a> Results<'a> {
         })
     }
 
-    fn changed(&self, place: &str, found: &Values, lost: &Values) -> Deviation {
+    fn changed(&self, place: &str, found: &Values, lost: &Values, reason: Reason) -> Deviation {
         let [has, had] = [found, lost].map(|values| self.sent.quote(values));
         let text =
             format!("it gives {has} instead of {had}{}, for the same data", self.one.views[0].within(place));
-        Deviation::new(&self.one.part, place, Mismatch::Changed, Reason::Unexplained, text)
+        Deviation::new(&self.one.part, place, Mismatch::Changed, reason, text)
             .at(place, found, lost, self.sent)
     }
 
@@ -171,8 +171,13 @@ impl<'a> Results<'a> {
                     }
                 })
             };
+            // Ordinary commits change what is counted, but seldom to nothing.
+            let is_count = |word: &&str| word.parse::<u32>().is_ok_and(|count| self.is_count(count.into()));
+            let is_recounted =
+                old.iter().all(is_count) && alike.distinct().all(|now| !template(now).1.contains(&"0"));
+            let reason = if is_recounted { Reason::MayBeIntended } else { Reason::Unexplained };
             (!alike.is_empty() && alike.distinct().all(differs))
-                .then(|| self.changed(place, &alike, &Values::of([before])))
+                .then(|| self.changed(place, &alike, &Values::of([before]), reason))
         })
     }
 
@@ -264,7 +269,8 @@ impl<'a> Results<'a> {
         let found = found.only(|value| {
             is_word(value) && is_known(value) && lost.distinct().all(|old| !old.eq_ignore_ascii_case(value))
         });
-        (!lost.is_empty() && !found.is_empty()).then(|| self.changed(place, &found, &lost))
+        (!lost.is_empty() && !found.is_empty())
+            .then(|| self.changed(place, &found, &lost, Reason::Unexplained))
     }
 
     /// A field of a user's entry that is left empty, and has no successor. Its value may be volatile, as a time is.
@@ -343,7 +349,7 @@ impl<'a> Results<'a> {
                 expected.words(),
                 old.within(place)
             );
-            Deviation::new(&self.one.part, "(order)", Mismatch::Changed, Reason::Unexplained, text)
+            Deviation::new(&self.one.part, "(order)", Mismatch::Changed, Reason::MayBeIntended, text)
                 .at(place, &found, &expected, self.sent)
         })
     }

@@ -237,27 +237,30 @@ fn settings_and_wording_may_change_but_not_what_follows_from_users_data() {
         ("name=Tea links[].rel=self links[].rel=old", "name=Tea links[].rel=self", false),
         ("name=Tea likes=1", "name=Tea likes=0", true),
         ("name=Tea liked=true", "name=Tea liked=false", true),
-        ("[].name=Tea total=3", "[].name=Tea total=1", true),
         ("price=12.50 n=2 total=25", "price=12.50 n=2 total=50", true),
         ("name=Tea state=open|name=Tea state=done", "name=Tea state=open|name=Tea state=open", true),
         ("name=Tea made=today", "name=Tea made=null", true),
         ("[].name=Tea [].n=1;[].name=Mug [].n=0", "[].name=Tea [].n=0;[].name=Mug [].n=1", true),
         ("[].land=Peru;[].land=Chad", "[].land=Chad", true),
-        ("p>b=2_items", "p>b=3_items", true),
         ("p>b=Sum:_$37.50", "p>b=Sum:_$37.00", true),
         ("p>b=01/05/2030", "p>b=01/04/2030", true),
     ]);
 }
 
 #[test]
-fn a_list_may_get_an_order_but_not_lose_or_reverse_it() {
-    assert_verdicts(&[
+fn another_count_warns_and_so_does_a_list_that_loses_or_reverses_its_order() {
+    for (old, new, warns) in [
         ("[].name=Tea;[].name=Mug", "[].name=Mug;[].name=Tea", false),
         ("tag[]=blue tag[]=red", "tag[]=red tag[]=blue", false),
         ("tr>td=Mug tr>td=red", "tr>td=red tr>td=Mug", false),
         ("[].name=Tea;[].name=Urn", "[].name=Urn;[].name=Tea", true),
         ("li>a=Urn li>a=Tea", "li>a=Tea li>a=Urn", true),
-    ]);
+        ("[].name=Tea total=3", "[].name=Tea total=1", true),
+        ("p>b=2_items", "p>b=3_items", true),
+    ] {
+        let all = alone(old, new, Source::Users, &sent(SHOP));
+        assert_eq!((fails(&all), !all.is_empty()), (false, warns), "{old} -> {new}: {all:?}");
+    }
     let [mut old, new] = ["li>a=Urn li>a=Tea", "li>a=Tea li>a=Urn"].map(view);
     old.mask(&new, &sent(SHOP));
     let by_chance = Served::new(read(), [&old, &new, &new], Source::Users);

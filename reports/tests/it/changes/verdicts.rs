@@ -145,8 +145,9 @@ END
 printf '\nGET http://localhost:8000/all\n' >>smoke.hurl; sed -i 's/::-1]/& + "$salt$1"/' web.py"#;
     let Some(project) = Project::new(&format!("{DESK}{ACCOUNTS}{all}")) else { return };
     for (edit, code, words) in [
-        ("s/ DESC//", 1, "`Printer jams` now comes before `No sound`"),
-        ("s/len(rows)/& - 1/", 1, "it gives `1` instead of `2` in `total`"),
+        ("s/ DESC//", 0, "`Printer jams` now comes before `No sound`"),
+        ("s/len(rows)/& - 1/", 0, "Warning: GET /all gives another count or order"),
+        ("s/len(rows)/0/", 1, "it gives `0` instead of `2` in `total`"),
         ("s/.::-1. + .........//", 1, "it stores the password as plain text"),
         ("s/title FROM tickets/title, hash FROM users, tickets/", 1, "the hash of a password"),
         ("s/: 20}/: 50}/", 0, "`limit` has `50` for `20`"),
@@ -154,6 +155,8 @@ printf '\nGET http://localhost:8000/all\n' >>smoke.hurl; sed -i 's/::-1]/& + "$s
         let rehearse = "hogwash survive --from HEAD --only change:rollout";
         project.run(&format!("git checkout -q .; sed -i '{edit}' web.py; {rehearse}"), code, &[words]);
     }
+    let strict = "hogwash survive --from HEAD --only change:rollout --set workload.require=known-values";
+    project.run(&format!("sed -i 's/ DESC//' web.py; {strict}"), 1, &["accept other-result"]);
 }
 
 #[test]

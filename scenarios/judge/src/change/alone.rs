@@ -130,9 +130,10 @@ impl<'a> Alone<'a> {
         let emptied = reads.iter().filter_map(|(part, [old, new, _])| {
             Some((part.name().to_owned(), versions::emptied(part, old, new, &self.sent)?))
         });
-        findings.extend(
-            found.into_iter().chain(emptied).map(|(name, one)| of_deviation(name, one, Harm::Emptied)),
-        );
+        findings.extend(found.into_iter().chain(emptied).map(|(name, one)| {
+            let is_other = one.difference.kind == Mismatch::Changed;
+            of_deviation(name, one, if is_other { Harm::OtherResult } else { Harm::Emptied })
+        }));
         findings
     }
 

@@ -62,6 +62,8 @@ pub enum Harm {
     ThirdValue,
     /// The new version alone gives an empty field or list where the old one gives values.
     Emptied,
+    /// It gives another count or order for the same data.
+    OtherResult,
     /// It accepts a request that was refused as invalid.
     Lenient,
     /// It leaves out an update, a deletion or a reading call, or writes a row twice or elsewhere.
@@ -85,7 +87,7 @@ impl Harm {
             Self::NoCall => &[Self::Fails, Self::JobFails, Self::Lost],
             Self::Dropped => &[Self::Emptied],
             Self::Shrinks => &[Self::Lost],
-            Self::Doubled => &[Self::Differs],
+            Self::Doubled | Self::OtherResult => &[Self::Differs],
             _ => &[],
         }
     }
@@ -117,7 +119,7 @@ impl Harm {
             Self::Races => (Damage::Race, Reason::Unexplained),
             Self::Waits | Self::PooledLock => (Damage::Blocked, Reason::Conditional),
             Self::Link => (Damage::Fails, Reason::Conditional),
-            Self::ThirdValue | Self::Lenient | Self::OtherEffects => {
+            Self::ThirdValue | Self::OtherResult | Self::Lenient | Self::OtherEffects => {
                 (Damage::OtherValues, Reason::MayBeIntended)
             }
             Self::Emptied | Self::Shrinks => (Damage::Lost, Reason::MayBeIntended),
