@@ -192,9 +192,11 @@ fn text(program: &Program, Recorded { report, logs, crashes, run }: &Recorded, p
         let place = file.map_or("your smoke test", String::as_str);
         lines.push(format!("next: correct what fails in {place}, and record again"));
     }
-    lines.extend(crashes.iter().map(|(role, _)| {
-        format!("next: {role} crashes without any fault, so correct its code or its settings")
-    }));
+    lines.extend(
+        crashes.keys().map(|role| {
+            format!("next: {role} crashes without any fault, so correct its code or its settings")
+        }),
+    );
     lines.extend(
         run.iter()
             .filter(|_| failed > 0 || !crashes.is_empty())
