@@ -11,7 +11,7 @@ use anyhow::Result;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-/// So many changed places in an operation's code are taken back. One needs no search, and many need each other.
+/// The search for a guilty edit runs only for this number of edits. With more, a partial revert seldom works.
 const SEARCHED_PLACES: RangeInclusive<usize> = 2..=4;
 
 /// That part.
