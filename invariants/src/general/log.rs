@@ -205,8 +205,11 @@ impl Logs {
             cases.extend(log.differences());
             let Some(worst) = cases.iter().map(|case| case.anomaly).min() else { continue };
             self.broken.insert(log.name.clone());
-            // Replication must make up for the unsynced data of a minority.
-            let replicas = log.contents.values().filter(|read| !read.is_copy).count();
+            // Replication must make up for the unsynced data of a minority, unless an operator has taken replicas away.
+            let replicas = match log.caveats.contains_key(&Risk::LostDisk) {
+                true => 1,
+                false => log.contents.values().filter(|read| !read.is_copy).count(),
+            };
             let has_come_true = |risk: &Risk| match risk {
                 Risk::UnsyncedData => 2 * self.unsynced.len() > replicas,
                 _ => self.risks.contains(risk),

@@ -442,7 +442,8 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     let is_idle =
         [&results.idle, &results.without_effect, &summary.untested].iter().any(|list| !list.is_empty());
     let has_gaps = |swept: &Swept| {
-        swept.counted_until_ns.is_some() || swept.strikes.values().any(|count| count.missed > 0)
+        swept.counted_until_ns.is_some()
+            || swept.strikes.values().any(|count| count.missed + count.errors > 0)
     };
     let is_idle = is_idle || how.sweeps.iter().any(has_gaps);
     let unwritten = written.is_err() || summarized.is_err();
@@ -702,6 +703,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
     let blind = how.all_marks && !never_reached(program, summary).is_empty();
     let unreadable = !how.started.unreadable.is_empty();
     let struck_nothing = !how.sweeps.is_empty() && summary.without_fault == summary.runs;
+    let capped: u64 = how.sweeps.iter().map(Swept::capped).sum();
     if summary.interrupted {
         Exit::Interrupted
     } else if summary.not_deterministic > 0 {
@@ -717,7 +719,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         Exit::Violation
     } else if summary.lost > 0 || finished.unwritten {
         Exit::Usage
-    } else if summary.runs == 0 || struck_nothing || summary.nothing_served > 0 || summary.errors > 0 {
+    } else if summary.runs == 0 || struck_nothing || summary.nothing_served > 0 || summary.errors > capped {
         Exit::NothingRan
     } else {
         Exit::Success

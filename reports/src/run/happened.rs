@@ -31,6 +31,8 @@ pub(crate) struct Happened {
     faults: BTreeMap<u32, Began>,
     /// Descriptions of the events that triggered faults.
     causes: BTreeMap<u32, String>,
+    /// When nodes lost unsynced data.
+    disk_losses: BTreeSet<(u64, NodeIndex)>,
     /// Versions by number.
     versions: BTreeMap<u64, Version>,
     /// Number of accepted requests.
@@ -127,8 +129,15 @@ impl Happened {
             }
             Fact::FaultEffect { fault, effect, .. } => {
                 if let Some(began) = self.faults.get_mut(fault) {
-                    began.effect = Some(effect.clone());
+                    // A node that is down has no process to end, but still has its page cache.
+                    let is_lost = effect.is_empty()
+                        && began.nodes.iter().any(|node| self.disk_losses.contains(&(began.at_ns, *node)));
+                    began.effect =
+                        Some(if is_lost { "took unsynced data".to_owned() } else { effect.clone() });
                 }
+            }
+            Fact::DiskLoss { unsynced_bytes: 1.., .. } => {
+                _ = self.disk_losses.insert((event.at_ns, event.node))
             }
             Fact::Unsupported { call, program, effect, .. } => {
                 self.unanswered

@@ -194,16 +194,18 @@ impl<'a> Trail<'a> {
             self.replicas(|said| matches!(said, Said::Has(_)))
                 .map(|names| format!(", and read from {names}")),
         );
+        let [lacking, keeping] =
+            [self.replicas(|said| said == Said::Lacks), self.replicas(|said| said == Said::Keeps)];
+        if let (None, Some(names)) = (&lacking, &keeping) {
+            return format!("{text}. No consumer has handled it, though in the end it is still on {names}");
+        }
         let gone_ns = self.replaced_ns().filter(|gone_ns| *gone_ns >= self.seen_ns).or(*missed_ns);
         // A replica that lacks it may never have had it.
         if let Some(gone_ns) = gone_ns.filter(|_| !is_on_a_replica) {
             text += &format!(". It vanished between {} and {}", readable(self.seen_ns), readable(gone_ns));
         }
-        text.extend(
-            self.replicas(|said| said == Said::Lacks)
-                .map(|names| format!(". In the end it is missing on {names}")),
-        );
-        text.extend(self.replicas(|said| said == Said::Keeps).map(|names| format!(", and still on {names}")));
+        text.extend(lacking.map(|names| format!(". In the end it is missing on {names}")));
+        text.extend(keeping.map(|names| format!(", and still on {names}")));
         text
     }
 }

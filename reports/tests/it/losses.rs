@@ -176,6 +176,28 @@ sleep 2; send 0.3 1 db-2; sleep 2
 entries contents db-1 "$FIRST"; entries contents db-2 '[[0, "0.1"], [1, "0.3"]]'"#;
 
 #[test]
+fn a_message_that_all_replicas_keep_has_not_vanished() {
+    needs_programs!();
+    let (functions, _) = REPLACED.split_once("send 0.1").unwrap();
+    let facts = r#"send 0.1 0 db-1; sleep 1; say empty '"queue": "orders"'; entries contents db-1 '[[0, "0.1"]]'"#;
+    let scenario = "duration = '2s'\ndrain = '1s'\nnodes.db = { run = 'sleep 1000' }
+        nodes.user = { run = 'sh server', files = 'server', once = true }";
+    let text = Folder::new(scenario, &format!("{functions}{facts}")).says("run x.toml --costs none");
+    has(&text, &["No consumer has handled it, though in the end it is still on db-1"]);
+    assert!(!text.contains("vanished"), "{text}");
+}
+
+#[test]
+fn a_power_loss_has_an_effect_on_a_node_that_is_down() {
+    needs_programs!();
+    let scenario = "duration = '4s'\ndrain = '1s'\nnodes.db = { run = 'sh server', files = 'server' }
+        fault = [{ at = '1s', for = '2s', inject.crash = { role = 'db' } },
+            { at = '2s', for = '1s', inject.power-loss = { role = 'db' } }]";
+    let text = Folder::new(scenario, "seq 20000 >>/data; exec sleep 1000").says("run x.toml --costs none -v");
+    has(&text, &["it took unsynced data"]);
+}
+
+#[test]
 fn a_lost_message_is_followed_through_its_replicas() {
     needs_programs!();
     for (last, words) in [

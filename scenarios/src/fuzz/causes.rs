@@ -15,6 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maximum number of seeds that a failure names.
 const SEEDS_MAX: usize = 8;
 
+/// More kinds of faults say nothing of a run's cause, and hardly two runs have the same.
+const TELLING_FAULTS_MAX: usize = 2;
+
 /// Laws that any bug can break.
 const SYMPTOMS: [&str; 5] = [
     recovers::LAW.name,
@@ -191,6 +194,8 @@ struct Group {
     /// Fingerprints that belong to this cause alone.
     own: BTreeSet<String>,
     faults: BTreeSet<BTreeSet<String>>,
+    /// The first fingerprint, if its runs are of a sweep, and have many faults and only symptoms.
+    symptom: Option<String>,
     trouble: Option<String>,
     seen: Vec<Seen>,
 }
@@ -207,9 +212,13 @@ fn groups(all: BTreeMap<Signature, Seen>) -> Vec<Group> {
         if let Signature::Broken(_, Some(first)) = &signature {
             own.retain(|fingerprint| fingerprint == first);
         }
+        let is_crowded = seen.faults.len() > TELLING_FAULTS_MAX;
         let has_cause = |group: &Group| match &signature {
             Signature::Trouble(_) => false,
-            Signature::Broken(..) if own.is_empty() => group.faults.contains(&seen.faults),
+            Signature::Broken(_, first) if own.is_empty() => {
+                group.faults.contains(&seen.faults)
+                    || is_crowded && first.is_some() && group.symptom == *first
+            }
             Signature::Broken(..) => !group.own.is_disjoint(&own),
         };
         let same: Vec<usize> = (0..groups.len()).filter(|index| has_cause(&groups[*index])).collect();
@@ -222,6 +231,11 @@ fn groups(all: BTreeMap<Signature, Seen>) -> Vec<Group> {
             groups.len() - 1
         });
         let group = &mut groups[index];
+        if let (Signature::Broken(_, first), true) =
+            (&signature, is_crowded && own.is_empty() && group.seen.is_empty())
+        {
+            group.symptom.clone_from(first);
+        }
         // A run with two causes joins neither.
         if same.len() < 2 {
             group.own.extend(own);
@@ -339,6 +353,19 @@ mod tests {
         let summary = tally.summary(Duration::ZERO, false, false);
         let laws = |one: &Failure| one.laws().map(str::to_owned).collect();
         summary.failures.iter().map(|one| (one.runs, laws(one))).collect()
+    }
+
+    #[test]
+    fn dense_runs_that_only_fail_to_recover_are_one_failure() {
+        let strike = |(index, faults): (u64, &[&str])| {
+            let mut entry = ended(index, "x", &[("recovers", "not idle", false)], faults);
+            entry.run.strike = Some(crate::fuzz::Struck { faults: Vec::new(), missed: false, plan: None });
+            entry
+        };
+        let all: [&[&str]; 4] =
+            [&["crash", "cut", "pause"], &["clog", "crash", "delay"], &["full-disk"], &["crash"]];
+        let runs = failures(&Vec::from_iter((0..).zip(all).map(strike))).into_iter().map(|(runs, _)| runs);
+        assert_eq!(Vec::from_iter(runs), [2, 1, 1]);
     }
 
     #[test]

@@ -204,6 +204,13 @@ impl Swept {
         matches!(self.state, State::NotCounted | State::Stopped)
     }
 
+    /// Number of dense runs that were given up at their cap, if most others came to their end. They are untested, like strikes that
+    /// no time was left for, and no error of the sweep.
+    pub fn capped(&self) -> u64 {
+        let dense = self.strikes.get(&Family::Dense).filter(|count| count.errors < count.struck);
+        dense.map_or(0, |count| count.errors)
+    }
+
     /// Number of known strikes without a run.
     pub fn untried(&self) -> u64 {
         self.strikes.values().map(|count| count.planned - count.struck - count.missed - count.errors).sum()

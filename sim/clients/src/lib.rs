@@ -52,6 +52,7 @@ mod zookeeper;
 pub use agent::{attend, drained};
 pub use fit::check_settings;
 pub use lines::{fact, notice};
+pub use messages::note_syncing;
 pub use mix::choices;
 pub use operations::{client, client_with};
 pub use settings::{PROTOCOL, SETTINGS};

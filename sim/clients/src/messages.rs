@@ -54,11 +54,22 @@ struct Shared {
     /// The confirmed positions, in the order of their confirmation.
     places: Vec<Entry>,
     consumer: Option<JoinHandle<()>>,
+    syncing: BTreeSet<String>,
 }
 
 thread_local! {
     /// Each world has its own thread.
     static SHARED: RefCell<Shared> = RefCell::default();
+}
+
+/// Notes the `nodes` whose brokers sync each message before they confirm it. No client can ask them that.
+pub fn note_syncing(nodes: BTreeSet<String>) {
+    SHARED.with_borrow_mut(|shared| shared.syncing = nodes);
+}
+
+/// Whether all targets do so. Then no manual excuses what a power loss takes.
+pub(super) fn are_synced(settings: &Settings) -> bool {
+    SHARED.with_borrow(|shared| settings.targets.iter().all(|target| shared.syncing.contains(&target.node)))
 }
 
 /// One attempt to publish the message of operation `id`.

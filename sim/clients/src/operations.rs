@@ -71,7 +71,7 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             }
         }
         if client.index == 0 && settings.protocol == Protocol::Nats && settings.rereads {
-            nats::record_caveat(&settings, &client.deployment);
+            nats::record_caveat(&settings);
         }
         if client.index == 0 && settings.protocol.is_broker() {
             messages::start_consumer(settings.clone());

@@ -96,6 +96,8 @@ pub struct Program {
     pub lacks_async_io: bool,
     /// The least time that a read of the wall clock takes. It stands for the code between two reads.
     pub wall_read_ns: u64,
+    /// The least time that a sleep takes, if that is more than Linux's default timer slack.
+    pub timer_slack: std::time::Duration,
     /// Whether Python and the JVM load the probes that give the fault `stall` sites in their lines.
     pub has_stall_probes: bool,
     /// Whether it is kept from seeing where the host has its programs, and how long the host's `PATH` is.

@@ -301,6 +301,11 @@ impl<S: Stack> Stack for Hosting<S> {
             let ready: Task = Box::pin(async move { life::all_ready(&deployment).await });
             return (self.judge.client)(client, lesson, ready, shell);
         }
+        if client.index == 0 {
+            let nodes =
+                client.deployment.nodes.iter().filter(|node| self.keys(&client.deployment, node).syncs());
+            clients::note_syncing(nodes.map(|node| node.name.clone()).collect());
+        }
         Box::pin(async move {
             crate::formation::await_clusters(&client.deployment, client.index == 0).await;
             life::all_ready(&client.deployment).await;

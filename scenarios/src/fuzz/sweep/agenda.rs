@@ -25,7 +25,7 @@ const AHEAD: (usize, usize) = (4, 512);
 /// The same least for a cluster, whose runs differ much in length, and for its first dense runs, which learn from each other.
 const CLUSTER_AHEAD: usize = 6;
 const OPENING_AHEAD: usize = 3;
-/// Without a cluster, the other families get this many times the work of dense runs, and this many runs before the first.
+/// Without a cluster or operations to draw, the other families get this many times the work of dense runs, and this many runs before the first.
 const SINGLE_SHARE: (u64, usize) = (3, 16);
 
 /// The jobs of a sweep that are left, and what the others have shown.
@@ -58,11 +58,17 @@ impl<'a> Agenda<'a> {
         Self { queue, dense, is_opening, known, chosen: 0, done: 0, work, measured }
     }
 
+    /// Whether dense runs get half of the work.
+    fn gives_half(&self, system: &System) -> bool {
+        system.is_cluster || self.dense.as_ref().is_some_and(Dense::has_own_operations)
+    }
+
     /// The next job, and its key in the rotation. Dense runs get their share of the work.
     fn next(&mut self, system: &System, rotation: &mut Rotation) -> Option<(Job, Option<String>)> {
+        let has_half = self.gives_half(system);
         let is_due = |dense: &&mut Dense<'_>| match self.work {
             _ if self.is_opening => dense.made < OPENING,
-            [dense, others] if system.is_cluster => dense < others,
+            [dense, others] if has_half => dense <= others,
             [dense, others] => self.chosen >= SINGLE_SHARE.1 && dense * SINGLE_SHARE.0 < others,
         };
         let next = match self.dense.as_mut().filter(is_due) {
@@ -74,7 +80,10 @@ impl<'a> Agenda<'a> {
             None => rotation.next(&mut self.queue)?,
         };
         let strike = next.0.strike();
-        self.work[usize::from(strike.family != Family::Dense)] += strike.work(system);
+        // Otherwise no dense run would follow for as long as the opening took.
+        if !self.is_opening {
+            self.work[usize::from(strike.family != Family::Dense)] += strike.work(system);
+        }
         self.chosen += 1;
         Some(next)
     }
@@ -90,7 +99,7 @@ impl<'a> Agenda<'a> {
 
     /// How long the known jobs will take on `threads`, judging by the runs so far.
     fn time_left(&self, system: &System, threads: usize) -> Duration {
-        let share = match (&self.dense, system.is_cluster) {
+        let share = match (&self.dense, self.gives_half(system)) {
             (None, _) => 1.0,
             (_, true) => 2.0,
             (_, false) => 1.0 + 1.0 / SINGLE_SHARE.0 as f64,

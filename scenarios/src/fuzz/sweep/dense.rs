@@ -1,76 +1,79 @@
-//! Dense runs: each draws its workload and a few kinds of faults, and has many short ones of these in bursts.
-//!
-//! A burst waits for a confirmed request, and is dropped if none comes soon. So faults pause while nothing is answered.
+//! Dense runs: each draws its workload, the settings of its servers, and many short [faults].
+
+mod faults;
 
 use super::avoid::{Avoided, Avoider, Ingredient};
 use super::mixes::draw;
 use super::strike::{DOWN_NS, Family, MILLISECOND, SECOND, Strike};
-use super::system::{System, on, without};
-use super::timed::stop;
+use super::system::{System, on};
 use crate::draws::{self, Open};
 use crate::fuzz::journal::Entry;
 use crate::fuzz::{RunResult, Shard, causes};
 use crate::partitions::Cluster;
 use crate::{boot, describe, usual};
-use sim::fault::{
-    After, Call, Cause, Cut, Delay, Fault, Inject, Links, Sequence, SlowDisk, WHERE_IT_HAPPENED,
-};
+use faults::Faults;
+use sim::fault::{Fault, Inject};
 use sim::plan::Plan;
 use sim::rng::Stream;
-use sim::stack::Stack;
+use sim::stack::{Choice, Stack};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The number of dense runs before a cluster's calls are counted. They have the plain settings of servers, and so share one boot.
-pub(super) const OPENING: u64 = 6;
-/// The least and the most runs that share the next settings of servers.
-const SHARING: (u64, u64) = (8, 64);
+/// The number of dense runs before a cluster's calls are counted.
+pub(super) const OPENING: u64 = 14;
+/// The number of those that have the plain settings of servers, and so share the first boot.
+pub(super) const PLAIN: u64 = 2;
+/// The least and the most runs that share the next settings. A boot costs about as much as three of a run's restarts.
+const SHARING: (u64, u64) = (4, 32);
 /// The runs that end with a power loss of all nodes. The first has little else, so that its result comes soon.
 const BLACKOUTS: [u64; 2] = [0, 4];
-/// The least and the most time that a restart or an election is taken to need.
+/// The time that a restart or an election is taken to need. A client of the scenario's may have less time, down to the first.
 const BEAT_NS: (u64, u64) = (SECOND / 2, 3 * SECOND / 2);
 /// The faults of a run take this many beats. Beside a client of the scenario's, they take its time up to the second limit.
 const SPAN: (u64, u64) = (16, 60 * SECOND);
-/// Time for a drawn workload to make its topics, and for a leader to be known.
+/// Time for a drawn workload to make its topics.
 const SET_UP_NS: u64 = SECOND / 2;
-const LED_NS: u64 = 3 * SECOND;
-/// The calls at which a node is killed while it recovers, and at other times.
-const RECOVERY_CALLS: [&str; 7] = ["create", "rename", "unlink", "truncate", "write", "fsync", "connect"];
-const CALLS: [&str; 6] = ["fsync", "fsync", "write", "send", "rename", "unlink"];
+/// Requests cost more CPU time than faults. So a run's load is drawn around this rate, unless the scenario's is lower.
+const RATE_PER_S: f64 = 10.0;
+/// A quick run multiplies the scenario's load only up to this rate.
+const QUICK_PER_S: f64 = 100.0;
 
+/// How a run arranges its faults.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Crash,
-    PowerLoss,
-    Stop,
-    Pause,
-    StuckDisk,
-    SlowDisk,
-    Isolate,
-    CutOneLink,
-    Clog,
-    Delay,
+enum Style {
+    Bursts,
+    /// Shorter faults under more load, so that they meet requests, and requests meet each other.
+    Quick,
+    /// Longer faults under less load, which outlast timeouts of many seconds.
+    Slow,
+    /// One node after the other stays away, so the cluster lives on its bare quorum, and each must catch up from the one before.
+    Relay,
 }
 
-use Kind as K;
+/// Runs have these in turn.
+const STYLES: [Style; 8] = {
+    use Style::{Bursts, Quick, Relay, Slow};
+    [Bursts, Bursts, Quick, Relay, Bursts, Slow, Relay, Quick]
+};
 
-const KILLS: [Kind; 2] = [K::Crash, K::PowerLoss];
-const OF_NODES: [Kind; 5] = [K::Crash, K::Stop, K::Pause, K::StuckDisk, K::SlowDisk];
-const OF_LINKS: [Kind; 5] = [K::Isolate, K::Isolate, K::CutOneLink, K::Clog, K::Delay];
-
-impl Kind {
-    fn word(self) -> &'static str {
+impl Style {
+    /// The factor of its times. Its load has the inverse one, so all runs have about as many requests.
+    fn stretch(self) -> f64 {
         match self {
-            K::Crash => "crash",
-            K::PowerLoss => "power-loss",
-            K::Stop => "graceful-stop",
-            K::Pause => "pause",
-            K::StuckDisk => "stuck-disk",
-            K::SlowDisk => "slow-disk",
-            K::Isolate | K::CutOneLink => "cut",
-            K::Clog => "clog",
-            K::Delay => "delay",
+            Self::Quick => 0.25,
+            Self::Bursts => 1.0,
+            Self::Relay => 1.5,
+            Self::Slow => 4.0,
         }
+    }
+
+    /// Its rate of requests, if the seed has made `drawn` of the scenario's `own`.
+    fn rate_per_s(self, own: f64, drawn: f64) -> f64 {
+        if self == Self::Quick {
+            return (drawn / self.stretch()).min(QUICK_PER_S.max(drawn));
+        }
+        let usual = own.min(RATE_PER_S);
+        (usual * (drawn / own).max(0.5) / self.stretch()).ceil()
     }
 }
 
@@ -98,11 +101,26 @@ impl<'a> Dense<'a> {
         Self { stack, open, clusters, answers, shard, made: 0, avoider: Avoider::default() }
     }
 
+    /// Whether its runs have operations or limits that no other run of the sweep has.
+    pub(super) fn has_own_operations(&self) -> bool {
+        self.open.choices.iter().any(|choice| matches!(choice, Choice::SomeOf { .. }))
+    }
+
     pub(super) fn next(&mut self, system: &System) -> Strike {
         let (seed, number) = (system.plan.seed, self.shard.batch_index(self.made));
         let mut rng = Stream::named(seed, &format!("sweep/dense/{number}"));
-        let plan = self.drawn(system, number, rng.next_u64());
-        let beat_ns = (system.plan.disk.warm_ns / 2).clamp(BEAT_NS.0, BEAT_NS.1);
+        let mut plan = self.drawn(system, number, rng.next_u64());
+        let style = STYLES[self.made as usize % STYLES.len()];
+        let (own_per_s, load) = (system.plan.workload.rate_per_s, &mut plan.workload);
+        let beat_ns = match load.clients {
+            // A client of the scenario's keeps its own pace.
+            0 => (system.plan.disk.warm_ns / 2).clamp(BEAT_NS.0, BEAT_NS.1),
+            _ => (BEAT_NS.1 as f64 * style.stretch()) as u64,
+        };
+        if self.open.has_load && load.steps.is_empty() {
+            load.rate_per_s = style.rate_per_s(own_per_s, load.rate_per_s);
+        }
+        let rarer = if load.clients > 0 { own_per_s / load.rate_per_s } else { 1.0 };
         let from_ns = plan.disk.warm_ns + SET_UP_NS;
         let span_ns = match (number, plan.workload.clients) {
             (0, _) => 4 * beat_ns,
@@ -115,10 +133,14 @@ impl<'a> Dense<'a> {
             strike: Strike::new(Family::Dense, 0, "").on(Arc::new(plan)),
             beat_ns: beat_ns * draw(&[2, 3, 4, 6], &mut rng) / 4,
             span_ns: [from_ns, from_ns + span_ns],
+            answers: self.answers.map(|(word, gap_ns)| (word, (gap_ns as f64 * rarer) as u64)),
             rng,
         };
         let kinds = faults.kinds(number);
-        faults.add_bursts(&kinds);
+        match style {
+            Style::Relay => faults.add_relay(&kinds),
+            _ => faults.add_bursts(&kinds),
+        }
         let blackout = Inject::PowerLoss(on(&system.nodes()));
         if BLACKOUTS.contains(&number) && !self.avoids(&blackout, system) {
             faults.add(faults.strike.over_ns.max(from_ns + span_ns), MILLISECOND, DOWN_NS, blackout);
@@ -184,7 +206,7 @@ impl<'a> Dense<'a> {
 
 /// The number of the servers' settings that the dense run after `made` others has; `None` for the plain ones.
 fn servers(made: u64) -> Option<u64> {
-    let mut left = made.checked_sub(OPENING)?;
+    let mut left = made.checked_sub(PLAIN)?;
     (0..).find(|set| {
         let runs = (SHARING.0 << (set / 4).min(8)).min(SHARING.1);
         left.checked_sub(runs).map(|rest| left = rest).is_none()
@@ -205,160 +227,22 @@ pub(super) fn words(plan: &Plan, faults: &[&Fault], stack: &dyn Stack) -> Vec<St
     lines
 }
 
-/// The faults of a dense run, while they are drawn.
-struct Faults<'a> {
-    dense: &'a Dense<'a>,
-    system: &'a System,
-    strike: Strike,
-    /// The unit of its times.
-    beat_ns: u64,
-    /// When its first and its last burst may begin.
-    span_ns: [u64; 2],
-    rng: Stream,
-}
-
-impl Faults<'_> {
-    /// One way to kill, and up to four other kinds. With all kinds in each run, one would hide what another finds.
-    fn kinds(&mut self, number: u64) -> Vec<Kind> {
-        let mut others = OF_NODES.to_vec();
-        others.extend(OF_LINKS.iter().filter(|_| self.system.nodes().len() > 1));
-        let mut kills = KILLS.to_vec();
-        for kinds in [&mut others, &mut kills] {
-            kinds.retain(|kind| {
-                !self.dense.avoider.avoids(&Ingredient::Fault(kind.word().to_owned()), self.dense.made)
-            });
-            self.rng.shuffle(kinds);
-        }
-        if number == 0 {
-            return vec![K::Pause, K::SlowDisk];
-        }
-        let count = draw(&[1, 2, 2, 3, 4], &mut self.rng);
-        kills.into_iter().take(1).chain(others.into_iter().take(count)).collect()
-    }
-
-    /// A time of about this many hundredths of a beat.
-    fn about(&mut self, hundredths: &[u64]) -> u64 {
-        let length_ns = self.beat_ns / 100 * draw(hundredths, &mut self.rng);
-        (length_ns / 100 * self.rng.below(70..130)).next_multiple_of(MILLISECOND).max(MILLISECOND)
-    }
-
-    fn add_bursts(&mut self, kinds: &[Kind]) {
-        let (mut at_ns, aimed) = (self.span_ns[0], draw(&[0.0, 0.3, 0.7], &mut self.rng));
-        while at_ns < self.span_ns[1] && !kinds.is_empty() {
-            let (mut kind, mut victim, mut delay_ns) =
-                (draw(kinds, &mut self.rng), self.victim(at_ns), MILLISECOND);
-            for _ in 0..draw(&[1, 2, 2, 3, 4], &mut self.rng) {
-                self.add_one(kind, &victim, [at_ns, delay_ns], aimed);
-                delay_ns += self.about(&[1, 10, 30]);
-                // A second kill of a node that is down would be wasted.
-                if self.rng.chance(0.5) || KILLS.contains(&kind) {
-                    victim = self.victim(at_ns);
-                }
-                if self.rng.chance(0.5) {
-                    kind = draw(kinds, &mut self.rng);
-                }
-            }
-            at_ns += delay_ns + self.about(&[25, 50, 100, 200]);
-        }
-    }
-
-    /// A role, and one of its nodes or its leader.
-    fn victim(&mut self, at_ns: u64) -> (String, String) {
-        let nodes =
-            self.system.roles.iter().flat_map(|role| role.nodes.iter().map(|node| (&role.name, node)));
-        let (role, node) = draw(&Vec::from_iter(nodes), &mut self.rng);
-        let cluster = self
-            .dense
-            .clusters
-            .iter()
-            .find(|cluster| cluster.names_leader() && cluster.group.roles.contains(role));
-        let leader = cluster.filter(|_| at_ns > self.span_ns[0] + LED_NS && self.rng.chance(0.3));
-        (role.clone(), leader.map_or(node.clone(), |cluster| cluster.member(0)))
-    }
-
-    /// Adds a fault of `kind` to the burst at `at_ns`. With the probability `aimed`, a kill is one at a system call, or has one follow.
-    fn add_one(
-        &mut self,
-        kind: Kind,
-        (role, victim): &(String, String),
-        [at_ns, delay_ns]: [u64; 2],
-        aimed: f64,
-    ) {
-        let is_kill = KILLS.contains(&kind);
-        let length_ns = self.about(if is_kill { &[2, 10, 50, 200] } else { &[20, 100, 200, 400] });
-        let shared = self.inject(kind, &self.system.nodes());
-        let is_shared = is_kill && self.rng.chance(0.08) && !self.dense.avoids(&shared, self.system);
-        let inject = if is_shared { shared } else { self.inject(kind, std::slice::from_ref(victim)) };
-        if !is_kill || is_shared || !self.rng.chance(aimed) {
-            return self.add(at_ns, delay_ns, length_ns, inject);
-        }
-        let (returned, in_recovery) = (self.rng.chance(0.5), self.rng.chance(0.5));
-        let name = draw(if in_recovery { &RECOVERY_CALLS[..] } else { &CALLS[..] }, &mut self.rng).to_owned();
-        let mut event = Cause::Call(Call { name, role: Some(role.clone()), file: None, returned });
-        let (mut from_ns, mut until_ns) = (at_ns + delay_ns, at_ns + delay_ns + self.beat_ns);
-        if in_recovery {
-            self.add(at_ns, delay_ns, length_ns, inject);
-            (from_ns, until_ns) = (from_ns + length_ns, until_ns + length_ns + 2 * self.beat_ns);
-            event = Cause::Sequence(Box::new(Sequence {
-                first: Cause::Boot(role.clone()),
-                then: event,
-                within_ns: 2 * self.beat_ns,
-            }));
-        }
-        let length_ns = self.about(&[2, 10, 50]);
-        let (after, inject) =
-            (After { event, delay_ns: 0, length_ns }, self.inject(kind, &[WHERE_IT_HAPPENED.to_owned()]));
-        self.strike = self.strike.clone().within([from_ns, until_ns + length_ns], after, inject);
-    }
-
-    /// Adds a fault that begins `delay_ns` after the first answer from `at_ns` on. It is cut off soon after the last burst.
-    fn add(&mut self, at_ns: u64, delay_ns: u64, length_ns: u64, inject: Inject) {
-        let length_ns = length_ns.min((self.span_ns[1] + self.beat_ns).saturating_sub(at_ns).max(DOWN_NS));
-        self.strike = match self.dense.answers {
-            Some((word, gap_ns)) => {
-                let after = After { event: Cause::Fact(word.to_owned()), delay_ns, length_ns };
-                let wait_ns = (self.beat_ns / 2).max(6 * gap_ns).next_multiple_of(MILLISECOND);
-                self.strike.clone().within([at_ns, at_ns + wait_ns + delay_ns + length_ns], after, inject)
-            }
-            None => self.strike.clone().at(at_ns + delay_ns, length_ns, inject),
-        };
-    }
-
-    fn inject(&mut self, kind: Kind, nodes: &[String]) -> Inject {
-        let (from, all) = (nodes.to_vec(), self.system.nodes());
-        let (to, both_ways) = (without(&all, nodes), self.rng.chance(0.5));
-        match kind {
-            K::Crash => Inject::Crash(on(nodes)),
-            K::PowerLoss => Inject::PowerLoss(on(nodes)),
-            K::Stop => stop(nodes),
-            K::Pause => Inject::Pause(on(nodes)),
-            K::StuckDisk => Inject::StuckDisk(on(nodes)),
-            K::SlowDisk => {
-                Inject::SlowDisk(SlowDisk { nodes: from, factor: draw(&[10.0, 100.0], &mut self.rng) })
-            }
-            K::Isolate => Inject::Cut(Cut { from, to, both_ways: true }),
-            K::CutOneLink => {
-                Inject::Cut(Cut { from, to: Vec::from_iter(self.rng.pick(&to).cloned()), both_ways })
-            }
-            K::Clog => Inject::Clog(Links { from, to, both_ways }),
-            K::Delay => Inject::Delay(Delay {
-                from,
-                to,
-                both_ways: true,
-                by_ns: self.about(&[2, 10, 40]),
-                jitter_ns: 0,
-            }),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
+    fn only_quick_runs_have_a_high_load() {
+        let rates =
+            |own, drawn| [Style::Quick, Style::Bursts, Style::Slow].map(|style| style.rate_per_s(own, drawn));
+        assert_eq!(rates(10.0, 20.0), [80.0, 20.0, 5.0]);
+        assert_eq!(rates(500.0, 500.0), [500.0, 10.0, 3.0]);
+        assert_eq!(rates(4.0, 1.0), [4.0, 2.0, 1.0]);
+    }
+
+    #[test]
     fn ever_more_runs_share_the_settings_of_servers() {
-        let sets = [0, 5, 6, 13, 14, 37, 38, 53, 54].map(servers);
+        let sets = [0, 1, 2, 5, 6, 17, 18, 25, 26].map(servers);
         assert_eq!(sets, [None, None, Some(0), Some(0), Some(1), Some(3), Some(4), Some(4), Some(5)]);
     }
 }

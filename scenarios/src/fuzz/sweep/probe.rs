@@ -11,6 +11,8 @@ use sim::plan::Plan;
 
 /// How long it goes on after the boot, unless that serves nobody.
 const LOAD_NS: u64 = 6 * SECOND;
+/// The setting that lengthens tiny sleeps, and its value. Without it, Go's monitor thread takes a quarter of the CPU time.
+const TIMER_SLACK: (&str, &str) = ("workload.timer-slack", "1ms");
 
 pub(super) struct Probe {
     /// The scenario's plan, with a boot if it can have one.
@@ -28,7 +30,10 @@ impl Probe {
         if !plan.is_programs() || groups.is_empty() {
             return Ok(None);
         }
-        let plan = boot::with(plan, counter.stack.as_ref()).unwrap_or_else(|| plan.clone());
+        let mut plan = boot::with(plan, counter.stack.as_ref()).unwrap_or_else(|| plan.clone());
+        if plan.boot().is_some() {
+            plan.settings.entry(TIMER_SLACK.0.to_owned()).or_insert_with(|| TIMER_SLACK.1.to_owned());
+        }
         let of_length = |duration_ns| {
             let tried = Plan { duration_ns, ..plan.clone() };
             let (asking, question) = Question::new(tried.clone(), groups.clone(), duration_ns);

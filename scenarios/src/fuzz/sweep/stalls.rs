@@ -44,7 +44,7 @@ pub(super) fn all(system: &System) -> Vec<Strike> {
 pub(super) fn mixed(strike: Strike, system: &System, number: u64, from_ns: u64) -> Strike {
     let is_drawn =
         Stream::named(system.plan.seed, &format!("sweep/dense/{number}/stalls")).chance(DENSE_SHARE);
-    if !is_open(system) || !is_drawn || number < super::dense::OPENING || strike.over_ns <= from_ns {
+    if !is_open(system) || !is_drawn || number < super::dense::PLAIN || strike.over_ns <= from_ns {
         return strike;
     }
     let length_ns = strike.over_ns - from_ns;

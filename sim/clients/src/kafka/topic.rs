@@ -65,7 +65,8 @@ impl Connection {
             mix::skip(&format!("`{option}`"), "the scenario has made the topic");
         }
         let risks = RISKS.iter().filter(|(option, _)| has(option)).map(|(_, text)| (Risk::AnyFault, *text));
-        for (risk, text) in risks.chain((!has("flush")).then_some((Risk::UnsyncedData, UNFLUSHED))) {
+        let is_synced = has("flush") || messages::are_synced(&self.settings);
+        for (risk, text) in risks.chain((!is_synced).then_some((Risk::UnsyncedData, UNFLUSHED))) {
             partitions.iter().for_each(|partition| {
                 record(Fact::Caveat { queue: queue(*partition), risk, text: text.to_owned() })
             });

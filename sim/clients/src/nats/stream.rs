@@ -8,7 +8,6 @@ use crate::{QUEUE, REDELIVER_AFTER, Trouble, messages, mix};
 use serde_json::{Value, json};
 use sim::history::{Entry, Fact, Id, Risk};
 use sim::node::record;
-use sim::stack::Deployment;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -22,6 +21,7 @@ const NO_MESSAGE: u64 = 10_037;
 /// The limits of the options `max-messages` and `max-per-subject`.
 const MESSAGES_MOST: u64 = 100;
 const PER_SUBJECT_MOST: u64 = 5;
+const HEADER_BYTES_MOST: usize = 512;
 /// Each message on this subject replaces the earlier ones.
 pub(super) const ROLLUP: &str = "hogwash.rollup";
 /// The options that copy the stream, and the copies' names.
@@ -53,8 +53,8 @@ struct Limited {
 thread_local! {
     /// By subject, and with an empty one for the whole stream. Each world has its own thread.
     static LIMITED: RefCell<BTreeMap<String, Limited>> = const { RefCell::new(BTreeMap::new()) };
-/// Whether the scenario has made the stream, once that is known.
-static IS_FOREIGN: Cell<Option<bool>> = const { Cell::new(None) };
+    /// Whether the scenario has made the stream, once that is known.
+    static IS_FOREIGN: Cell<Option<bool>> = const { Cell::new(None) };
 }
 
 impl Connection {
@@ -101,6 +101,8 @@ impl Connection {
         let optional = [
             ("compression", "compression", json!("s2")),
             ("max-messages", "max_msgs", json!(MESSAGES_MOST)),
+            // From both limits, a server infers that the stream is small, and keeps it in small files.
+            ("max-messages", "max_msg_size", json!(self.settings.value_bytes + HEADER_BYTES_MOST)),
             ("max-per-subject", "max_msgs_per_subject", json!(PER_SUBJECT_MOST)),
             ("rollup", "allow_rollup_hdrs", json!(true)),
             ("batch", "allow_atomic", json!(true)),
@@ -294,17 +296,14 @@ impl Connection {
     }
 }
 
-/// Records when a stream with these `settings` may lose messages. No client can ask a server how it syncs, so the scenario must show it.
-pub(crate) fn record_caveat(settings: &Settings, deployment: &Deployment) {
-    let texts = deployment.nodes.iter().filter_map(|node| deployment.program(&node.role, "texts"));
-    let is_always = |rest: &str| rest.trim_start_matches([':', '=', ' ', '"', '\\']).starts_with("always");
-    let syncs = texts.flat_map(|text| text.split("sync_interval").skip(1)).any(is_always);
+/// Records when a stream with these `settings` may lose messages.
+pub(crate) fn record_caveat(settings: &Settings) {
     let (risk, text) = match settings.queue.storage {
         Storage::Memory => (
             Risk::AnyFault,
             "a stream in memory ends with its server; `storage = \"replicated\"` keeps it on disks",
         ),
-        _ if syncs => return,
+        _ if messages::are_synced(settings) => return,
         _ => (Risk::UnsyncedData, "NATS confirms before it syncs, unless it has `sync_interval: always`"),
     };
     record(Fact::Caveat { queue: QUEUE.to_owned(), risk, text: text.to_owned() });

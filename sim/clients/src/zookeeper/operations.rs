@@ -1,4 +1,4 @@
-//! What clients of ZooKeeper do beside plain reads and writes. They use keys of their own.
+//! What clients and operators of ZooKeeper do beside plain reads and writes. They use keys of their own.
 
 use super::Connection;
 use super::session::{Change, Session};
@@ -17,13 +17,17 @@ operations! {
         "ephemeral" 6 => ephemeral,
         "watch" 10 => watch,
     }
-    operators {}
+    operators {
+        "members" 4 => add_or_remove_observer,
+    }
 }
 
 /// So few keys meet each other's changes.
 const KEYS_MOST: u64 = 8;
 /// Servers raise this to two of their ticks.
 const SHORT_SESSION_MS: i32 = 4_000;
+/// The number of an observer that never starts, and its ports.
+const OBSERVER: (&str, &str) = ("250", "2998:2999");
 
 impl Connection {
     fn any_key(&self, prefix: &str, rng: &mut Stream) -> String {
@@ -109,6 +113,14 @@ impl Connection {
             }
         }
         self.view(key, false).await.map(drop)
+    }
+
+    /// An observer has no vote, so the quorum stays as it is.
+    async fn add_or_remove_observer(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
+        let (number, ports) = OBSERVER;
+        let joining = format!("server.{number}={}:{ports}:observer", self.endpoint.node);
+        let (joining, leaving) = if rng.chance(0.5) { (Some(&*joining), None) } else { (None, Some(number)) };
+        self.session.reconfigure(joining, leaving).await
     }
 
     /// A client hears of a watched change before it can read the new data. So silence says that nothing has changed.

@@ -14,6 +14,7 @@ const SET_DATA: i32 = 5;
 const GET_CHILDREN: i32 = 8;
 const SYNC: i32 = 9;
 const MULTI: i32 = 14;
+const RECONFIG: i32 = 16;
 const CLOSE: i32 = -11;
 
 const NO_NODE: i32 = -101;
@@ -89,6 +90,7 @@ fn trouble(error: i32) -> Trouble {
             401,
             format!("ZooKeeper's error {error}: it needs a login, which the built-in client lacks"),
         ),
+        -123 => Trouble::refused(501, "ZooKeeper changes its members only with `reconfigEnabled=true`"),
         -6 => Trouble::refused(501, "this version of ZooKeeper lacks the request"),
         _ => Trouble::unknown(format!("ZooKeeper's error {error}")),
     }
@@ -190,6 +192,21 @@ impl Session {
     /// Waits until the server has caught up with its leader.
     pub(super) async fn sync(&mut self) -> Result<(), Trouble> {
         self.ask((SYNC, path(""))).await.map(drop)
+    }
+
+    /// Changes the members of the ensemble.
+    pub(super) async fn reconfigure(
+        &mut self,
+        joining: Option<&str>,
+        leaving: Option<&str>,
+    ) -> Result<(), Trouble> {
+        let add = |body: Writer, servers: Option<&str>| match servers {
+            Some(servers) => body.block(servers.as_bytes()),
+            None => body.i32(-1),
+        };
+        // The third list would replace all members.
+        let body = [joining, leaving, None].into_iter().fold(Writer::default(), add);
+        self.ask((RECONFIG, body.i64(ANY_VERSION.into()))).await.map(drop)
     }
 
     /// Ends the session, and returns the transaction that did so.

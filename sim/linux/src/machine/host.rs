@@ -73,6 +73,7 @@ pub(crate) struct Host {
     pub(crate) lacks_async_io: bool,
     /// Whether a file that is being executed may have lost its mode bits for that.
     pub(crate) has_hidden_program: Cell<bool>,
+    pub(crate) timer_slack: std::time::Duration,
     pub(crate) figures: super::process::usage::Figures,
     pub(crate) terminals: super::io::terminals::Terminals,
     pub(crate) gap: super::gaps::Gap,
@@ -131,6 +132,7 @@ impl Host {
             tcp_ports: Ports::default(),
             has_dns: Cell::new(false),
             has_hidden_program: Cell::new(false),
+            timer_slack: program.timer_slack,
             udp_ports: Ports::default(),
             ipc: Ipc::default(),
             fifos: RefCell::default(),

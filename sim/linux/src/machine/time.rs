@@ -64,6 +64,7 @@ impl Thread {
     async fn sleep(&self, at: u64, left_at: u64) -> Answer {
         let span = self.span(at)?;
         let end = now(false) + span;
+        let span = if span.is_zero() { span } else { span.max(self.process.host.timer_slack) };
         let slept = self.wait::<()>(Some(span), |_| Poll::Pending).await;
         if slept.is_err() {
             let left = end.saturating_sub(now(false));

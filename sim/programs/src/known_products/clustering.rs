@@ -23,8 +23,12 @@ pub(crate) struct Clustering {
     pub(super) launch: fn(&Config, &Seat) -> Result<Launch, String>,
     /// How hogwash's clients log in, or why they can't. `None` for a node that serves no clients.
     pub(super) client: fn(&Config) -> Result<Option<Login>, String>,
+    /// Whether it is told to sync each message before it confirms it, which by default it doesn't.
+    pub(super) syncs: fn(&Config) -> bool,
     /// The limits that a role can set, as `NAME=value`, each with a small value that keeps the product's promises.
     pub(super) limits: &'static [&'static str],
+    /// The one of them that comes with any other, which would be costly without it.
+    pub(super) basic_limit: Option<&'static str>,
     /// How a limit with a name and a value reaches a server, whose version may be known.
     pub(super) limit: fn(&Config, &str, &str, Option<[u32; 3]>) -> Effect,
 }
@@ -35,7 +39,9 @@ impl Clustering {
         jars: None,
         launch: |_, _| Ok(Launch::default()),
         client: |_| Ok(Some(Login::default())),
+        syncs: |_| false,
         limits: &[],
+        basic_limit: None,
         limit: |_, _, _, _| Effect::Unreachable,
     };
 }
@@ -82,6 +88,8 @@ pub(crate) struct Launch {
     pub(crate) texts: BTreeMap<String, String>,
     /// The options that the image wouldn't have, for the summary.
     pub(crate) added: Vec<String>,
+    /// The version, if the names of its files have it.
+    pub(crate) version: Option<String>,
 }
 
 impl Launch {
@@ -164,13 +172,14 @@ impl Instance {
         Some((jars.home, jars.find(&self.config).ok()?.folder.display().to_string()))
     }
 
-    /// The version in the name of its main jar.
+    /// The version in the name of its image's main jar.
     pub(crate) fn version_of_jars(&self) -> Option<String> {
-        let jars = self.product.clustering?.jars?;
-        match &self.config.image {
-            Some(image) => jars.version_in(image),
-            None => Some(jars.find(&self.config).ok().filter(|_| self.needs_launch())?.version),
-        }
+        self.product.clustering?.jars?.version_in(self.config.image.as_ref()?)
+    }
+
+    /// Whether it is a broker that is told to sync each message.
+    pub(crate) fn syncs(&self) -> bool {
+        self.product.clustering.is_some_and(|clustering| (clustering.syncs)(&self.config))
     }
 
     /// Whether it is meant to share its data with other instances of its product.

@@ -27,6 +27,7 @@ const CLUSTERING: Clustering = Clustering {
         "snapshot-catchup-entries=5",
         "compaction-batch-limit=2",
         "backend-batch-limit=5",
+        "backend-batch-interval=1s",
         "watch-progress-notify-interval=200ms",
     ],
     limit,

@@ -8,7 +8,16 @@ use std::path::{Path, PathBuf};
 /// Where Debian has the jars of all its packages.
 const DEBIANS: &str = "/usr/share/java";
 /// Compiling takes half of a short run's CPU time, and a collector's threads gain nothing where only one thread runs.
-const CHEAP: [&str; 3] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"];
+/// A changing number of compilers asks for the free memory all the time, and a product's own classes need no verification.
+const CHEAP: [&str; 7] = [
+    "-XX:TieredStopAtLevel=1",
+    "-XX:CompileThresholdScaling=5",
+    "-XX:+UseSerialGC",
+    "-XX:-UsePerfData",
+    "-XX:-UseDynamicNumberOfCompilerThreads",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
+];
 
 /// How to find a product's jars.
 #[derive(Debug)]
@@ -128,8 +137,11 @@ impl Found {
             CHEAP.into_iter().filter(|option| !(has_collector && option.ends_with("GC"))).map(str::to_owned);
         // Images have this heap, too.
         launch.words.extend(["java", "-Xmx1G", "-cp", &self.class_path].map(str::to_owned));
+        // Java 8 lacks some of the options.
+        launch.words.push("-XX:+IgnoreUnrecognizedVMOptions".to_owned());
         launch.words.extend(cheap.clone().chain(own));
         launch.added.extend(cheap);
+        launch.version = Some(self.version.clone());
     }
 }
 

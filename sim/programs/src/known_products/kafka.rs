@@ -34,13 +34,16 @@ const CLUSTERING: Clustering = Clustering {
     jars: Some(&JARS),
     launch,
     client,
+    syncs: |config| settings(config).get("log.flush.interval.messages").is_some_and(|count| count == "1"),
     limits: &[
         "log.roll.ms=2000",
         "log.index.interval.bytes=64",
         "replica.fetch.max.bytes=512",
+        "replica.lag.time.max.ms=3000",
         "metadata.log.max.record.bytes.between.snapshots=2048",
     ],
     limit,
+    ..Clustering::PLAIN
 };
 
 const JARS: Jars = Jars {

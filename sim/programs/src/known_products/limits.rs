@@ -46,7 +46,10 @@ impl Instance {
             return Ok(launch);
         };
         let open = Vec::from_iter(self.open_limits().into_iter().filter_map(|limit| limit.split('=').next()));
-        for limit in limits.split_whitespace() {
+        let is_unset = |limit: &&str| {
+            limit.split_once('=').is_some_and(|(name, _)| open.contains(&name) && !limits.contains(name))
+        };
+        for limit in limits.split_whitespace().chain(clustering.basic_limit.filter(is_unset)) {
             let (name, value) = limit.split_once('=').filter(|(name, _)| open.contains(name)).ok_or_else(|| {
                 let names = if open.is_empty() { "none".to_owned() } else { open.join(", ") };
                 format!("`{limit}` in its `{LIMITS}` isn't `NAME=value` with a limit that its configuration leaves open: {names}")

@@ -14,7 +14,7 @@ pub(super) const PRODUCT: Product = Product {
     can_run_check: |check| !check.contains("wget"),
     titles: &["NATS"],
     version: &["nats-server", "--version"],
-    clustering: Some(&Clustering { scripts: &["/nats/run.sh"], launch, client, ..Clustering::PLAIN }),
+    clustering: Some(&Clustering { scripts: &["/nats/run.sh"], launch, client, syncs, ..Clustering::PLAIN }),
     ..Product::new(&["nats"], Kind::Broker, Protocol::Nats, "")
 };
 
@@ -75,6 +75,12 @@ fn configured_port(config: &Config) -> Option<u16> {
     let config = with_flags(config);
     let of_file = || ["port", "listen"].iter().find_map(|key| setting(&config, "", key));
     flag(&config, &["port", "p"]).or_else(of_file)?.rsplit(':').next()?.parse().ok()
+}
+
+fn syncs(config: &Config) -> bool {
+    let config = with_flags(config);
+    let interval = ["sync_interval", "sync"].iter().find_map(|key| setting(&config, "jetstream", key));
+    interval.is_some_and(|interval| interval.eq_ignore_ascii_case("always"))
 }
 
 fn has_jetstream(config: &Config) -> bool {

@@ -2,6 +2,8 @@
 
 use super::limits::Effect;
 use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
+use std::fs::DirEntry;
+use std::path::{Path, PathBuf};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/lib/rabbitmq/bin/rabbitmq-server",
@@ -37,12 +39,33 @@ const CLUSTERING: Clustering = Clustering {
     ..Clustering::PLAIN
 };
 
+const ERLANG_OPTIONS: &str = "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS";
+/// Erlang's schedulers leave the sockets to another thread, and so wake up with a fraction of the system calls.
+const CHEAP: &str = "+IOs false";
+
+/// The start script and the version of the first RabbitMQ on the `PATH`, if that is an unpacked distribution.
+fn unpacked() -> Option<(PathBuf, String)> {
+    let name = PRODUCT.servers[0];
+    let first = std::env::split_paths(&sim::host::path()).find_map(|folder| folder.join(name).canonicalize().ok())?;
+    let version = |plugin: DirEntry| Some(plugin.file_name().to_str()?.strip_prefix("rabbit-")?.to_owned());
+    let version = first.parent()?.with_file_name("plugins").read_dir().ok()?.flatten().find_map(version)?;
+    Some((first.with_file_name(name), version))
+}
+
 /// Names each node after its host, as the image does, and lets it join the others unless its files say how.
 fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
     let mut launch = Launch { words: config.command.clone(), ..Launch::default() };
+    // A single node takes Debian's if there is one, as in plans up to 0.9.0.
+    if let Some((server, version)) = unpacked().filter(|_| seat.peers.len() > 1 || !Path::new(PRODUCT.program).is_file()) {
+        launch.environment.insert("HOGWASH_SERVER".to_owned(), server.display().to_string());
+        launch.version = Some(version);
+    }
     if seat.peers.len() == 1 {
         return Ok(launch);
     }
+    let own = config.variable(ERLANG_OPTIONS).unwrap_or_default();
+    launch.environment.insert(ERLANG_OPTIONS.to_owned(), format!("{CHEAP} {own}"));
+    launch.added.push(CHEAP.to_owned());
     let own = config.variable("RABBITMQ_NODENAME").or(config.variable("RABBITMQ_NODE_NAME"));
     let name = own.and_then(|name| name.split('@').next()).unwrap_or("rabbit");
     let whole =

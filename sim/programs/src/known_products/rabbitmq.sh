@@ -31,4 +31,4 @@ if ! [ -s /rabbitmq/.erlang.cookie ]; then
     if ls /rabbitmq/mnesia/*/msg_stores/vhosts/*/.config >/dev/null 2>&1; then sync && break; fi
   done &
 fi
-exec /usr/lib/rabbitmq/bin/rabbitmq-server
+exec "${HOGWASH_SERVER:-/usr/lib/rabbitmq/bin/rabbitmq-server}"

@@ -29,13 +29,18 @@ pub(super) const PRODUCT: Product = Product {
     )
 };
 
+/// Each start and each snapshot begins a log, which has 64 MB otherwise.
+const SMALL_LOGS: &str = "preAllocSize=16";
+
 const CLUSTERING: Clustering = Clustering {
     scripts: &["/etc/confluent/docker/run", "/zookeeper/run.sh", "/docker-entrypoint.sh"],
     jars: Some(&JARS),
     launch,
     client,
-    limits: &["snapCount=20", "preAllocSize=16", "snapshotSizeFactor=0.01"],
+    limits: &["snapCount=20", SMALL_LOGS, "snapshotSizeFactor=0.01"],
+    basic_limit: Some(SMALL_LOGS),
     limit: |_, name, _, _| Effect::Property(format!("zookeeper.{name}")),
+    ..Clustering::PLAIN
 };
 
 const JARS: Jars = Jars {
@@ -177,6 +182,9 @@ fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
         settings["dataDir"].clone(),
         id(config).unwrap_or_else(|| (if seat.is_open() { seat.index + 1 } else { 1 }).to_string()),
     ];
+    if !config.told().contains("preAllocSize") {
+        launch.add(&mut settings, "preAllocSize", "1024");
+    }
     // A folder of jars may lack its web server.
     launch.add(&mut settings, "admin.enableServer", "false");
     jars.add_jvm(&mut launch, config, &["JVMFLAGS", "SERVER_JVMFLAGS", "KAFKA_HEAP_OPTS", "KAFKA_OPTS"]);

@@ -5,6 +5,7 @@ use sim::stack::{Setting, SettingKind};
 use std::collections::BTreeMap;
 
 pub(super) const ASYNC_IO: &str = "workload.async-io";
+pub(super) const TIMER_SLACK: &str = "workload.timer-slack";
 pub(super) const PORTABLE: &str = "workload.portable";
 
 const fn text(name: &'static str, why: &'static str) -> Setting {
@@ -33,6 +34,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         why: "set by hogwash for replicas: whether they are kept from seeing the host's folders of programs, so that a seed gives the same run elsewhere",
         default: "false",
         kind: SettingKind::Flag,
+    },
+    Setting {
+        name: TIMER_SLACK,
+        why: "the least time that a program's sleep takes, as with systemd's `TimerSlackNSec`; a cluster's sweep has `1ms`, which saves CPU time where threads poll",
+        default: "50us",
+        kind: SettingKind::Duration,
     },
     Setting {
         name: ASYNC_IO,

@@ -76,6 +76,11 @@ impl Keys<'_> {
         Ok(Some(Member { instance, launch, is_launched }))
     }
 
+    /// Whether the node is a broker that is told to sync each message.
+    pub(super) fn syncs(&self) -> bool {
+        Instance::clustered(self.config()).is_some_and(|instance| instance.syncs())
+    }
+
     /// The role's configuration on this node.
     fn config(&self) -> Config {
         let mut config = Config::of_role(|key| self.get(key));

@@ -165,6 +165,7 @@ impl Keys<'_> {
             hostname: Some(target.fill(self.get(HOSTNAME))).filter(|name| !name.is_empty()),
             has_stall_probes: MODES[1..].contains(&self.get(stalls::KEY)),
             lacks_async_io: deployment.setting(super::host::ASYNC_IO) == "false",
+            timer_slack: deployment.duration(super::host::TIMER_SLACK),
             is_portable: deployment.flag(super::host::PORTABLE),
             // Applications make IDs from microseconds. Plans up to 0.8.0 replay with their own clock.
             wall_read_ns: if clients::revision(deployment) > 2 { 1_000 } else { 0 },

@@ -72,7 +72,9 @@ impl Keys<'_> {
             .map(|member| member.instance.product)
             .or_else(|| Product::of_role(|key| self.get(key)))?;
         let said = self.ask_version(product).unwrap_or_default();
-        let of_jars = member.as_ref().and_then(|member| member.instance.version_of_jars());
+        let of_files = member
+            .as_ref()
+            .and_then(|member| member.launch.version.clone().or_else(|| member.instance.version_of_jars()));
         Some(Software {
             role: self.target.role.to_owned(),
             product: product
@@ -80,7 +82,7 @@ impl Keys<'_> {
                 .iter()
                 .rfind(|title| said.contains(**title))
                 .unwrap_or(&product.titles[0]),
-            version: of_jars.or_else(|| number(&said)),
+            version: of_files.or_else(|| number(&said)),
             image: self.get(IMAGE).to_owned(),
             is_from_host: !self.has_image(),
             added: member.map(|member| member.launch.added).unwrap_or_default(),
