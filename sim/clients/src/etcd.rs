@@ -51,6 +51,7 @@ pub(super) struct Connection {
     keys: u64,
     records_revisions: bool,
     reads_history: bool,
+    deletes: bool,
 }
 
 impl Speak for Connection {
@@ -62,6 +63,7 @@ impl Speak for Connection {
             keys: settings.keys,
             records_revisions: settings.rereads,
             reads_history: settings.makes("history"),
+            deletes: settings.makes("delete"),
         })
     }
 

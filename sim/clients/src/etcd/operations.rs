@@ -90,8 +90,11 @@ impl Connection {
         if rng.chance(0.55) {
             return self.put(&key, 0).await;
         }
-        let (id, keys) = (mix::next_id(), if rng.chance(0.1) { format!("{OWN}*") } else { key });
-        let mut request = range(&keys);
+        self.delete_range(if rng.chance(0.1) { format!("{OWN}*") } else { key }).await
+    }
+
+    async fn delete_range(&mut self, keys: String) -> Result<(), Trouble> {
+        let (id, mut request) = (mix::next_id(), range(&keys));
         request["prev_kv"] = json!(true);
         record(Fact::Propose { id, puts: String::new(), deletes: keys.clone(), lease: 0 });
         let Some(answer) = self.propose(id, "kv/deleterange", &request).await? else { return Ok(()) };
@@ -191,8 +194,14 @@ impl Connection {
         self.read(&key, rng.chance(0.5), 0).await.map(drop)
     }
 
+    /// A compaction keeps a write of its own revision, but may drop a deletion. With `delete`, both are about as likely.
     async fn compact(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
-        let at = known(|it| it.newest).saturating_sub(one_of(rng, &[0, 0, 0, 1, 5, 30])).max(1);
+        if self.deletes && rng.chance(0.5) {
+            let key = self.any_key(rng);
+            self.put(&key, 0).await?;
+            self.delete_range(key).await?;
+        }
+        let at = known(|it| it.newest).saturating_sub(one_of(rng, &[0, 0, 0, 0, 0, 1, 5, 30])).max(1);
         if self.call("kv/compaction", &json!({"revision": at, "physical": rng.chance(0.5)})).await?.is_ok() {
             known(|it| it.compacted = it.compacted.max(at));
         }
