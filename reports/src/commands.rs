@@ -17,7 +17,7 @@ mod evidence;
 mod explain;
 #[cfg(not(live))]
 mod fuzz;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub(crate) mod import;
 #[cfg(not(live))]
 mod inspect;
@@ -29,7 +29,7 @@ mod merge;
 mod replay;
 #[cfg(not(live))]
 mod report;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod review;
 #[cfg(not(live))]
 mod run;
@@ -37,7 +37,7 @@ mod run;
 mod show;
 #[cfg(not(live))]
 mod shrink;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub(crate) mod survive;
 
 #[cfg(live)]
@@ -59,11 +59,11 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
             scenarios::library::require_service(program.stack.as_ref(), "the example")?;
             Ok(Exit::Usage)
         }
-        #[cfg(not(live))]
+        #[cfg(not(any(live, hogwash_lean)))]
         Some(Verb::Survive(arguments)) => survive::survive(program, &arguments),
-        #[cfg(not(live))]
+        #[cfg(not(any(live, hogwash_lean)))]
         Some(Verb::Record(arguments)) => survive::record::record(program, &arguments),
-        #[cfg(not(live))]
+        #[cfg(not(any(live, hogwash_lean)))]
         Some(Verb::Import(arguments)) => import::import(program, &arguments),
         #[cfg(not(live))]
         Some(Verb::Run(arguments)) => run::run(program, &arguments),
@@ -93,8 +93,10 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
         Some(Verb::Doctor { seccomp: true }) => Ok(doctor::print_seccomp()),
         #[cfg(not(live))]
         Some(Verb::Doctor { seccomp: false }) => Ok(doctor::doctor(program)),
-        #[cfg(not(live))]
+        #[cfg(not(any(live, hogwash_lean)))]
         Some(Verb::Review(arguments)) => review::review(program, &arguments),
+        #[cfg(all(hogwash_lean, not(live)))]
+        Some(Verb::LeftOut { .. }) => Err(crate::lean::lacks("this command")),
         Some(Verb::Calc(arguments)) => calc::calc(program, &arguments),
         Some(Verb::Evidence(arguments)) => evidence::evidence(program, &arguments),
         #[cfg(live)]

@@ -4,11 +4,12 @@
 //! report, and review a reliability claim. [`mod@test`] does the same in `cargo test`. `docs/reference/commands.md` lists the commands.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the one crate that prints")]
 #![cfg_attr(live, expect(dead_code, reason = "the live build only serves, so nothing shows runs"))]
+#![cfg_attr(all(hogwash_lean, not(live)), expect(dead_code, reason = "the lean build shows no surveys"))]
 
 #[cfg(not(live))]
 mod batch;
 mod commands;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod compose;
 pub mod exit;
 #[cfg(not(live))]
@@ -17,6 +18,8 @@ pub mod forms;
 mod inspect;
 #[cfg(not(live))]
 mod interrupt;
+#[cfg(all(hogwash_lean, not(live)))]
+mod lean;
 mod log;
 #[cfg(not(live))]
 mod needs;
@@ -28,7 +31,7 @@ mod program;
 mod pull;
 #[cfg(not(live))]
 mod run;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod survive;
 mod terminal;
 #[cfg(not(live))]
@@ -42,6 +45,8 @@ pub use review;
 pub use run::{compare, ledger, measures, past, sharing};
 
 use clap::Parser;
+#[cfg(all(hogwash_lean, not(live)))]
+use lean::compose;
 use sim::stack::Stack;
 use std::process::ExitCode;
 use std::sync::Arc;

@@ -46,6 +46,7 @@ pub struct Page<'a> {
     /// The request whose path comes first, if one is asked for.
     request: Option<Id>,
     /// The findings of a survey that this run shows.
+    #[cfg(not(hogwash_lean))]
     findings: Vec<survive::story::Story>,
 }
 
@@ -72,6 +73,7 @@ impl<'a> Page<'a> {
             sharing: sharing(run),
             again: None,
             request: None,
+            #[cfg(not(hogwash_lean))]
             findings: crate::survive::diagram::stored(run),
         }
     }
@@ -94,7 +96,9 @@ impl<'a> Page<'a> {
 
     /// The complete file.
     pub fn html(&self) -> String {
+        #[cfg(not(hogwash_lean))]
         let is_about_run = self.request.is_none();
+        #[cfg(not(hogwash_lean))]
         if let Some(html) =
             is_about_run.then(|| crate::survive::experiments::html(self.run, &self.reproduce)).flatten()
         {
@@ -107,7 +111,16 @@ impl<'a> Page<'a> {
         title.text(format_args!("{}: {}", self.headline(&data), self.run.title()));
         fill(&[
             ("TITLE", &title.finish()),
-            ("STYLE", &[markup::STYLE, STYLE, crate::survive::diagram::STYLE].concat()),
+            (
+                "STYLE",
+                &[
+                    markup::STYLE,
+                    STYLE,
+                    #[cfg(not(hogwash_lean))]
+                    crate::survive::diagram::STYLE,
+                ]
+                .concat(),
+            ),
             ("BODY", &body.finish()),
             ("DATA", &markup::json_in_script(&data)),
             ("SCRIPT", SCRIPT),
@@ -115,7 +128,11 @@ impl<'a> Page<'a> {
     }
 
     fn headline(&self, data: &data::Data<'_>) -> String {
-        self.findings.first().map_or_else(|| sections::headline(self, data), |story| story.headline.clone())
+        #[cfg(not(hogwash_lean))]
+        if let Some(story) = self.findings.first() {
+            return story.headline.clone();
+        }
+        sections::headline(self, data)
     }
 
     /// The plan as a file, for readers who have only the page.

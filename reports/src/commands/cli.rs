@@ -1,6 +1,6 @@
 //! The command line: the verbs, and the flags that all of them take. The flags of each verb are in the modules below.
 
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod compose;
 mod lookup;
 mod reliability;
@@ -10,7 +10,7 @@ mod serve;
 mod stored;
 mod values;
 
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub use compose::*;
 pub use lookup::*;
 pub use reliability::*;
@@ -49,7 +49,7 @@ Exit codes: 0 all held, or failed as expected · 1 violation · 2 usage or scena
 #[cfg_attr(not(live), expect(clippy::large_enum_variant, reason = "there is only one"))]
 pub enum Verb {
     /// Ask what a system survives: faults of each part, alone and together
-    #[cfg(not(live))]
+    #[cfg(not(any(live, hogwash_lean)))]
     #[command(after_help = "\
 Examples:
   hogwash survive docker-compose.yml --build
@@ -59,7 +59,7 @@ Examples:
 An interrupted survey continues with the same command.")]
     Survive(crate::commands::survive::SurviveArgs),
     /// Send an application's requests once: say what works, why the rest fails, and what none reaches; exit 1 if one fails
-    #[cfg(not(live))]
+    #[cfg(not(any(live, hogwash_lean)))]
     #[command(after_help = "\
 Examples:
   hogwash record
@@ -67,7 +67,7 @@ Examples:
   hogwash record --set workload.description=requests.hurl --json recording.jsonl")]
     Record(crate::commands::survive::record::RecordArgs),
     /// Write a scenario file for the services of a compose file, or for Kubernetes manifests
-    #[cfg(not(live))]
+    #[cfg(not(any(live, hogwash_lean)))]
     #[command(after_help = "\
 Examples:
   hogwash import docker-compose.yml
@@ -164,13 +164,21 @@ Examples:
   hogwash compare swarm-power-seed3 latest")]
     Compare(CompareArgs),
     /// Review a reliability claim such as P^N < R: what it is worth with shared causes, and what would help
-    #[cfg(not(live))]
+    #[cfg(not(any(live, hogwash_lean)))]
     #[command(after_help = "\
 Examples:
   hogwash review queue
   hogwash review reports/review/reviews/region.toml
   hogwash review my-review.toml --seeds 100 --message-format json")]
     Review(ReviewArgs),
+    /// The commands that a lean build refuses
+    #[cfg(all(hogwash_lean, not(live)))]
+    #[command(name = "survive", aliases = ["record", "import", "review"], hide = true, disable_help_flag = true)]
+    LeftOut {
+        /// Their arguments
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Compute a reliability model; without a name, list all models
     #[command(after_help = "\
 Examples:

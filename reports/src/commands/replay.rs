@@ -33,7 +33,9 @@ pub(crate) fn replay(program: &Program, arguments: &ReplayArgs) -> Result<Exit> 
     let store = if is_changed { program.store().keeping_plans() } else { program.store() };
     let path = arguments.run.to_str().context("the path is not UTF-8")?;
     let mut recorded = replay::find(path, &store, program.stack.as_ref())?;
+    #[cfg(not(hogwash_lean))]
     let own_files = [program.common.store.clone()];
+    #[cfg(not(hogwash_lean))]
     let _checkouts =
         import::change::Checkout::restore(&mut recorded.plan, &own_files, &|line| eprintln!("{line}"))?;
     recorded.plan = scenarios::planner::overridden(&recorded.plan, program.stack.as_ref(), &arguments.set)?;
@@ -169,8 +171,9 @@ fn other_clients(Recorded { plan, run }: &Recorded) -> Option<String> {
     let has_old_lesson = serde_json::from_str::<Value>(setting(effects::LEARNED))
         .is_ok_and(|json| json.get("behaviours").is_some());
     let stored_by = run.as_ref().map(|(_, summary)| summary.provenance.hogwash.as_str());
+    let is_rehearsal = !setting(effects::CHANGE).is_empty();
     // Since then, a rehearsal's run has a command.
-    if judge::change::is_rehearsal(plan) && setting(effects::LEARNED).is_empty() {
+    if is_rehearsal && setting(effects::LEARNED).is_empty() {
         return Some("this run replays with hogwash 0.8.0, which made all stages in one run; for a new run, use `survive --from`".to_owned());
     }
     let version = stored_by
@@ -179,7 +182,7 @@ fn other_clients(Recorded { plan, run }: &Recorded) -> Option<String> {
     let searches =
         ["workload.pages", "workload.http-create"].into_iter().all(|name| setting(name).is_empty());
     let has_changed = match setting("workload.client") {
-        _ if judge::change::is_rehearsal(plan) && version == "0.9.0" => {
+        _ if is_rehearsal && version == "0.9.0" => {
             return Some("this run replays with hogwash 0.9.0, which judged changes by other rules; for a new run, use `survive --from`".to_owned());
         }
         effects::CLIENT => version == "0.6.0" || version == "0.7.0" && !setting(effects::AIMS).is_empty(),

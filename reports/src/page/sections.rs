@@ -18,6 +18,7 @@ use crate::run::path::{self, Path};
 use crate::run::requests::brings_own_clients;
 use crate::run::words::{self, brief, moment};
 use crate::run::{cause, failures, likely};
+#[cfg(not(hogwash_lean))]
 use crate::survive::diagram;
 use render::markup::Markup;
 use sim::history::Id;
@@ -61,14 +62,17 @@ fn header(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     let broken = data.laws.iter().any(|law| !law.violations.is_empty());
     let all_held = data.laws.iter().all(|law| ["held", "not-exercised"].contains(&law.verdict));
     let held = all_held && data.nothing_served.is_none() && data.laws.iter().any(|law| law.verdict == "held");
-    // A run may miss a survey's target, though it breaks no law.
-    let (class, sign) = match (broken || !page.findings.is_empty(), held) {
+    let (class, sign) = match (broken, held) {
+        // A run may miss a survey's target, though it breaks no law.
+        #[cfg(not(hogwash_lean))]
+        _ if !page.findings.is_empty() => ("verdict bad", "✗ "),
         (true, _) => ("verdict bad", "✗ "),
         (false, true) => ("verdict good", "✓ "),
         (false, false) => ("verdict doubtful", "? "),
     };
     markup.leaf("p", &[("class", &"title")], page.run.title());
     markup.leaf("h1", &[("class", &class), ("id", &"verdict")], format!("{sign}{}", page.headline(data)));
+    #[cfg(not(hogwash_lean))]
     page.findings.iter().enumerate().for_each(|(index, story)| diagram::section(markup, story, index > 0));
     overview::draw(page, data, markup);
     causes(page, data, markup);

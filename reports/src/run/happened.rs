@@ -116,6 +116,7 @@ impl Happened {
         self.messages.extend(loss::is_about_messages(&event.fact).then(|| event.clone()));
         match &event.fact {
             Fact::Poison { request } => self.poison.push((event.at_ns, request.clone())),
+            #[cfg(not(hogwash_lean))]
             Fact::Compare { json, .. } if self.poison.len() > self.culprits => self.keep_culprits(json),
             Fact::FaultStart { fault, nodes } if !nodes.is_empty() => {
                 let (nodes, leaders) = (nodes.clone(), self.leaders.clone());
@@ -272,6 +273,7 @@ impl Happened {
     }
 
     /// Of the damaged requests of an experiment, only those that its `json` blames are poison.
+    #[cfg(not(hogwash_lean))]
     fn keep_culprits(&mut self, json: &str) {
         let trail = serde_json::from_str(json).ok().and_then(|all: judge::timeline::Timelines| all.trail);
         let (mut sent, times) = (self.poison.split_off(self.culprits), trail.unwrap_or_default().sent_ns);

@@ -1,11 +1,15 @@
 //! The users of an application: their settings, and the judge that stands behind them.
 
+#[cfg(not(hogwash_lean))]
 mod released;
 
 use sim::plan::Plan;
 use sim::stack::{Client, Deployment, Setting, SettingKind, Task};
 
+#[cfg(hogwash_lean)]
+pub(crate) use crate::lean::JUDGE;
 pub use clients::query::CLIENT;
+#[cfg(not(hogwash_lean))]
 pub use released::*;
 
 /// Runs a line of `sh` as a program on the current node. An error has its last words.
@@ -42,6 +46,11 @@ pub const CACHE_URLS: &str = "workload.cache-urls";
 pub const FOLDER: &str = "workload.folder";
 /// The setting with the commits that a rehearsal has compared.
 pub const COMMITS: &str = "workload.commits";
+/// The setting with the versions that a run rehearses.
+#[doc(hidden)]
+pub const CHANGE: &str = "workload.change";
+const START_DATE: &str = "workload.start-date";
+const COMPARED: &str = "workload.compared";
 /// The setting with the time that effects may take.
 pub const WITHIN: Setting = Setting {
     name: "workload.effects-within",
@@ -101,7 +110,7 @@ pub const SETTINGS: &[Setting] = &[
         "for `survive --from`: the warnings that fail, of `rollback`, `resume`, `no-waits`, `links`, `known-values` and `reach=80%`",
     ),
     text(
-        judge::START_DATE,
+        START_DATE,
         "the date at which all clocks start, such as `2028-02-29T12:00:00`; a scenario has `start-date`",
     ),
     Setting::choice(
@@ -109,11 +118,8 @@ pub const SETTINGS: &[Setting] = &[
         "for `survive --from`: whether to ask what the change makes worse under faults and load",
         &["on", "off"],
     ),
-    text(
-        judge::COMPARED,
-        "set in the runs of one version that `survive --from` compares with those of the other",
-    ),
-    text(judge::change::SETTING, "the versions that a run rehearses, as `survive --from` stores them"),
+    text(COMPARED, "set in the runs of one version that `survive --from` compares with those of the other"),
+    text(CHANGE, "the versions that a run rehearses, as `survive --from` stores them"),
     text(COMMITS, "the commits whose files a run has used, as `survive --from` stores them for `replay`"),
     text(FOLDER, "for `app`: the folder in which `traffic` and `prepare` run, relative to the scenario"),
     text(
@@ -124,4 +130,15 @@ pub const SETTINGS: &[Setting] = &[
 
 const fn text(name: &'static str, why: &'static str) -> Setting {
     Setting { name, why, default: "", kind: SettingKind::Text }
+}
+
+#[cfg(all(test, not(hogwash_lean)))]
+mod tests {
+    #[test]
+    fn settings_have_the_names_that_the_judge_reads() {
+        assert_eq!(
+            [super::CHANGE, super::START_DATE, super::COMPARED],
+            [judge::change::SETTING, judge::START_DATE, judge::COMPARED]
+        );
+    }
 }

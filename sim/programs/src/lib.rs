@@ -1,6 +1,7 @@
 //! Unmodified programs as a [stack](Hosting): their starts, health checks and images.
 //!
 //! `hogwash-linux` runs the programs, and `hogwash-clients` sends them requests. This crate re-exports both.
+#![cfg_attr(all(hogwash_lean, not(live)), expect(dead_code, reason = "only the judge rehearses changes"))]
 
 #[cfg(not(live))]
 mod changes;
@@ -12,7 +13,7 @@ pub mod costs;
 pub mod effects;
 #[cfg(not(live))]
 mod facts;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod fleet;
 #[cfg(not(live))]
 mod formation;
@@ -28,9 +29,11 @@ pub mod known_products;
 mod kube;
 #[cfg(not(live))]
 mod leader;
+#[cfg(all(hogwash_lean, not(live)))]
+pub mod lean;
 #[cfg(not(live))]
 mod lessons;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod lives;
 #[cfg(not(live))]
 mod operator;
@@ -60,6 +63,8 @@ pub use clients;
 pub use cluster;
 #[cfg(not(live))]
 pub use command::words;
+#[cfg(all(hogwash_lean, not(live)))]
+use lean::lives;
 pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supported, supports_images};
 #[cfg(not(live))]
 pub use linux::{FileSystem, inspect, stacks};

@@ -3,7 +3,9 @@
 pub(crate) mod disks;
 
 use crate::Program;
-use judge::change::{Call, Change, SETTING};
+use crate::effects::CHANGE;
+#[cfg(not(hogwash_lean))]
+use judge::change::{Call, Change};
 use sim::stack::{Deployment, Process};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +17,7 @@ pub(crate) struct State {
     /// The roles that get no new connections, since another version does.
     pub(crate) shunned: BTreeSet<String>,
     /// The Services that containers have used, each with the caller's role.
+    #[cfg(not(hogwash_lean))]
     pub(crate) calls: BTreeSet<(String, Call)>,
 }
 
@@ -28,12 +31,13 @@ pub(crate) fn with<T: Default>(use_it: impl FnOnce(&mut State) -> T) -> T {
 }
 
 /// The change that `deployment` rehearses.
+#[cfg(not(hogwash_lean))]
 pub(crate) fn change(deployment: &Deployment) -> Option<serde_json::Result<Change>> {
-    is_rehearsed(deployment).then(|| serde_json::from_str(deployment.setting(SETTING)))
+    is_rehearsed(deployment).then(|| serde_json::from_str(deployment.setting(CHANGE)))
 }
 
 pub(crate) fn is_rehearsed(deployment: &Deployment) -> bool {
-    !deployment.setting(SETTING).is_empty()
+    !deployment.setting(CHANGE).is_empty()
 }
 
 pub(crate) fn is_shunned(role: &str) -> bool {
@@ -41,6 +45,7 @@ pub(crate) fn is_shunned(role: &str) -> bool {
 }
 
 /// Notes that `role` connects to `port` of `service`, or without one looks up its pods.
+#[cfg(not(hogwash_lean))]
 pub(crate) fn note_call(role: &str, service: &cluster::Service, port: Option<u16>) {
     with(|state| {
         let call = Call { namespace: service.namespace.clone(), service: service.name.clone(), port };

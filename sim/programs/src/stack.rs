@@ -16,7 +16,7 @@ use crate::effects::{self, Judge};
 use crate::facts;
 use crate::keys::PROGRAM;
 use crate::starts::{Extent, Preparation, StartCache, Starts};
-use crate::{changes, fleet, kube, lessons, rehearsal};
+use crate::{changes, kube, lessons, rehearsal};
 use program::Keys;
 use sim::fs::FileSystem;
 use sim::node;
@@ -101,6 +101,7 @@ impl<S: Stack> Hosting<S> {
     }
 
     /// The client that rehearses `change`.
+    #[cfg(not(hogwash_lean))]
     fn rehearse(&self, change: judge::change::Change, deployment: Arc<Deployment>) -> Task {
         let mut settings = change.new_users.clone();
         settings.values_mut().for_each(|value| *value = node::with_mask(|mask| mask.reveal(value)));
@@ -114,7 +115,7 @@ impl<S: Stack> Hosting<S> {
             let Some(node) = sim::control::current() else { return };
             // Its state belongs to this thread.
             let rehearsing = sim::control::spawn(node, async move {
-                let fleet = std::rc::Rc::new(fleet::Fleet::new(deployment.clone(), change.clone()));
+                let fleet = std::rc::Rc::new(crate::fleet::Fleet::new(deployment.clone(), change.clone()));
                 judge::change::rehearse(change, fleet, [deployment, next].map(users)).await;
             });
             let _ = rehearsing.await;
@@ -180,11 +181,12 @@ impl<S: Stack> Stack for Hosting<S> {
     fn check(&self, deployment: &Deployment) -> Result<(), CannotRun> {
         self.own.check(deployment)?;
         kube::setup(deployment)?;
-        let damaged = |error: serde_json::Error| CannotRun {
-            program: judge::change::SETTING.to_owned(),
-            reason: error.to_string(),
-        };
-        rehearsal::change(deployment).transpose().map_err(damaged)?;
+        #[cfg(hogwash_lean)]
+        crate::lean::check(&self.own, deployment)?;
+        #[cfg(not(hogwash_lean))]
+        rehearsal::change(deployment)
+            .transpose()
+            .map_err(|error| CannotRun { program: effects::CHANGE.to_owned(), reason: error.to_string() })?;
         if lessons::has_users(deployment) {
             let cannot = |reason| CannotRun { program: "the users".to_owned(), reason };
             (self.judge.check)(deployment).map_err(cannot)?;
@@ -292,9 +294,11 @@ impl<S: Stack> Stack for Hosting<S> {
                 let _ = poisoning.await;
             });
         }
+        #[cfg(not(hogwash_lean))]
         if let Some(Ok(change)) = rehearsal::change(&client.deployment) {
             return self.rehearse(change, client.deployment);
-        } else if lessons::has_users(&client.deployment) {
+        }
+        if lessons::has_users(&client.deployment) {
             let deployment = client.deployment.clone();
             let lesson = deployment.prepared::<Preparation>().and_then(|prepared| prepared.lesson.clone());
             let shell = lessons::shell(deployment.clone());
@@ -311,6 +315,7 @@ impl<S: Stack> Stack for Hosting<S> {
             life::all_ready(&client.deployment).await;
             let deployment = client.deployment.clone();
             let prepared = deployment.prepared::<Preparation>().filter(|_| client.index == 0);
+            #[cfg(not(hogwash_lean))]
             let poison = poison.or_else(|| judge::poison::beside_clients(deployment.clone()));
             let work = clients::client_with(client, poison);
             match prepared.and(deployment.plan()) {

@@ -5,7 +5,7 @@ use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 
 /// `review`.
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 #[derive(Debug, Args)]
 pub struct ReviewArgs {
     /// The review: a .toml file, the built-in `queue` or `region`, Kubernetes manifests or a compose file

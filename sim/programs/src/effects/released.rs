@@ -1,4 +1,4 @@
-//! What Rust programs of 0.6.0 need: its items, and a judge without asking for one. No other module here imports the judge.
+//! What Rust programs of 0.6.0 need: its items, and a judge without asking for one.
 
 use super::{Judge, Shell};
 use sim::plan::Plan;

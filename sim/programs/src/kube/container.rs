@@ -68,12 +68,14 @@ pub(super) async fn run(mut program: Program, process: Process, node: NodeIndex)
     linux::inside::replace_texts(&program.texts);
     let helpers = [task::spawn(clients::attend(process.clone())), task::spawn(sync_files(node, texts))];
     crate::lives::start(&process, launch.ends[0]);
+    #[cfg(not(hogwash_lean))]
     judge::programs::may_surge(role, launch.surge);
     let end = supervise(program, &process, node, &launch).await;
     helpers.iter().for_each(task::JoinHandle::abort);
     let is_deleted = with_cell(node, |cell| cell.deadline.is_some());
     let is_success = end == Some(Ok(End::Exited(0)));
     if is_deleted {
+        #[cfg(not(hogwash_lean))]
         judge::programs::end(None);
     } else {
         crate::lives::end(end.as_ref());
@@ -138,6 +140,7 @@ async fn supervise(
         Event::Deleted(deadline) => deadline.saturating_sub(control::now()),
         Event::Asked => launch.grace,
         Event::Unhealthy(why) => {
+            #[cfg(not(hogwash_lean))]
             judge::programs::hear(node, &format!("error: {why}"));
             node::record(Fact::Unhealthy { why });
             launch.grace
