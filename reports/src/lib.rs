@@ -110,6 +110,7 @@ fn hosting(
     served: &'static [(&'static str, u32)],
     common: options::Common,
 ) -> program::Program {
+    scenarios::statics::judge();
     let images = Arc::new(pull::sources(&common));
     let starts = images::user_cache()
         .map(|cache| programs::StartCache::new(cache.join("starts"), scenarios::store::program_digest));

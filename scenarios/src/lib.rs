@@ -120,6 +120,9 @@ mod service;
 mod setting;
 #[cfg(not(live))]
 pub mod shrink;
+#[cfg(not(live))]
+#[doc(hidden)]
+pub mod statics;
 pub mod store;
 mod stratified;
 pub mod target;

@@ -8,6 +8,7 @@
 use crate::error::ScenarioError;
 use crate::expectation::{Expectation, Judgement};
 use crate::requests::Obstacles;
+use crate::statics;
 use crate::store::{self, Broken, Hits, Partial, Provenance, RunSummary, SUMMARY_VERSION, Store, StoredRun};
 use crate::trunk::{self, Mode};
 use invariants::outage::{Outage, Requests};
@@ -115,6 +116,13 @@ pub struct LawReport {
 }
 
 impl LawReport {
+    /// Takes back a pass that may rest on these `statics`.
+    #[doc(hidden)]
+    pub fn doubt(&mut self, statics: &str) {
+        statics::doubt(self.law.name, &mut self.finding, statics);
+        self.judgement = self.expected.judge(self.finding.verdict);
+    }
+
     /// Whether the law was not exercised.
     pub fn is_idle(&self) -> bool {
         self.finding.verdict == Verdict::NotExercised
@@ -271,7 +279,10 @@ impl Watching {
         let judge = self.laws.lock().expect("no law panics").take().expect("a run ends once");
         let (outage, error) = (judge.requests.longest_outage(), judge.watch.error().map(str::to_owned));
         let why = judge.obstacles.why(plan);
-        let laws = judge.finish(plan);
+        let (mut laws, mut coverage) = (judge.finish(plan), outcome.coverage.clone());
+        if let Some(names) = statics::mark(&mut coverage) {
+            laws.iter_mut().for_each(|law| law.doubt(&names));
+        }
         let is_error = error.is_some();
         let nothing_served = error.or_else(|| laws.iter().any(LawReport::serves_nobody).then_some(why));
         RunReport {
@@ -287,7 +298,7 @@ impl Watching {
             is_error,
             outage,
             power_losses: outcome.power_losses.clone(),
-            coverage: outcome.coverage.clone(),
+            coverage,
             cut_off: outcome.cut_off,
             stored: None,
             unstored: None,

@@ -77,6 +77,8 @@ pub struct Coverage {
     pub moments: Vec<Moment>,
     /// Whether a program had threads or processes that can race with each other.
     pub has_threads: bool,
+    /// The service's `static`s that had changed when a node started again.
+    pub statics: BTreeSet<String>,
 }
 
 /// Maximum length of [`Coverage::moments`].

@@ -132,7 +132,10 @@ fn packets(program: &Program, run: &PastRun, output: Option<&Path>) -> Result<Ex
 
 /// Checks every law on the stored history again.
 fn check(program: &Program, run: &PastRun) -> Exit {
-    let laws = runner::check(&run.plan, run.events());
+    let mut laws = runner::check(&run.plan, run.events());
+    if run.capsule.marks.contains_key(scenarios::statics::MARK) {
+        laws.iter_mut().for_each(|law| law.doubt("a static"));
+    }
     let changed: Vec<_> = laws
         .iter()
         .filter_map(|law| {

@@ -74,6 +74,11 @@ pub fn note_threads() {
     STATE.with_borrow_mut(|state| state.iter_mut().for_each(|state| state.coverage.has_threads = true));
 }
 
+/// A changed `static` has survived the restart of a node.
+pub(crate) fn kept_static(name: String) {
+    STATE.with_borrow_mut(|state| state.as_mut().map(|state| state.coverage.statics.insert(name)));
+}
+
 /// The run tries a case.
 pub(crate) fn tried(case: Case) {
     STATE.with_borrow_mut(|state| {

@@ -8,7 +8,7 @@ pub use super::disk::{LostFile, PowerLoss};
 pub use super::forked;
 pub use super::limits::{CutOff, FreshChance, Limits};
 pub use super::open_world::{Interruption, OpenWorld, WorldId};
-pub use super::statics::{changed_statics, watch_statics};
+pub use super::statics::{allow_static, changed_statics, watch_statics};
 pub use super::watch::Progress;
 
 use super::event_queue::QueuedEvent;

@@ -47,8 +47,16 @@ pub(super) fn remember() {
     });
 }
 
-pub(super) fn changed(crates: &BTreeSet<&str>) -> Vec<String> {
+fn known_symbols() -> &'static [Symbol] {
     static SYMBOLS: OnceLock<Vec<Symbol>> = OnceLock::new();
+    SYMBOLS.get_or_init(|| objects::all().first().and_then(symbols).unwrap_or_default())
+}
+
+pub(super) fn is_stripped() -> bool {
+    known_symbols().is_empty()
+}
+
+pub(super) fn changed(crates: &BTreeSet<&str>) -> Vec<String> {
     let (Some(first), Some((memory, program))) = (FIRST.get(), memory()) else { return Vec::new() };
     let copied = |at: usize, length: usize| {
         first.iter().find_map(|(start, bytes)| bytes.get(at.checked_sub(*start)?..)?.get(..length))
@@ -65,7 +73,7 @@ pub(super) fn changed(crates: &BTreeSet<&str>) -> Vec<String> {
         };
         Some(begun != read(&memory, program.locals + at, *length)?)
     };
-    let symbols = SYMBOLS.get_or_init(|| symbols(&program).unwrap_or_default());
+    let symbols = known_symbols();
     let watched =
         symbols.iter().filter(|symbol| symbol.path.first().is_some_and(|name| crates.contains(&**name)));
     let names =
