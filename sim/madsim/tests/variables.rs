@@ -219,3 +219,23 @@ async fn makes_a_link() {
 fn a_call_that_is_not_simulated_fails_the_test() {
     fails("makes_a_link", &[], &["`symlink` isn't simulated in this process, for `/link`"]);
 }
+
+#[test]
+#[ignore = "run by the others"]
+fn makes_its_own_runtime() {
+    madsim::runtime::Runtime::new().block_on(async { sleep(Duration::from_secs(5)).await });
+}
+
+#[test]
+fn a_test_that_no_fault_can_reach_does_not_pass_in_silence() {
+    const TEST: &str = "makes_its_own_runtime";
+    let drawn = file("drawn", "[[fault]]\nat = '1s'\nfor = '1s'\ninject = 'network'\n");
+    fails(
+        TEST,
+        &[("HOGWASH_FAULTS", &drawn)],
+        &["can't reach `makes_its_own_runtime`", "use `#[madsim::test]`"],
+    );
+    let fixed =
+        file("fixed", "[[fault]]\nname = 'a'\nstart = '1s'\nend = '2s'\ninject.crash.nodes = ['a']\n");
+    assert!(run(TEST, &[]).0 && run(TEST, &[("HOGWASH_FAULTS", &fixed)]).0);
+}

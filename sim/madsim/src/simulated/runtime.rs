@@ -49,7 +49,15 @@ impl Runtime {
     }
 
     /// A world with this seed and configuration.
+    ///
+    /// # Panics
+    /// If `HOGWASH_FAULTS` has faults to draw, which only [`Builder::run`] can do.
     pub fn with_seed_and_config(seed: u64, config: Config) -> Self {
+        faults::refuse_own_runtime();
+        Self::begin(seed, config)
+    }
+
+    fn begin(seed: u64, config: Config) -> Self {
         // The configuration's latency comes on top of this.
         let network =
             NetworkPlan { same_rack_ns: 1_000, jitter: 0.0, slow_tail: 0.0, ..NetworkPlan::default() };

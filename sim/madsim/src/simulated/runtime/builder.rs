@@ -170,7 +170,7 @@ impl Builder {
     ) -> Result<F::Output, Failure> {
         let run = || {
             faults::begin_run(faults);
-            let mut runtime = Runtime::with_seed_and_config(seed, self.config.clone());
+            let mut runtime = Runtime::begin(seed, self.config.clone());
             self.time_limit.into_iter().for_each(|limit| runtime.set_time_limit(limit));
             runtime.set_allow_system_thread(self.allow_system_thread);
             control::inject(faults);

@@ -7,6 +7,7 @@ use sim::control;
 use sim::fault::{Cause, Fault, Member, Trigger, WHERE_IT_HAPPENED};
 use sim::plan::{CLIENT_ROLE, NodePlan};
 use std::cell::RefCell;
+use std::io::Write as _;
 use std::time::Duration;
 
 /// Names a file of `[[fault]]`s, as scenarios or plans have them.
@@ -39,12 +40,7 @@ impl Faults {
         let (Some(path), Some(table)) = (builder::variable(FILE), builder::file::<toml::Table>(FILE)) else {
             return Self::Fixed(Vec::new());
         };
-        let is_planned = |fault: &toml::Value| fault.get("start").is_some() && fault.get("end").is_some();
-        if table
-            .get("fault")
-            .and_then(toml::Value::as_array)
-            .is_some_and(|all| all.is_empty() || all.iter().any(is_planned))
-        {
+        if is_fixed(&table) {
             return Self::Fixed(builder::file::<File>(FILE).map(|file| file.fault).unwrap_or_default());
         }
         let (names, length) = survey();
@@ -91,6 +87,26 @@ impl Faults {
             );
         }
     }
+}
+
+/// Whether a `file` has its faults as plans do.
+fn is_fixed(file: &toml::Table) -> bool {
+    let is_planned = |fault: &toml::Value| fault.get("start").is_some() && fault.get("end").is_some();
+    file.get("fault")
+        .and_then(toml::Value::as_array)
+        .is_some_and(|all| all.is_empty() || all.iter().any(is_planned))
+}
+
+/// A test that makes its own `Runtime` can't be run again for its nodes or other seeds, and mustn't pass as if it had faults.
+pub(super) fn refuse_own_runtime() {
+    let Some(file) = builder::file::<toml::Table>(FILE) else { return };
+    let text = format!(
+        "`{FILE}` can't reach `{}`, which makes its own `Runtime`: use `#[madsim::test]` with `Handle::current()`, or leave the test out with `--skip`",
+        std::thread::current().name().unwrap_or("a test")
+    );
+    // Suites pass with the syntax of released versions, so that only warns. libtest would hide `eprintln!`.
+    assert!(is_fixed(&file), "{text}");
+    let _ = writeln!(std::io::stderr(), "warning: {text}");
 }
 
 /// The role of a node: `store` for `store-1`, `store_1` and `store1`.
