@@ -18,7 +18,7 @@ pub use runs::*;
 pub use serve::*;
 #[cfg(not(live))]
 pub use stored::*;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub(crate) use values::{duration, setting};
 
 pub use crate::options::{Color, Common, MessageFormat};

@@ -11,6 +11,7 @@ mod proxy;
 mod stand_in;
 mod state;
 
+#[cfg(not(hogwash_lean))]
 pub(crate) use proxy::Proxy;
 pub(crate) use stand_in::is_stand_in;
 
