@@ -106,7 +106,9 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         let files = remote::publish(&program.common.store, url)?;
         eprintln!("{} of this store are in {url} now", counted(files, "file"));
     }
+    let wants_stalls = arguments.stalls || !arguments.program.is_empty();
     Ok(match exit(program, &summary, &how, &finished) {
+        Exit::Success if wants_stalls && summary.without_fault == summary.runs => Exit::NothingRan,
         Exit::Success if arguments.strict && finished.is_weak => Exit::Undecided,
         exit => exit,
     })

@@ -2,6 +2,7 @@
 
 use crate::minority::Minorities;
 use serde::{Deserialize, Serialize};
+use sim::fault::Inject;
 use sim::history::{Event, Fact, Observer};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,8 +45,11 @@ impl FaultsObserver {
     pub(super) fn faults(&self, plan: &Plan) -> Faults {
         let (hit, minorities) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut faults, mut with_effect) = (Faults::default(), BTreeSet::new());
+        // Such a run is not exercised until a thread stalls.
+        let needs_effect = plan.faults.iter().all(|fault| matches!(fault.inject, Inject::Stall(_)));
         for (index, fault) in (0..).zip(&plan.faults) {
-            let names = if hit.contains_key(&index) { &mut faults.happened } else { &mut faults.idle };
+            let has_happened = hit.get(&index).is_some_and(|has_effect| *has_effect || !needs_effect);
+            let names = if has_happened { &mut faults.happened } else { &mut faults.idle };
             names.insert(block(&fault.name).to_owned());
             if hit.get(&index) == Some(&true) {
                 with_effect.insert(block(&fault.name).to_owned());

@@ -69,6 +69,10 @@ pub(super) fn variation(plan: &Plan, number: u64) -> Plan {
         dice.length(length_ns, if is_calm { CALM_MORE_NS } else { FAULT_MORE_NS })
     });
     for fault in &mut new.faults {
+        if let Inject::Stall(stall) = &mut fault.inject {
+            // A fix moves the places in the code by which the list names its stalls.
+            stall.only.clear();
+        }
         if let Inject::Flap(flap) = &mut fault.inject {
             flap.down_ns = dice.length(flap.down_ns, CALM_MORE_NS).max(MILLISECOND);
         }
