@@ -7,8 +7,14 @@ use sim::fault::Inject;
 use sim::history::{Event, Fact};
 use sim::plan::Plan;
 
-const NO_STALL: &str =
-    "it needs a stall, and no program had two threads or processes at work during the fault";
+const NO_STALL: &str = "no thread stalled, which needs two threads or processes at work during the fault";
+
+impl Finding {
+    /// Whether the law isn't exercised because no thread has stalled.
+    pub fn lacks_stalls(&self) -> bool {
+        self.because.as_deref() == Some(NO_STALL)
+    }
+}
 
 /// The state of all laws for one run.
 pub struct Watch {
@@ -68,7 +74,7 @@ impl Watch {
                 (outcome.exercised, outcome.unknown) = (0, is_open.then(|| reason.clone()));
             }
             let mut finding = finding(law, outcome, remark, &damage);
-            if lacks_stalls && finding.verdict == Verdict::Held && law.name != recovers::LAW.name {
+            if lacks_stalls && finding.verdict == Verdict::Held {
                 (finding.verdict, finding.because) = (Verdict::NotExercised, Some(NO_STALL.to_owned()));
             }
             (law, finding)

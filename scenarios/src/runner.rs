@@ -136,7 +136,7 @@ impl LawReport {
     /// Whether it says that the run served nobody. `any` doesn't allow that: such a run says nothing of any law.
     pub fn serves_nobody(&self) -> bool {
         let is_expected = self.expected.allows(Verdict::NotExercised) && !self.expected.is_any();
-        self.law.name == recovers::LAW.name && self.is_idle() && !is_expected
+        self.law.name == recovers::LAW.name && self.is_idle() && !is_expected && !self.finding.lacks_stalls()
     }
 }
 

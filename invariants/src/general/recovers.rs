@@ -203,6 +203,7 @@ impl Invariant for Recovers {
             Fact::End { .. } if self.healed_ns.is_some() => {
                 if !self.drained {
                     self.not_drained(event.at_ns);
+                    self.served.judge_hang(event.at_ns, &self.names, &mut self.violations);
                 }
                 if self.violations.is_empty() {
                     let unknown = self.served.judge(event.at_ns, &self.names, &mut self.violations);

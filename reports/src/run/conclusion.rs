@@ -194,6 +194,11 @@ fn remarks(laws: &[LawReport]) -> Vec<String> {
 
 /// Why laws are undecided, and what those need that are asked for and untested.
 fn open(laws: &[LawReport]) -> Vec<String> {
+    if let Some(law) = laws.iter().find(|law| law.finding.lacks_stalls())
+        && RunVerdict::of(laws) == RunVerdict::NothingTested
+    {
+        return lines_of("untested", law.finding.because.as_deref().unwrap_or_default());
+    }
     let is_broken = laws.iter().any(|law| !law.finding.violations.is_empty());
     let is_undecided = |law: &LawReport| law.finding.verdict == Verdict::Undecided && !law.expected.is_any();
     let told = |label: &str, is: fn(&LawReport) -> bool| {

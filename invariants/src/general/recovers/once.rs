@@ -50,6 +50,10 @@ impl Once {
         self.0.values().any(|program| program.is_running)
     }
 
+    pub(super) fn running_test(&self) -> Option<NodeIndex> {
+        self.0.iter().find(|(_, program)| program.is_test && program.is_running).map(|(node, _)| *node)
+    }
+
     /// A node whose program never ended well.
     pub(super) fn unfinished(&self) -> Option<NodeIndex> {
         self.0.iter().find(|(_, program)| program.ended_well_ns.is_none()).map(|(node, _)| *node)

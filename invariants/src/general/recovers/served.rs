@@ -11,6 +11,7 @@ use crate::tolerances::{
 };
 use crate::verdict::Violations;
 use sim::duration_text::readable;
+use sim::fault::Inject;
 use sim::history::{Event, Fact};
 use sim::plan::Plan;
 use sim::stack::PROGRAMS;
@@ -22,12 +23,16 @@ const OUTAGE_REQUESTS: usize = 3;
 const COMPARED_REQUESTS: usize = 20;
 /// Number of failed requests in the evidence.
 const SHOWN: usize = 5;
+/// A test hangs if it outlasts its run, and has shown no work for this long after the stalls.
+const HANGS_AFTER_NS: u64 = 30_000_000_000;
 
 /// Requests of the built-in clients and of programs. A write or read counts like a submission.
 pub(super) struct Served {
     /// Whether all servers are unmodified programs.
     programs: bool,
     has_failover: bool,
+    /// By fault, whether it is `stall`.
+    are_stalls: Vec<bool>,
     requests: Requests,
     seen: Seen,
     once: Once,
@@ -43,6 +48,7 @@ struct Seen {
     wrote: bool,
     has_invalid_fact: bool,
     has_written_last: bool,
+    last_stall_ns: Option<u64>,
     /// When a program last reported work that is no request: a check, a job or a lock.
     worked_ns: Option<u64>,
     /// The active faults.
@@ -50,6 +56,8 @@ struct Seen {
     first_fault_ns: Option<u64>,
     /// When the last fault began, and when all had ended.
     last_fault: Option<(u64, u64)>,
+    /// When the last fault ended that isn't `stall`.
+    harmed_until_ns: u64,
     /// Programs that others wait for.
     awaited: BTreeSet<(u32, String)>,
 }
@@ -127,6 +135,7 @@ impl Served {
         Self {
             programs: plan.stack == PROGRAMS,
             has_failover: crate::outages::has_failover(plan),
+            are_stalls: plan.faults.iter().map(|fault| matches!(fault.inject, Inject::Stall(_))).collect(),
             requests: Requests::with_last_client(plan),
             seen: Seen::default(),
             once: Once::of(plan),
@@ -161,6 +170,9 @@ impl Served {
             }
             Fact::FaultEnd { fault } => {
                 seen.faults.remove(fault);
+                if self.are_stalls.get(*fault as usize) != Some(&true) {
+                    seen.harmed_until_ns = event.at_ns;
+                }
                 if let (true, Some((_, end_ns))) = (seen.faults.is_empty(), &mut seen.last_fault) {
                     *end_ns = event.at_ns;
                 }
@@ -170,6 +182,7 @@ impl Served {
             Fact::Check { .. } | Fact::Done { .. } | Fact::Acquire { .. } => {
                 seen.worked_ns = Some(event.at_ns)
             }
+            Fact::Stall { .. } => seen.last_stall_ns = Some(event.at_ns),
             Fact::InvalidFact { .. } => seen.has_invalid_fact = true,
             _ => self.once.observe(event),
         }
@@ -261,6 +274,28 @@ impl Served {
         self.once.is_running()
     }
 
+    /// Reports a test that hangs in a run with no other faults than stalls. That is how a deadlock or a lost wakeup shows.
+    pub(super) fn judge_hang(&self, at_ns: u64, names: &Names, violations: &mut Violations) -> Option<()> {
+        let (node, stall_ns) = self.once.running_test().zip(self.seen.last_stall_ns)?;
+        let asked_ns = self.requests.all().last().map(|request| request.sent_ns);
+        let quiet_ns = self.seen.last_fault?.1.max(asked_ns.max(self.seen.worked_ns).unwrap_or(0));
+        let is_judged = self.seen.awaited.is_empty() && !self.are_stalls.contains(&false);
+        (is_judged && quiet_ns.saturating_add(HANGS_AFTER_NS) <= at_ns).then(|| {
+            let message = format!(
+                "the program of {} hangs: it hasn't ended by {}; if it needs longer, raise `drain`",
+                names.name(node),
+                readable(at_ns)
+            );
+            violations.add_all(
+                at_ns,
+                "hangs",
+                None,
+                message,
+                vec![format!("the last stall was at {}", readable(stall_ns))],
+            );
+        })
+    }
+
     /// The run ends. Returns why it is unknown whether the service has recovered, if it is.
     pub(super) fn judge(&self, at_ns: u64, names: &Names, violations: &mut Violations) -> Option<String> {
         let users = self.requests.availability(self.requests.whole(), |_| true);
@@ -336,6 +371,12 @@ impl Served {
             return Some(writes.doubt("write"));
         }
         let (start_ns, end_ns) = self.seen.last_fault?;
+        // A service works on during stalls, which mostly last to the end of the run. So an answer shortly before their end will do.
+        let end_ns = if end_ns == u64::MAX {
+            end_ns
+        } else {
+            end_ns.saturating_sub(IN_FLIGHT_NS).max(self.seen.harmed_until_ns).max(start_ns)
+        };
         let has_passed = self.once.passed_ns() >= Some(start_ns) || self.seen.worked_ns >= Some(end_ns);
         let is_tested = self.last_answer_ns() >= Some(end_ns) || !self.has_sent() && has_passed;
         if !is_tested {
