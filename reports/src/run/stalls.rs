@@ -15,6 +15,8 @@ use std::process::Command;
 /// The most stalls that are told, and the most frames of each.
 const STALLS_MAX: usize = 6;
 const FRAMES_MAX: usize = 16;
+/// A thread that is released at once stays for this long.
+const SHORTEST_NS: u64 = 1000;
 /// Names of generic functions can fill pages.
 const NAME_CHARS_MAX: usize = 120;
 
@@ -56,8 +58,9 @@ impl Stalls {
                     {
                         *meanwhile = [ran, others];
                         if let Fact::Stall { length_ns, .. } = &mut stall.fact {
-                            // Another stall may have ended it early.
-                            *length_ns = event.at_ns.saturating_sub(stall.at_ns).min(*length_ns);
+                            // It may have ended early.
+                            *length_ns =
+                                event.at_ns.saturating_sub(stall.at_ns).max(SHORTEST_NS).min(*length_ns);
                         }
                     }
                 }

@@ -166,4 +166,66 @@ fn stalls_keep_to_their_share_and_a_run_without_any_is_not_exercised() {
     project.scenario("sleep 0.5", fault);
     let (_, text) = project.hogwash("run case.toml --message-format json");
     assert!(text.contains(r#""processes":"not-exercised""#), "{text}");
+    let (code, text) = project.hogwash("run case.toml --strict");
+    assert!(code == 5 && text.starts_with("NOTHING TESTED") && text.contains("no thread stalled"), "{text}");
+    let (code, text) = project.hogwash("fuzz --seeds 2 --jobs 1 -- sleep 0.5");
+    assert!(code == 4 && text.contains("0 passed, 2 without their fault"), "{text}");
+}
+
+#[test]
+fn a_test_that_deadlocks_fails_and_shrinks() {
+    needs_programs!();
+    let Some(project) = Project::built("cc -O -g -pthread -o app/locks $S/locks.c") else { return };
+    let (code, text) = project.hogwash("fuzz --seeds 40 --fail-fast --jobs 1 -- app/locks");
+    assert!(code == 1 && text.contains("the program of test-1 hangs"), "{text}");
+    let (code, text) = project.hogwash("shrink latest --no-explain --jobs 1");
+    assert!(code == 0 && text.contains("transfer (locks.c:"), "{text}");
+}
+
+#[test]
+fn a_program_that_serves_during_stalls_has_recovered() {
+    needs_programs!();
+    let Some(project) = Project::built("cc -O -pthread -o app/seats $S/seats.c") else { return };
+    let script =
+        r#"while ./seats right; do echo '{"fact":"check","name":"sold","ok":true}'; sleep 0.4; done"#;
+    std::fs::write(project.0.path().join("app/sell"), script).unwrap();
+    let scenario = "name = \"case\"\nduration = \"2s\"\nnodes.app = { run = \"sh sell\", files = \"app\" }";
+    std::fs::write(project.0.path().join("case.toml"), scenario).unwrap();
+    let (code, text) = project.hogwash("run case.toml --set stalls=on --strict");
+    assert!(code == 0 && text.starts_with("HELD"), "{text}");
+}
+
+#[test]
+#[ignore = "slow: up to 60 seeds"]
+fn a_start_with_idle_threads_leaves_the_time_for_a_long_stall() {
+    needs_programs!();
+    let Some(project) = Project::built("cc -O -pthread -o app/late $S/late.c") else { return };
+    project.scenario("./late", "[[fault]]\nat = \"0s\"\nfor = \"400ms\"\ninject.stall = { role = \"app\" }");
+    assert!(project.failing_seed(60, "case.toml").is_some());
+}
+
+#[test]
+#[ignore = "slow: builds a program in Go"]
+fn a_channel_operation_in_go_is_a_site() {
+    needs_programs!();
+    let Some(project) = Project::built("go build -o app/closing $S/closing.go") else { return };
+    let text = project.shows_race("./closing MODE");
+    assert!(text.contains("a channel operation") && text.contains("main.stop (closing.go:"), "{text}");
+}
+
+#[test]
+#[ignore = "needs a JDK: `.ci/nightly` runs it"]
+fn java_has_sites_behind_a_large_launcher() {
+    needs_programs!();
+    let build = "javac -version
+        { echo 'class Launcher { static int n; static void unused() {'; yes 'n++;' | head -n 1900
+          echo '} public static void main(String[] all) throws Exception { Seats.main(all); } }'; } > Launcher.java
+        javac -d app Launcher.java $S/Seats.java";
+    let Some(project) = Project::built(build) else { return };
+    project.scenario("java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC Launcher right", "");
+    let has_stall_there = |seed: &u32| {
+        assert_eq!(project.hogwash(&format!("run case.toml --set stalls=on --seed {seed}")).0, 0);
+        project.hogwash("events latest --kind stall").1.contains("Seats.sell")
+    };
+    assert!((0..6).filter(has_stall_there).count() >= 4);
 }

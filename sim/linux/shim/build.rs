@@ -1,11 +1,15 @@
 //! Compiles `src/preload.rs`, the library that is loaded into programs, and the JVM's agent. The crate embeds them.
 
+#[path = "src/span.rs"]
+mod span;
+
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The target of programs on this system; hogwash itself may use another libc.
 const TARGET: &str = "x86_64-unknown-linux-gnu";
 const PRELOAD: &str = "src/preload.rs";
+const AGENT: &str = "src/jvmti.rs";
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
@@ -17,18 +21,39 @@ fn main() {
     }
     let folder = PathBuf::from(std::env::var_os("OUT_DIR").expect("cargo sets it"));
     // Bound at the start, since a signal handler can't look up symbols, and initialized before other
-    // libraries. Its number of pages decides the addresses of later mappings, from which jemalloc seeds its timers. Stored plans
-    // keep their histories only with 19 pages, and `norelro` saves the one that would be too many.
-    compile(
+    // libraries. `norelro` saves a page.
+    fit(
         PRELOAD,
         &folder.join("inside.so"),
+        span::LIBRARY_PAGES,
         &["-Clink-arg=-lc", "-Clink-arg=-Wl,-z,now,-z,defs,-z,initfirst,-z,norelro"],
     );
     // For programs without a loader: needs no libc, and no loader except to relocate it.
     let standalone = "-Clink-arg=-Wl,-z,now,-z,defs,-z,norelro,-Bsymbolic,-e,bare_begin";
     compile(PRELOAD, &folder.join("bare.so"), &["--cfg", "bare", "-Clink-arg=-nostdlib", standalone]);
     // It takes its few functions from whichever libc the JVM has.
-    compile("src/jvmti.rs", &folder.join("agent.so"), &["-Clink-arg=-nostdlib"]);
+    fit(AGENT, &folder.join("agent.so"), span::AGENT_PAGES, &["-Clink-arg=-nostdlib"]);
+    fit(
+        AGENT,
+        &folder.join("stalls.so"),
+        span::STALL_AGENT_PAGES,
+        &["--cfg", "stalls", "-Clink-arg=-nostdlib"],
+    );
+}
+
+/// Compiles a library that takes exactly `pages`, whatever the compiler: a small one is padded, and a large one optimised for size.
+#[expect(clippy::disallowed_methods, reason = "a build writes files of the machine")]
+fn fit(root: &str, library: &Path, pages: usize, options: &[&str]) {
+    for level in ["-Copt-level=3", "-Copt-level=s"] {
+        compile(root, library, &[options, &[level]].concat());
+        let Ok(mut file) = std::fs::read(library) else { return };
+        if span::pad(&mut file, pages).is_some() {
+            return std::fs::write(library, file).expect("rustc has just written it");
+        }
+    }
+    println!(
+        "cargo::warning=`{root}` takes over {pages} pages, so plans of other builds may have other histories"
+    );
 }
 
 fn compile(root: &str, library: &Path, options: &[&str]) {

@@ -100,6 +100,8 @@ pub struct Program {
     pub timer_slack: std::time::Duration,
     /// Whether Python and the JVM load the probes that give the fault `stall` sites in their lines.
     pub has_stall_probes: bool,
+    /// Whether it is to end by itself, as a test does. Stalls may then take more CPU time.
+    pub runs_once: bool,
     /// Whether it is kept from seeing where the host has its programs, and how long the host's `PATH` is.
     pub is_portable: bool,
     /// What its computing costs; by default nothing.

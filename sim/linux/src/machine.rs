@@ -105,6 +105,7 @@ async fn live(
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     host.stalls.has_probes.set(has_probes);
+    host.stalls.runs_once.set(program.runs_once);
     let running = Running(host.clone());
     inspect::note(&host, &program);
     host.costs.start().await;

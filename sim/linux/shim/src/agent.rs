@@ -11,6 +11,9 @@ pub const METHOD: u64 = 1;
 /// A breakpoint is hit: the method's ID, the location, and the address of a byte. It is told again once that is 0. Then the address
 /// and the number of the thread's frames, each a method's ID and a location. The answer 1 removes the breakpoint.
 pub const HIT: u64 = 2;
+/// Like [`CLASS`], when another thread than the main one calls a method of it.
+#[allow(dead_code, reason = "only the agent for stalls tells it")]
+pub const RUNS: u64 = 3;
 /// The most frames of a hit.
 pub const FRAMES: usize = 8;
 

@@ -6,6 +6,8 @@
 #![no_std]
 
 mod agent;
+#[cfg(stalls)]
+mod entries;
 
 use agent::Line;
 use core::ptr::null;
@@ -27,9 +29,10 @@ const SET_EVENT_CALLBACKS: usize = 122;
 const ADD_CAPABILITIES: usize = 142;
 
 const VERSION: u64 = 0x3001_0000;
-/// Names of source files, line numbers, and breakpoints.
-const CAPABILITIES: u128 = 1 << 11 | 1 << 12 | 1 << 19;
+/// Names of source files, line numbers, and breakpoints. Stalls need the entries of methods too.
+const CAPABILITIES: u128 = 1 << 11 | 1 << 12 | 1 << 19 | (cfg!(stalls) as u128) << 24;
 const FIRST_EVENT: usize = 50;
+const EVENTS: usize = 16;
 const CLASS_PREPARE: usize = 56;
 const BREAKPOINT: usize = 62;
 
@@ -82,13 +85,15 @@ fn ask(words: [u64; 6]) -> u64 {
 extern "C" fn load(machine: Interface) -> i32 {
     let mut tool = Interface(null());
     let capabilities = CAPABILITIES;
-    let mut callbacks = [null::<()>(); BREAKPOINT - FIRST_EVENT + 1];
+    let mut callbacks = [null::<()>(); EVENTS];
     callbacks[CLASS_PREPARE - FIRST_EVENT] = prepared as *const ();
     callbacks[BREAKPOINT - FIRST_EVENT] = hit as *const ();
     if machine.call(GET_ENV, [&raw mut tool as u64, VERSION, 0, 0])
         && tool.call(ADD_CAPABILITIES, [&raw const capabilities as u64, 0, 0, 0])
-        && tool.call(SET_EVENT_CALLBACKS, [callbacks.as_ptr() as u64, size_of_val(&callbacks) as u64, 0, 0])
     {
+        #[cfg(stalls)]
+        entries::prepare(tool, &mut callbacks);
+        tool.call(SET_EVENT_CALLBACKS, [callbacks.as_ptr() as u64, size_of_val(&callbacks) as u64, 0, 0]);
         for event in [CLASS_PREPARE, BREAKPOINT] {
             tool.call(SET_EVENT_NOTIFICATION_MODE, [1, event as u64, 0, 0]);
         }
@@ -97,9 +102,14 @@ extern "C" fn load(machine: Interface) -> i32 {
 }
 
 extern "C" fn prepared(tool: Interface, _jni: u64, _thread: u64, class: u64) {
+    offer(tool, agent::CLASS, class);
+}
+
+/// Tells of `class` in a message of this `kind`, and sets the breakpoints that the simulation wants there.
+fn offer(tool: Interface, kind: u64, class: u64) {
     let mut source = 0;
     tool.with_text(GET_SOURCE_FILE_NAME, class, |file| {
-        tool.with_text(GET_CLASS_SIGNATURE, class, |name| source = ask([agent::CLASS, name, file, 0, 0, 0]));
+        tool.with_text(GET_CLASS_SIGNATURE, class, |name| source = ask([kind, name, file, 0, 0, 0]));
     });
     if source != 0 {
         tool.with_array::<u64>(GET_CLASS_METHODS, class, |methods, count| {

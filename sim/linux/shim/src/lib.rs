@@ -18,6 +18,8 @@ pub mod page;
 #[path = "preload.rs"]
 mod preload;
 mod raised;
+#[cfg(test)]
+mod span;
 
 /// The shared library for programs that have a loader.
 pub const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/inside.so"));
@@ -25,3 +27,25 @@ pub const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/inside.so")
 pub const BARE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/bare.so"));
 /// The agent that tells which lines a JVM runs.
 pub const AGENT: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/agent.so"));
+/// The same for stalls.
+pub const STALL_AGENT: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/stalls.so"));
+
+#[cfg(test)]
+mod tests {
+    use super::span::{AGENT_PAGES, LIBRARY_PAGES, STALL_AGENT_PAGES, pad, pages};
+    use super::{AGENT, LIBRARY, STALL_AGENT};
+
+    #[test]
+    fn the_libraries_take_as_many_pages_as_in_stored_runs() {
+        let stored = [19, 20, 96];
+        assert_eq!([LIBRARY_PAGES, AGENT_PAGES, STALL_AGENT_PAGES], stored);
+        assert_eq!([LIBRARY, AGENT, STALL_AGENT].map(pages), stored.map(Some));
+    }
+
+    #[test]
+    fn a_library_is_padded_but_never_cut() {
+        let mut headers = *LIBRARY.first_chunk::<1024>().expect("it is longer");
+        assert_eq!((pad(&mut headers, 30), pages(&headers)), (Some(()), Some(30)));
+        assert_eq!((pad(&mut headers, 29), pages(&headers)), (None, Some(30)));
+    }
+}

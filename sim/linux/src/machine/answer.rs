@@ -31,6 +31,7 @@ impl Thread {
             .set(!matches!(number, call::sched_yield | notice::LOOKED | notice::SPINS | notice::STALLED));
         let answer = self.dispatch(number, args).await;
         self.is_waiting.set(false);
+        self.note_waking();
         self.process.host.gap.note(self, number, &answer);
         self.check_addresses()?;
         if is_local && answer.is_ok() {

@@ -79,9 +79,9 @@ pub(super) fn install(probes: &[&str], program: &mut Program, disk: &Disk) {
 }
 
 /// The same for the JVM's agent.
-pub(super) fn install_agent(program: &mut Program, disk: &Disk) {
+pub(super) fn install_agent(agent: &[u8], program: &mut Program, disk: &Disk) {
     const AGENT: &str = "/.hogwash-probes/agent.so";
-    if disk.replace_file(AGENT, shim::AGENT).is_ok() {
+    if disk.replace_file(AGENT, agent).is_ok() {
         program
             .environment
             .entry("JAVA_TOOL_OPTIONS".to_owned())

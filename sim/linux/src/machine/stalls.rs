@@ -6,9 +6,11 @@
 
 mod choice;
 mod code;
+mod company;
 mod meanwhile;
 mod modules;
 mod probes;
+mod style;
 mod traps;
 mod unwind;
 
@@ -29,6 +31,7 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::Poll;
+use std::time::Duration;
 
 /// The number of the program's own frames that tell sites apart, and that a stall records.
 const CONTEXT: usize = 4;
@@ -39,6 +42,7 @@ const RECORDED: usize = 12;
 pub(crate) struct OfHost {
     /// Whether its programs got the probes.
     pub(crate) has_probes: Cell<bool>,
+    pub(crate) runs_once: Cell<bool>,
     /// That of the active fault.
     chooser: RefCell<Option<Rc<Chooser>>>,
     /// Set while a thread is held.
@@ -62,6 +66,8 @@ pub(crate) struct OfThread {
     next: Cell<Option<Stall>>,
     /// The trap at which it has just stalled. That may be back before the thread has executed its instruction.
     trap: Cell<u64>,
+    /// Until then it sleeps, unless it is woken.
+    sleeps_until_ns: Cell<u64>,
 }
 
 struct Stall {
@@ -104,7 +110,9 @@ impl Host {
             page.sites.has_calls = 0;
             page.sites.skips.fill(0);
         });
-        self.stalls.chooser.replace(active.map(|active| Chooser::of(active, self.name())));
+        self.stalls
+            .chooser
+            .replace(active.map(|active| Chooser::of(active, self.name(), self.stalls.runs_once.get())));
         self.chooser()
     }
 
@@ -114,17 +122,6 @@ impl Host {
         if !is_process || self.processes.borrow().values().filter(|process| !process.is_over()).count() > 2 {
             stalls::note_threads();
         }
-    }
-
-    /// Whether it has two threads, apart from those that only wait for a child, as a shell does.
-    fn has_company(&self) -> bool {
-        let counts =
-            |thread: &&Rc<Thread>| !matches!(thread.last_call.get().number, call::wait4 | call::waitid);
-        let mut count = 0;
-        self.processes.borrow().values().any(|process| {
-            count += process.threads.borrow().values().filter(counts).take(2).count();
-            count > 1
-        })
     }
 }
 
@@ -147,7 +144,7 @@ impl Thread {
         host.shared.with(|page| page.sites.has_calls = has_calls.into());
         if has_company {
             self.set_stall_traps(&chooser);
-            self.set_probes();
+            self.set_probes(&chooser);
         }
     }
 
@@ -208,7 +205,11 @@ impl Thread {
         if let Some(caller) = callers.iter().find(|caller| caller.origin == Origin::Program) {
             self.note_place(|| caller.frames(self.process.pid.get()).pop());
         }
-        chooser.visit(site, standing, self.process.host.has_company())
+        self.choose(chooser, site, standing)
+    }
+
+    fn choose(&self, chooser: &Chooser, site: u32, standing: Standing) -> (u32, Option<Chosen>) {
+        chooser.visit(self.number, site, standing, |end_ns| self.process.host.has_rival(self.number, end_ns))
     }
 
     fn plan_stall(&self, chosen: Chosen, moment: String, registers: [u64; 3]) {
@@ -245,6 +246,7 @@ impl Thread {
         let (release, mut released) = tokio::sync::oneshot::channel();
         host.stalls.meanwhile.replace(Some(Meanwhile::default()));
         host.stalls.held.set(Some((thread, release)));
+        let begun_ns = now_ns();
         let mut over = pin!(stalls::hold(fault, length_ns));
         let is_own =
             poll_fn(|context| match (over.as_mut().poll(context), Pin::new(&mut released).poll(context)) {
@@ -253,6 +255,9 @@ impl Thread {
             });
         if is_own.await {
             host.end_stall();
+        } else if now_ns() == begun_ns {
+            // A debugger stops at a time, and must find the thread here.
+            sim::time::sleep(Duration::from_nanos(choice::SHORTEST_NS)).await;
         }
     }
 }

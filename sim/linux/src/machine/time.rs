@@ -49,7 +49,7 @@ impl Thread {
                 self.sleep(args[2], args[3]).await
             }
             call::clock_nanosleep => match self.deadline(args[2], is_wall(args[0])) {
-                Ok(limit) => self.wait_until::<()>(Some(limit), |_| Poll::Pending).await.map(|_| 0),
+                Ok(limit) => self.sleep_until(limit).await,
                 Err(error) => Err(error),
             },
             call::clock_getres => {
@@ -65,12 +65,17 @@ impl Thread {
         let span = self.span(at)?;
         let end = now(false) + span;
         let span = if span.is_zero() { span } else { span.max(self.process.host.timer_slack) };
-        let slept = self.wait::<()>(Some(span), |_| Poll::Pending).await;
+        let slept = self.sleep_until(Limit::After(span)).await;
         if slept.is_err() {
             let left = end.saturating_sub(now(false));
             self.put_longs(left_at, &[left.as_secs(), left.subsec_nanos().into()]);
         }
-        slept.map(|_| 0)
+        slept
+    }
+
+    async fn sleep_until(&self, limit: Limit) -> Answer {
+        self.note_sleep(Some(limit));
+        self.wait_until::<()>(Some(limit), |_| Poll::Pending).await.map(|_| 0)
     }
 }
 

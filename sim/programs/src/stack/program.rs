@@ -164,6 +164,7 @@ impl Keys<'_> {
             user: self.get("user").parse().ok(),
             hostname: Some(target.fill(self.get(HOSTNAME))).filter(|name| !name.is_empty()),
             has_stall_probes: MODES[1..].contains(&self.get(stalls::KEY)),
+            runs_once: self.get("once") == "true",
             lacks_async_io: deployment.setting(super::host::ASYNC_IO) == "false",
             timer_slack: deployment.duration(super::host::TIMER_SLACK),
             is_portable: deployment.flag(super::host::PORTABLE),

@@ -165,6 +165,7 @@ impl Thread {
         let sleeper = Sleeper { thread: self.clone(), woken: woken.clone(), bits, mutex };
         host.sleepers.borrow_mut().at.entry(word).or_default().push_back(sleeper);
         self.rests();
+        self.note_sleep(limit);
         let (begun, mut end) = (sim::time::Instant::now(), pin!(self.reach(limit)));
         let result = poll_fn(|context| {
             if woken.get() {

@@ -131,6 +131,7 @@ impl Thread {
 
     /// Makes it check again whether it must wait.
     pub(crate) fn wake(&self) {
+        self.note_waking();
         self.waker.take().into_iter().for_each(Waker::wake);
     }
 
@@ -328,6 +329,7 @@ impl Thread {
             self.wake_private(self.cleared.get(), usize::MAX);
         }
         process.host.sleepers.borrow().has_ended();
+        process.host.end_idle_stall();
     }
 
     /// Ends its process, and waits for that on the machine.

@@ -1,32 +1,50 @@
 //! Chooses sites, their stalls, and when each is sampled again.
 //!
-//! Each choice is a hash of the fault's key, a site and a visit. So leaving one stall out changes no other draw.
+//! Each draw is a hash of the fault's key, a site and a visit. So a plan that lists its stalls has the same samples.
 
+use super::style::Style;
 use super::{hash_text, now_ns};
 use sim::fault::stalls::{Active, Pick};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
 /// Time that was left unused counts up to this many of the longest stalls.
 const BURST: u64 = 12;
-/// The samples that all nodes of a fault begin with, and the number of turns that earn another. They bound the cost in CPU time.
-const SAMPLES: u64 = 12_000;
-const TURNS_PER_SAMPLE: u64 = 4;
-/// A site is sampled at each of this many visits, before gaps begin.
+/// A server's run may take twice its CPU time. A program that runs once is mostly a short test, which is run for its stalls.
+const OF_SERVER: Prices = Prices { first_samples: 2000, sample_turns: 16, stall_turns: 128 };
+const OF_TEST: Prices = Prices { first_samples: 12_000, sample_turns: 4, stall_turns: 0 };
+/// Replaces [`Style::eager`] when only a third of the samples are left, which are kept for code that runs later.
 const EAGER: u32 = 8;
-/// After this many samples without a stall, any site will do.
+/// Within this many samples without a stall, any site will do.
 const SPARED: u64 = 12;
-/// However often a site is sampled, one of this many samples is a stall.
-const RAREST: u64 = 8;
+/// The number of recent samples whose weights a sample is compared with.
+const RECENT: u64 = 256;
+pub(super) const SHORTEST_NS: u64 = 1000;
+/// The delay of a trap that returns when no thread is held.
+const AFTER_STALL: u64 = u64::MAX;
+
+/// Bounds the CPU time of a fault: samples and stalls are paid for with the turns of the node's threads.
+struct Prices {
+    /// What all nodes together begin with.
+    first_samples: u64,
+    sample_turns: u64,
+    stall_turns: u64,
+}
+
+impl Prices {
+    fn first_turns(&self, active: &Active) -> u64 {
+        self.first_samples * self.sample_turns / active.nodes.max(1) as u64
+    }
+}
 
 /// The kinds of sites. A seed draws a share of each.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Class {
-    /// An atomic instruction of the program or its libraries, or a line of Python.
+    /// An atomic instruction of the program or its libraries, its use of a lock or channel, or a line of Python.
     Code,
-    /// One in libc or in Go's runtime, which the program has called.
+    /// Another one in libc or in Go's runtime, which the program has called.
     Runtime,
     Call,
     /// A call that changes the maps of memory. On Linux it waits for a lock and for other cores, so it is often slow.
@@ -52,53 +70,17 @@ pub(super) struct Chosen {
     pub(super) length_ns: u64,
 }
 
-/// How a seed stalls. No single way finds all races: some need one long stall at a rare site, and others a short one at the
-/// right visit of a hot site.
-struct Style {
-    /// By [`Class`], one of so many sites is chosen; 0 for none.
-    one_in: [u64; 4],
-    /// The n-th chance of a site is taken with the probability `weight / (weight + n)`.
-    weight: u64,
-    /// The longest stall is halved so often: the least number, and how many numbers there are.
-    halvings: (u64, u64),
-    /// After a stall, fewer than this many samples pass before a site gets another. Otherwise the first site that a thread meets
-    /// after it wakes would take all stalls, and the later ones would only be passed during these.
-    gap: u64,
-    /// During a stall, one of so many samples ends it and stalls that other thread; 0 for none. Otherwise code that runs once
-    /// would mostly run during a stall, and no race could be found that needs two threads at certain places.
-    relief: u64,
-    /// What each visit adds to the time until a trap returns.
-    backoff_ns: u64,
-}
-
-impl Style {
-    fn of(key: u64) -> Self {
-        let draw = |purpose: u64, count: u64| mix(mix(key) ^ purpose) % count;
-        let or_none = |purpose, one_in| if draw(purpose, 3) == 0 { 0 } else { one_in };
-        let wide = [1 << draw(2, 4), or_none(3, 4 << draw(4, 4)), or_none(5, 4 << draw(6, 4)), 8];
-        let (one_in, weight, halvings, gap) = match draw(1, 10) {
-            0 | 1 => (wide, 1, (0, 10), 16),
-            2 => (wide, 4, (0, 10), 16),
-            3 | 4 => (wide, 4, (3, 6), 16),
-            5 | 6 => (wide, 2, (0, 2), 32),
-            7 => (wide, 32, (4, 4), 16),
-            // Others run on during each stall. So a site stalls at many of its visits only if few others do.
-            _ => ([32, 0, 32, 1], 32, (4, 3), 2),
-        };
-        let relief = if matches!(draw(1, 10), 5 | 8 | 9) { 0 } else { 8 << draw(8, 3) };
-        Self { one_in, weight, halvings, gap, relief, backoff_ns: 50_000 << draw(7, 4) }
-    }
-}
-
 /// The choices of one fault for one node. They outlast the node's processes.
 pub(super) struct Chooser {
     pub(super) active: Arc<Active>,
     key: u64,
     style: Style,
+    prices: Prices,
     /// If the plan lists the stalls: their lengths by site and visit.
     only: Option<BTreeMap<[u32; 2], u64>>,
-    /// By site, its samples, and those of them that could have been a stall.
-    visits: RefCell<BTreeMap<u32, [u32; 2]>>,
+    /// By site, its samples.
+    visits: RefCell<BTreeMap<u32, u32>>,
+    weights: RefCell<Weights>,
     /// By instruction, its samples since it last had a new caller.
     streaks: RefCell<BTreeMap<u32, u32>>,
     /// The samples that are left, in turns.
@@ -112,11 +94,36 @@ struct Budget {
     counted_ns: u64,
     /// What is left of the share of the whole fault.
     left_ns: u64,
+    /// The thread of the last stall, and its end.
+    held: i32,
     held_until_ns: u64,
     /// Samples of sites that aren't chosen.
     spared: u64,
-    /// What is left of the [gap](Style::gap).
-    gap: u64,
+}
+
+/// What the samples of chosen sites have been like.
+#[derive(Default)]
+struct Weights {
+    count: u64,
+    by_thread: BTreeMap<i32, u64>,
+    mean: f64,
+}
+
+impl Weights {
+    /// Counts a sample, and returns the probability that it is a stall. It is weighed against the recent ones, so that a program
+    /// with thousands of sites doesn't spend all stalls on those that it meets first.
+    fn chance(&mut self, style: &Style, thread: i32, visit: u32) -> f64 {
+        let of_thread = self.by_thread.entry(thread).or_default();
+        (self.count, *of_thread) = (self.count + 1, *of_thread + 1);
+        let count = self.count as f64;
+        let weight = if style.is_fair { count / *of_thread as f64 } else { 1.0 };
+        let weight = (0..style.rarity).fold(weight, |weight, _| weight * count / f64::from(visit));
+        // A short program needs stalls too.
+        let gap = style.gap.min(3 + self.count / 2) as f64;
+        let weight = if self.count == 1 { weight } else { weight.min(self.mean * gap) };
+        self.mean += (weight - self.mean) / (1 + self.count / 4).min(RECENT) as f64;
+        (weight / (self.mean * gap)).min(0.5)
+    }
 }
 
 thread_local! {
@@ -137,7 +144,7 @@ pub(super) fn idle_skips(visit: u32) -> u32 {
 }
 
 impl Chooser {
-    pub(super) fn of(active: Arc<Active>, node: &str) -> Rc<Self> {
+    pub(super) fn of(active: Arc<Active>, node: &str, runs_once: bool) -> Rc<Self> {
         let key = mix(active.key ^ u64::from(hash_text(node)));
         let new = || {
             let own = |picks: Vec<Pick>| {
@@ -146,20 +153,23 @@ impl Chooser {
             };
             let only = Pick::list(&active.stall.only).map(own);
             let left_ns = (active.length_ns as f64 * active.stall.share) as u64;
+            let prices = if runs_once { OF_TEST } else { OF_SERVER };
             Rc::new(Self {
                 key,
                 style: Style::of(active.key),
                 only,
                 visits: RefCell::default(),
+                weights: RefCell::default(),
                 streaks: RefCell::default(),
-                turns: Cell::new(SAMPLES * TURNS_PER_SAMPLE / active.nodes.max(1) as u64),
+                turns: Cell::new(prices.first_turns(&active)),
+                prices,
                 budget: RefCell::new(Budget {
                     credit_ns: u64::MAX,
                     counted_ns: now_ns(),
                     left_ns,
                     held_until_ns: 0,
                     spared: 0,
-                    gap: 0,
+                    held: 0,
                 }),
                 active,
             })
@@ -187,58 +197,88 @@ impl Chooser {
     }
 
     /// Takes one of the samples that are left, if there is one.
-    pub(super) fn may_sample(&self) -> bool {
-        self.turns.get().checked_sub(TURNS_PER_SAMPLE).map(|left| self.turns.set(left)).is_some()
+    fn may_sample(&self) -> bool {
+        self.turns.get().checked_sub(self.prices.sample_turns).map(|left| self.turns.set(left)).is_some()
     }
 
-    /// Counts a sample of `site`. Returns its number, and the stall if there is one.
-    pub(super) fn visit(&self, site: u32, standing: Standing, has_company: bool) -> (u32, Option<Chosen>) {
-        let mut visits = self.visits.borrow_mut();
-        let [visit, chances] = visits.entry(site).or_default();
-        *visit += 1;
-        let (mut budget, now_ns, visit) = (self.budget.borrow_mut(), now_ns(), *visit);
-        if standing == Standing::Foreign || !has_company && self.active.nodes == 1 {
+    /// Takes the next address whose trap returns now. `due` has each after its time.
+    pub(super) fn take_due(&self, due: &mut BTreeSet<(u64, u64)>) -> Option<u64> {
+        let waiting = || due.last().filter(|(at_ns, _)| *at_ns == AFTER_STALL && self.held().is_none());
+        let next = *due.first().filter(|(at_ns, _)| *at_ns <= now_ns()).or_else(waiting)?;
+        (self.may_sample() && due.remove(&next)).then_some(next.1)
+    }
+
+    /// The thread that is held, and until when.
+    pub(super) fn held(&self) -> Option<(i32, u64)> {
+        let budget = self.budget.borrow();
+        (budget.held_until_ns > now_ns()).then_some((budget.held, budget.held_until_ns))
+    }
+
+    /// Takes back the time that is left of a stall.
+    pub(super) fn release(&self) {
+        let mut budget = self.budget.borrow_mut();
+        let unused_ns = budget.held_until_ns.saturating_sub(now_ns());
+        budget.held_until_ns -= unused_ns;
+        budget.credit_ns = budget.credit_ns.saturating_add(unused_ns);
+        budget.left_ns = budget.left_ns.saturating_add(unused_ns);
+    }
+
+    /// Counts a sample of `site`. Returns its number, and the stall if there is one. `has_rival` tells whether another thread of
+    /// the node may run before a time.
+    pub(super) fn visit(
+        &self,
+        thread: i32,
+        site: u32,
+        standing: Standing,
+        has_rival: impl Fn(u64) -> bool,
+    ) -> (u32, Option<Chosen>) {
+        let visit = *self.visits.borrow_mut().entry(site).and_modify(|count| *count += 1).or_insert(1);
+        let length_ns = match &self.only {
+            _ if standing == Standing::Foreign => None,
+            Some(only) => only.get(&[site, visit]).copied(),
+            None => Some(self.length_ns(site, visit)).filter(|length_ns| {
+                let has_rival = has_rival(now_ns().saturating_add(*length_ns));
+                (has_rival || self.active.nodes > 1)
+                    && self.is_drawn(thread, site, visit, standing)
+                    && self.has_credit(has_rival)
+            }),
+        };
+        let left_ns = self.budget.borrow().left_ns;
+        let Some(length_ns) = length_ns.filter(|length_ns| (1..=left_ns).contains(length_ns)) else {
             return (visit, None);
+        };
+        self.release();
+        self.turns.update(|turns| turns.saturating_sub(self.prices.stall_turns));
+        let mut budget = self.budget.borrow_mut();
+        budget.credit_ns = budget.credit_ns.saturating_sub(length_ns);
+        budget.left_ns -= length_ns;
+        (budget.held, budget.held_until_ns) = (thread, now_ns().saturating_add(length_ns));
+        (visit, Some(Chosen { fault: self.active.fault, site, visit, length_ns }))
+    }
+
+    fn is_drawn(&self, thread: i32, site: u32, visit: u32, standing: Standing) -> bool {
+        let rarer = if self.held().is_some() { self.style.relief } else { 1 };
+        if standing == Standing::Spare {
+            let mut budget = self.budget.borrow_mut();
+            budget.spared += 1;
+            return budget.held_until_ns == 0 && self.draw(9, site, visit) % SPARED < budget.spared;
         }
-        let most_ns = self.active.stall.longest_ns.saturating_mul(BURST);
-        let earned_ns = ((now_ns - budget.counted_ns) as f64 * self.active.stall.share) as u64;
+        let drawn = self.draw(2, site, visit) as f64 / u64::MAX as f64;
+        rarer > 0 && drawn * (rarer as f64) < self.weights.borrow_mut().chance(&self.style, thread, visit)
+    }
+
+    fn has_credit(&self, has_rival: bool) -> bool {
+        let (mut budget, now_ns, stall) = (self.budget.borrow_mut(), now_ns(), &self.active.stall);
+        let most_ns = stall.longest_ns.saturating_mul(BURST);
+        let earned_ns = ((now_ns - budget.counted_ns) as f64 * stall.share) as u64;
         (budget.credit_ns, budget.counted_ns) =
             (budget.credit_ns.saturating_add(earned_ns).min(most_ns), now_ns);
-        let unused_ns = budget.held_until_ns.saturating_sub(now_ns);
-        let length_ns = match &self.only {
-            Some(only) => only.get(&[site, visit]).copied(),
-            None if standing == Standing::Spare => {
-                budget.spared += 1;
-                (budget.held_until_ns == 0 && budget.spared > SPARED).then(|| self.length_ns(site, visit))
-            }
-            // A program that starts with one thread must not use up the time of its later ones.
-            None if !has_company && budget.credit_ns < most_ns => None,
-            None if budget.credit_ns < self.active.stall.longest_ns => None,
-            None if unused_ns > 0 => {
-                let one_in = if visit == 1 { self.style.relief / 2 } else { self.style.relief };
-                (self.draw(9, site, visit).checked_rem(one_in) == Some(0))
-                    .then(|| self.length_ns(site, visit))
-            }
-            None if budget.gap > 0 && *chances > 0 => {
-                budget.gap -= 1;
-                None
-            }
-            None => {
-                *chances += 1;
-                let weight = self.style.weight;
-                let is_due =
-                    self.draw(2, site, visit) % (weight + u64::from(*chances)).min(weight * RAREST) < weight;
-                is_due.then(|| self.length_ns(site, visit))
-            }
-        };
-        let Some(length_ns) = length_ns.filter(|length_ns| (1..=budget.left_ns).contains(length_ns)) else {
-            return (visit, None);
-        };
-        budget.credit_ns = budget.credit_ns.saturating_add(unused_ns).saturating_sub(length_ns);
-        budget.left_ns = (budget.left_ns - length_ns).saturating_add(unused_ns.saturating_sub(1));
-        budget.gap = self.draw(8, site, visit) % self.style.gap;
-        budget.held_until_ns = now_ns.saturating_add(length_ns).saturating_add(1);
-        (visit, Some(Chosen { fault: self.active.fault, site, visit, length_ns }))
+        // A program that starts with one thread must not use up the time of its later ones.
+        budget.credit_ns >= if has_rival { stall.longest_ns } else { most_ns }
+    }
+
+    fn eager(&self) -> u32 {
+        if self.turns.get() > self.prices.first_turns(&self.active) / 3 { self.style.eager } else { EAGER }
     }
 
     /// Each order of magnitude is equally likely. In whole microseconds.
@@ -246,32 +286,33 @@ impl Chooser {
         let (least, count) = self.style.halvings;
         let most_ns = self.active.stall.longest_ns >> (least + self.draw(3, site, visit) % count);
         let length_ns = most_ns - self.draw(4, site, visit) % (most_ns / 2 + 1);
-        (length_ns / 1000 * 1000).max(1000).min(self.active.stall.longest_ns)
+        (length_ns / 1000 * 1000).max(SHORTEST_NS).min(self.active.stall.longest_ns)
     }
 
     /// The time until the instruction `place` is sampled again, after this `visit` of one of its sites. Samples come in short
     /// runs, since otherwise each would be the first visit after a system call.
     pub(super) fn delay_ns(&self, place: u32, visit: u32) -> u64 {
-        // Few samples become stalls until then, so these don't count.
-        if let held_ns @ 1.. = self.budget.borrow().held_until_ns.saturating_sub(now_ns()) {
-            return held_ns;
+        if self.style.relief == 0 && self.held().is_some() {
+            return AFTER_STALL;
         }
         let mut streaks = self.streaks.borrow_mut();
         let streak = streaks.entry(place).or_default();
         *streak = if visit == 1 { 0 } else { *streak + 1 };
-        if *streak < EAGER || !self.draw(5, place, *streak).is_multiple_of(3) {
+        if *streak < self.eager() || !self.draw(5, place, *streak).is_multiple_of(3) {
             return 0;
         }
-        let count = u64::from(*streak - EAGER) + 1;
+        let count = u64::from(*streak - self.eager()) + 1;
         1 + self.draw(6, place, *streak) % (self.style.backoff_ns.saturating_mul(count * (1 + count / 64)))
     }
 
     /// The visits of `site` to skip after its sample number `visit`.
     pub(super) fn skips(&self, site: u32, visit: u32, standing: Standing) -> u32 {
-        if standing != Standing::Chosen || !self.may_sample() {
+        if standing != Standing::Chosen {
             return idle_skips(visit);
+        } else if !self.may_sample() {
+            return visit.saturating_add(2).saturating_pow(2).min(1 << 20);
         }
-        let late = u64::from(visit).saturating_sub(u64::from(EAGER) + 2 * self.style.weight);
+        let late = u64::from(visit.saturating_sub(self.eager()));
         (self.draw(7, site, visit) % (1 + late.saturating_mul(late) / 16).min(1 << 20)) as u32
     }
 }

@@ -26,6 +26,8 @@ const READ_BYTES: u64 = 64 << 10;
 pub(super) struct Site {
     pub(super) address: u64,
     pub(super) is_after: bool,
+    /// Whether that is a call which counts as one.
+    pub(super) is_call: bool,
     /// The code from there on.
     pub(super) bytes: [u8; 8],
 }
@@ -54,8 +56,8 @@ pub(super) struct Code {
     pub(super) obstacle: Option<&'static str>,
 }
 
-/// Gives the functions of a program in Go, from its [`Code`] without sites.
-pub(super) type GoFunctions<'a> = &'a dyn Fn(&Code) -> Vec<Range<u64>>;
+/// Gives the functions of a program in Go, from its [`Code`] without sites, and whether a call of each counts as atomic.
+pub(super) type GoFunctions<'a> = &'a dyn Fn(&Code) -> Vec<(Range<u64>, bool)>;
 
 struct Elf<'a>(&'a [u8]);
 
@@ -119,14 +121,18 @@ impl Code {
         code.frames = code.frames_of(elf).unwrap_or_default();
         code.read_symbols(elf);
         let mut functions = Vec::from_iter(code.frames.functions());
+        let mut callees = Vec::new();
         if code.is_go {
-            functions.extend(go(&code));
+            for (function, is_atomic) in go(&code) {
+                callees.extend(is_atomic.then_some(function.start));
+                functions.push(function);
+            }
         } else if functions.len() < code.symbols.len() / 2 {
             functions.extend(code.symbols.iter().map(|(function, _)| function.clone()));
         }
         functions.sort_by_key(|function| function.start);
         functions.dedup_by_key(|function| function.start);
-        code.find_sites(elf, &functions);
+        code.find_sites(elf, &functions, &callees);
         code
     }
 
@@ -165,7 +171,7 @@ impl Code {
     }
 
     /// Only whole functions are decoded, since a section of code may hold data too.
-    fn find_sites(&mut self, elf: &Elf<'_>, functions: &[Range<u64>]) {
+    fn find_sites(&mut self, elf: &Elf<'_>, functions: &[Range<u64>], callees: &[u64]) {
         let (mut sites, mut read) = (Vec::new(), Vec::new());
         let is_code = |address: u64| {
             let index = functions.partition_point(|function| function.start <= address);
@@ -176,9 +182,9 @@ impl Code {
         for function in functions {
             let Some(rest) = self.from(elf, function.start, true) else { continue };
             let body = &rest[..rest.len().min((function.end - function.start) as usize)];
-            atomics(body, function.start, |address, is_after| {
+            atomics(body, function.start, callees, |address, is_after, is_call| {
                 let bytes = rest.get((address - function.start) as usize..).and_then(<[u8]>::first_chunk);
-                sites.extend(bytes.map(|bytes| Site { address, is_after, bytes: *bytes }));
+                sites.extend(bytes.map(|bytes| Site { address, is_after, is_call, bytes: *bytes }));
             });
             for (at, target) in loaded_addresses(body, function.start) {
                 if ends.contains(&target) && is_instruction(body, at) {
@@ -241,8 +247,8 @@ fn is_instruction(body: &[u8], at: usize) -> bool {
     covering(body, 0, at).is_some_and(|instruction| instruction.ip() == at as u64)
 }
 
-/// Calls `add` with each atomic instruction of the function at `address`, and with each that follows one.
-fn atomics(body: &[u8], address: u64, mut add: impl FnMut(u64, bool)) {
+/// Calls `add` with each atomic instruction or call of `callees` in the function at `address`, and with each that follows one.
+fn atomics(body: &[u8], address: u64, callees: &[u64], mut add: impl FnMut(u64, bool, bool)) {
     // Most functions have none, and decoding them all would take long.
     let may_be = |at: &usize| match body[*at..] {
         [0xF0, 0x66 | 0x40..=0x4F, second, ..] | [0xF0, second, ..] => {
@@ -253,18 +259,24 @@ fn atomics(body: &[u8], address: u64, mut add: impl FnMut(u64, bool)) {
     };
     let looks_so =
         |at: &usize| covering(body, at.saturating_sub(RUN_UP), *at).is_some_and(|one| is_atomic(&one));
-    if !(0..body.len()).filter(may_be).any(|at| looks_so(&at)) {
+    let may_call = |at: usize| {
+        let target = || (address + at as u64 + 5).wrapping_add_signed((word(body, at + 1, 4) as i32).into());
+        body[at] == 0xE8 && !callees.is_empty() && callees.contains(&target())
+    };
+    if !(0..body.len()).any(|at| may_call(at) || may_be(&at) && looks_so(&at)) {
         return;
     }
-    let mut follows = false;
+    let mut last = None;
     for instruction in Decoder::with_ip(64, body, address, DecoderOptions::NONE) {
         if instruction.is_invalid() {
             return;
         }
-        if follows || is_atomic(&instruction) {
-            add(instruction.ip(), follows);
+        let is_call = instruction.is_call_near() && callees.contains(&instruction.near_branch_target());
+        let own = (is_call || is_atomic(&instruction)).then_some(is_call);
+        if let Some(is_call) = last.or(own) {
+            add(instruction.ip(), last.is_some(), is_call);
         }
-        follows = is_atomic(&instruction);
+        last = own;
     }
 }
 

@@ -24,6 +24,17 @@ const RUNTIMES: [&str; 8] =
     ["libc.", "libc-", "ld-", "libpthread", "libstdc++", "libgcc_s", "libjemalloc", "libtcmalloc"];
 /// Go's functions that change the stack, so that no caller is above them.
 const SWITCHES: [&str; 5] = ["systemstack", "mcall", "morestack", "asmcgocall", "sigtramp"];
+/// What Go's compiler calls for channels, `select` and `go`. Their atomic instructions are the scheduler's too, which takes the traps.
+const STATEMENTS: [&str; 8] = [
+    "chansend1",
+    "chanrecv1",
+    "chanrecv2",
+    "closechan",
+    "selectgo",
+    "selectnbsend",
+    "selectnbrecv",
+    "newproc",
+];
 
 /// Whose code an instruction is.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,6 +83,15 @@ impl Caller {
         u64::from(self.module.name) << 32 ^ self.address.wrapping_sub(self.module.shift)
     }
 
+    /// Whether this function of a runtime may be a lock, a condition or a semaphore.
+    pub(super) fn may_be_lock(&self) -> bool {
+        let name = self.module.code.function(self.address.wrapping_sub(self.module.shift));
+        // glibc's `pthread_mutex_unlock` jumps to a function without a symbol.
+        self.module.go.is_none()
+            && !self.module.path.contains("malloc")
+            && (name.is_empty() || name.contains("pthread_") || name.contains("sem_"))
+    }
+
     /// Those that are inlined come first.
     pub(super) fn frames(&self, pid: i32) -> Vec<Frame> {
         let Module { go, path, code, shift, .. } = &*self.module;
@@ -104,8 +124,9 @@ impl Module {
             // In its FIPS mode, Go checks the bytes of these.
             let unchecked = go.functions().filter(|(_, name)| !name.starts_with("crypto/internal/fips140"));
             unchecked
-                .map(|(code, _)| {
-                    (code.start as u64).wrapping_sub(shift)..(code.end as u64).wrapping_sub(shift)
+                .map(|(code, name)| {
+                    let [start, end] = [code.start, code.end].map(|at| (at as u64).wrapping_sub(shift));
+                    (start..end, name.strip_prefix("runtime.").is_some_and(|name| STATEMENTS.contains(&name)))
                 })
                 .collect()
         };

@@ -22,7 +22,9 @@ pub(super) const FOLDER: &str = "/.hogwash-probes/";
 /// The packages of the JDK, whose classes get no breakpoints.
 const JDK: [&str; 5] = ["Ljava/", "Ljavax/", "Ljdk/", "Lsun/", "Lcom/sun/"];
 /// A method with a breakpoint isn't compiled. So after each of this many, only half as many classes get any.
-const BREAKPOINTS: usize = 400;
+const BREAKPOINTS: usize = 200;
+/// The same for classes that run outside the main thread.
+const SHARED_BREAKPOINTS: usize = 2000;
 /// A breakpoint is removed after this many samples.
 const HITS_MAX: u32 = 400;
 /// A class file can't have more for one method.
@@ -35,6 +37,7 @@ pub(super) struct Probed {
     key: Option<u64>,
     /// The name and the file of each class.
     classes: Vec<[String; 2]>,
+    signatures: BTreeSet<String>,
     /// By ID.
     methods: BTreeMap<u64, Rc<Method>>,
     breakpoints: usize,
@@ -56,7 +59,7 @@ pub(in crate::machine) fn add_probes(program: &mut Program, disk: &Disk, node: u
         program.has_stall_probes && !stacks::is_watched(node) && !stacks::coverage::is_watched(node);
     if is_wanted {
         stacks::install(&[include_str!("probe.py")], program, disk);
-        stacks::install_agent(program, disk);
+        stacks::install_agent(shim::STALL_AGENT, program, disk);
     }
     is_wanted
 }
@@ -97,12 +100,9 @@ impl Thread {
     }
 
     /// Lets the JVM tell the breakpoints that are due.
-    pub(super) fn set_probes(&self) {
-        let (due, now_ns) = (&mut self.process.stalls.borrow_mut().probed.due, now_ns());
-        while due.first().is_some_and(|(due_ns, _)| *due_ns <= now_ns)
-            && self.process.host.chooser().is_some_and(|chooser| chooser.may_sample())
-            && let Some((_, flag)) = due.pop_first()
-        {
+    pub(super) fn set_probes(&self, chooser: &choice::Chooser) {
+        let due = &mut self.process.stalls.borrow_mut().probed.due;
+        while let Some(flag) = chooser.take_due(due) {
             put_bytes_at(self.process.thawed(), flag, &[0]);
         }
     }
@@ -116,7 +116,7 @@ impl Thread {
         frames: Vec<Frame>,
     ) -> u32 {
         self.note_place(|| frames.first().cloned());
-        let (visit, chosen) = chooser.visit(site, standing, self.process.host.has_company());
+        let (visit, chosen) = self.choose(chooser, site, standing);
         self.stalls.next.set(chosen.map(|chosen| Stall { chosen, moment: "at a line".to_owned(), frames }));
         visit
     }
@@ -135,15 +135,17 @@ impl Thread {
 
     fn hear_jvm(&self, message: &[u8]) -> Option<u32> {
         match std::array::from_fn::<_, 6, _>(|index| word(message, 8 * index, 8) as u64) {
-            [agent::CLASS, signature, file, ..] => {
+            [kind @ (agent::CLASS | agent::RUNS), signature, file, ..] => {
                 let signature = self
                     .text(signature)
                     .ok()
                     .filter(|name| !JDK.iter().any(|start| name.starts_with(start)))?;
                 let probed = &mut self.process.stalls.borrow_mut().probed;
                 let key = *probed.key.get_or_insert_with(|| sim::node::stream("breakpoints").next_u64());
-                let one_in = 1 << (probed.breakpoints / BREAKPOINTS).min(20);
+                let step = if kind == agent::RUNS { SHARED_BREAKPOINTS } else { BREAKPOINTS };
+                let one_in = 1 << (probed.breakpoints / step).min(20);
                 hash([key, hash_text(&signature).into()]).is_multiple_of(one_in).then_some(())?;
+                (probed.signatures.insert(signature.clone()) || kind == agent::CLASS).then_some(())?;
                 let name = signature.get(1..)?.trim_end_matches(';').rsplit('/').next()?;
                 probed.classes.push([name.to_owned(), self.text(file).ok()?]);
                 Some(probed.classes.len() as u32)

@@ -72,16 +72,14 @@ impl Thread {
         let is_same = |(one, other)| Rc::ptr_eq(one, other);
         if modules.all.len() != traps.modules.len() || !modules.all.iter().zip(&traps.modules).all(is_same) {
             let is_new = |module: &&Rc<Module>| !traps.modules.iter().any(|known| Rc::ptr_eq(known, module));
-            modules.all.iter().filter(is_new).for_each(|module| self.trap_module(module, chooser));
+            modules.all.iter().filter(is_new).for_each(|module| self.trap_module(module));
             traps.modules.clone_from(&modules.all);
         }
         self.return_traps(modules, traps, chooser);
     }
 
-    fn trap_module(&self, module: &Module, chooser: &Chooser) {
-        if !(module.origin == Origin::Program
-            || module.origin == Origin::Runtime && chooser.has(Class::Runtime))
-        {
+    fn trap_module(&self, module: &Module) {
+        if !matches!(module.origin, Origin::Program | Origin::Runtime) {
             return;
         }
         let is_set = module.code.sites.is_empty()
@@ -101,14 +99,12 @@ impl Thread {
         }
     }
 
-    fn return_traps(&self, modules: &Modules, traps: &mut Traps, chooser: &Chooser) {
-        let (now_ns, mut memory) = (now_ns(), None);
-        while traps.due.first().is_some_and(|(due_ns, _)| *due_ns <= now_ns)
-            && chooser.may_sample()
-            && let Some((_, address)) = traps.due.pop_first()
-        {
+    /// Returns the process's memory, if it had to open that.
+    fn return_traps(&self, modules: &Modules, traps: &mut Traps, chooser: &Chooser) -> Option<File> {
+        let mut memory = None;
+        while let Some(address) = chooser.take_due(&mut traps.due) {
             let Some(site) = modules.site(address) else { continue };
-            let Ok(memory) = memory.get_or_insert_with(|| self.code_memory()) else { return };
+            let memory = memory.get_or_insert_with(|| self.code_memory()).as_ref().ok()?;
             // The process may have unloaded its library, and use that memory for something else.
             let mut bytes = [0; 8];
             if memory.read_exact_at(&mut bytes, address).is_ok()
@@ -117,11 +113,13 @@ impl Thread {
                 let _ = memory.write_all_at(&[STALL_TRAP], address);
             }
         }
+        memory?.ok()
     }
 
     /// Puts the instruction back at which it has faulted. Returns whether that had a trap.
     pub(super) fn meet_trap(&self, registers @ [address, ..]: [u64; 3]) -> bool {
         let Some(site) = self.process.stalls.borrow().modules.site(address) else { return false };
+        let mut memory = None;
         if let Some(chooser) = self.process.host.chooser() {
             let delay_ns = if self.stalls.trap.take() == address {
                 Some(0)
@@ -130,10 +128,11 @@ impl Thread {
             };
             // An atomic instruction and the one after it bring each other's traps back, within one turn.
             let OfProcess { modules, traps, .. } = &mut *self.process.stalls.borrow_mut();
-            self.return_traps(modules, traps, &chooser);
+            memory = self.return_traps(modules, traps, &chooser);
             traps.due.extend(delay_ns.map(|delay_ns| (now_ns().saturating_add(delay_ns), address)));
         }
-        self.code_memory().and_then(|memory| memory.write_all_at(&site.bytes[..1], address)).is_ok()
+        let memory = memory.map_or_else(|| self.code_memory(), Ok);
+        memory.and_then(|memory| memory.write_all_at(&site.bytes[..1], address)).is_ok()
     }
 
     /// Counts the visit of a trap, and returns when it is wanted again.
@@ -143,20 +142,24 @@ impl Thread {
         let first = callers.iter().position(|caller| caller.origin != Origin::Runtime);
         let is_programs = first.is_some_and(|first| callers[first].origin == Origin::Program);
         let is_own = first == Some(0);
+        let is_lock = callers[..first.unwrap_or(0)].last().is_some_and(Caller::may_be_lock);
         let standing = match (is_programs, is_own) {
             (false, _) => Standing::Foreign,
             (true, true) => chooser.standing(Class::Code, place),
+            (true, false) if is_lock => chooser.standing(Class::Code, site),
             (true, false) => chooser.standing(Class::Runtime, site),
         };
         let (visit, chosen) = self.visit(chooser, site, standing, &callers);
         if let Some(chosen) = chosen {
             let side = if trap.is_after { "after" } else { "before" };
-            self.plan_stall(chosen, format!("{side} an atomic instruction"), registers);
+            let what = if trap.is_call { "a channel operation or `go`" } else { "an atomic instruction" };
+            self.plan_stall(chosen, format!("{side} {what}"), registers);
             self.stalls.trap.set(registers[0]);
         }
         // The next caller of a runtime's instruction may be chosen.
-        let is_wanted = standing == Standing::Chosen || !is_own && chooser.has(Class::Runtime);
+        let is_wanted = standing == Standing::Chosen
+            || !is_own && (chooser.has(Class::Runtime) || callers[0].may_be_lock());
         let delay_ns = is_wanted.then(|| chooser.delay_ns(place, if is_programs { visit } else { 0 }))?;
-        Some(if is_programs { delay_ns } else { delay_ns.max(1) })
+        Some(if standing == Standing::Chosen || is_programs && is_lock { delay_ns } else { delay_ns.max(1) })
     }
 }

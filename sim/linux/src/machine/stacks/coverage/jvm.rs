@@ -17,7 +17,7 @@ const LINES_MAX: usize = 1 << 16;
 pub(super) fn add_agent(program: &mut Program, disk: &Disk, node: usize) {
     let is_ours = |(_, source): &(usize, &Source)| Runtime::of(&source.path) == Some(Runtime::Jvm);
     if with_sources(node, |all| all.iter().any(is_ours)) {
-        crate::machine::stacks::install_agent(program, disk);
+        crate::machine::stacks::install_agent(shim::AGENT, program, disk);
     }
 }
 
