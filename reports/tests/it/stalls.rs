@@ -229,3 +229,12 @@ fn java_has_sites_behind_a_large_launcher() {
     };
     assert!((0..6).filter(has_stall_there).count() >= 4);
 }
+
+#[test]
+#[ignore = "needs a JDK: `.ci/nightly` runs it"]
+fn java_may_spin_through_its_sites() {
+    needs_programs!();
+    let Some(project) = Project::built("javac -d app $S/Turns.java") else { return };
+    project.scenario("java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC Turns", "");
+    assert_eq!(project.failing_seed(3, "case.toml --stalls --check-determinism --cpu-limit 20s"), None);
+}

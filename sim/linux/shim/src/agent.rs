@@ -14,6 +14,9 @@ pub const HIT: u64 = 2;
 /// Like [`CLASS`], when another thread than the main one calls a method of it.
 #[allow(dead_code, reason = "only the agent for stalls tells it")]
 pub const RUNS: u64 = 3;
+/// Breakpoints are hit again and again without being told: the number of these messages in a row.
+#[allow(dead_code, reason = "only the agent for stalls tells it")]
+pub const LOOPS: u64 = 4;
 /// The most frames of a hit.
 pub const FRAMES: usize = 8;
 

@@ -1,4 +1,4 @@
-//! The part of the JVM's agent that only stalls need: it tells which classes run outside the main thread.
+//! The part of the JVM's agent that only stalls need: it tells which classes run outside the main thread, and when a thread loops.
 //!
 //! Breakpoints are too dear for all classes, and those that load first belong to a launcher or a test framework.
 
@@ -27,6 +27,17 @@ static MONITOR: AtomicU64 = AtomicU64::new(0);
 static CALLS: AtomicU64 = AtomicU64::new(0);
 /// Recent methods whose classes were told.
 static KNOWN: [AtomicU64; 32_749] = [const { AtomicU64::new(0) }; _];
+
+/// A loop with breakpoints takes too long a way through the JVM for the simulation to see that it spins.
+pub fn count_hit(is_silent: bool) {
+    const HITS: u64 = 256;
+    static SILENT: AtomicU64 = AtomicU64::new(0);
+    let count = if is_silent { SILENT.load(Relaxed) + 1 } else { 0 };
+    SILENT.store(count, Relaxed);
+    if is_silent && count.is_multiple_of(HITS) {
+        crate::ask([agent::LOOPS, count / HITS, 0, 0, 0, 0]);
+    }
+}
 
 pub fn prepare(tool: Interface, callbacks: &mut [*const (); crate::EVENTS]) {
     callbacks[VM_INIT - FIRST_EVENT] = begun as *const ();

@@ -135,7 +135,10 @@ extern "C" fn hit(tool: Interface, _jni: u64, _thread: u64, method: u64, locatio
     let breakpoint = method << 16 | location;
     let (last, is_told) = &TOLD[breakpoint as usize % TOLD.len()];
     let is_same = last.swap(breakpoint, Relaxed) == breakpoint;
-    if !(is_told.swap(true, Relaxed) && is_same) {
+    let is_silent = is_told.swap(true, Relaxed) && is_same;
+    #[cfg(stalls)]
+    entries::count_hit(is_silent);
+    if !is_silent {
         let (mut frames, mut count) = ([[0_u64; 2]; agent::FRAMES], 0_u32);
         let at = &raw mut frames as u64;
         tool.call(GET_STACK_TRACE, [0, 0, agent::FRAMES as u64, at, &raw mut count as u64]);

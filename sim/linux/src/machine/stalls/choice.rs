@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// Time that was left unused counts up to this many of the longest stalls.
 const BURST: u64 = 12;
 /// A server's run may take twice its CPU time. A program that runs once is mostly a short test, which is run for its stalls.
-const OF_SERVER: Prices = Prices { first_samples: 2000, sample_turns: 16, stall_turns: 128 };
+const OF_SERVER: Prices = Prices { first_samples: 1500, sample_turns: 20, stall_turns: 160 };
 const OF_TEST: Prices = Prices { first_samples: 12_000, sample_turns: 4, stall_turns: 0 };
 /// Replaces [`Style::eager`] when only a third of the samples are left, which are kept for code that runs later.
 const EAGER: u32 = 8;
@@ -81,11 +81,13 @@ pub(super) struct Chooser {
     /// By site, its samples.
     visits: RefCell<BTreeMap<u32, u32>>,
     weights: RefCell<Weights>,
-    /// By instruction, its samples since it last had a new caller.
-    streaks: RefCell<BTreeMap<u32, u32>>,
+    /// By instruction, its samples since it last had a new caller, and its pauses since then.
+    streaks: RefCell<BTreeMap<u32, [u32; 2]>>,
     /// The samples that are left, in turns.
     turns: Cell<u64>,
     budget: RefCell<Budget>,
+    /// How often threads were found spinning in this stall, since one did something else.
+    pub(super) spins: Cell<u32>,
 }
 
 /// A token bucket of the time for stalls.
@@ -94,8 +96,9 @@ struct Budget {
     counted_ns: u64,
     /// What is left of the share of the whole fault.
     left_ns: u64,
-    /// The thread of the last stall, and its end.
+    /// The thread of the last stall, the visit of its site, and its end.
     held: i32,
+    held_visit: u32,
     held_until_ns: u64,
     /// Samples of sites that aren't chosen.
     spared: u64,
@@ -159,6 +162,7 @@ impl Chooser {
                 style: Style::of(active.key),
                 only,
                 visits: RefCell::default(),
+                spins: Cell::new(0),
                 weights: RefCell::default(),
                 streaks: RefCell::default(),
                 turns: Cell::new(prices.first_turns(&active)),
@@ -170,6 +174,7 @@ impl Chooser {
                     held_until_ns: 0,
                     spared: 0,
                     held: 0,
+                    held_visit: 0,
                 }),
                 active,
             })
@@ -248,10 +253,12 @@ impl Chooser {
             return (visit, None);
         };
         self.release();
+        self.spins.set(0);
         self.turns.update(|turns| turns.saturating_sub(self.prices.stall_turns));
         let mut budget = self.budget.borrow_mut();
         budget.credit_ns = budget.credit_ns.saturating_sub(length_ns);
         budget.left_ns -= length_ns;
+        budget.held_visit = visit;
         (budget.held, budget.held_until_ns) = (thread, now_ns().saturating_add(length_ns));
         (visit, Some(Chosen { fault: self.active.fault, site, visit, length_ns }))
     }
@@ -264,7 +271,11 @@ impl Chooser {
             return budget.held_until_ns == 0 && self.draw(9, site, visit) % SPARED < budget.spared;
         }
         let drawn = self.draw(2, site, visit) as f64 / u64::MAX as f64;
-        rarer > 0 && drawn * (rarer as f64) < self.weights.borrow_mut().chance(&self.style, thread, visit)
+        let is_kept =
+            self.style.is_firm && self.held().is_some() && visit > self.budget.borrow().held_visit / 3;
+        rarer > 0
+            && drawn * (rarer as f64) < self.weights.borrow_mut().chance(&self.style, thread, visit)
+            && !is_kept
     }
 
     fn has_credit(&self, has_rival: bool) -> bool {
@@ -296,12 +307,13 @@ impl Chooser {
             return AFTER_STALL;
         }
         let mut streaks = self.streaks.borrow_mut();
-        let streak = streaks.entry(place).or_default();
-        *streak = if visit == 1 { 0 } else { *streak + 1 };
+        let [streak, pauses] = streaks.entry(place).or_default();
+        (*streak, *pauses) = if visit == 1 { (0, 0) } else { (*streak + 1, *pauses) };
         if *streak < self.eager() || !self.draw(5, place, *streak).is_multiple_of(3) {
             return 0;
         }
-        let count = u64::from(*streak - self.eager()) + 1;
+        *pauses += 1;
+        let count = 3 * u64::from(*pauses);
         1 + self.draw(6, place, *streak) % (self.style.backoff_ns.saturating_mul(count * (1 + count / 64)))
     }
 

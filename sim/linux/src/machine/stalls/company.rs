@@ -2,10 +2,13 @@
 
 use super::now_ns;
 use crate::machine::host::Host;
-use crate::machine::page::call;
+use crate::machine::page::{call, notice};
 use crate::machine::process::thread::Thread;
 use crate::machine::wait::Limit;
 use std::rc::Rc;
+
+/// Finding that a thread spins takes milliseconds of real time, and lets only microseconds pass.
+const SPINS_MAX: u32 = 2;
 
 impl Host {
     /// Whether it has two threads, apart from those that only wait for a child.
@@ -23,6 +26,20 @@ impl Host {
             one.number != held && !one.awaits_child() && one.stalls.sleeps_until_ns.get() < end_ns
         };
         self.processes.borrow().values().any(|process| process.threads.borrow().values().any(may_run))
+    }
+
+    /// Another thread makes a call. Ends the stall if the others only spin, perhaps around a lock.
+    pub(super) fn count_spins(&self, number: i64) {
+        let Some(chooser) = self.chooser().filter(|chooser| chooser.held().is_some()) else { return };
+        match number {
+            notice::SPINS if chooser.spins.get() >= SPINS_MAX => {
+                chooser.release();
+                self.end_stall();
+            }
+            notice::SPINS => chooser.spins.update(|count| count + 1),
+            call::futex | call::sched_yield | notice::LOOKED => {}
+            _ => chooser.spins.set(0),
+        }
     }
 
     /// Ends the stall if all other threads wait for longer, as for a lock of the held thread.

@@ -43,6 +43,7 @@ impl Thread {
                 None => other.calls.push((name, 1)),
             }
         });
+        self.process.host.count_spins(number);
     }
 
     /// It passes a site.

@@ -17,6 +17,7 @@ use sim::fault::stalls::Frame;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::offset_of;
 use std::rc::Rc;
+use std::time::Duration;
 
 pub(super) const FOLDER: &str = "/.hogwash-probes/";
 /// The packages of the JDK, whose classes get no breakpoints.
@@ -27,6 +28,9 @@ const BREAKPOINTS: usize = 200;
 const SHARED_BREAKPOINTS: usize = 2000;
 /// A breakpoint is removed after this many samples.
 const HITS_MAX: u32 = 400;
+/// The time for one of `agent::LOOPS`. Outside a stall, the first ones take none, so that threads change only where it is recorded.
+const LOOP_TIME: Duration = Duration::from_micros(50);
+const LOOPS_FREE: usize = 16;
 /// A class file can't have more for one method.
 const LINES_MAX: usize = 1 << 16;
 
@@ -84,6 +88,13 @@ impl Thread {
     /// Answers the call of a probe.
     pub(in crate::machine) async fn answer_probe(&self, args: [u64; 6]) -> Answer<Reply> {
         let message = self.peek(args[1], args[2] as usize)?;
+        if args[0] == agent::DESCRIPTOR && word(&message, 0, 8) as u64 == agent::LOOPS {
+            // It may wait for another thread, so time must pass.
+            let is_held = self.process.host.chooser().is_some_and(|chooser| chooser.held().is_some());
+            if is_held || word(&message, 8, 8) > LOOPS_FREE {
+                sim::time::sleep(LOOP_TIME).await;
+            }
+        }
         let answer = match args[0] {
             agent::DESCRIPTOR => self.hear_jvm(&message),
             _ => self.hear_python(&String::from_utf8_lossy(&message)),
@@ -174,7 +185,7 @@ impl Thread {
             let (location, number) =
                 (word(entry, 0, 8) as u64, word(entry, offset_of!(Line, number), 4) as u32);
             method.lines.push(Line { location, number });
-            if hash([key, class as u64, number.into()]).is_multiple_of(1 << (key % 3)) {
+            if hash([key, class as u64, number.into()]).is_multiple_of(1 << (key % 4 / 3)) {
                 probed.breakpoints += 1;
             } else {
                 entry.fill(0);
