@@ -17,6 +17,8 @@ pub const RUNS: u64 = 3;
 /// Breakpoints are hit again and again without being told: the number of these messages in a row.
 #[allow(dead_code, reason = "only the agent for stalls tells it")]
 pub const LOOPS: u64 = 4;
+/// It goes on setting the breakpoints of a method.
+pub const SETS: u64 = 5;
 /// The most frames of a hit.
 pub const FRAMES: usize = 8;
 

@@ -124,7 +124,10 @@ fn watch(tool: Interface, source: u64, method: u64) {
             ask([agent::METHOD, source, method, name, lines as u64, count as u64]);
         });
         let all = (0..count).map(|index| unsafe { lines.add(index).read_volatile() });
-        for line in all.filter(|line| line.number != 0) {
+        for (index, line) in all.filter(|line| line.number != 0).enumerate() {
+            if cfg!(stalls) && index.is_multiple_of(8) {
+                ask([agent::SETS, 0, 0, 0, 0, 0]);
+            }
             tool.call(SET_BREAKPOINT, [method, line.location, 0, 0]);
         }
     });

@@ -28,6 +28,8 @@ const BREAKPOINTS: usize = 200;
 const SHARED_BREAKPOINTS: usize = 2000;
 /// A breakpoint is removed after this many samples.
 const HITS_MAX: u32 = 400;
+/// A test keeps them until this many of `agent::LOOPS`, since a loop that spins gives up its turn only at breakpoints.
+const LOOPS_MAX: u64 = 10_000;
 /// The time for one of `agent::LOOPS`. Outside a stall, the first ones take none, so that threads change only where it is recorded.
 const LOOP_TIME: Duration = Duration::from_micros(50);
 const LOOPS_FREE: usize = 16;
@@ -45,6 +47,8 @@ pub(super) struct Probed {
     /// By ID.
     methods: BTreeMap<u64, Rc<Method>>,
     breakpoints: usize,
+    /// The number of `agent::LOOPS`.
+    loops: u64,
     /// By site, its samples with and without a fault.
     hits: BTreeMap<u32, u32>,
     /// When each breakpoint is told again, and the address of the byte that says so.
@@ -162,7 +166,7 @@ impl Thread {
                 Some(probed.classes.len() as u32)
             }
             [agent::METHOD, class, id, name, table, count] => {
-                self.choose_lines(class as usize, id, name, table, count as usize).and(None)
+                self.note_lines(class as usize, id, name, table, count as usize).and(None)
             }
             [agent::HIT, id, location, flag, frames, count] => {
                 let frames = self.peek(frames, agent::FRAMES.min(count as usize) * 16).ok()?;
@@ -170,33 +174,34 @@ impl Thread {
                     frames.chunks(16).skip(1).map(|frame| [0, 8].map(|at| word(frame, at, 8) as u64));
                 self.hear_hit([[id, location]].into_iter().chain(frames), flag)
             }
+            [agent::SETS, ..] => {
+                // The JVM reads its clock for each breakpoint. That is no loop which waits for a time, and must not cost as much.
+                for slot in self.process.threads.borrow().keys() {
+                    self.process.host.shared.slot(*slot, |slot| slot.reads = Default::default());
+                }
+                None
+            }
+            [agent::LOOPS, ..] => {
+                self.process.stalls.borrow_mut().probed.loops += 1;
+                None
+            }
             _ => None,
         }
     }
 
-    /// Clears the number of each line in `table` that gets no breakpoint.
-    fn choose_lines(&self, class: usize, id: u64, name: u64, table: u64, count: usize) -> Option<()> {
-        let mut entries = self.peek(table, LINES_MAX.min(count) * size_of::<Line>()).ok()?;
+    /// Each line in `table` gets a breakpoint.
+    fn note_lines(&self, class: usize, id: u64, name: u64, table: u64, count: usize) -> Option<()> {
+        let entries = self.peek(table, LINES_MAX.min(count) * size_of::<Line>()).ok()?;
         let probed = &mut self.process.stalls.borrow_mut().probed;
         let class = class.checked_sub(1).filter(|class| *class < probed.classes.len())?;
-        let (mut method, key) =
-            (Method { class, name: self.text(name).ok()?, lines: Vec::new() }, probed.key?);
-        for entry in entries.chunks_mut(size_of::<Line>()) {
-            let (location, number) =
-                (word(entry, 0, 8) as u64, word(entry, offset_of!(Line, number), 4) as u32);
-            method.lines.push(Line { location, number });
-            if hash([key, class as u64, number.into()]).is_multiple_of(1 << (key % 4 / 3)) {
-                probed.breakpoints += 1;
-            } else {
-                entry.fill(0);
-            }
-        }
+        let line = |entry| Line {
+            location: word(entry, 0, 8) as u64,
+            number: word(entry, offset_of!(Line, number), 4) as u32,
+        };
+        let lines = Vec::from_iter(entries.chunks(size_of::<Line>()).map(line));
+        probed.breakpoints += lines.len();
+        let method = Method { class, name: self.text(name).ok()?, lines };
         probed.methods.insert(id, Rc::new(method));
-        // The JVM reads its clock for each breakpoint. That is no loop which waits for a time, and must not cost as much.
-        for slot in self.process.threads.borrow().keys() {
-            self.process.host.shared.slot(*slot, |slot| slot.reads = Default::default());
-        }
-        self.poke(table, &entries);
         Some(())
     }
 
@@ -209,6 +214,7 @@ impl Thread {
             chooser.delay_ns(site, self.visit_line(&chooser, site, Standing::Chosen, frames))
         });
         state.probed.due.insert((now_ns().saturating_add(delay_ns), flag));
-        Some((state.probed.count(site) >= HITS_MAX).into())
+        let is_kept = self.process.host.stalls.runs_once.get() && state.probed.loops < LOOPS_MAX;
+        Some((state.probed.count(site) >= HITS_MAX && !is_kept).into())
     }
 }
