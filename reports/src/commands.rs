@@ -60,6 +60,8 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
             Ok(Exit::Usage)
         }
         #[cfg(not(any(live, hogwash_lean)))]
+        Some(Verb::Init(arguments)) => survive::init::init(program, &arguments),
+        #[cfg(not(any(live, hogwash_lean)))]
         Some(Verb::Survive(arguments)) => survive::survive(program, &arguments),
         #[cfg(not(any(live, hogwash_lean)))]
         Some(Verb::Record(arguments)) => survive::record::record(program, &arguments),

@@ -1,22 +1,43 @@
 //! Compose files as the scenarios of `run` and `fuzz`.
 
+use crate::batch::selection::has_scenarios;
+use crate::cli::ComposeArgs;
+use crate::entry::Entry;
 use crate::program::Program;
 use anyhow::{Result, bail};
-use import::{Images, Project, Selection};
+use import::{Images, Project, ProjectFile, Selection};
 use scenarios::scenario::Scenario;
 use std::path::Path;
 
-/// Whether `word` names a file in YAML, and so no scenario.
+/// Whether `word` names no scenario, but a system: by a file in YAML, by `hogwash.toml`, or by a folder without scenarios.
 pub(crate) fn is_file(word: &str) -> bool {
-    !Path::new(word).is_dir() && !word.contains(['*', '?']) && import::is_compose(Path::new(word))
+    let path = Path::new(word);
+    match path.is_dir() {
+        true => scenarios::library::file(word).is_none() && !has_scenarios(path) && import::has_system(path),
+        false => !word.contains(['*', '?']) && import::is_compose(path) || ProjectFile::is_at(path),
+    }
+}
+
+/// The `words` of `fuzz`, with each `hogwash.toml` that stands beside their scenarios. Without any word, it is that of this folder.
+pub(crate) fn with_declared(words: &[String]) -> Vec<String> {
+    let folders = words
+        .iter()
+        .filter(|word| !is_file(word))
+        .map(Path::new)
+        .chain(words.is_empty().then_some(Path::new("")));
+    let files =
+        folders.map(|folder| folder.join(import::PROJECT_FILE)).filter(|file| ProjectFile::is_at(file));
+    words.iter().cloned().chain(files.map(|file| file.display().to_string())).collect()
 }
 
 /// The scenario of the compose file `word`. A sweep brings its own faults, and other runs need some `with_faults`.
 pub(crate) fn scenario(program: &Program, word: &str, with_faults: bool) -> Result<Scenario> {
-    let (path, call) = (Path::new(word), program.call());
+    let entry = Entry::find(program, Path::new(word), &ComposeArgs::default())?;
+    let (path, call) = (&entry.system, program.call());
     if import::is_kubernetes(path) {
         bail!(
-            "`{word}` has manifests of Kubernetes: `{call} survive` tests those, and `{call} import` writes their scenario"
+            "`{word}` has manifests of Kubernetes: `{call} survive {0}` tests those, and `{call} import {0}` writes their scenario",
+            sim::text::quoted(word)
         );
     }
     let say = |text: &str| {
@@ -24,19 +45,19 @@ pub(crate) fn scenario(program: &Program, word: &str, with_faults: bool) -> Resu
             eprintln!("{text}");
         }
     };
-    let own_files = Vec::from_iter(program.common.store.canonicalize());
-    let selection = Selection { own_files, tests_cluster: true, ..Selection::default() };
-    let images = Images { sources: &program.images, may_build: false };
+    let selection = Selection { tests_cluster: true, ..entry.selection(program) };
+    let images = Images { sources: &program.images, may_build: entry.flags.build };
     let mut project = Project::read_with(path, &selection, Some(images))?;
     project.notes.iter().for_each(|note| say(&format!("note: {note}")));
     if let Some(missing) = project.missing() {
         bail!(missing);
     }
-    let unbuilt = project.build(&program.common.store, false, &say)?;
+    let unbuilt = project.build(&program.common.store, entry.flags.build, &say)?;
     if !unbuilt.is_empty() {
         say(&format!(
-            "note: {} may lack libraries: `{call} import --build` installs them",
-            unbuilt.join(", ")
+            "note: {} may lack libraries: `{call} init {}` writes hogwash.toml, whose `build = true` installs them",
+            unbuilt.join(", "),
+            sim::text::quoted(word)
         ));
     }
     let origin = project.scenario_path();

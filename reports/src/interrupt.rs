@@ -2,20 +2,31 @@
 
 use crate::exit::Exit;
 use anyhow::{Context, Result};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The flag of the process's one handler, and what that prints.
+static CURRENT: Mutex<Option<(Arc<AtomicBool>, &str)>> = Mutex::new(None);
 
 /// A flag that the first Ctrl-C (or SIGTERM) sets, after printing `what`. The second ends the program.
+/// A later call gets the same flag, and replaces `what`.
 pub(crate) fn flag(what: &'static str) -> Result<Arc<AtomicBool>> {
+    let current = || CURRENT.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some((stop, words)) = current().as_mut() {
+        *words = what;
+        return Ok(stop.clone());
+    }
     let stop = Arc::new(AtomicBool::new(false));
     let stop_asked = stop.clone();
     let handler = move || {
         if stop_asked.swap(true, Ordering::Relaxed) {
             std::process::exit(Exit::Interrupted as i32);
         }
+        let what = current().as_ref().map_or(what, |(_, words)| words);
         eprintln!("interrupted: {what}; press Ctrl-C again to quit now");
     };
     ctrlc::set_handler(handler).context("Ctrl-C cannot be caught")?;
+    *current() = Some((stop.clone(), what));
     Ok(stop)
 }
 

@@ -11,6 +11,8 @@ mod batch;
 mod commands;
 #[cfg(not(any(live, hogwash_lean)))]
 mod compose;
+#[cfg(not(live))]
+mod entry;
 pub mod exit;
 #[cfg(not(live))]
 pub mod forms;
@@ -27,6 +29,8 @@ mod options;
 #[cfg(not(live))]
 pub mod page;
 mod program;
+#[cfg(not(live))]
+mod proxy;
 #[cfg(not(live))]
 mod pull;
 #[cfg(not(live))]
@@ -56,7 +60,7 @@ pub fn main(stack: impl Stack) -> ExitCode {
     main_serving(stack, &[])
 }
 
-/// The process's arguments. After `fuzz`, `--` introduces a test program. Before a scenario it only ends the flags, and is dropped.
+/// The process's arguments. After `fuzz` and `record --proxy`, `--` introduces a test program. Before a scenario it only ends the flags, and is dropped.
 fn arguments() -> Vec<std::ffi::OsString> {
     let mut words = Vec::from_iter(std::env::args_os());
     let is_scenario = |word: &str| {
@@ -65,7 +69,8 @@ fn arguments() -> Vec<std::ffi::OsString> {
         !word.starts_with('-') && (is_file || is_known || std::path::Path::new(word).is_dir())
     };
     if let Some(at) = words.iter().position(|word| word == "--")
-        && words[..at].iter().any(|word| word == "fuzz")
+        && words[..at].iter().any(|word| word == "fuzz" || word == "record")
+        && !words[..at].iter().any(|word| word.to_string_lossy().starts_with("--proxy"))
         && words.get(at + 1).and_then(|word| word.to_str()).is_some_and(is_scenario)
     {
         words.remove(at);
@@ -98,6 +103,10 @@ pub fn main_serving(stack: impl Stack, served: &'static [(&'static str, u32)]) -
         Err(error) => {
             let coloured = terminal::coloured(program.common.color, &std::io::stderr());
             eprintln!("{}", program::render(&error, coloured).trim_end());
+            #[cfg(not(live))]
+            if error.is::<import::NeedsPull>() {
+                eprintln!("{}", program.advice("--pull"));
+            }
             program::exit(&error).into()
         }
     }

@@ -32,6 +32,18 @@ impl Program {
         call(&path, &here, &std::env::split_paths(&search).collect::<Vec<_>>())
     }
 
+    /// The advice to add `flags`, with the whole command.
+    pub(crate) fn advice(&self, flags: &str) -> String {
+        let mut words =
+            Vec::from_iter(std::env::args_os().skip(1).map(|word| quoted(&word.to_string_lossy())));
+        // Nobody wants to repeat a visit, whose recording is kept.
+        if words.iter().any(|word| word.starts_with("--proxy")) {
+            return format!("next: add `{flags}` to the command that checks the recording");
+        }
+        words.insert(words.iter().position(|word| word == "--").unwrap_or(words.len()), flags.to_owned());
+        format!("next: add `{flags}`: {} {}", self.call(), words.join(" "))
+    }
+
     /// Number of parallel runs: as given, otherwise one per core.
     #[cfg(not(live))]
     pub(crate) fn jobs(&self, asked: Option<usize>) -> usize {

@@ -212,6 +212,11 @@ fn toml_files(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
+/// Whether `folder` has scenarios or plans.
+pub(crate) fn has_scenarios(folder: &Path) -> bool {
+    toml_files(folder).is_ok_and(|files| files.iter().any(|file| !matches!(sort(file), Ok(Sort::Other))))
+}
+
 /// Whether `name` is a built-in scenario, or a file with one.
 pub(crate) fn is_scenario(name: &str) -> bool {
     library::file(name).is_some()
@@ -228,7 +233,7 @@ fn sort(path: &Path) -> Result<Sort, ScenarioError> {
     // By lines, so that a file with a syntax error is reported.
     Ok(if has(&["version ", "version="]) && has(&["node ", "node=", "[[node]]"]) {
         Sort::Plan
-    } else if has(&["[[claim]]", "[[initiating-event]]"]) {
+    } else if has(&["[[claim]]", "[[initiating-event]]"]) || import::ProjectFile::is_at(path) {
         Sort::Other
     } else if has(&["[nodes", "nodes ", "nodes.", "[workload", "workload ", "workload.", "[[fault]]"]) {
         Sort::Scenario

@@ -48,6 +48,15 @@ Exit codes: 0 all held, or failed as expected · 1 violation · 2 usage or scena
 #[derive(Debug, Subcommand)]
 #[cfg_attr(not(live), expect(clippy::large_enum_variant, reason = "there is only one"))]
 pub enum Verb {
+    /// Write hogwash.toml, which tells all commands how this repository is built and run, and start the system once
+    #[cfg(not(live))]
+    #[command(after_help = "\
+Examples:
+  hogwash init --pull
+  hogwash init deploy/compose.yaml --ci
+
+It never replaces a file. Without a terminal, it marks what it would ask, and exits with 2.")]
+    Init(crate::commands::survive::init::InitArgs),
     /// Ask what a system survives: faults of each part, alone and together
     #[cfg(not(any(live, hogwash_lean)))]
     #[command(after_help = "\
@@ -63,6 +72,8 @@ An interrupted survey continues with the same command.")]
     #[command(after_help = "\
 Examples:
   hogwash record
+  hogwash record --proxy
+  hogwash record --proxy http://localhost:3000 -- npx playwright test
   hogwash record compose.yaml --output requests.hurl
   hogwash record --set workload.description=requests.hurl --json recording.jsonl")]
     Record(crate::commands::survive::record::RecordArgs),
@@ -199,10 +210,10 @@ Examples:
     /// List scenarios and their variants, roles, faults, laws and settings
     #[cfg(not(live))]
     List(ListArgs),
-    /// Check scenario, plan and review files
+    /// Check scenario, plan and review files, and hogwash.toml
     #[cfg(not(live))]
     Check(CheckArgs),
-    /// Check what this host can run, and say what to do about the rest; exit 4 if it can't run programs
+    /// Check what this host can run and what this repository needs, and say what to do about the rest; exit 4 if it can't run programs
     #[cfg(not(live))]
     Doctor {
         /// Print the seccomp profile that hogwash needs in a container, for `--security-opt seccomp=FILE`

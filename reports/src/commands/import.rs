@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "the file is written to the machine's disk")]
 
 use crate::cli::ComposeArgs;
+use crate::entry::Entry;
 use crate::exit::Exit;
 use crate::program::Program;
 use anyhow::{Context, Result, bail};
@@ -32,15 +33,17 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
             eprintln!("{text}");
         }
     };
-    let selection = arguments.compose.selection(std::slice::from_ref(&program.common.store));
-    let images = import::Images { sources: &program.images, may_build: arguments.compose.build };
-    let mut project = import::Project::read_with(&arguments.file, &selection, Some(images))?;
+    let entry = Entry::find(program, &arguments.file, &arguments.compose)?;
+    let images = import::Images { sources: &program.images, may_build: entry.flags.build };
+    let mut project = import::Project::read_with(&entry.system, &entry.selection(program), Some(images))?;
     let output = arguments.output.clone().unwrap_or_else(|| project.scenario_path());
-    if output.exists() && !arguments.force {
+    if import::ProjectFile::is_at(&output) {
+        bail!("`{}` describes this project: `--output` names another file", output.display());
+    } else if output.exists() && !arguments.force {
         bail!("`{}` exists; `--force` replaces it, `--output` names another file", output.display());
     }
     project.notes.iter().cloned().chain(project.missing()).for_each(|note| say(&format!("note: {note}")));
-    let unbuilt = project.build(&program.common.store, arguments.compose.build, &say)?;
+    let unbuilt = project.build(&program.common.store, entry.flags.build, &say)?;
     if !unbuilt.is_empty() {
         say(&format!(
             "note: `--build` installs what the Dockerfiles of {} do, such as their libraries, into {}. Without it, \

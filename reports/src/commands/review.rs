@@ -56,9 +56,12 @@ struct Reviewed {
 }
 
 pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> {
-    let is_deployed = import::is_kubernetes(&arguments.file) || import::is_compose(&arguments.file);
-    let reviewed =
-        if is_deployed { system::review(program, arguments)? } else { Ok(of_file(program, arguments)?) };
+    let entry = crate::entry::Entry::find(program, &arguments.file, &arguments.compose)?;
+    let reviewed = if entry.is_deployed() {
+        system::review(program, arguments, entry)?
+    } else {
+        Ok(of_file(program, arguments)?)
+    };
     let reviewed = match reviewed {
         Ok(reviewed) => reviewed,
         Err(exit) => return Ok(exit),

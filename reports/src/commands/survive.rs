@@ -13,6 +13,7 @@ mod described;
 mod experiments;
 mod files;
 mod fixes;
+pub(crate) mod init;
 mod list;
 mod opened;
 mod progress;
@@ -148,6 +149,12 @@ pub struct SurviveArgs {
     /// Flags for compose files.
     #[command(flatten)]
     pub compose: ComposeArgs,
+    /// The system's `hogwash.toml`, once that is found.
+    #[arg(skip)]
+    pub file: Option<import::ProjectFile>,
+    /// From then on, the system and its flags as the command line has them.
+    #[arg(skip)]
+    pub typed: Option<(String, ComposeArgs)>,
 }
 
 pub(super) fn say(program: &Program, text: &str) {
@@ -167,7 +174,7 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
     let given = [arguments.only.clone(), arguments.check.clone()].concat();
     let only =
         story.filter(|_| given.is_empty() && !arguments.all).map(|story| vec![story.question.to_owned()]);
-    let arguments = &SurviveArgs { only: only.unwrap_or(given), ..arguments.clone() };
+    let arguments = &SurviveArgs { only: only.unwrap_or(given), ..arguments.found(program)? };
     let before = arguments.baseline.as_deref().map(read_baseline).transpose()?;
     if let Some(from) = &arguments.from {
         return change::rehearse(program, arguments, from, before);

@@ -143,7 +143,9 @@ pub(super) fn traffic(plan: &Plan, start: &Start) -> Vec<String> {
     if !setting(plan, "workload.pages").is_empty() && start.effects.is_empty() {
         let how = match survive::cluster::is_cluster(plan) {
             true => "the annotations `hogwash/workload.http-create` and `http-read` name one",
-            false => "name a smoke test, as in `x-hogwash: { traffic: ./smoke-test.sh }`",
+            false => {
+                "name a smoke test, as in `x-hogwash: { traffic: ./smoke-test.sh }`, or record a visit with `record --proxy`"
+            }
         };
         lines.push(format!("clients only read, so no write is judged: {how}"));
     }

@@ -10,7 +10,7 @@ mod declared;
 mod diff;
 mod differences;
 mod dump;
-mod git;
+pub(crate) mod git;
 mod libraries;
 mod merge;
 mod platform;

@@ -73,10 +73,18 @@ fn with_env_file(scope: Scope, path: &Path, outside: &Outside, notes: &mut Vec<S
     Ok(scope.or(variables))
 }
 
-/// The system of the project at `path`, whose `files` are merged.
-pub(super) fn read(path: &Path, files: &[PathBuf], notes: &mut Vec<String>) -> Result<System> {
+/// The system of the project at `path`, whose `files` are merged. `test_values` outrank its `.env`.
+pub(super) fn read(
+    path: &Path,
+    files: &[PathBuf],
+    test_values: Variables,
+    notes: &mut Vec<String>,
+) -> Result<System> {
     let (first, folder, outside) = (files[0].display(), folder_of(&files[0]), Outside::default());
-    let mut scope = if path.is_dir() { scope(path, &outside, notes)? } else { Scope::of_process() };
+    let mut scope = Scope::of_process().or(test_values);
+    if path.is_dir() {
+        scope = with_env_file(scope, &files::whole(path).join(".env"), &outside, notes)?;
+    }
     if files::whole(path) != folder {
         scope = with_env_file(scope, &folder.join(".env"), &outside, notes)?;
     }
@@ -108,8 +116,40 @@ pub(super) fn read(path: &Path, files: &[PathBuf], notes: &mut Vec<String>) -> R
         profiles: profiles.map(|name| name.trim().to_owned()).collect(),
         workload: forms::own_keys(&document),
         ignored: ignored::of_project(&document),
+        unset: unset.into_iter().collect(),
         outside,
         cluster: None,
+    })
+}
+
+/// The variables without which Compose refuses `files`, as in `${NAME:?}`, and which have no value.
+pub(super) fn required_variables(files: &[PathBuf]) -> Vec<String> {
+    let scope = scope(&folder_of(&files[0]), &Outside::default(), &mut Vec::new()).unwrap_or_default();
+    let own = files.iter().filter(|file| !crate::is_kubernetes(file));
+    let text =
+        Vec::from_iter(own.filter_map(|file| files::read_text(file).ok())).join("\n").replace("$$", "");
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let names = lines
+        .flat_map(|line| line.split("${").skip(1))
+        .filter_map(|rest| Some(rest.split_once('?')?.0.trim_end_matches(':')));
+    let is_name = |name: &&str| {
+        !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+    };
+    BTreeSet::from_iter(names.filter(is_name).filter(|name| scope.peek(name).is_none()))
+        .into_iter()
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Whether the compose file at `path` has nothing but `x-hogwash`, at its top or in services.
+pub fn has_only_own_keys(path: &Path) -> bool {
+    let is_own = |value: &Value| yaml::entries(Some(value)).all(|(key, _)| key == "x-hogwash");
+    let document = files::read_text(path).ok().and_then(|text| yaml_serde::from_str::<Value>(&text).ok());
+    document.is_some_and(|document| {
+        yaml::entries(Some(&document)).all(|(key, value)| match key.as_str() {
+            "services" => yaml::entries(Some(value)).all(|(_, service)| is_own(service)),
+            key => ["x-hogwash", "version"].contains(&key),
+        })
     })
 }
 

@@ -129,7 +129,19 @@ impl Recipe {
         target: Option<&str>,
         arguments: &Variables,
     ) -> Result<Self> {
-        let (mut stages, mut images): (Vec<Stage>, Vec<String>) = Default::default();
+        Self::read_after(None, text, context, target, arguments)
+    }
+
+    /// The same, where the recipe in `base` makes the image with that name.
+    pub(super) fn read_after(
+        base: Option<(&str, &Self)>,
+        text: &str,
+        context: &Path,
+        target: Option<&str>,
+        arguments: &Variables,
+    ) -> Result<Self> {
+        let (mut stages, mut images) = base.map(|(image, base)| base.as_base(image)).unwrap_or_default();
+        let given = stages.len();
         let mut global = Variables::from(PLATFORM.map(|(name, value)| (name.to_owned(), value.to_owned())));
         let is_target = |stages: &[Stage]| {
             stages
@@ -140,10 +152,10 @@ impl Recipe {
         let file = parser::parse(&text)?;
         let escape = file.parser_directives.escape.as_ref().map_or('\\', |escape| escape.value.value);
         for instruction in &file.instructions {
-            let variables = stages.last().map_or_else(|| global.clone(), Stage::variables);
+            let variables = stages[given..].last().map_or_else(|| global.clone(), Stage::variables);
             let words = Words { variables: &variables, escape };
             let is_complete = target.is_some() && is_target(&stages);
-            match (instruction, stages.split_last_mut()) {
+            match (instruction, stages.split_last_mut().filter(|(_, earlier)| earlier.len() >= given)) {
                 (Instruction::Arg(arg), stage) => {
                     let declared = words.assignments(&words.joined(&text[arg.arguments.span.clone()]));
                     let value = |(name, default): (String, Option<String>)| {
@@ -182,6 +194,14 @@ impl Recipe {
             images,
             ignored: Ignored::of(context),
         })
+    }
+
+    /// Its stages and images, for a Dockerfile that knows only its last stage, as `image`.
+    fn as_base(&self, image: &str) -> (Vec<Stage>, Vec<String>) {
+        let mut stages = self.stages.clone();
+        stages.iter_mut().for_each(|stage| stage.name.clear());
+        stages.last_mut().into_iter().for_each(|last| image.clone_into(&mut last.name));
+        (stages, self.images.clone())
     }
 
     /// A recipe for a service that only has the image `base`.

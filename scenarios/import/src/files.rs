@@ -33,6 +33,15 @@ pub(super) fn relative(path: &Path, folder: &Path) -> String {
         .to_string()
 }
 
+/// The way from `folder` to `path`, which is the same in every clone.
+pub(super) fn path_from(folder: &Path, path: &Path) -> String {
+    let (folder, path) = (whole(folder), whole(path));
+    let shared = folder.iter().zip(&path).take_while(|(one, other)| one == other).count();
+    let way =
+        PathBuf::from_iter(folder.iter().skip(shared).map(|_| "..".as_ref()).chain(path.iter().skip(shared)));
+    if way.as_os_str().is_empty() { ".".to_owned() } else { way.display().to_string() }
+}
+
 /// `path` without `.` and `..`.
 pub(super) fn cleaned(path: &Path) -> PathBuf {
     let mut result = PathBuf::new();

@@ -25,7 +25,7 @@ mod values;
 mod workload;
 
 pub(super) use fit::Cluster;
-pub(super) use sources::are_manifests;
+pub(super) use sources::{are_manifests, common_folder, has_workloads, rendered_below};
 pub use stories::{STORIES, Story};
 pub use upgrade::Charts;
 pub use values::as_values;
@@ -116,11 +116,13 @@ pub(super) fn read(path: &Path, selection: &Selection, notes: &mut Vec<String>) 
         containers.extend(own);
     }
     let name = sources::name(path);
-    let mut users: BTreeMap<String, String> = objects
+    let mut users: Keys = objects
         .iter()
         .flat_map(annotations)
         .filter_map(|(key, value)| Some((key.strip_prefix(OF_USERS)?.to_owned(), value)))
         .collect();
+    selection.file.iter().for_each(|file| file.add_workload(&mut users));
+    let mut users = BTreeMap::from_iter(users);
     if let Some(target) = users.get("target").map(|target| target.trim_matches('"').to_owned()) {
         cluster.services.iter_mut().for_each(|service| service.is_entrance = service.roles.contains(&target));
     } else if !context.is_new_version {

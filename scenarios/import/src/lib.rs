@@ -6,6 +6,7 @@
 
 mod build;
 pub mod change;
+mod ci;
 mod clusters;
 mod command;
 mod compose;
@@ -13,10 +14,13 @@ mod dockerfile;
 mod fields;
 mod files;
 mod kubernetes;
+mod locate;
 mod model;
 mod notes;
 mod outside;
 mod own_images;
+mod project_file;
+mod proposal;
 mod repository;
 mod routes;
 mod secrets;
@@ -28,13 +32,16 @@ mod variables;
 mod workload;
 mod write;
 
+pub use compose::has_only_own_keys;
 pub use kubernetes::stand_ins::StandIns;
 pub use kubernetes::{Charts, STORIES, Story, as_values};
-pub use repository::compose_file_below;
-pub use shipped::Images;
+pub use locate::{Located, has_system, locate};
+pub use project_file::{OPEN, PROJECT_FILE, ProjectFile, RECORDING, uploads_of};
+pub use proposal::{Ask, Proposal};
+pub use repository::root_of;
+pub use shipped::{Images, NeedsPull};
 
 use anyhow::{Context, Result, bail};
-use compose::USUAL;
 use model::System;
 use service::Service;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,6 +72,8 @@ pub struct Selection {
     pub stand_ins: StandIns,
     /// Whether clients use a cluster of a known product, even if there is an application.
     pub tests_cluster: bool,
+    /// The project's `hogwash.toml`. The fields above already have what it says in place of flags.
+    pub file: Option<ProjectFile>,
 }
 
 /// The services of a compose file that can run here.
@@ -94,6 +103,8 @@ pub struct Project {
     mail_hosts: Vec<String>,
     /// The keys of `x-hogwash`.
     workload: Vec<(String, String)>,
+    /// What `hogwash.toml` has replaced by test values; `None` without that file.
+    replaced: Option<project_file::Replaced>,
     /// What a build says before it runs on the host.
     fallbacks: Vec<String>,
     documents: Vec<model::Document>,
@@ -118,16 +129,13 @@ pub fn is_kubernetes(path: &Path) -> bool {
     kubernetes::are_manifests(path)
 }
 
-/// The error for a `folder` without a compose file of a usual name, with those that it has nearby.
-pub fn no_compose_file(folder: &Path) -> String {
-    let patterns = ["*compose*.y*ml", "*/*compose*.y*ml", "*/*/*compose*.y*ml"];
-    let found = patterns.iter().flat_map(|pattern| files::matching(folder, pattern)).take(8);
-    let found: Vec<String> = found.map(|file| file.display().to_string()).collect();
-    let (folder, usual) = (folder.display(), USUAL.join(", "));
-    if found.is_empty() {
-        format!("`{folder}` has no compose file ({usual}): name one, or write a scenario file")
-    } else {
-        format!("`{folder}` has no compose file of a usual name: name one of {}", found.join(", "))
+impl Selection {
+    /// The compose files of the project at `path`. No override file joins those that `hogwash.toml` lists.
+    fn compose_files(&self, path: &Path) -> Vec<PathBuf> {
+        match path.is_file() && self.file.as_ref().is_some_and(|file| !file.system.is_empty()) {
+            true => [path.to_owned()].into_iter().chain(self.files.clone()).collect(),
+            false => compose::files(path, &self.files),
+        }
     }
 }
 
@@ -140,11 +148,10 @@ impl Project {
     /// Like [`Self::read`]. The services whose images `images` has run from those.
     pub fn read_with(path: &Path, arguments: &Selection, images: Option<Images<'_>>) -> Result<Self> {
         let mut notes = Vec::new();
-        let (system, path) = declared(path, arguments, &mut notes)?;
-        let System { name, project, mut containers, profiles, mut workload, outside, mut cluster, .. } =
-            system;
-        own_images::add_builds(&mut containers, cluster.is_none().then_some(&path), arguments, &mut notes)?;
-        containers.iter_mut().filter(|_| cluster.is_none()).for_each(clusters::recognize);
+        let (mut system, path) = declared(path, arguments, &mut notes)?;
+        let replaced = complete(&mut system, &path, arguments, &mut notes)?;
+        let System { name, project, containers, profiles, mut workload, outside, mut cluster, .. } = system;
+        let advised = |why: String| proposal::with_advice(why, &path, &containers, arguments);
         let profiles = if arguments.profile.is_empty() { &profiles } else { &arguments.profile };
         let finder = images.map(|images| shipped::Finder::new(images, arguments, &project));
         let (mut finder, count) = (finder.transpose()?, containers.len());
@@ -153,14 +160,15 @@ impl Project {
             Some(finder) => finder.service(container, is_wanted, &mut notes),
             None => Ok(Service::new(container, &mut notes)),
         };
-        let mut services = containers.into_iter().map(service).collect::<Result<Vec<_>>>()?;
+        let mut services = containers.iter().cloned().map(service).collect::<Result<Vec<_>>>()?;
         if let Some(cluster) = &mut cluster {
             kubernetes::stand_ins::choose(cluster, &mut services, arguments, &mut notes);
         }
         clusters::forget_beside_application(&mut services, profiles, arguments);
         let mut known = BTreeSet::new();
         notes.retain(|note| known.insert(note.clone()));
-        let missing_application = select::missing_application(&services, profiles, &arguments.without);
+        let missing_application =
+            select::missing_application(&services, profiles, &arguments.without).map(advised);
         let mail_hosts = select::mail_hosts(&services, &arguments.without);
         let (tools, left_out) = select::left_out(&services, profiles, &arguments.without);
         let lacks_images = finder.as_ref().is_some_and(shipped::Finder::lacks_bases)
@@ -168,7 +176,7 @@ impl Project {
         let is_release = cluster.is_none() && arguments.change.is_some();
         let release = is_release.then(|| repository::ReleasePhase::of(&path, &services)).flatten();
         let (mut services, absent) =
-            select::select(services, profiles, arguments, release.as_ref(), &mut notes)?;
+            select::select(services, profiles, arguments, release.as_ref(), &advised, &mut notes)?;
         if is_release {
             repository::add_rollout(&mut workload, &path, &services, &mut notes);
         }
@@ -182,14 +190,12 @@ impl Project {
         notes.extend(notes::differences(&services, &system.ignored));
         services.iter().for_each(|service| service.note_env_file(&outside));
         let hidden = outside.hidden(&secrets::project_names(name.as_deref(), &whole));
-        notes
-            .iter_mut()
-            .for_each(|note| *note = sim::text::harmless(&hidden.conceal(note).replace('\n', " ")));
+        notes.iter_mut().for_each(|note| *note = printable(note, &hidden));
         let project = Self {
             title: title(name, &whole),
             prefix: project,
             hidden,
-            files: compose::files(&whole, &arguments.files).iter().map(|file| files::whole(file)).collect(),
+            files: arguments.compose_files(&whole).iter().map(|file| files::whole(file)).collect(),
             path,
             services,
             left_out,
@@ -200,6 +206,7 @@ impl Project {
             absent,
             mail_hosts,
             workload,
+            replaced,
             fallbacks: finder.map(shipped::Finder::fallbacks).unwrap_or_default(),
             documents: system.documents,
             is_change: arguments.change.is_some(),
@@ -241,6 +248,20 @@ impl Project {
         (!packages.is_empty()).then(|| {
             format!("some images aren't on this host, nor are their packages: add `--pull`, or `apt-get install {packages}`{sources}")
         }).or_else(|| members.into_iter().find_map(of_member))
+    }
+
+    /// The images that its services run, or are built on.
+    pub fn needed_images(&self) -> Vec<String> {
+        let own = self.services.iter().chain(&self.left_out).filter(|service| !service.is_shipped());
+        let all = own.flat_map(|one| {
+            one.recipe.as_ref().map_or(vec![one.image.clone()], |recipe| recipe.images.clone())
+        });
+        BTreeSet::from_iter(all.filter(|image| !image.is_empty())).into_iter().collect()
+    }
+
+    /// Its compose files; none for manifests.
+    pub fn compose_files(&self) -> &[PathBuf] {
+        if self.cluster.is_some() { &[] } else { &self.files }
     }
 
     /// The flags that would let more of it run as it is deployed.
@@ -332,9 +353,33 @@ fn declared(path: &Path, arguments: &Selection, notes: &mut Vec<String>) -> Resu
         let beside = beside.strip_prefix(files::whole(Path::new("."))).map_or(beside.clone(), Path::to_owned);
         return Ok((kubernetes::read(path, arguments, notes)?, beside));
     }
-    let files = compose::files(path, &arguments.files);
-    let Some(first) = files.first().cloned() else { bail!(no_compose_file(path)) };
-    Ok((compose::read(path, &files, notes)?, first))
+    let files = arguments.compose_files(path);
+    let Some(first) = files.first().cloned() else { bail!(locate::no_compose_file(path)) };
+    let test_values = arguments.file.as_ref().map(|file| file.variables.clone()).unwrap_or_default();
+    let mut system = compose::read(path, &files, test_values, notes)?;
+    arguments.file.iter().for_each(|file| file.add_workload(&mut system.workload));
+    Ok((system, first))
+}
+
+/// Adds what flags and `hogwash.toml` say to the containers of `system`, and returns what that file replaces.
+fn complete(
+    System { containers, cluster, .. }: &mut System,
+    path: &PathBuf,
+    arguments: &Selection,
+    notes: &mut Vec<String>,
+) -> Result<Option<project_file::Replaced>> {
+    // The old version of a change may lack a service.
+    if let Some(file) = arguments.file.as_ref().filter(|_| arguments.successor.is_none()) {
+        file.check(containers, cluster.is_some())?;
+    }
+    let replaced = arguments.file.as_ref().map(|file| file.add_services(containers));
+    own_images::add_builds(containers, cluster.is_none().then_some(path), arguments, notes)?;
+    containers.iter_mut().filter(|_| cluster.is_none()).for_each(clusters::recognize);
+    Ok(replaced)
+}
+
+fn printable(note: &str, hidden: &secrets::Hidden) -> String {
+    sim::text::harmless(&hidden.conceal(note).replace('\n', " "))
 }
 
 /// That of a project with this `name`, or else of the folder of its `file`.

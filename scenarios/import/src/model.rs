@@ -24,6 +24,8 @@ pub(super) struct System {
     pub(super) workload: Keys,
     /// Keys beside the containers that have no effect here.
     pub(super) ignored: Vec<String>,
+    /// The variables that its files use, and that have no value.
+    pub(super) unset: Vec<String>,
     pub(super) outside: Outside,
     /// All of it as it is written, to compare two versions by.
     pub(super) documents: Vec<Document>,
@@ -68,6 +70,8 @@ pub(super) struct Container {
     pub(super) is_never_pulled: bool,
     /// How an engine builds its image.
     pub(super) build: Option<images::Build>,
+    /// An image of the same repository that this build starts from, and how that is built.
+    pub(super) base: Option<(String, images::Build)>,
     /// Whether the team's files name only the image, and hogwash has added that build.
     pub(super) is_build_added: bool,
     /// What builds its image, or why that can't be used.
@@ -106,6 +110,8 @@ pub(super) struct Deployment {
     /// It runs only with one of these profiles; with any if there are none.
     pub(super) profiles: Vec<String>,
     pub(super) own: Keys,
+    /// The command that `hogwash.toml` names as its migration; empty if it needs none.
+    pub(super) migration: Option<String>,
     /// Whether it has rights at the API server of its cluster.
     pub(super) needs_api: bool,
 }

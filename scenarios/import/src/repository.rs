@@ -79,15 +79,21 @@ pub(crate) fn is_foreign(name: &str) -> bool {
     name.starts_with('.') || FOREIGN.split(' ').any(|foreign| foreign == name)
 }
 
-/// The project's own YAML and JSON files below `folder`.
-fn data_files(folder: &Path, depth: usize) -> Vec<PathBuf> {
+/// The project's own files below `folder` that are `such`.
+fn own_files(folder: &Path, depth: usize, such: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
     let own = matching(folder, "*").into_iter().filter(|path| !is_foreign(&name(path)));
-    let files = |path: PathBuf| match path.extension().and_then(|end| end.to_str()) {
-        _ if path.is_dir() && !path.is_symlink() && depth < DEPTH_MAX => data_files(&path, depth + 1),
-        Some("yml" | "yaml" | "json") => vec![path],
-        _ => Vec::new(),
+    let files = |path: PathBuf| match path.is_dir() && !path.is_symlink() && depth < DEPTH_MAX {
+        true => own_files(&path, depth + 1, such),
+        false => Vec::from_iter(such(&path).then_some(path)),
     };
     own.flat_map(files).collect()
+}
+
+/// Those in YAML and JSON.
+fn data_files(folder: &Path) -> Vec<PathBuf> {
+    own_files(folder, 0, &|path| {
+        matches!(path.extension().and_then(|end| end.to_str()), Some("yml" | "yaml" | "json"))
+    })
 }
 
 /// The one of `files` with the lowest `rank`; `None` for a tie.
@@ -96,37 +102,63 @@ fn best<R: Ord>(mut files: Vec<PathBuf>, rank: impl Fn(&PathBuf) -> R) -> Option
     files.first().filter(|first| files.get(1).is_none_or(|second| rank(second) != rank(first))).cloned()
 }
 
-/// The compose file that deploys the project in `folder`, if that has none of a usual name, and no manifests.
-pub fn compose_file_below(folder: &Path) -> Option<PathBuf> {
-    if !folder.is_dir() || crate::is_compose(folder) || crate::is_kubernetes(folder) {
-        return None;
-    }
-    let services = |file: &PathBuf| {
-        let document: yaml_serde::Value = yaml_serde::from_str(&read_text(file).ok()?).ok()?;
-        Some(document.get("services")?.as_mapping()?.len())
-    };
-    let mut files = data_files(folder, 0);
+fn count_services(file: &Path) -> Option<usize> {
+    let document: yaml_serde::Value = yaml_serde::from_str(&read_text(file).ok()?).ok()?;
+    Some(document.get("services")?.as_mapping()?.len())
+}
+
+/// The compose files below `folder` that may deploy its project.
+pub(crate) fn compose_files_below(folder: &Path) -> Vec<PathBuf> {
+    let mut files = data_files(folder);
     files.retain(|file| {
         let name = name(file);
         name.contains("compose")
             && !name.contains("override")
             && !name.contains("test")
-            && services(file).is_some()
+            && count_services(file).is_some()
     });
-    best(files, |file| {
+    files
+}
+
+/// The likeliest of those; several for a tie.
+pub(crate) fn likeliest_compose_files(folder: &Path) -> Vec<PathBuf> {
+    let rank = |file: &PathBuf| {
         let path = file.strip_prefix(folder).unwrap_or(file).to_string_lossy();
         (
             !USUAL.contains(&&*name(file)),
             !path.contains("prod"),
             path.contains("dev"),
-            std::cmp::Reverse(services(file)),
+            std::cmp::Reverse(count_services(file)),
         )
-    })
+    };
+    let mut files = compose_files_below(folder);
+    let best = files.iter().map(rank).min();
+    files.retain(|file| Some(rank(file)) == best);
+    files
+}
+
+/// The root of the repository around `folder`, or else that folder.
+pub fn root_of(folder: &Path) -> PathBuf {
+    let folder = crate::files::whole(folder);
+    folders_above(&folder).last().unwrap_or(&folder).to_owned()
+}
+
+/// Whether `path`, from the root of its repository, is a Dockerfile of the project itself.
+pub(crate) fn is_dockerfile(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    name.split(['.', '-']).any(|part| ["Dockerfile", "Containerfile"].contains(&part))
+        && !name.ends_with("ignore")
+        && !path.iter().any(|part| is_foreign(&part.to_string_lossy()))
+}
+
+/// Those below `root`.
+pub(crate) fn dockerfiles(root: &Path) -> Vec<PathBuf> {
+    own_files(root, 0, &|path| path.strip_prefix(root).is_ok_and(is_dockerfile))
 }
 
 /// The one OpenAPI description below `folder`, known by its content.
 pub(crate) fn description_below(folder: &Path) -> Option<PathBuf> {
-    let mut files = data_files(folder, 0);
+    let mut files = data_files(folder);
     files.retain(|file| {
         let path = file.strip_prefix(folder).unwrap_or(file).to_string_lossy().to_lowercase();
         let document = || yaml_serde::from_str::<yaml_serde::Value>(&read_text(file).ok()?).ok();
@@ -153,7 +185,7 @@ fn rolling_manifest(root: &Path, services: &[Service]) -> Option<PathBuf> {
             && object["spec"]["strategy"]["type"] != "Recreate"
             && images.any(|image| names.iter().any(|own| own == image_name(image)))
     };
-    let file = data_files(root, 0).into_iter().find(|file| {
+    let file = data_files(root).into_iter().find(|file| {
         let text = read_text(file).unwrap_or_default();
         text.contains("apps/v1")
             && yaml_serde::Deserializer::from_str(&text)

@@ -54,12 +54,13 @@ pub(super) const ONLY_STORES: &str = "there are only stores: add your applicatio
 /// The host names of a service that doesn't run, and the reason.
 type Absent = (Vec<String>, String);
 
-/// The services that run, and the others.
+/// The services that run, and the others. If none can, the reason is `advised`.
 pub(super) fn select(
     all: Vec<Service>,
     profiles: &[String],
     crate::Selection { without, successor, change, .. }: &crate::Selection,
     release: Option<&ReleasePhase>,
+    advised: &dyn Fn(String) -> String,
     notes: &mut Vec<String>,
 ) -> Result<(Vec<Service>, Vec<Absent>)> {
     // The old version of a change may lack it.
@@ -80,7 +81,7 @@ pub(super) fn select(
     }
     notes.extend(absent.iter().map(|(_, why)| why.clone()));
     if kept.is_empty() {
-        bail!("no service can run here:\n  {}", notes.join("\n  "));
+        bail!(advised(format!("no service can run here:\n  {}", notes.join("\n  "))));
     }
     add_migration(&mut kept, change.is_some(), release, notes);
     if absent.is_empty() && kept.iter().all(|service| !service.may_serve_http()) {
@@ -305,12 +306,15 @@ fn add_migration(
     release: Option<&ReleasePhase>,
     notes: &mut Vec<String>,
 ) {
-    let is_database = |service: &&Service| service.known().is_some_and(|product| product.protocol.is_sql());
-    let databases: Vec<(String, Condition)> = services
-        .iter()
-        .filter(is_database)
-        .map(|service| (service.name.clone(), Condition::Started))
-        .collect();
+    let declared = Vec::from_iter(
+        (0..).zip(&*services).filter_map(|(index, one)| Some((index, one.deployment.migration.clone()?))),
+    );
+    if !declared.is_empty() {
+        for (index, command) in declared.into_iter().filter(|(_, command)| !command.is_empty()) {
+            migrate_before(services, index, command, is_change);
+        }
+        return;
+    }
     // The scripts in a database's image speak of its own upgrades.
     if services.iter().any(|service| !(is_change && service.runs_server()) && migrates(service)) {
         return;
@@ -318,16 +322,28 @@ fn add_migration(
     let guess = |(index, service)| Some((index, guessed_migration(service, is_change)?));
     let found = services.iter().enumerate().find_map(guess).or_else(|| of_release(services, release?));
     let Some((index, command)) = found else { return };
-    let service = &mut services[index];
+    let service = &services[index];
     notes.push(format!("no service runs the migrations of {}, so `{command}` runs before it", service.name));
     notes.extend(is_change.then(|| {
-        "that command is a guess, and counts only if it works with the old version on an empty database; `-f FILE` can add your own job".to_owned()
+        "that command is a guess, and counts only if it works with the old version on an empty database; `migrate` in hogwash.toml names your own, or turns it off".to_owned()
     }));
-    let script = format!("{command}{}", judge::change::AFTER_GUESS);
+    migrate_before(services, index, format!("{command}{}", judge::change::AFTER_GUESS), is_change);
+}
+
+/// Lets `script` run before the service with this `index`, with its files and variables.
+fn migrate_before(services: &mut Vec<Service>, index: usize, script: String, is_change: bool) {
+    let is_database = |service: &&Service| service.known().is_some_and(|product| product.protocol.is_sql());
+    let databases: Vec<(String, Condition)> = services
+        .iter()
+        .filter(is_database)
+        .map(|service| (service.name.clone(), Condition::Started))
+        .collect();
+    let service = &mut services[index];
     if databases.is_empty() || uses_sqlite(service) {
         // The database is a file on its own disk.
         // Its command may name another copy of the sources than its folder.
         let own = service.command.iter().find(|word| word.ends_with("/manage.py") && !word.contains(' '));
+        let own = own.filter(|_| service.deployment.migration.is_none());
         service.setup.push(own.map_or(script.clone(), |own| script.replace("manage.py", own)));
         return;
     }

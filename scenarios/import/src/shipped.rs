@@ -21,6 +21,31 @@ pub struct Images<'a> {
     pub may_build: bool,
 }
 
+impl Images<'_> {
+    /// Whether there is an engine, and it would need `--pull` to build from these `bases`.
+    pub fn lack(&self, bases: &[String]) -> bool {
+        let sources = self.sources;
+        let lacks = |engine: &Engine| {
+            bases.iter().any(|base| !base.parse().is_ok_and(|name| sources.has(*engine, &name)))
+        };
+        let mut engines = sources.engines().unwrap_or_default();
+        engines.retain(|engine| !bases.is_empty() && sources.works(*engine));
+        !sources.may_pull() && !engines.is_empty() && engines.iter().all(lacks)
+    }
+}
+
+/// An error that `--pull` cures.
+#[derive(Debug)]
+pub struct NeedsPull(String);
+
+impl std::fmt::Display for NeedsPull {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for NeedsPull {}
+
 /// The image that a service runs from.
 #[derive(Clone, Debug)]
 pub(super) struct Pin {
@@ -105,6 +130,12 @@ impl<'a> Finder<'a> {
         } else {
             None
         };
+        // A flag asks for one build. The file asks for all, and none of them should move to the host in silence.
+        if let Some(why) =
+            self.lacking.keys().next().filter(|_| self.images.may_build && self.selection.file.is_some())
+        {
+            bail!(NeedsPull(format!("{} can't be built, since {why}", container.name)));
+        }
         if pin.is_some() {
             return Ok(Service::new(Container { pin, ..container }, notes));
         }
@@ -159,7 +190,7 @@ impl<'a> Finder<'a> {
     ) -> Result<Option<Digest>, Error> {
         let Images { sources, may_build } = self.images;
         let Some(build) = container.build.as_ref().filter(|_| may_build && name.digest.is_none()) else {
-            if container.build.is_some() && self.selection.change.is_some() {
+            if container.build.is_some() {
                 // The advice to build must say whether that needs `--pull`.
                 self.builder(container)?;
             }
@@ -176,6 +207,7 @@ impl<'a> Finder<'a> {
             return Ok(Some(digest.clone()));
         }
         let Selection { successor, own_files, .. } = self.selection;
+        let Some(build) = &self.on_own_base(container, build)? else { return Ok(None) };
         // The next `compose up` would run whatever has the name.
         let is_tagged = successor.is_none() && !container.is_build_added;
         let is_same = |(other, _): &(Build, Digest)| !is_tagged && is_same_build(other, build, own_files);
@@ -186,6 +218,34 @@ impl<'a> Finder<'a> {
         let digest = sources.build(engine, build, Options { name, is_tagged, excluded: own_files })?;
         self.built.insert(name.to_string(), digest.clone());
         Ok(Some(digest))
+    }
+
+    /// The `build` of `container`, after its base is built if that is the repository's too. `None` if no engine can.
+    fn on_own_base(&mut self, container: &Container, build: &Build) -> Result<Option<Build>, Error> {
+        let mut build = build.clone();
+        let Some((image, base)) = &container.base else { return Ok(Some(build)) };
+        let Some(engine) = self.builder(container)? else { return Ok(None) };
+        // The published name stays as it is, and each version has a tag of its own.
+        let tag = format!(
+            "localhost/hogwash-base:{}",
+            &sim::history::Digest::of(format!("{base:?}").as_bytes()).to_string()[..12]
+        );
+        if !self.built.contains_key(&tag) {
+            let options =
+                Options { name: &tag.parse()?, is_tagged: true, excluded: &self.selection.own_files };
+            self.built.insert(tag.clone(), self.images.sources.build(engine, base, options)?);
+        }
+        let text = sim::encoding::lines(&build.dockerfile.content().unwrap_or_default());
+        let word =
+            |word: &str| if word.trim_end() == image { word.replace(image, &tag) } else { word.to_owned() };
+        match String::from_iter(text.split_inclusive([' ', '\t', '\n', '=']).map(word)) {
+            // An `ARG` makes up the name. Only newer engines can replace that.
+            same if same == text => {
+                drop(build.contexts.insert(image.clone(), format!("docker-image://{tag}")))
+            }
+            changed => build.dockerfile = images::Dockerfile::Text(changed),
+        }
+        Ok(Some(build))
     }
 
     /// The first engine that can build `container`. Without leave to pull, it must have all that the build starts from.

@@ -22,6 +22,19 @@ impl Project {
         self.workload.iter().any(|(key, _)| REQUESTS.contains(&key.as_str()))
     }
 
+    /// The ports of the host at which users reach it under Compose.
+    pub fn published_ports(&self) -> Vec<u16> {
+        let target =
+            self.workload.iter().find(|(key, _)| key == "target").map(|(_, role)| role.trim_matches('"'));
+        let named = self.services.iter().find(|service| Some(&*service.role()) == target);
+        let without_image = self.left_out.iter().find(|service| service.is_published);
+        named
+            .or_else(|| front(self))
+            .or(without_image)
+            .map(|service| service.outer_ports.clone())
+            .unwrap_or_default()
+    }
+
     /// Whether the file says how many requests its users send. Otherwise that is a guess.
     pub fn has_rate(&self) -> bool {
         self.workload.iter().any(|(key, _)| key == "rate")

@@ -49,7 +49,9 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
     for (key, value, why) in workload::keys(project).into_iter().filter(|(key, ..)| key != outside::KEY) {
         comment(&mut text, why);
         let mut value = concealed(project, &key, value, false);
-        if key == "beside" {
+        if project.replaced.is_some() && crate::project_file::PATH_KEYS.contains(&key.as_str()) {
+            value = with_relative_paths(value, &folder);
+        } else if key == "beside" {
             // Another password may need the encoding that this one doesn't.
             value = value.replace("|url}@", "}@").replace("}@", "|url}@");
         }
@@ -57,6 +59,12 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
     }
     let secrets = project.hidden.table(&text, &folder);
     text + &secrets
+}
+
+/// The TOML `value`, whose lines are paths, for a file in `folder`.
+fn with_relative_paths(value: String, folder: &Path) -> String {
+    let Ok(toml::Value::String(paths)) = value.parse() else { return value };
+    quoted(&Vec::from_iter(paths.lines().map(|path| files::relative(Path::new(path), folder))).join("\n"))
 }
 
 /// What all roles are written with.

@@ -1,5 +1,20 @@
 //! Reads the team's files and environment on the host.
 
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+
+/// The secrets of a visit that this process has recorded. No file or plan may carry them to its runs.
+static LENT: OnceLock<BTreeMap<String, String>> = OnceLock::new();
+
+/// Gives the Hurl files of this process these secrets, as its environment would. Only the first call counts.
+pub fn lend_variables(secrets: BTreeMap<String, String>) {
+    LENT.get_or_init(|| secrets);
+}
+
+pub(crate) fn lent(name: &str) -> Option<String> {
+    LENT.get()?.get(name).cloned()
+}
+
 pub(crate) fn is_archive(path: &str) -> bool {
     path.to_lowercase().ends_with(".har")
 }
@@ -19,5 +34,7 @@ pub(crate) fn text_of(path: &str) -> Result<String, String> {
 /// Whether the variable `name` of a Hurl file is a secret, whatever its value.
 #[expect(clippy::disallowed_methods, reason = "secrets come from the host's environment")]
 pub(crate) fn is_secret_variable(name: &str) -> bool {
-    !sim::secrets::is_harmless(name, "0") || std::env::var(format!("HURL_SECRET_{name}")).is_ok()
+    !sim::secrets::is_harmless(name, "0")
+        || lent(name).is_some()
+        || std::env::var(format!("HURL_SECRET_{name}")).is_ok()
 }

@@ -38,6 +38,7 @@ mod study;
 mod supervisor;
 mod terms;
 pub mod timeline;
+pub mod visit;
 
 use command::{Command, Depth};
 pub use command::{LATE_SETTINGS, NOW, focus, learning, listing, reporting, starting, studying, touring};

@@ -115,7 +115,8 @@ fn read_one(file: &Path, name: Option<String>) -> Result<Script, String> {
     let entries = hurl::parse(&text_of(&path)?, &upload).map_err(|why| format!("`{path}`, {why}"))?;
     let variable = |name: &String| {
         let mut starts = ["HURL_VARIABLE_", "HURL_SECRET_", "HURL_"].iter();
-        Some((name.clone(), starts.find_map(|start| std::env::var(format!("{start}{name}")).ok())?))
+        let of_process = || starts.find_map(|start| std::env::var(format!("{start}{name}")).ok());
+        Some((name.clone(), crate::host::lent(name).or_else(of_process)?))
     };
     let mut variables =
         BTreeMap::from_iter(entries.iter().flat_map(Entry::variables_of_answer).filter_map(variable));

@@ -1,7 +1,7 @@
 //! Flags for compose files.
 
 use clap::Args;
-use import::Selection;
+use import::{ProjectFile, Selection};
 use std::path::PathBuf;
 
 /// Flags for compose files.
@@ -11,7 +11,10 @@ pub struct ComposeArgs {
     /// Build the images with Docker or Podman; without these, run the Dockerfiles' package managers and compilers on this host
     #[arg(long)]
     pub build: bool,
-    /// Take this Dockerfile, or that of this folder, as the build of a service that names only an image
+    /// Build nothing, whatever hogwash.toml says
+    #[arg(long, overrides_with = "build")]
+    pub no_build: bool,
+    /// Take this Dockerfile, or that of this folder, as the build of a service that names only an image, or of an image
     #[arg(long, value_name = "SERVICE=PATH", value_parser = service_and_path)]
     pub dockerfile: Vec<(String, PathBuf)>,
     /// Merge this compose file into the first, in place of its override file; for a chart a values file, for manifests a patch
@@ -38,10 +41,11 @@ fn service_and_path(text: &str) -> Result<(String, PathBuf), &'static str> {
 }
 
 impl ComposeArgs {
-    /// What these flags choose of a project. No image gets hogwash's `own_files`.
-    pub(crate) fn selection(&self, own_files: &[PathBuf]) -> Selection {
-        let Self { files, dockerfile, profile, without, build: _, hosts, zones } = self.clone();
-        let own_files = own_files.iter().filter_map(|path| path.canonicalize().ok()).collect();
+    /// What these flags and `file` choose of a project. No image gets hogwash's `own_files`.
+    pub(crate) fn selection(&self, own_files: &[PathBuf], file: Option<&ProjectFile>) -> Selection {
+        let Self { files, dockerfile, profile, without, build: _, no_build: _, hosts, zones } = self.clone();
+        let own_files = own_files.iter().cloned().chain(file.into_iter().flat_map(ProjectFile::own_files));
+        let own_files = own_files.filter_map(|path| path.canonicalize().ok()).collect();
         Selection {
             files,
             dockerfiles: dockerfile,
@@ -50,6 +54,7 @@ impl ComposeArgs {
             without,
             hosts,
             zones,
+            file: file.cloned(),
             ..Selection::default()
         }
     }

@@ -6,9 +6,10 @@ use std::path::PathBuf;
 
 /// `review`.
 #[cfg(not(any(live, hogwash_lean)))]
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct ReviewArgs {
-    /// The review: a .toml file, the built-in `queue` or `region`, Kubernetes manifests or a compose file
+    /// The review: a .toml file, the built-in `queue` or `region`, Kubernetes manifests, a compose file, or their folder
+    #[arg(default_value = ".")]
     pub file: PathBuf,
     /// Seeds per event [default: the file's; 12 with stand-ins, and 3 with a deployed system's programs]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]

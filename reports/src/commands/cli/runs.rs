@@ -65,7 +65,7 @@ pub struct ReplayArgs {
 #[cfg(not(live))]
 #[derive(Debug, Args)]
 pub struct FuzzArgs {
-    /// Scenario, compose or plan files, folders with such files, stored runs, built-in scenarios, or patterns such as 'swarm/*' [default: all built-in ones]
+    /// Scenario, compose or plan files, folders with such files, stored runs, built-in scenarios, or patterns such as 'swarm/*' [default: the system of hogwash.toml, or else all built-in ones]
     pub scenarios: Vec<String>,
     /// Leave out these scenarios, files, folders or patterns
     #[arg(long, value_name = "PATTERN")]

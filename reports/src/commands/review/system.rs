@@ -33,10 +33,15 @@ const WARNINGS_MOST: usize = 5;
 const STAND_INS: &str =
     "to review the manifests without their programs, add `stand-ins = true` to the file of `--inputs`";
 
-pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result<Reviewed, Exit>> {
+pub(super) fn review(
+    program: &Program,
+    arguments: &ReviewArgs,
+    entry: crate::entry::Entry,
+) -> Result<Result<Reviewed, Exit>> {
     let mut reviewed = Reviewed::default();
     let mut inputs = records::inputs(arguments, &mut reviewed.sources)?;
-    let survey = as_survey(arguments, &inputs);
+    let survey = as_survey(arguments, &inputs).at(entry);
+    let arguments = &as_found(arguments, &survey);
     reviewed.command = again(program, "review", &SurviveArgs { set: Vec::new(), ..survey.clone() });
     let Some((mut opened, journal)) = opened(program, &survey, with_keys)? else {
         return Ok(Err(Exit::NothingRan));
@@ -102,6 +107,11 @@ pub(super) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Result
         }
     }
     Ok(Ok(reviewed))
+}
+
+/// `arguments` with the system and the flags that `survey` has found.
+fn as_found(arguments: &ReviewArgs, survey: &SurviveArgs) -> ReviewArgs {
+    ReviewArgs { file: survey.system.clone().into(), compose: survey.compose.clone(), ..arguments.clone() }
 }
 
 fn as_survey(arguments: &ReviewArgs, inputs: &Inputs) -> SurviveArgs {

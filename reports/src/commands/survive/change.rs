@@ -49,10 +49,10 @@ fn whole_outline(versions: &Versions, arguments: &SurviveArgs, from: &str) -> Ve
     lines
 }
 
-fn say_unusable(why: &str, flags: Option<&str>) {
+fn say_unusable(program: &Program, why: &str, flags: Option<&str>) {
     eprintln!("error: the old version doesn't work, even without the change\n  {}", harmless(why));
     match flags {
-        Some(flags) => eprintln!("next: add `{flags}`"),
+        Some(flags) => eprintln!("{}", program.advice(flags)),
         None => eprintln!("next: get `record` to work with it, or name another in `--from`"),
     }
 }
@@ -88,7 +88,7 @@ pub(super) fn rehearse(
     notes.extend(rehearsal.run.clone().map(logs));
     if let Some(why) = &rehearsal.unusable {
         super::say_notes(program, &notes);
-        say_unusable(why, flags.as_deref());
+        say_unusable(program, why, flags.as_deref());
         return Ok(Exit::NothingRan);
     }
     let sources = Sources {

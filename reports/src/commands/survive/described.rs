@@ -1,10 +1,11 @@
 //! Reads the system that a survey is about.
 
 use super::{SurviveArgs, costs, files, say, say_notes};
+use crate::entry::Entry;
 use crate::program::Program;
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, anyhow};
 use import::change::Declared;
-use import::{Charts, Images, Project, Selection};
+use import::{Charts, Images, Project, ProjectFile, Selection};
 use scenarios::scenario::Scenario;
 use scenarios::{library, planner};
 use sim::plan::Plan;
@@ -36,6 +37,42 @@ pub(super) struct Described {
     pub(super) costs: (Source, bool),
 }
 
+impl SurviveArgs {
+    /// These, with the system that their path stands for, and with what its `hogwash.toml` says.
+    pub(super) fn found(&self, program: &Program) -> Result<Self> {
+        Ok(self.at(Entry::find(program, Path::new(&self.system), &self.compose)?))
+    }
+
+    /// The same, once that is known.
+    pub(crate) fn at(&self, Entry { system, flags, file }: Entry) -> Self {
+        let typed = Some((self.system.clone(), self.compose.clone()));
+        Self { system: system.display().to_string(), compose: flags, file, typed, ..self.clone() }
+    }
+
+    /// These, with the requests of `recording` in place of all others.
+    pub(super) fn sending(&self, recording: &Path) -> Self {
+        let own = [
+            ("workload.traffic", String::new()),
+            (programs::effects::DESCRIPTION, recording.display().to_string()),
+        ];
+        let set = self.set.iter().cloned().chain(own.map(|(key, value)| (key.to_owned(), value))).collect();
+        Self { set, ..self.clone() }
+    }
+
+    /// What their compose files or manifests say; `None` for a scenario.
+    pub(super) fn unbuilt_project(&self, program: &Program) -> Result<Option<Project>> {
+        let entry = Entry {
+            system: self.system.clone().into(),
+            flags: self.compose.clone(),
+            file: self.file.clone(),
+        };
+        match entry.is_deployed() {
+            true => entry.unbuilt_project(program).map(Some),
+            false => Ok(library::find(&self.system, program.stack.as_ref()).map(|_| None)?),
+        }
+    }
+}
+
 pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<Described> {
     described_as(program, arguments, None)
 }
@@ -43,7 +80,8 @@ pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<De
 /// The files that hogwash writes, or that say how it judges. They are no part of the system.
 pub(super) fn own_files(program: &Program, arguments: &SurviveArgs) -> Vec<PathBuf> {
     let named = [&arguments.rules, &arguments.baseline].into_iter().flatten().chain([&program.common.store]);
-    files::written(arguments).map(PathBuf::from).chain(named.cloned()).collect()
+    let declared = arguments.file.iter().flat_map(ProjectFile::own_files);
+    files::written(arguments).map(PathBuf::from).chain(named.cloned()).chain(declared).collect()
 }
 
 fn missing_flags(program: &Program, arguments: &SurviveArgs, project: &Project) -> Vec<&'static str> {
@@ -62,7 +100,7 @@ fn built(
         successor: change.and_then(|(_, successor)| successor).map(Path::to_owned),
         change: change.map(|(charts, _)| charts.clone()),
         stand_ins: arguments.stand_ins,
-        ..arguments.compose.selection(&own_files(program, arguments))
+        ..arguments.compose.selection(&own_files(program, arguments), arguments.file.as_ref())
     };
     // The steps of a change depend on what its builds give.
     let is_built = !arguments.list || change.is_some() && arguments.compose.build;
@@ -70,7 +108,7 @@ fn built(
     let mut project = Project::read_with(Path::new(&arguments.system), &selection, Some(images))?;
     let flags = missing_flags(program, arguments, &project);
     let unbuilt = match project.missing().filter(|_| !arguments.list) {
-        Some(missing) if flags.len() > 1 => Err(anyhow!("{missing}\nnext: add `{}`", flags.join(" "))),
+        Some(missing) if !flags.is_empty() => Err(anyhow!("{missing}\n{}", program.advice(&flags.join(" ")))),
         Some(missing) => Err(anyhow!(missing)),
         None if is_built => {
             project.build(&program.common.store, arguments.compose.build, &|text| say(program, text))
@@ -79,6 +117,20 @@ fn built(
     };
     let unbuilt = unbuilt.inspect_err(|_| say_notes(program, &project.notes))?;
     Ok((project, unbuilt))
+}
+
+/// The settings that flags other than `--set` stand for.
+fn of_flags(arguments: &SurviveArgs) -> Vec<(String, String)> {
+    let mut settings = Vec::new();
+    let rules = arguments.rules.as_ref().filter(|path| path.exists());
+    settings.extend(rules.map(|path| (programs::effects::RULES.to_owned(), path.display().to_string())));
+    settings.extend(arguments.data_loss.map(|writes| ("workload.data-loss".to_owned(), writes.to_string())));
+    for (key, limit_ns) in
+        [("workload.back-after", arguments.back_after), ("objectives.errors-for", arguments.errors_for)]
+    {
+        settings.extend(limit_ns.map(|limit_ns| (key.to_owned(), format!("{limit_ns}ns"))));
+    }
+    settings
 }
 
 /// For a version of a `change`: what both share, and for the old one the path of the new.
@@ -108,8 +160,6 @@ pub(super) fn described_as(
         project.fill_secrets(&mut scenario.secrets);
         (notes, missing_application) = (project.notes, project.missing_application);
         scenario
-    } else if path.is_dir() && arguments.system.starts_with(['.', '/']) {
-        bail!(import::no_compose_file(path));
     } else {
         if arguments.compose.build {
             say(
@@ -120,6 +170,10 @@ pub(super) fn described_as(
         library::find(&arguments.system, stack)?
     };
     let mut settings = arguments.set.clone();
+    // A command would be sent in place of the file that a flag names.
+    if arguments.file.is_some() && settings.iter().any(|(key, _)| key == programs::effects::DESCRIPTION) {
+        settings.insert(0, ("workload.traffic".to_owned(), String::new()));
+    }
     if matches!(change, Some((_, Some(_)))) {
         // The new version has accepted them, so they may be those of a service that it adds.
         let has_role = |role: &str| {
@@ -127,14 +181,7 @@ pub(super) fn described_as(
         };
         settings.retain(|(name, _)| name.rsplit_once('.').is_none_or(|(role, _)| has_role(role)));
     }
-    let rules = arguments.rules.as_ref().filter(|path| path.exists());
-    settings.extend(rules.map(|path| (programs::effects::RULES.to_owned(), path.display().to_string())));
-    settings.extend(arguments.data_loss.map(|writes| ("workload.data-loss".to_owned(), writes.to_string())));
-    for (key, limit_ns) in
-        [("workload.back-after", arguments.back_after), ("objectives.errors-for", arguments.errors_for)]
-    {
-        settings.extend(limit_ns.map(|limit_ns| (key.to_owned(), format!("{limit_ns}ns"))));
-    }
+    settings.extend(of_flags(arguments));
     let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
     let mut plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
     if !is_imported && !arguments.list {

@@ -14,6 +14,10 @@ pub(super) fn list(program: &Program, arguments: &SurviveArgs, described: Descri
     let plan = &described.plan.clone();
     say_notes(program, &described.notes);
     say_notes(program, &origins::notes(plan, described.is_imported));
+    if !described.flags.is_empty() {
+        let flags = described.flags.join(" ");
+        say_notes(program, &[format!("with `{flags}`, more of the system runs as it is deployed")]);
+    }
     let opened =
         if described.missing_application.is_none() { open(program, arguments, described)? } else { None };
     let study = opened.and_then(|opened| opened.system.known_study());

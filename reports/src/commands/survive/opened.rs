@@ -7,7 +7,7 @@ use crate::program::Program;
 use crate::survive::{builds, origins};
 use anyhow::Result;
 use scenarios::sandbox::Cut;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
@@ -54,6 +54,9 @@ pub(super) fn open<'a>(
         eprintln!(
             "error: the application can't run: {why}\nto ask only the rest, leave it out with `--without`"
         );
+        if !opened.described.flags.is_empty() {
+            eprintln!("{}", program.advice(&opened.described.flags.join(" ")));
+        }
         return Ok(None);
     }
     Ok(Some(opened))
@@ -127,7 +130,7 @@ impl Opened<'_> {
             &[self.described.notes.clone(), origins::notes(&self.described.plan, self.described.is_imported)]
                 .concat(),
         );
-        not_served(program, failure, &self.described.unbuilt, &self.described.skipped)
+        not_served(program, failure, &self.described)
     }
 }
 
@@ -144,13 +147,14 @@ pub(super) fn of_start(error: anyhow::Error) -> anyhow::Error {
 fn not_served(
     program: &Program,
     failure: &Failure,
-    unbuilt: &[String],
-    skipped: &BTreeMap<String, Vec<String>>,
+    Described { unbuilt, skipped, flags, .. }: &Described,
 ) -> Exit {
     eprintln!("error: the system doesn't work, even without faults");
     failure.reasons.iter().for_each(|reason| eprintln!("  {reason}"));
-    // A build may install them.
-    for name in failure.missing.iter().filter(|_| unbuilt.is_empty()) {
+    // A build may install them, and no package has a word of another shell, such as `[[`.
+    for name in
+        failure.missing.iter().filter(|name| unbuilt.is_empty() && name.starts_with(char::is_alphanumeric))
+    {
         eprintln!("  {}", programs::packages::missing(name));
     }
     builds::warnings(&[], skipped).iter().for_each(|warning| eprintln!("  {warning}"));
@@ -163,7 +167,11 @@ fn not_served(
             program.call()
         );
     } else {
-        eprintln!("next: add `--build`, which installs what the Dockerfiles of {} do", unbuilt.join(", "));
+        eprintln!("`--build` installs what the Dockerfiles of {} do", unbuilt.join(", "));
+    }
+    let flags = BTreeSet::from_iter(flags.iter().copied().chain((!unbuilt.is_empty()).then_some("--build")));
+    if !flags.is_empty() {
+        eprintln!("{}", program.advice(&Vec::from_iter(flags).join(" ")));
     }
     Exit::NothingRan
 }

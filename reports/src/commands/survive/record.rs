@@ -1,6 +1,8 @@
 //! `hogwash record`: sends an application's requests once, and says what works and what they miss.
 
-use super::{SurviveArgs, call, described, open, say, say_notes};
+pub(super) mod visit;
+
+use super::{Opened, SurviveArgs, call, described, open, say, say_notes};
 use crate::cli::ComposeArgs;
 use crate::exit::Exit;
 use crate::program::Program;
@@ -19,15 +21,25 @@ const NAMES_MAX: usize = 12;
 
 /// `record`.
 #[derive(Clone, Debug, Args)]
+#[command(group = clap::ArgGroup::new("writes").args(["output", "proxy"]).multiple(true))]
 pub struct RecordArgs {
     /// A compose file, Kubernetes manifests, their folder, or a scenario
     #[arg(default_value = ".")]
     pub system: String,
-    /// Write the requests as a Hurl file, with their uploads beside it
+    /// Record a visit of the application that runs at this address, and send it twice [default: its published port]
+    #[arg(long, value_name = "URL", conflicts_with = "from")]
+    pub proxy: Option<Option<String>>,
+    /// The proxy's own port, on loopback [default: a free one]
+    #[arg(long, value_name = "PORT", requires = "proxy")]
+    pub listen: Option<u16>,
+    /// With `--proxy`: browser tests that make the visit, and find the proxy in BASE_URL
+    #[arg(last = true, requires = "proxy")]
+    pub command: Vec<String>,
+    /// Write the requests as a Hurl file, with their uploads beside it [default with `--proxy`: hogwash.hurl]
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
     /// Replace that file and its uploads if they exist
-    #[arg(long, requires = "output")]
+    #[arg(long, requires = "writes")]
     pub force: bool,
     /// Write what came of each request, and what none has reached, as JSON lines
     #[arg(long, value_name = "FILE")]
@@ -48,50 +60,70 @@ pub struct RecordArgs {
 
 pub(crate) fn record(program: &Program, arguments: &RecordArgs) -> Result<Exit> {
     let RecordArgs { system, set, compose, .. } = arguments.clone();
-    let survey = SurviveArgs { system, set, compose, jobs: Some(1), ..SurviveArgs::default() };
+    let survey =
+        SurviveArgs { system, set, compose, jobs: Some(1), ..SurviveArgs::default() }.found(program)?;
+    if let Some(address) = &arguments.proxy {
+        return visit::record(program, arguments, &survey, address.as_deref());
+    }
     if let Some(from) = &arguments.from {
         let survey = SurviveArgs { rules: arguments.rules.clone(), json: arguments.json.clone(), ..survey };
         let keep = |line: &str| arguments.json.iter().try_for_each(|path| write(path, line.as_bytes()));
         return super::change::reach::list(program, &survey, from, keep);
     }
-    if let Some(path) = &arguments.output {
-        ensure!(
-            path.extension().is_some_and(|suffix| suffix == "hurl"),
-            "the name `{}` must end in `.hurl`",
-            path.display()
-        );
-        is_free(path, arguments.force)?;
-    }
+    arguments.output.iter().try_for_each(|path| check_output(path, arguments.force))?;
     let Some(mut opened) = open(program, &survey, described(program, &survey)?)? else {
         return Ok(Exit::NothingRan);
     };
     say(program, "sending the requests without faults …");
-    let recorded = match opened.system.record().inspect_err(|_| say_notes(program, &opened.notes()))? {
+    let recorded = match send(program, &mut opened)? {
         Ok(recorded) => recorded,
-        Err(failure) => return Ok(opened.not_served(program, &failure)),
+        Err(exit) => return Ok(exit),
     };
     say_notes(program, &opened.notes());
-    let (report, lines) =
-        (&recorded.report, String::from_iter(json_lines(&recorded).iter().map(|line| format!("{line}\n"))));
-    print!("{}", if program.json() { lines.clone() } else { text(program, &recorded, &opened.system.plan) });
-    if let Some(path) = &arguments.json {
-        write(path, lines.as_bytes())?;
-    }
+    show(program, arguments, &recorded, &opened.system.plan)?;
     if let Some(path) = &arguments.output {
-        write_recording(path, report, arguments.force)?;
+        write_recording(path, &recorded.report, arguments.force)?;
         say(
             program,
-            &format!("wrote {0}: put `description: {0}` into `x-hogwash`, without `traffic`", path.display()),
+            &format!(
+                "wrote {}: name it as `description` in hogwash.toml or `x-hogwash`, without `traffic`",
+                path.display()
+            ),
         );
-        for name in &report.secrets {
+        for name in &recorded.report.secrets {
             say(program, &format!("it needs a secret: export HURL_VARIABLE_{name}=…"));
         }
     }
-    Ok(match () {
-        () if count(report, Outcome::Fails) > 0 || !recorded.crashes.is_empty() => Exit::Violation,
+    Ok(exit(&recorded))
+}
+
+/// Sends the requests once, or says why the system doesn't take them.
+pub(super) fn send(program: &Program, opened: &mut Opened<'_>) -> Result<Result<Recorded, Exit>> {
+    let recorded = opened.system.record().inspect_err(|_| say_notes(program, &opened.notes()))?;
+    Ok(recorded.map_err(|failure| opened.not_served(program, &failure)))
+}
+
+fn show(program: &Program, arguments: &RecordArgs, recorded: &Recorded, plan: &Plan) -> Result<()> {
+    let lines = String::from_iter(json_lines(recorded).iter().map(|line| format!("{line}\n")));
+    print!("{}", if program.json() { lines.clone() } else { text(program, recorded, plan) });
+    arguments.json.iter().try_for_each(|path| write(path, lines.as_bytes()))
+}
+
+fn exit(Recorded { report, crashes, .. }: &Recorded) -> Exit {
+    match () {
+        () if count(report, Outcome::Fails) > 0 || !crashes.is_empty() => Exit::Violation,
         () if report.experiments == 0 => Exit::NothingRan,
         () => Exit::Success,
-    })
+    }
+}
+
+fn check_output(path: &Path, may_replace: bool) -> Result<()> {
+    ensure!(
+        path.extension().is_some_and(|suffix| suffix == "hurl"),
+        "the name `{}` must end in `.hurl`",
+        path.display()
+    );
+    is_free(path, may_replace)
 }
 
 fn is_free(path: &Path, may_replace: bool) -> Result<()> {
@@ -99,7 +131,7 @@ fn is_free(path: &Path, may_replace: bool) -> Result<()> {
     Ok(())
 }
 
-fn write(path: &Path, content: &[u8]) -> Result<()> {
+pub(super) fn write(path: &Path, content: &[u8]) -> Result<()> {
     let written =
         path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(path, content));
     written.with_context(|| format!("`{}` can't be written", path.display()))

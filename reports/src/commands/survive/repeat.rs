@@ -16,7 +16,8 @@ pub(super) fn call(program: &Program) -> String {
 
 /// The command that asks the same system again.
 pub(crate) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -> String {
-    let compose = &arguments.compose;
+    let (system, compose) =
+        arguments.typed.clone().unwrap_or((arguments.system.clone(), arguments.compose.clone()));
     let mut flags: Vec<(&str, String)> =
         compose.files.iter().map(|file| ("--file", file.display().to_string())).collect();
     flags.extend(arguments.from.iter().map(|from| ("--from", from.clone())));
@@ -42,6 +43,12 @@ pub(crate) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -
     flags.extend(cpu_ns.map(|limit_ns| ("--cpu-limit", sim::duration_text::format(limit_ns))));
     flags.extend((arguments.seed != 0).then(|| ("--seed", arguments.seed.to_string())));
     let flags: String = flags.iter().map(|(flag, value)| format!(" {flag} {}", quoted(value))).collect();
-    let build = if compose.build { " --build" } else { "" };
-    format!("{} {command} {}{flags}{build}", call(program), quoted(&arguments.system))
+    let build = if compose.build {
+        " --build"
+    } else if compose.no_build {
+        " --no-build"
+    } else {
+        ""
+    };
+    format!("{} {command} {}{flags}{build}", call(program), quoted(&system))
 }

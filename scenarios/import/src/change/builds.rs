@@ -153,7 +153,11 @@ pub(super) fn unapplied([old, new]: [&Description; 2], skipped: &[PathBuf]) -> B
         service.recipe.as_ref().map(|recipe| recipe.content_without(&is_left_out))
     };
     let running = new.running();
-    let mut all = BTreeSet::new();
+    let hidden =
+        old.declared.replaced.iter().filter(|(key, value)| new.declared.replaced.get(key) != Some(value));
+    let mut all = BTreeSet::from_iter(hidden.map(|((name, variable), _)| {
+        format!("{variable} of {name}: both versions have its test value from hogwash.toml")
+    }));
     for service @ Service { name, .. } in new.deployed() {
         let Some(earlier) = old.deployed().find(|earlier| earlier.name == *name) else { continue };
         let has_other_sources = || content(old, earlier) != content(new, service);
@@ -215,7 +219,10 @@ pub(super) fn unrun_release(versions @ [_, new]: [&Description; 2], skipped: &[P
             || phase.lines.iter().flat_map(|line| select::words(line)).any(has_other_file)
     });
     is_changed.then(|| {
-        format!("the release phase: {}, which no service runs; `-f FILE` can add a job for it", phase.words())
+        format!(
+            "the release phase: {}, which no service runs; name its command as `migrate` in hogwash.toml",
+            phase.words()
+        )
     })
 }
 

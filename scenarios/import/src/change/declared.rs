@@ -16,6 +16,7 @@ pub struct Declared {
     pub(super) files: Vec<PathBuf>,
     pub(super) left_out: Vec<Service>,
     pub(super) tools: Vec<Service>,
+    pub(super) replaced: crate::project_file::Replaced,
 }
 
 impl Project {
@@ -28,6 +29,7 @@ impl Project {
             files: self.files.clone(),
             left_out: self.left_out.clone(),
             tools: self.tools.clone(),
+            replaced: self.replaced.clone().unwrap_or_default(),
         }
     }
 }

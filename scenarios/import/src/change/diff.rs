@@ -4,8 +4,9 @@ use super::builds::Inputs;
 use super::{Checkout, Description};
 use crate::dockerfile::{Recipe, image_name};
 use crate::notes::some_of;
+use crate::own_images::{self, DECLARE, ImageBuild};
 use crate::service::Service;
-use crate::{files, repository, select};
+use crate::{ci, files, repository, select};
 use anyhow::Result;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt;
@@ -33,6 +34,10 @@ pub struct Diff {
     pub unapplied: Vec<String>,
     /// The flags with which `--build` applies them.
     pub flags: Vec<String>,
+    /// The images that those builds start from.
+    pub bases: Vec<String>,
+    /// The Dockerfiles that it has named.
+    advised: Vec<PathBuf>,
     /// The added migrations that reach a service.
     pub migrations: Option<String>,
     /// Whether it has documents, and nothing else.
@@ -56,6 +61,7 @@ struct Account<'a> {
     /// The changed files, without documents and descriptions.
     code: Vec<&'a File>,
     tracked: Vec<PathBuf>,
+    steps: Vec<ci::BuildStep>,
 }
 
 fn may_be_code(path: &Path) -> bool {
@@ -143,7 +149,13 @@ impl Diff {
         );
         let all = accounted(checkout.changed(&skipped), checkout, versions)?;
         let code = all.iter().filter(|file| !file.is_description && !new.is_document(&file.path)).collect();
-        let account = Account { checkout, new, code, tracked: checkout.tracked()? };
+        let account = Account {
+            checkout,
+            new,
+            code,
+            tracked: checkout.tracked()?,
+            steps: ci::build_steps(&checkout.repository),
+        };
         let mut diff = Self { lines: account.lines(&all), ..Self::default() };
         let is_for_readers = |File { path, roles, is_description }: &File| {
             !is_description
@@ -168,12 +180,12 @@ impl Diff {
         for service in services {
             diff.unapplied.extend(account.in_ignored_build(service));
             diff.unapplied.extend(account.in_ignored_libraries(service));
-            let is_published =
-                service.recipe.is_none() && service.archive.is_none() && !select::has_stock_image(service);
-            let is_same =
-                old.deployed().any(|earlier| earlier.name == service.name && earlier.image == service.image);
-            if is_published && is_same && images.insert(&service.image) {
-                account.add_published(service, &mut diff);
+            let Some(image) = account.published(service) else { continue };
+            let is_same = old
+                .deployed()
+                .any(|earlier| earlier.name == service.name && account.published(earlier) == Some(image));
+            if is_same && images.insert(image) {
+                account.add_published(service, image, &mut diff);
             }
         }
         diff.migrations = account.migrations(|file| !file.roles.is_empty());
@@ -181,7 +193,7 @@ impl Diff {
             // Beside the project, a repository may have others.
             let is_lost = |file: &File| file.roles.is_empty() && file.path.starts_with(new.declared.folder());
             diff.unapplied.extend(account.migrations(is_lost).map(|names| {
-                format!("{names}: no service has that migration, and `-f FILE` can add a job that runs it")
+                format!("{names}: no service has that migration; hogwash.toml can name the Dockerfile that copies it, and its command as `migrate`")
             }));
         }
         Ok(diff)
@@ -337,44 +349,54 @@ impl Account<'_> {
     fn unused_dockerfiles(&self) -> Vec<PathBuf> {
         let recipes = self.new.deployed().chain(&self.new.declared.tools).flat_map(|service| &service.recipe);
         let used = Vec::from_iter(recipes.flat_map(|recipe| &recipe.file));
-        let is_dockerfile = |path: &&PathBuf| {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            name.split(['.', '-']).any(|part| ["Dockerfile", "Containerfile"].contains(&part))
-                && !name.ends_with("ignore")
-                && !path.iter().any(|part| repository::is_foreign(&part.to_string_lossy()))
-        };
-        let all = self.tracked.iter().filter(is_dockerfile).map(|name| self.checkout.repository.join(name));
+        let all = self
+            .tracked
+            .iter()
+            .filter(|name| repository::is_dockerfile(name))
+            .map(|name| self.checkout.repository.join(name));
         all.filter(|file| !used.contains(&file)).collect()
     }
 
-    /// Adds the changes that could be in the published image of `service`, which both versions name.
-    fn add_published(&self, service @ Service { name, image, .. }: &Service, diff: &mut Diff) {
+    /// The published image with the code of `service`: its own, or the one that its Dockerfile only wraps.
+    fn published<'a>(&self, service: &'a Service) -> Option<&'a String> {
+        let Some(recipe) = &service.recipe else {
+            return (service.archive.is_none() && !select::has_stock_image(service))
+                .then_some(&service.image);
+        };
+        let base = &recipe.last().base;
+        let is_stock = select::has_stock_image(&Service { image: base.clone(), ..Service::default() })
+            || base == "scratch";
+        let is_own = || !ci::publishing(&self.steps, base).is_empty() || !own_images::copies_code(recipe);
+        (!is_stock && is_own()).then_some(base)
+    }
+
+    /// Adds the changes that could be in the published `image` of `service`, which both versions name.
+    fn add_published(&self, service @ Service { name, .. }: &Service, image: &str, diff: &mut Diff) {
         let is_named = |path: &Path| {
             let path = self.name(path);
             path.split(['/', '.']).any(|part| part == name || part == image_name(image))
         };
         // Where other services run the team's code, an image is someone else's unless something points to it.
         let is_only_code =
-            !self.new.deployed().any(|other| self.has_own_code(other)) && diff.flags.is_empty();
+            !self.new.deployed().any(|other| self.has_own_code(other)) && diff.advised.is_empty();
         let is_application = is_only_code || service.role() == self.new.key("workload", "target");
-        let mut dockerfiles = self.unused_dockerfiles();
-        dockerfiles.sort_by_key(|file| (!is_named(file), file.iter().count(), !file.ends_with("Dockerfile")));
+        let mut builds =
+            Vec::from_iter(ci::publishing(&self.steps, image).iter().map(|step| step.build.clone()));
+        let is_of_ci = !builds.is_empty();
+        if !is_of_ci {
+            builds.extend(self.unused_dockerfiles().iter().map(|file| ImageBuild::of(file)));
+        }
         let inputs = self.new.inputs(&service.role());
         let is_lost = |file: &File| !inputs.have(&file.path) && !self.is_for_tools(file);
-        let of_dockerfile = |path: &PathBuf| {
-            let recipe = Recipe::of_file(path).ok()?;
+        let candidate = |build: &ImageBuild| {
+            let recipe = build.recipe().ok()?;
             let copied = Inputs::of_recipe(&recipe);
             let is_prebuilt = !recipe.missing().is_empty()
                 || copied.copied.iter().any(|path| self.checkout.shared(path).is_some() && may_be_code(path));
-            let is_own = is_application || is_named(path);
-            let is_variant = self
-                .new
-                .deployed()
-                .flat_map(Service::sources)
-                .any(|source| source.starts_with(&recipe.context));
-            let flag =
-                format!("={}", sim::text::quoted(&files::relative(path, &files::whole(Path::new(".")))));
-            let is_taken = diff.flags.iter().any(|known| known.ends_with(&flag));
+            let is_own = is_application || is_of_ci || is_named(&build.dockerfile);
+            let mut sources = self.new.deployed().flat_map(Service::sources);
+            let is_variant = sources.any(|source| source.starts_with(&recipe.context));
+            let is_taken = diff.advised.contains(&build.dockerfile);
             let names = self.names(|file| {
                 is_lost(file)
                     && (is_own || file.roles.is_empty() && !is_variant && !is_taken)
@@ -382,30 +404,66 @@ impl Account<'_> {
                         || !file.path.exists() && file.path.starts_with(&recipe.context)
                         || is_prebuilt)
             })?;
-            Some((names, (!is_prebuilt).then(|| format!("--dockerfile {name}{flag}"))))
+            Some(Candidate { names, build: build.clone(), bases: recipe.images, is_prebuilt })
         };
+        let mut found = Vec::from_iter(builds.iter().filter_map(candidate));
+        let rank = |Candidate { build: ImageBuild { dockerfile: file, .. }, .. }: &Candidate| {
+            (!is_of_ci).then(|| (!is_named(file), file.iter().count(), !file.ends_with("Dockerfile")))
+        };
+        let best = found.iter().map(rank).min();
+        found.retain(|one| Some(rank(one)) == best);
         // Buildpacks, Jib and ko need no Dockerfile.
         let without_dockerfile = || {
-            let is_own = |file: &File| is_application && dockerfiles.is_empty() || is_named(&file.path);
-            Some((
-                self.names(|file| {
-                    file.roles.is_empty() && is_lost(file) && may_be_code(&file.path) && is_own(file)
-                })?,
-                None,
-            ))
+            let is_own = |file: &File| is_application && builds.is_empty() || is_named(&file.path);
+            let names = self.names(|file| {
+                file.roles.is_empty() && is_lost(file) && may_be_code(&file.path) && is_own(file)
+            });
+            names.filter(|_| service.recipe.is_none())
         };
-        let Some((names, flag)) = dockerfiles.iter().find_map(of_dockerfile).or_else(without_dockerfile)
-        else {
+        let Some(names) = found.first().map(|one| one.names.clone()).or_else(without_dockerfile) else {
             return;
         };
-        let how = match &flag {
-            Some(flag) => format!("`--build {flag}` builds both"),
-            None => format!(
-                "Name a Dockerfile that builds it of its sources, with `--build --dockerfile {name}=FILE`, or give each version its own tag"
-            ),
+        found.retain(|one| !one.is_prebuilt);
+        let (subject, verb) = match service.recipe {
+            Some(_) => (own_images::without_tag(image), "are built on"),
+            None => (name.as_str(), "run"),
         };
-        diff.unapplied
-            .push(format!("{names}: that could be in `{image}`, which both versions of {name} run. {how}"));
-        diff.flags.extend(flag);
+        let how = diff.advise(subject, &found);
+        diff.unapplied.push(format!(
+            "{names}: that could be in `{image}`, which both versions of {name} {verb}. {how}"
+        ));
+    }
+}
+
+/// A build that could put changed files into a published image.
+struct Candidate {
+    /// Those of the files.
+    names: String,
+    build: ImageBuild,
+    bases: Vec<String>,
+    /// Whether it only copies what was built before.
+    is_prebuilt: bool,
+}
+
+impl Diff {
+    /// Says how one of the `candidates` gets to build the service or image `name`. A tie is left to the team.
+    fn advise(&mut self, name: &str, candidates: &[Candidate]) -> String {
+        let path = |one: &Candidate| files::relative(&one.build.dockerfile, &files::whole(Path::new(".")));
+        self.advised.extend(candidates.iter().map(|one| one.build.dockerfile.clone()));
+        match candidates {
+            [] => format!(
+                "Name a Dockerfile that builds it of its sources, in hogwash.toml or with `--build --dockerfile {name}=FILE`, or give each version its own tag"
+            ),
+            [one] if one.build.is_plain() => {
+                let flag = format!("--dockerfile {name}={}", sim::text::quoted(&path(one)));
+                self.flags.push(flag.clone());
+                self.bases.extend(one.bases.clone());
+                format!("`--build {flag}` builds both; for all commands, {DECLARE}")
+            }
+            _ => format!(
+                "`{}` may build it: {DECLARE}",
+                Vec::from_iter(candidates.iter().map(path)).join("` or `")
+            ),
+        }
     }
 }

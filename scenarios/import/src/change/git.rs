@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-pub(super) fn git(folder: &Path, index: Option<&Path>, arguments: &[&str]) -> Result<String> {
+pub(crate) fn git(folder: &Path, index: Option<&Path>, arguments: &[&str]) -> Result<String> {
     let mut command = Command::new("git");
     command.current_dir(folder).args([
         "-c",

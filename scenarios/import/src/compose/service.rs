@@ -73,6 +73,7 @@ pub(super) fn read(
     let image = get("image").and_then(text).unwrap_or_default();
     let build = own_build(value).or(around.builds.get(&image).copied());
     let mut container = Container {
+        base: None,
         is_build_added: false,
         name: name.to_owned(),
         aliases: aliases(name, value, around),
@@ -130,7 +131,10 @@ fn environment(
         match file.read(around.outside, notes)? {
             Some(variables) => all.extend(variables),
             None if is_optional(options) => {}
-            None => notes.push(format!("{name}: the env file `{}` doesn't exist", files::name(&path))),
+            None => notes.push(format!(
+                "{name}: the env file `{}` doesn't exist; `environment` in hogwash.toml gives test values",
+                files::name(&path)
+            )),
         }
     }
     // A name without a value also takes back what a file says.
@@ -232,6 +236,7 @@ fn deployment(name: &str, service: &Value, document: &Value) -> Result<Deploymen
     let whole = |cores: f64| cores.ceil().max(1.0) as u64;
     Ok(Deployment {
         hostname: service.get("hostname").and_then(text),
+        migration: None,
         needs_api: false,
         after: after(service, document)?,
         rules: rules::read(name, service, document)?,

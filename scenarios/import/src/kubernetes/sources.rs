@@ -30,6 +30,28 @@ pub(crate) fn are_manifests(path: &Path) -> bool {
     path == Path::new(STDIN) || Story::at(path).is_some() || is_manifest(path)
 }
 
+/// Whether `folder` is a chart or an overlay, or has manifests that run something. A broken one may.
+pub(crate) fn has_workloads(folder: &Path) -> bool {
+    let runs = |file: &PathBuf| {
+        let objects = of_file(file).and_then(document::objects);
+        objects.ok().is_none_or(|all| all.iter().any(|object| super::workload::kind(object).is_some()))
+    };
+    is_rendered(folder) || search(folder, 0).iter().filter(|path| path.is_file()).any(runs)
+}
+
+/// The charts and overlays below `folder`.
+pub(crate) fn rendered_below(folder: &Path) -> Vec<PathBuf> {
+    search(folder, 0).into_iter().filter(|path| path.is_dir()).collect()
+}
+
+/// The innermost folder with all plain manifests of `folder`.
+pub(crate) fn common_folder(folder: &Path) -> PathBuf {
+    let files =
+        Vec::from_iter(search(folder, 0).into_iter().filter(|path| path.is_file() && !is_rendered(folder)));
+    let mut above = files.first().into_iter().flat_map(|file| file.ancestors().skip(1));
+    above.find(|above| files.iter().all(|file| file.starts_with(above))).unwrap_or(folder).to_owned()
+}
+
 /// The folder of a chart or an overlay, if `file` is the one that makes it so.
 pub(super) fn rendered_folder(file: &Path) -> Option<PathBuf> {
     let is_its_file =
@@ -189,7 +211,11 @@ pub(super) fn sources(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Source
         search(path, 0).into_iter().partition(|path| path.is_dir());
     let names =
         crate::notes::some_of(&Vec::from_iter(rendered.iter().map(|folder| folder.display().to_string())));
-    ensure!(!plain.is_empty(), "`{}` has only charts or overlays: name one of {names}", path.display());
+    ensure!(
+        !plain.is_empty(),
+        "`{}` has only charts or overlays: name one of {names}, here or as `system` in hogwash.toml",
+        path.display()
+    );
     notes.extend(
         (!rendered.is_empty())
             .then(|| format!("charts and overlays are read only if they are named: {names}")),

@@ -46,7 +46,7 @@ fn cookies_of(request: &HttpRequest) -> Cookies {
 impl Player {
     /// The request with this `index` as it is sent now.
     pub(super) fn request(&self, index: usize, recorded: &HttpRequest) -> HttpRequest {
-        let mut request = self.trace.apply(recorded);
+        let mut request = self.captured.with_short_values(index, self.trace.apply(recorded));
         if request.target == recorded.target {
             request.target = self.moved(index, &recorded.target).unwrap_or(request.target);
         }
@@ -277,6 +277,20 @@ mod tests {
         assert_eq!(player.request(1, &read).header("cookie"), Some("notice=a"));
         player.hear(1, (&read, &cleared), &cleared);
         assert_eq!(player.request(1, &read).header("cookie"), None);
+    }
+
+    #[test]
+    fn a_short_id_goes_where_its_file_has_the_variable_and_a_quantity_stays() {
+        use crate::requests::hurl::{Session, parse};
+        let text = "GET /\nHTTP 200\n[Captures]\nid: regex /No. (\\d+)/\nPOST /api/{{id}}?to={{id}}&count=1";
+        let entries =
+            Vec::from_iter(parse(text, &|_| Ok(Vec::new())).unwrap().into_iter().map(std::rc::Rc::new));
+        let (mut session, mut player, home) = (Session::default(), Player::default(), get("/", &[]));
+        session.capture(&entries[0], &home, &page("No. 1", &[])).unwrap();
+        let mut captures = Vec::from_iter(Capturing::new(&entries[0], &session, 0, false));
+        Capturing::note_uses(&mut captures, &entries[1], &session, 1);
+        player.capture(&captures[0], &home, &page("No. 2", &[]));
+        assert_eq!(player.request(1, &session.request(&entries[1]).unwrap()).target, "/api/2?to=2&count=1");
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::wire::habit;
 use super::{Application, Failure, Shell, work_done};
 use crate::clock::{now, now_ns};
 use crate::lesson::Steady;
-use crate::requests::hurl::Capturing;
+use crate::requests::hurl::{Capturing, Follower, Seen};
 use crate::requests::mail;
 use crate::requests::{self, Trace};
 use crate::settings;
@@ -242,24 +242,27 @@ impl<'a> Recorder<'a> {
     /// Sends the requests of a file, with this run's values in place of those that earlier answers gave.
     async fn of_file(&mut self, stored: Vec<(HttpRequest, HttpResponse)>) -> Result<(), Failure> {
         let mut trace = Trace::default();
-        for (request, response) in stored {
-            trace.learn_link(&request, &self.application.wire.borrow().mails);
-            let (sent, mut status) = (trace.apply(&request), None);
+        let seen = Vec::from_iter(stored.iter().map(Seen::of));
+        let mut follower = Follower::new(&seen);
+        for (index, (request, response)) in stored.iter().enumerate() {
+            trace.learn_link(request, &self.application.wire.borrow().mails);
+            let (sent, mut status) = (follower.apply(index, trace.apply(request)), None);
             if !self.has_room() {
                 break;
             }
             let learn = |(live, _): (HttpResponse, _)| {
-                trace.learn(&request, &response, &live);
+                trace.learn(request, response, &live);
                 status = Some(live.status);
+                follower.live.insert(index, live);
             };
-            let is_changed = sent != request;
+            let is_changed = sent != *request;
             self.add(sent, learn).await?;
             if let Some(status) =
                 status.filter(|status| *status >= 400 && response.status < 400 && is_changed)
             {
                 self.recording.notes.push(format!(
                     "{} had status {} in the file, and gets {status} with the values of this run's earlier answers",
-                    requests::name(&request),
+                    requests::name(request),
                     response.status
                 ));
             }

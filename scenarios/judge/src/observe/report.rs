@@ -217,7 +217,11 @@ impl Application {
             callback: one.label.callback.as_ref().map(|(_, callback)| &**callback),
         }));
         let port = crate::settings::published(&self.deployment).next().unwrap_or(self.front.addresses[0].1);
-        let hurl::Written { text, files, mut secrets } = hurl::write(&seen, &format!("localhost:{port}"));
+        let is_of_browser =
+            matches!(crate::settings::source(&self.deployment), crate::settings::Source::Archive);
+        let style = hurl::Style { is_of_browser, ..hurl::Style::default() };
+        let hurl::Written { text, files, secrets } = hurl::write(&seen, &format!("localhost:{port}"), style);
+        let mut secrets = BTreeSet::from_iter(secrets.into_keys());
         // The secrets of the system itself may stand anywhere.
         let mut hurl = sim::node::with_mask(|mask| mask.conceal(&text).into_owned());
         for (reference, name) in sim::secrets::references(&hurl.clone()) {

@@ -183,6 +183,7 @@ impl Recorder<'_> {
             Ok(both) => both,
             Err(why) => return Ok(Err(format!("it isn't sent, since {why}"))),
         };
+        Capturing::note_uses(&mut self.recording.captures, entry, session, self.recording.exchanges.len());
         for redirects in 0.. {
             let mut answer = None;
             self.label = match redirects {

@@ -4,9 +4,11 @@ mod assertion;
 mod callback;
 mod capture;
 mod filter;
+mod follow;
 mod json;
 mod parse;
 mod replay;
+mod search;
 mod sources;
 mod template;
 #[cfg(test)]
@@ -14,10 +16,11 @@ mod tests;
 mod write;
 
 pub(crate) use callback::{Callback, Cause, Served};
+pub(crate) use follow::Follower;
 pub(crate) use parse::parse;
 pub(crate) use replay::{Captured, Capturing};
 pub(crate) use sources::Seen;
-pub(crate) use write::{Written, write};
+pub(crate) use write::{Style, Written, write};
 
 use super::multipart::{self, Part};
 use assertion::Assertion;
@@ -112,6 +115,16 @@ impl Body {
 }
 
 impl Entry {
+    /// Those of its request.
+    fn templates(&self) -> Vec<&Template> {
+        let pairs = [&self.headers, &self.query, &self.cookies].into_iter().flatten().chain(&self.login);
+        pairs
+            .flat_map(|(name, value)| [name, value])
+            .chain([&self.url])
+            .chain(self.body.templates())
+            .collect()
+    }
+
     /// The variables in its captures and assertions.
     pub(crate) fn variables_of_answer(&self) -> impl Iterator<Item = &String> {
         let asserted = self.assertions.iter().flat_map(|(_, assertion)| assertion.templates());
@@ -313,9 +326,7 @@ impl Session {
 pub(crate) fn inputs(entries: &[Entry]) -> BTreeMap<String, usize> {
     let (mut set, mut inputs) = (std::collections::BTreeSet::new(), BTreeMap::new());
     for entry in entries {
-        let pairs = [&entry.headers, &entry.query, &entry.cookies].into_iter().flatten().chain(&entry.login);
-        let mut used = Vec::from_iter(pairs.flat_map(|(name, value)| [name, value]).chain([&entry.url]));
-        used.extend(entry.body.templates());
+        let mut used = entry.templates();
         used.extend(entry.options.variables.iter().map(|(_, value)| value));
         set.extend(entry.options.variables.iter().map(|(name, _)| name));
         set.extend(entry.options.cause.iter().flat_map(|cause| &cause.captures).map(|capture| &capture.name));

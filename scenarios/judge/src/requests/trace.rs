@@ -214,7 +214,7 @@ fn values(response: &HttpResponse) -> Vec<(String, String)> {
 }
 
 /// Whether `word` has small letters, and digits or capitals inside.
-fn is_mixed(word: &str) -> bool {
+pub(super) fn is_mixed(word: &str) -> bool {
     word.bytes().all(|letter| letter.is_ascii_alphanumeric())
         && word.bytes().any(|letter| letter.is_ascii_lowercase())
         && word.bytes().skip(1).any(|letter| !letter.is_ascii_lowercase())

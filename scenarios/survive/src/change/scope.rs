@@ -50,7 +50,9 @@ impl Qualification {
             ),
             Self::UpgradeOnly => (
                 "for the upgrade itself".to_owned(),
-                Some("To judge requests and data too, name a smoke test in `traffic` or `description`"),
+                Some(
+                    "To judge requests and data too, record a visit with `hogwash record --proxy`, or name a smoke test in `traffic` or `description`",
+                ),
             ),
             Self::NotReached => {
                 ("but no changed line ran".to_owned(), Some("Add requests until `record --from` lists none"))

@@ -64,7 +64,7 @@ impl System<'_> {
             Some(Err(judge::Failure::Unusable(why))) => bail!(why),
             Some(Err(judge::Failure::NoDescription)) => {
                 bail!(
-                    "nothing says which requests the application takes: name a Hurl file, a HAR file or an OpenAPI description in `description`, or a command in `traffic`"
+                    "nothing says which requests the application takes: name a Hurl file, a HAR file or an OpenAPI description in `description`, or a command in `traffic`; `record --proxy` records a visit"
                 )
             }
             Some(Err(judge::Failure::Down(why))) => [vec![why], reasons(&watching, &watching.all())].concat(),

@@ -4,8 +4,8 @@ use crate::commands::survive::described::{Described, described_as, own_files};
 use crate::commands::survive::{SurviveArgs, say};
 use crate::program::Program;
 use anyhow::{Context, Result, bail, ensure};
-use import::Charts;
 use import::change::{Checkout, Comparison, Declared, Description, Diff, compare, is_revision};
+use import::{Charts, Images, ProjectFile};
 use judge::change::{AcceptLines, Change};
 use sim::plan::Plan;
 use sim::text::harmless;
@@ -65,19 +65,45 @@ fn is_same(one: &Path, other: &Path) -> bool {
 /// The arguments that name the old version.
 fn old_arguments(arguments: &SurviveArgs, from: &str, checkout: Option<&Checkout>) -> Result<SurviveArgs> {
     let (system, from_path) = (Path::new(&arguments.system), Path::new(from));
+    // With `hogwash.toml`, a folder in `--from` stands for that file's folder.
+    let folder = arguments.file.as_ref().map(ProjectFile::folder);
+    let beside_file = |path: &Path| {
+        let own = from_path
+            .join(path.canonicalize().ok()?.strip_prefix(folder.as_ref()?.canonicalize().ok()?).ok()?);
+        (from_path.is_dir() && own.exists()).then_some(own)
+    };
     let find = |path: &Path| match checkout {
         Some(checkout) => checkout.find(path),
+        None if beside_file(path).is_some() => beside_file(path),
         None => {
             let within = path.strip_prefix(if system.is_dir() { system } else { system.parent()? }).ok();
             let all = [Some(path).filter(|path| path.is_relative()), within].into_iter().flatten();
             all.map(|below| from_path.join(below)).find(|own| own.exists() && !is_same(own, path))
         }
     };
-    let own = find(system).or_else(|| checkout.is_none().then(|| from_path.to_owned()));
+    // The change may give the compose file another of the usual names.
+    let renamed = || {
+        find(&Path::new(".").join(system.parent()?)).filter(|own| folder.is_some() && import::is_compose(own))
+    };
+    let own =
+        find(system).or_else(|| if checkout.is_none() { Some(from_path.to_owned()) } else { renamed() });
     let own = own.with_context(|| {
         format!("`{from}` has no `{}`: name the old file or folder in `--from`", system.display())
     })?;
     let mut old = SurviveArgs { system: own.display().to_string(), ..arguments.clone() };
+    if let Some(file) = &mut old.file {
+        // An old compose file that `--from` names is as deep in its project as the new one.
+        let depth = system.canonicalize()?.ancestors().position(|above| is_same(above, &file.folder()));
+        let around = || Some(own.canonicalize().ok()?.ancestors().nth(depth?)?.to_owned());
+        let sources = find(&file.folder()).or_else(around);
+        *file = file.for_old_version(
+            &sources.with_context(|| format!("`{from}` lacks the folder of `{}`", file.path.display()))?,
+        );
+        // What the change adds to the system isn't there before it.
+        old.compose.files.retain(|own| {
+            !file.system.contains(own) || find(own).is_some() || import::has_only_own_keys(own)
+        });
+    }
     old.compose.files.iter_mut().for_each(|file| *file = find(file).unwrap_or(file.clone()));
     for (_, path) in &mut old.compose.dockerfile {
         *path =
@@ -98,13 +124,9 @@ fn by_keys(system: Description, notes: &mut Vec<String>) -> Description {
     system.next()
 }
 
-/// The file or folder that describes `system`. To be compared with git's diff, it must not be behind a link.
-fn located(program: &Program, system: &str, from: &str) -> String {
-    let found = import::compose_file_below(Path::new(system));
-    found
-        .iter()
-        .for_each(|file| say(program, &harmless(&format!("note: the compose file is `{}`", file.display()))));
-    let path = found.unwrap_or_else(|| system.into());
+/// To be compared with git's diff, `system` must not be behind a link.
+fn without_link(system: &str, from: &str) -> String {
+    let path = PathBuf::from(system);
     let link =
         path.ancestors().find(|above| above.is_symlink() && above.is_dir() && !Path::new(from).exists());
     let real = link.and_then(|link| Some(link.canonicalize().ok()?.join(path.strip_prefix(link).ok()?)));
@@ -129,9 +151,15 @@ fn check_ambiguity(system: &Path, from: &str) -> Result<()> {
 }
 
 /// The flags that would let more of both `versions` and of their `diff` run.
-fn missing_flags(arguments: &SurviveArgs, versions: [&Described; 2], diff: &Diff) -> Option<String> {
+fn missing_flags(
+    program: &Program,
+    arguments: &SurviveArgs,
+    versions: [&Described; 2],
+    diff: &Diff,
+) -> Option<String> {
     let mut flags = BTreeSet::from_iter(versions.iter().flat_map(|version| &version.flags).copied());
     flags.extend((!diff.flags.is_empty() && !arguments.compose.build).then_some("--build"));
+    flags.extend(Images { sources: &program.images, may_build: true }.lack(&diff.bases).then_some("--pull"));
     flags.extend(diff.flags.iter().map(String::as_str));
     (!flags.is_empty()).then(|| harmless(&Vec::from_iter(flags).join(" ")))
 }
@@ -143,7 +171,7 @@ fn untracked_note(Checkout { untracked, .. }: &Checkout) -> Option<String> {
 }
 
 /// Refuses a `version` whose application can't run.
-fn check_application(word: &str, version: &Described, flags: Option<&str>) -> Result<()> {
+fn check_application(program: &Program, word: &str, version: &Described, flags: Option<&str>) -> Result<()> {
     let stand_ins = survive::cluster::stand_ins::all(&version.plan);
     let replaced =
         survive::stores::entrances(&version.plan).into_iter().find(|role| stand_ins.contains(role));
@@ -152,7 +180,7 @@ fn check_application(word: &str, version: &Described, flags: Option<&str>) -> Re
         .clone()
         .or(replaced.map(|role| format!("the image of {role} isn't on this host")));
     let Some(why) = why else { return Ok(()) };
-    let next = flags.map(|flags| format!("\nnext: add `{flags}`")).unwrap_or_default();
+    let next = flags.map(|flags| format!("\n{}", program.advice(flags))).unwrap_or_default();
     bail!("the {word} version can't run: {why}\n`--pull` fetches images, and `--build` builds them{next}")
 }
 
@@ -182,6 +210,22 @@ fn spent_lines(checkout: &Checkout, plan: &Plan) -> BTreeSet<String> {
     &AcceptLines::with_fingerprints(&old.unwrap_or_default()) & &judge::accepted_by(plan)
 }
 
+/// A sentence for each file of `-f` that only the `new` version has, unless it has only hogwash's own settings.
+fn shared_files(old: &SurviveArgs, new: &SurviveArgs) -> Vec<String> {
+    let shared = new
+        .compose
+        .files
+        .iter()
+        .filter(|file| old.compose.files.contains(file) && !import::has_only_own_keys(file));
+    let sentence = |file: &PathBuf| {
+        format!(
+            "a change of `{}`: the old version lacks that file, so both use it. Test values belong in hogwash.toml",
+            file.display()
+        )
+    };
+    shared.map(sentence).collect()
+}
+
 /// The old and the new version. `earlier` names the old one.
 fn describe_both(
     program: &Program,
@@ -206,13 +250,14 @@ pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Re
         arguments.rules.as_ref().is_none_or(|path| path.exists()),
         "the file of `--rules` doesn't exist: only a survey without `--from` writes one"
     );
-    let arguments = &SurviveArgs { system: located(program, &arguments.system, from), ..arguments.clone() };
+    let arguments = &SurviveArgs { system: without_link(&arguments.system, from), ..arguments.clone() };
     let system = Path::new(&arguments.system);
     let skipped = own_files(program, arguments);
     let checkout = (!Path::new(from).exists())
         .then(|| Checkout::new(system, from, &skipped, &|line| say(program, line)))
         .transpose()?;
     let earlier = old_arguments(arguments, from, checkout.as_ref())?;
+    let skipped = own_files(program, &earlier);
     check_ambiguity(system, from)?;
     let charts = &Charts::default();
     let [mut old, mut new] = describe_both(program, [&earlier, arguments], charts)?;
@@ -236,20 +281,17 @@ pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Re
         .map(|checkout| Diff::of(checkout, [&previous, &next], &skipped))
         .transpose()?
         .unwrap_or_default();
-    let flags = missing_flags(arguments, [&old, &new], &diff);
+    let flags = missing_flags(program, arguments, [&old, &new], &diff);
     let plans = [previous.plan().clone(), next.plan().clone()];
     let comparison = compare(previous, &next, &skipped);
     if !arguments.list || comparison.is_err() {
-        check_application("old", &old, flags.as_deref())?;
-        check_application("new", &new, flags.as_deref())?;
+        check_application(program, "old", &old, flags.as_deref())?;
+        check_application(program, "new", &new, flags.as_deref())?;
     }
     let mut comparison = comparison?;
     comparison.unapplied.extend(diff.unapplied);
     comparison.unapplied.extend(charts.unapplied());
-    let shared = arguments.compose.files.iter().filter(|file| earlier.compose.files.contains(file));
-    comparison.unapplied.extend(shared.map(|file| {
-        format!("a change of `{}`: the old version lacks that file, so both use it", file.display())
-    }));
+    comparison.unapplied.extend(shared_files(&earlier, arguments));
     let change = &mut comparison.change;
     change.added_migrations = diff.migrations;
     change.lacks_smoke_test = old.lacks_smoke_test && !judge::has_recording(&comparison.plan);

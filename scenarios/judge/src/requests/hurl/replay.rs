@@ -2,12 +2,36 @@
 
 use super::template::{self, Variables};
 use super::{Entry, Session};
+use crate::requests::trace::DISTINCT;
+use crate::requests::vary::{self, Place};
 use decode::{HttpRequest, HttpResponse};
+use std::collections::BTreeMap;
 use std::rc::Rc;
+
+/// Shows where a variable goes. It is valid in a path, a form and JSON.
+const MARK: u64 = 907_856_341_209;
 
 /// The values that a replay has captured so far.
 #[derive(Clone, Default)]
-pub(crate) struct Captured(Variables);
+pub(crate) struct Captured {
+    variables: Variables,
+    /// By exchange and variable, where a short value goes, and what it was in the recording and is now.
+    short: BTreeMap<(usize, String), (Vec<Place>, [String; 2])>,
+}
+
+impl Captured {
+    /// The `request` of the exchange `index` with this replay's short IDs. Their text alone wouldn't tell them from quantities.
+    pub(crate) fn with_short_values(&self, index: usize, mut request: HttpRequest) -> HttpRequest {
+        for (_, (places, [recorded, live])) in self.short.iter().filter(|((own, _), _)| *own == index) {
+            for (place, value) in vary::values(&request) {
+                if places.contains(&place) && value == *recorded && value != *live {
+                    request = vary::with(&request, &place, live);
+                }
+            }
+        }
+        request
+    }
+}
 
 /// An entry that captures values, or asks the mailbox.
 pub(crate) struct Capturing {
@@ -17,6 +41,8 @@ pub(crate) struct Capturing {
     entry: Rc<Entry>,
     /// That of the recording, after its answer.
     session: Session,
+    /// By later exchange and variable, where its short values go.
+    uses: BTreeMap<(usize, String), Vec<Place>>,
 }
 
 impl Capturing {
@@ -32,12 +58,33 @@ impl Capturing {
             reads_mail,
             entry: entry.clone(),
             session: session.clone(),
+            uses: BTreeMap::new(),
         })
+    }
+
+    /// Tells the `earlier` ones where `entry`, whose exchange gets this `position`, has their short values.
+    pub(crate) fn note_uses(earlier: &mut [Self], entry: &Entry, session: &Session, position: usize) {
+        let is_short = |name: &&String| {
+            session.variables.get(*name).is_some_and(|value| template::text(value).len() < DISTINCT)
+        };
+        for name in entry.templates().into_iter().flat_map(template::Template::variables).filter(is_short) {
+            let Some(source) =
+                earlier.iter_mut().rfind(|one| one.entry.captures.iter().any(|own| own.name == *name))
+            else {
+                continue;
+            };
+            let mut marked = session.clone();
+            marked.variables.insert(name.clone(), MARK.into());
+            let values = vary::values(&template::on_trial(|| marked.request(entry)).unwrap_or_default());
+            let places =
+                values.into_iter().filter(|(_, value)| value.parse() == Ok(MARK)).map(|(place, _)| place);
+            source.uses.insert((position, name.clone()), places.collect());
+        }
     }
 
     fn session_with(&self, captured: &Captured) -> Session {
         let mut session = self.session.clone();
-        session.variables.extend(captured.0.clone());
+        session.variables.extend(captured.variables.clone());
         session
     }
 
@@ -59,8 +106,11 @@ impl Capturing {
         let mut pairs = Vec::new();
         for name in self.entry.captures.iter().map(|capture| &capture.name) {
             let Some((recorded, live)) = both(name) else { continue };
-            captured.0.insert(name.clone(), live.clone());
-            pairs.push([recorded, live].map(template::text));
+            captured.variables.insert(name.clone(), live.clone());
+            let pair = [recorded, live].map(template::text);
+            let uses = self.uses.iter().filter(|((_, own), _)| own == name);
+            captured.short.extend(uses.map(|(key, places)| (key.clone(), (places.clone(), pair.clone()))));
+            pairs.push(pair);
         }
         pairs
     }

@@ -10,6 +10,8 @@ use decode::cookies::{self, Cookie};
 use decode::{HttpRequest, HttpResponse};
 use regex_lite::Regex;
 use serde_json::Value;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 /// The most letters before a value that a pattern has.
 const CONTEXT_MAX: usize = 24;
@@ -29,6 +31,25 @@ pub(crate) struct Seen<'a> {
     pub(crate) callback: Option<&'a Callback>,
 }
 
+impl<'a> Seen<'a> {
+    /// One that was sent outside the simulation.
+    pub(crate) fn of((request, response): &'a (HttpRequest, HttpResponse)) -> Self {
+        let (comment, skipped, timer) = Default::default();
+        let has_failed = response.status >= 500;
+        Self {
+            request,
+            response,
+            mails: &[],
+            comment,
+            has_failed,
+            is_setup: false,
+            skipped,
+            timer,
+            callback: None,
+        }
+    }
+}
+
 /// Where a value is captured.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Source {
@@ -42,12 +63,14 @@ pub(super) struct Source {
 }
 
 pub(super) struct Sources<'a> {
-    seen: &'a [Seen<'a>],
+    pub(super) seen: &'a [Seen<'a>],
     /// For each request, the values that its answer names.
-    named: Vec<Vec<(String, Source)>>,
+    pub(super) named: Vec<Vec<(String, Source)>>,
+    /// By long value, what a search has found.
+    pub(super) searched: RefCell<BTreeMap<String, Option<Source>>>,
 }
 
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', r"\\").replace('"', "\\\""))
 }
 
@@ -146,7 +169,7 @@ impl<'a> Sources<'a> {
             }
             all
         };
-        Self { seen, named: seen.iter().enumerate().map(named).collect() }
+        Self { seen, named: seen.iter().enumerate().map(named).collect(), searched: RefCell::default() }
     }
 
     /// The source of a `value` that request `index` has under `name`, which for a part of a path is the part before.
@@ -189,7 +212,7 @@ impl<'a> Sources<'a> {
     }
 
     /// Whether a request up to `index` has `value`.
-    fn was_sent(&self, index: usize, value: &str) -> bool {
+    pub(super) fn was_sent(&self, index: usize, value: &str) -> bool {
         self.seen[..=index].iter().any(|Seen { request, .. }| {
             request.headers.iter().any(|(_, own)| own.contains(value))
                 || requests::vary::values(request).iter().any(|(_, own)| own.contains(value))
@@ -219,7 +242,7 @@ impl<'a> Sources<'a> {
         (!self.was_sent(source.index, value)).then_some(source)
     }
 
-    fn in_mails(&self, index: usize, value: &str) -> Option<Source> {
+    pub(super) fn in_mails(&self, index: usize, value: &str) -> Option<Source> {
         self.seen[index].mails.iter().find_map(|mail| {
             let mut parts = [("Text", &mail.text), ("HTML", &mail.html)].into_iter();
             let query = parts

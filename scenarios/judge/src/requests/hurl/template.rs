@@ -34,6 +34,13 @@ pub(super) fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+/// Calls `render` for a request that isn't sent, and so must leave the next `newUuid` as it is.
+pub(super) fn on_trial<T>(render: impl FnOnce() -> T) -> T {
+    let (count, result) = (UUIDS.get(), render());
+    UUIDS.set(count);
+    result
+}
+
 /// `text` without Hurl's escapes.
 pub(super) fn unescaped(text: &str) -> String {
     let (mut plain, mut rest) = (String::new(), text);

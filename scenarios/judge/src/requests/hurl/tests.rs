@@ -136,8 +136,9 @@ fn a_written_file_has_the_values_of_its_own_run_and_no_secret() {
         timer: Duration::ZERO,
         callback: None,
     };
-    let Written { text, files, secrets } = write(&Vec::from_iter(requests.iter().zip(&first).map(seen)), "h");
-    assert!(!text.contains("hunter2") && secrets == ["password".to_owned()].into(), "{text}");
+    let Written { text, files, secrets } =
+        write(&Vec::from_iter(requests.iter().zip(&first).map(seen)), "h", Style::default());
+    assert!(!text.contains("hunter2") && secrets.keys().eq(["password"]), "{text}");
     assert_eq!(files, [("uploads/a.png".to_owned(), vec![0xFF, 0])].into());
     let again = play(&text.replace("uploads/", ""), &[("password", "other")], &answers(2));
     for (found, expected) in again.iter().zip(literal(2, "other")) {
@@ -172,7 +173,8 @@ fn a_mailed_link_is_captured_from_the_mailbox() {
         timer: Duration::ZERO,
         callback: None,
     };
-    let text = write(&Vec::from_iter(requests.iter().zip([&mails[..], &[]]).map(seen)), "h").text;
+    let text =
+        write(&Vec::from_iter(requests.iter().zip([&mails[..], &[]]).map(seen)), "h", Style::default()).text;
     let (mut session, mut mailbox, mut last) =
         (Session::default(), vec![mail("4567cdef"), Mail::of("To: bob@example.com\n\nHi")], String::new());
     for entry in entries(&text).unwrap() {

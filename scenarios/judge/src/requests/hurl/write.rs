@@ -2,15 +2,17 @@
 
 use super::sources::{Seen, Source, Sources};
 use super::{CLEAR_COOKIES, Callback, template};
+use crate::requests::html::Page;
 use crate::requests::mail;
 use crate::requests::trace::DISTINCT;
+use crate::requests::vary::Place;
 use crate::requests::{self, multipart};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use decode::HttpRequest;
 use decode::cookies::{self, Jar, Policy};
 use serde_json::Value;
-use sim::secrets::is_harmless;
+use sim::secrets::{is_harmless, password_fields};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Headers that Hurl sets, or that only describe a browser.
@@ -34,11 +36,32 @@ pub(crate) struct Written {
     pub(crate) text: String,
     /// The uploads that it names, by their path from its folder.
     pub(crate) files: BTreeMap<String, Vec<u8>>,
-    /// The variables that stand for secrets.
-    pub(crate) secrets: BTreeSet<String>,
+    /// The variables that stand for secrets, with their values.
+    pub(crate) secrets: BTreeMap<String, String>,
+}
+
+/// What differs between the sources of a file.
+#[derive(Clone, Copy)]
+pub(crate) struct Style<'a> {
+    /// Whether a browser has sent the requests, which takes values from anywhere in a page.
+    pub(crate) is_of_browser: bool,
+    /// The folder of the uploads.
+    pub(crate) uploads: &'a str,
+    /// What the file itself gives the variables of secrets.
+    pub(crate) test_values: &'a BTreeMap<String, String>,
+}
+
+impl Default for Style<'_> {
+    fn default() -> Self {
+        static NONE: BTreeMap<String, String> = BTreeMap::new();
+        Self { is_of_browser: false, uploads: "uploads", test_values: &NONE }
+    }
 }
 
 struct Writer<'a> {
+    style: Style<'a>,
+    /// The names of the fields whose input a page hides.
+    hidden_inputs: BTreeSet<String>,
     sources: Sources<'a>,
     /// The index of the request that is being written.
     index: usize,
@@ -74,11 +97,28 @@ fn called<'a>(seen: &[Seen<'a>]) -> Vec<Vec<(&'a String, String)>> {
     seen.iter().map(of).collect()
 }
 
+fn hidden_inputs(Seen { response, .. }: &Seen<'_>) -> Vec<String> {
+    let page =
+        std::str::from_utf8(&response.body).ok().filter(|text| text.contains("password")).map(Page::of);
+    page.and_then(|page| page.select("//input[@type='password']/@name")).unwrap_or_default()
+}
+
 /// `host` is that of requests that name none.
-pub(crate) fn write(seen: &[Seen<'_>], host: &str) -> Written {
+pub(crate) fn write(seen: &[Seen<'_>], host: &str, style: Style<'_>) -> Written {
+    let hidden_inputs = seen.iter().filter(|_| style.is_of_browser).flat_map(hidden_inputs).collect();
     let (captures, secrets, files, jar) = Default::default();
     let called = called(seen);
-    let mut writer = Writer { sources: Sources::new(seen), index: 0, called, captures, secrets, files, jar };
+    let mut writer = Writer {
+        style,
+        hidden_inputs,
+        sources: Sources::new(seen),
+        index: 0,
+        called,
+        captures,
+        secrets,
+        files,
+        jar,
+    };
     let mut requests = Vec::new();
     for (index, Seen { request, response, callback, .. }) in seen.iter().enumerate() {
         writer.index = index;
@@ -124,7 +164,7 @@ pub(crate) fn write(seen: &[Seen<'_>], host: &str) -> Written {
     Written {
         text: text.trim_end().to_owned() + "\n",
         files: writer.files,
-        secrets: writer.secrets.into_values().collect(),
+        secrets: writer.secrets.into_iter().map(|(value, name)| (name, value)).collect(),
     }
 }
 
@@ -185,7 +225,8 @@ impl Writer<'_> {
         if let Some((name, _)) = self.called[self.index].iter().find(|(_, own)| own == value) {
             return Some(format!("{{{{{name}}}}}"));
         }
-        let source = self.sources.find(self.index, name, value, is_in_path)?;
+        let find = if self.style.is_of_browser { Sources::search } else { Sources::find };
+        let source = find(&self.sources, self.index, name, value, is_in_path)?;
         let known = self.captures.iter().find(|(own, _)| *own == source).map(|(_, name)| name.clone());
         let name = known.unwrap_or_else(|| {
             let name = self.name(&match (&*source.field, is_in_path) {
@@ -208,15 +249,45 @@ impl Writer<'_> {
     fn variable(&mut self, name: &str, value: &str) -> Option<String> {
         let is_secret = !value.is_empty()
             && (is_password(name)
+                || self.hidden_inputs.contains(name)
+                || self.repeats_password(value)
                 || requests::is_credential(name) && !is_harmless("value", value)
                 || self.secrets.contains_key(value) && value.len() >= DISTINCT);
         self.captured(name, value, false).or_else(|| is_secret.then(|| self.secret(name, value)))
+    }
+
+    /// Whether a browser also sends `value` as a password, as in a field that confirms it. A word such as `admin` may be the user too.
+    fn repeats_password(&self, value: &str) -> bool {
+        let is_password = |(place, own): &(Place, String)| {
+            own == value
+                && matches!(place, Place::Body(name) if name.rsplit('/').next().is_some_and(is_password))
+        };
+        self.style.is_of_browser
+            && !value.chars().all(|letter| letter.is_ascii_lowercase())
+            && requests::vary::values(self.sources.seen[self.index].request).iter().any(is_password)
     }
 
     /// `value` with variables for all of it or for its parts. `escape` writes the rest.
     fn text(&mut self, name: &str, value: &str, escape: fn(&str) -> String) -> String {
         if let Some(variable) = self.variable(name, value) {
             return variable;
+        }
+        // A query or a URL within the value may have a password.
+        let inner = password_fields(value).find(|(field, secret)| {
+            // GraphQL declares and uses a variable as `$password`.
+            is_password(field)
+                && !secret.is_empty()
+                && !secret.starts_with('$')
+                && !value.contains(&format!("${field}"))
+        });
+        if let Some((field, secret)) = inner.filter(|_| self.style.is_of_browser) {
+            let (before, rest) = value.split_at(secret.as_ptr().addr() - value.as_ptr().addr());
+            return [
+                self.text(name, before, escape),
+                self.secret(field, secret),
+                self.text(name, &rest[secret.len()..], escape),
+            ]
+            .concat();
         }
         let pieces = value.split_inclusive(SEPARATORS).map(|piece| {
             let word = piece.strip_suffix(SEPARATORS).unwrap_or(piece);
@@ -287,7 +358,24 @@ impl Writer<'_> {
                 _ => text += &self.line(name, value),
             }
         }
-        [text, self.form("Query", query.as_bytes()), section("BasicAuth", login), cookies, body].concat()
+        [
+            text,
+            self.options(),
+            self.form("Query", query.as_bytes()),
+            section("BasicAuth", login),
+            cookies,
+            body,
+        ]
+        .concat()
+    }
+
+    /// The first request sets the test values.
+    fn options(&self) -> String {
+        let values = self.style.test_values.iter().filter(|_| self.index == 0);
+        section(
+            "Options",
+            values.map(|(name, value)| format!("variable: {name}={}\n", in_value(value))).collect(),
+        )
     }
 
     /// The line that empties the jar if that has cookies of another user, and the section with those that it lacks.
@@ -364,9 +452,10 @@ impl Writer<'_> {
     fn file(&mut self, name: &str, content: Vec<u8>) -> String {
         let name = name.replace(|letter: char| !letter.is_alphanumeric() && !"._-".contains(letter), "_");
         let name = name.trim_start_matches('.');
-        let mut paths = [format!("uploads/{name}")]
+        let folder = self.style.uploads;
+        let mut paths = [format!("{folder}/{name}")]
             .into_iter()
-            .chain((2..).map(|count| format!("uploads/{count}/{name}")));
+            .chain((2..).map(|count| format!("{folder}/{count}/{name}")));
         let path =
             paths.find(|path| self.files.get(path).is_none_or(|other| *other == content)).unwrap_or_default();
         self.files.insert(path.clone(), content);
