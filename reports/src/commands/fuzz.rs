@@ -61,7 +61,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     };
     started.keep(&program.store(), &name);
     let stop = interrupt::flag("current runs will be finished")?;
-    let is_compose = matches!(&arguments.scenarios[..], [word] if crate::compose::is_file(word));
+    let is_compose = matches!(&crate::compose::with_declared(&arguments.scenarios)[..], [word] if crate::compose::is_file(word));
     let lines = Lines {
         program,
         progress: Progress::new(program.common.quiet),
@@ -152,13 +152,14 @@ fn select(program: &Program, arguments: &FuzzArgs) -> Result<Selection> {
     }
     let wanted =
         Vec::from_iter(arguments.scenarios.iter().map(|word| selection::or_stored(word, &program.store())));
+    let wanted = crate::compose::with_declared(&wanted);
     let selection = selection::select(program.stack.as_ref(), &wanted, &arguments.exclude, import)?;
     if !wanted.is_empty() && selection.scenarios.is_empty() && !program.common.quiet {
         eprintln!(
             "note: a plan runs once, as it is; with `--around`, it is varied, and `--seeds` and `--set` apply"
         );
     }
-    if arguments.scenarios.is_empty() && !selection.scenarios.is_empty() && !program.common.quiet {
+    if wanted.is_empty() && !selection.scenarios.is_empty() && !program.common.quiet {
         eprintln!("these are hogwash's own scenarios: name your files or their folder to test your system");
     }
     if arguments.guide {
