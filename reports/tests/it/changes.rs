@@ -3,12 +3,14 @@
 
 mod accepted;
 mod conditions;
+mod declared;
 mod noise;
 mod platform;
 mod repositories;
 mod revisions;
 mod stages;
 mod verdicts;
+mod visits;
 mod worse;
 
 use std::process::Command;

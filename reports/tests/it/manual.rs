@@ -18,7 +18,8 @@ const CELL_WORDS_MAX: usize = 15;
 const GENERATED: &str = "<!-- The rest is written by ";
 
 /// Pages for users whose first example isn't a session, by the script that runs it.
-const WITHOUT_SESSION: [(&str, &[&str]); 3] = [
+const WITHOUT_SESSION: [(&str, &[&str]); 4] = [
+    (".ci/tutorial", &["from-a-repository", "record-a-visit"]),
     (".ci/madsim example", &["test-a-rust-service", "madsim"]),
     ("cargo test --test std_fs", &["in-process"]),
     (".ci/live", &["run-the-image-service", "image-service-api"]),

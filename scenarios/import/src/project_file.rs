@@ -90,6 +90,11 @@ impl ProjectFile {
         Self { old_folder: Some(whole(folder)), ..self.clone() }
     }
 
+    /// For the old version: whether that lacks the file, or has another.
+    pub fn is_changed(&self) -> bool {
+        !crate::files::read_text(&self.sources().join(PROJECT_FILE)).is_ok_and(|old| old == self.source)
+    }
+
     /// The folder with this version's sources.
     pub(crate) fn sources(&self) -> PathBuf {
         self.old_folder.clone().unwrap_or_else(|| self.folder())

@@ -27,6 +27,9 @@ pub struct Whole {
     /// Whether git's trees differ.
     #[serde(default)]
     pub has_other_files: bool,
+    /// Whether the change adds or edits `hogwash.toml`, and has no code.
+    #[serde(default)]
+    pub is_adoption: bool,
     /// The `accept` lines about stages, and those about what gets worse.
     #[serde(default)]
     pub accept_lines: [Vec<String>; 2],
@@ -52,7 +55,8 @@ impl Whole {
     pub fn summary(&self) -> Summary {
         let rehearsal = self.rehearsal();
         if rehearsal.answers.is_empty() {
-            return Summary::unchanged(&self.from, self.has_other_files, &self.scope);
+            let summary = Summary::unchanged(&self.from, self.has_other_files, &self.scope);
+            return if self.is_adoption { summary.with_yes() } else { summary };
         }
         let mut summary = rehearsal.summary(&self.staged.change);
         summary.add_further(self.reach.clone().unwrap_or_default(), self.worse.clone(), &self.further);

@@ -66,7 +66,7 @@ pub(super) fn rehearse(
     let versions = read(program, arguments, from)?;
     let begun = Instant::now();
     let (outline, has_other_files) = (whole_outline(&versions, arguments, from), versions.has_other_files());
-    let Versions { origin, new, comparison, checkout, flags, scope, .. } = versions;
+    let Versions { origin, new, comparison, checkout, flags, scope, is_adoption, .. } = versions;
     let change = &comparison.change;
     if arguments.list {
         super::say_notes(program, &new.notes);
@@ -83,6 +83,7 @@ pub(super) fn rehearse(
     let from = from.to_owned();
     let mut whole =
         Whole { from, outline, unapplied, scope, has_other_files, accept_lines, staged, ..Whole::default() };
+    whole.is_adoption = is_adoption;
     let rehearsal = whole.rehearsal();
     let logs = |run| format!("all that the programs say: {} events {run} --kind note", call(program));
     notes.extend(rehearsal.run.clone().map(logs));
@@ -91,11 +92,8 @@ pub(super) fn rehearse(
         say_unusable(program, why, flags.as_deref());
         return Ok(Exit::NothingRan);
     }
-    let sources = Sources {
-        plan: &comparison.plan,
-        added: &comparison.lines,
-        checkout: checkout.as_ref().map(|own| &*own.folder),
-    };
+    let old_folder = checkout.as_ref().map(|own| &*own.folder);
+    let sources = Sources { plan: &comparison.plan, added: &comparison.lines, checkout: old_folder };
     let system = &opened.system;
     let journals =
         worse::add(program, arguments, &opened, (&origin.plans, &comparison), &sources, &mut whole);

@@ -91,7 +91,8 @@ fn folder_for(system: &Path) -> Result<PathBuf> {
         "`{}` is no folder, compose file or manifest",
         system.display()
     );
-    let is_below = whole.starts_with(Path::new(".").canonicalize()?);
+    let goes_down = system.is_relative() && system.iter().all(|part| part != "..");
+    let is_below = goes_down || whole.starts_with(Path::new(".").canonicalize()?);
     Ok(system.parent().filter(|_| !is_below).unwrap_or(Path::new(".")).to_owned())
 }
 

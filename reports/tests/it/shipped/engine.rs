@@ -130,3 +130,23 @@ fn no_program_of_a_repository_runs_outside_the_simulation() {
     lab.output().is(0, &["has run"]);
     assert!(!lab.path("marker").exists());
 }
+
+#[test]
+#[ignore = "slow: it builds several images"]
+fn a_declared_base_is_built_first_and_a_missing_one_gets_a_whole_command() {
+    needs_programs!();
+    let Some(lab) = lab(&[], "") else { return };
+    lab.write("shop/Dockerfile", "FROM localhost/base\nARG WORD\nENV WORD=$WORD\nCOPY look /look");
+    lab.write("shop/look", "echo saw $WORD");
+    lab.write("shop/local/Dockerfile", "FROM localhost/shop:1\nCMD [\"sh\", \"/look\"]");
+    lab.write("shop/compose.yaml", "services: { app: { build: local } }");
+    lab.write(
+        "shop/hogwash.toml",
+        "services.app.once = true\nimages.'localhost/shop' = { dockerfile = 'Dockerfile', args.WORD = 'sources' }",
+    );
+    lab.import(&[]).is(0, &[]);
+    lab.output().is(0, &["saw sources"]);
+    assert!(!lab.shell("podman images").contains("shop"), "the project's own names stay free");
+    lab.write("shop/Dockerfile", "FROM localhost/other");
+    lab.hogwash(&["survive", "shop"]).is(2, &["podman lacks localhost/other", "survive shop --pull"]);
+}

@@ -42,6 +42,8 @@ pub struct Diff {
     pub migrations: Option<String>,
     /// Whether it has documents, and nothing else.
     pub has_only_documents: bool,
+    /// Whether it has source files, wherever those go.
+    pub has_code: bool,
     /// Whether the old version is only a merge base, and the named branch has changed a service since.
     pub is_behind: bool,
 }
@@ -162,6 +164,7 @@ impl Diff {
                 && (repository::is_about_project(path) || roles.is_empty() && new.is_document(path))
         };
         diff.has_only_documents = !all.is_empty() && all.iter().all(is_for_readers);
+        diff.has_code = account.code.iter().any(|file| repository::is_code(&file.path));
         let later = accounted(
             checkout.base.later.iter().map(|name| checkout.repository.join(name)),
             checkout,

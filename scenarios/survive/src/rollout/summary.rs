@@ -47,6 +47,13 @@ impl Summary {
         Self { answers, scope: scope.to_vec(), ..Self::default() }
     }
 
+    /// The same after a "yes", for a change that is only about hogwash.
+    pub(super) fn with_yes(mut self) -> Self {
+        self.answers[0] = (UNCHANGED.to_owned(), "with hogwash's own files, so nothing was run".to_owned());
+        self.answers.insert(0, (ROLLS_OUT.to_owned(), "yes".to_owned()));
+        self
+    }
+
     /// Its answers for JSON. Without a smoke test, the first is no bare "yes".
     pub fn bare_answers(&self) -> Vec<(String, String)> {
         let mut all = self.answers.clone();
