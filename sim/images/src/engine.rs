@@ -312,9 +312,11 @@ fn has_pulled(records: &[u8], name: &Name) -> bool {
     })
 }
 
-/// Passes the steps in a build's `output` to `say`, and returns its last lines.
+/// Passes the steps in a build's `output` to `say`, and returns the last lines of the step that fails, or else of all.
 fn follow(output: impl Read, say: &dyn Fn(&str)) -> String {
     let mut last = VecDeque::new();
+    // BuildKit mixes the lines of its steps, and ends with an excerpt of the Dockerfile.
+    let (mut by_step, mut failed) = (BTreeMap::<u32, VecDeque<String>>::new(), None);
     for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {
         let line = String::from_utf8_lossy(&line).replace(char::is_control, " ");
         // Podman's, the classic builder's, and BuildKit's `#5 [2/4] RUN …`.
@@ -325,10 +327,46 @@ fn follow(output: impl Read, say: &dyn Fn(&str)) -> String {
         if is_step {
             say(&line);
         }
+        if let Some((number, text)) = line.strip_prefix('#').and_then(|rest| rest.split_once(' '))
+            && let Ok(number) = number.parse()
+            && !text.starts_with("sha256:")
+        {
+            let own = by_step.entry(number).or_default();
+            own.push_back(format!("\n  | {}", text.trim_end()));
+            // The first line names the step.
+            own.drain(1..own.len().saturating_sub(2 * LINES_SHOWN).max(1));
+            failed = if text.starts_with("ERROR") && !text.contains("context canceled") {
+                Some(number)
+            } else {
+                failed
+            };
+        }
         if !line.trim().is_empty() {
             last.push_back(format!("\n  | {}", line.trim_end()));
             last.drain(..last.len().saturating_sub(LINES_SHOWN));
         }
     }
-    last.into_iter().collect()
+    failed.and_then(|number| by_step.remove(&number)).unwrap_or(last).into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_failed_build_shows_its_step_and_what_that_has_said() {
+        let output = [
+            "#4 [2/2] RUN pip install .\n",
+            &"#4 0.1 Collecting\n".repeat(99),
+            "#4 0.2 LookupError: no version\n",
+            &"#5 0.3 another stage\n".repeat(40),
+            "#4 ERROR: exit code: 1\n#5 ERROR: context canceled\n",
+            &"  12 | >>> && more \\\n".repeat(40),
+        ];
+        let shown = super::follow(output.concat().as_bytes(), &|_| {});
+        assert!(
+            shown.starts_with("\n  | [2/2] RUN pip")
+                && shown.contains("LookupError")
+                && !shown.contains("another"),
+            "{shown}"
+        );
+    }
 }
