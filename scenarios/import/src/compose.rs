@@ -9,6 +9,7 @@ mod merge;
 pub(super) mod release;
 mod rules;
 mod service;
+pub(super) mod visit;
 mod words;
 mod yaml;
 

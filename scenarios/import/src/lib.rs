@@ -103,8 +103,8 @@ pub struct Project {
     mail_hosts: Vec<String>,
     /// The keys of `x-hogwash`.
     workload: Vec<(String, String)>,
-    /// What `hogwash.toml` has replaced by test values; `None` without that file.
-    replaced: Option<project_file::Replaced>,
+    /// What `hogwash.toml` has changed; `None` without that file.
+    applied: Option<project_file::Applied>,
     /// What a build says before it runs on the host.
     fallbacks: Vec<String>,
     documents: Vec<model::Document>,
@@ -149,7 +149,7 @@ impl Project {
     pub fn read_with(path: &Path, arguments: &Selection, images: Option<Images<'_>>) -> Result<Self> {
         let mut notes = Vec::new();
         let (mut system, path) = declared(path, arguments, &mut notes)?;
-        let replaced = complete(&mut system, &path, arguments, &mut notes)?;
+        let applied = complete(&mut system, &path, arguments, &mut notes)?;
         let System { name, project, containers, profiles, mut workload, outside, mut cluster, .. } = system;
         let advised = |why: String| proposal::with_advice(why, &path, &containers, arguments);
         let profiles = if arguments.profile.is_empty() { &profiles } else { &arguments.profile };
@@ -206,7 +206,7 @@ impl Project {
             absent,
             mail_hosts,
             workload,
-            replaced,
+            applied,
             fallbacks: finder.map(shipped::Finder::fallbacks).unwrap_or_default(),
             documents: system.documents,
             is_change: arguments.change.is_some(),
@@ -257,11 +257,6 @@ impl Project {
             one.recipe.as_ref().map_or(vec![one.image.clone()], |recipe| recipe.images.clone())
         });
         BTreeSet::from_iter(all.filter(|image| !image.is_empty())).into_iter().collect()
-    }
-
-    /// Its compose files; none for manifests.
-    pub fn compose_files(&self) -> &[PathBuf] {
-        if self.cluster.is_some() { &[] } else { &self.files }
     }
 
     /// The flags that would let more of it run as it is deployed.
@@ -361,13 +356,13 @@ fn declared(path: &Path, arguments: &Selection, notes: &mut Vec<String>) -> Resu
     Ok((system, first))
 }
 
-/// Adds what flags and `hogwash.toml` say to the containers of `system`, and returns what that file replaces.
+/// Adds what flags and `hogwash.toml` say to the containers of `system`, and returns what that file changes.
 fn complete(
-    System { containers, cluster, .. }: &mut System,
+    System { containers, cluster, project, .. }: &mut System,
     path: &PathBuf,
     arguments: &Selection,
     notes: &mut Vec<String>,
-) -> Result<Option<project_file::Replaced>> {
+) -> Result<Option<project_file::Applied>> {
     // The old version of a change may lack a service.
     if let Some(file) = arguments.file.as_ref().filter(|_| arguments.successor.is_none()) {
         file.check(containers, cluster.is_some())?;
@@ -375,7 +370,8 @@ fn complete(
     let replaced = arguments.file.as_ref().map(|file| file.add_services(containers));
     own_images::add_builds(containers, cluster.is_none().then_some(path), arguments, notes)?;
     containers.iter_mut().filter(|_| cluster.is_none()).for_each(clusters::recognize);
-    Ok(replaced)
+    let overrides = arguments.file.as_ref().map(|file| compose::visit::overrides(project, containers, file));
+    Ok(replaced.zip(overrides).map(|(replaced, overrides)| project_file::Applied { replaced, overrides }))
 }
 
 fn printable(note: &str, hidden: &secrets::Hidden) -> String {

@@ -3,7 +3,7 @@
 mod read;
 
 use crate::files::{cleaned, whole};
-use crate::model::{Container, Keys};
+use crate::model::{Container, Keys, Volume};
 use crate::own_images::ImageBuild;
 use crate::variables::Variables;
 use crate::write::quoted;
@@ -26,6 +26,13 @@ pub(crate) const PATH_KEYS: [&str; 4] = ["description", "rules", "folder", "outs
 /// By service and variable, the values of the team's files that test values replace.
 pub(crate) type Replaced = BTreeMap<(String, String), String>;
 
+/// What the file has changed in a system.
+pub(crate) struct Applied {
+    pub(crate) replaced: Replaced,
+    /// The compose file that makes the same changes.
+    pub(crate) overrides: String,
+}
+
 /// A `hogwash.toml` without errors.
 #[derive(Clone, Debug, Default)]
 pub struct ProjectFile {
@@ -46,6 +53,8 @@ pub struct ProjectFile {
     /// By image or service; `None` for one that runs as it is published.
     pub(crate) images: Vec<(Spanned<String>, Option<ImageBuild>)>,
     pub(crate) variables: Variables,
+    /// The mounted folders that hold data.
+    empty: Vec<Spanned<String>>,
     workload: Table,
     services: Vec<(Spanned<String>, ServiceKeys)>,
     source: String,
@@ -118,14 +127,29 @@ impl ProjectFile {
             .then_some(name)
     }
 
-    /// It, its recording and its rules, in both versions. They are no part of the system.
+    /// The mounted folders that start empty, whatever the host has in them.
+    pub(crate) fn empty_folders(&self) -> Vec<PathBuf> {
+        self.empty.iter().map(|path| crate::files::resolved(&self.sources(), path.get_ref())).collect()
+    }
+
+    /// The test values of `service`.
+    pub(crate) fn environment(&self, service: &str) -> Variables {
+        self.services
+            .iter()
+            .filter(|(name, _)| name.get_ref() == service)
+            .flat_map(|(_, keys)| keys.environment.clone())
+            .collect()
+    }
+
+    /// It, its recording, its rules and the folders with data, in both versions. They are no part of the system.
     pub fn own_files(&self) -> Vec<PathBuf> {
         let rules = self.workload.get("rules").and_then(Value::as_str);
         let recording = self.recording_name().map(PathBuf::from);
         let uploads = recording.as_ref().map(|file| file.with_file_name(uploads_of(file)));
         let names = [Some(PROJECT_FILE.into()), rules.map(PathBuf::from), recording, uploads];
         let in_both = |name: PathBuf| [self.folder(), self.sources()].map(|root| cleaned(&root.join(&name)));
-        names.into_iter().flatten().flat_map(in_both).collect()
+        let data = self.empty.iter().map(|path| path.get_ref().into());
+        names.into_iter().flatten().chain(data).flat_map(in_both).collect()
     }
 
     /// Lets its keys replace those of `x-hogwash` in `workload`.
@@ -165,7 +189,14 @@ impl ProjectFile {
 
     /// Gives `containers` their test values and keys.
     pub(crate) fn add_services(&self, containers: &mut [Container]) -> Replaced {
-        let mut replaced = Replaced::new();
+        let (mut replaced, empty) = (Replaced::new(), self.empty_folders());
+        for (_, volume) in containers.iter_mut().flat_map(|container| &mut container.volumes) {
+            if let Volume::Bind(source) = volume
+                && empty.contains(source)
+            {
+                *volume = Volume::Empty { name: Some(source.display().to_string()) };
+            }
+        }
         for (name, keys) in &self.services {
             let Some(container) = containers.iter_mut().find(|one| one.name == *name.get_ref()) else {
                 continue;
@@ -221,6 +252,13 @@ impl ProjectFile {
                     "the system",
                     images.chain(services()),
                 ));
+            }
+        }
+        for (name, folder) in self.empty.iter().zip(self.empty_folders()) {
+            let mut volumes = containers.iter().flat_map(|container| &container.volumes);
+            if !volumes.any(|(_, volume)| matches!(volume, Volume::Bind(source) if *source == folder)) {
+                let title = format!("no service mounts `{}`", name.get_ref());
+                problems.push(Diagnostic::new(name.span(), title, "it isn't the source of a volume"));
             }
         }
         if is_cluster && !self.variables.is_empty() {

@@ -3,14 +3,15 @@
 use crate::change::git::git;
 use crate::ci::{self, BuildStep};
 use crate::dockerfile::image_name;
-use crate::files::{path_from, whole};
-use crate::model::Container;
+use crate::files::{self, path_from, whole};
+use crate::model::{Container, Volume};
 use crate::own_images::{self, ImageBuild, without_tag};
 use crate::project_file::{OPEN, ProjectFile, RECORDING};
 use crate::service::Service;
 use crate::write::quoted;
 use crate::{Selection, compose, is_kubernetes, kubernetes, locate, repository, select};
 use anyhow::{Result, ensure};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Asks a person a question, and returns the index of the chosen answer. `None` leaves it open.
@@ -72,6 +73,7 @@ impl Proposal {
             proposal.add(&format!("build = {}", builds.unwrap_or(true)));
         }
         proposal.add_flags(flags);
+        proposal.add_empty(folder, &system.containers, systems.len() == 1);
         images.into_iter().for_each(|image| proposal.add_image(folder, image, ask));
         proposal.add_variables(&required, &system.unset);
         let own = system
@@ -143,6 +145,39 @@ impl Proposal {
         }
         for (key, count) in [("hosts", hosts), ("zones", zones)] {
             self.lines.extend(count.map(|count| format!("{key} = {count}")));
+        }
+    }
+
+    /// Names the mounted folders that are still empty, since a visit would fill them. One with untracked files may have certificates.
+    fn add_empty(&mut self, folder: &Path, containers: &[Container], is_chosen: bool) {
+        let (mut empty, mut doubtful) = (BTreeSet::new(), BTreeSet::new());
+        for (container, (target, volume)) in
+            containers.iter().flat_map(|one| one.volumes.iter().map(move |own| (one, own)))
+        {
+            let Volume::Bind(source) = volume else { continue };
+            let text = source.to_string_lossy();
+            let is_folder = source.is_dir()
+                || !source.exists()
+                    && !files::name(target).contains('.')
+                    && crate::variables::template(source).is_none();
+            let is_read_only =
+                container.deployment.rules.mounts.iter().any(|one| one.target == *target && one.is_read_only);
+            if !is_folder || is_read_only || crate::service::is_of_machine(&text, target) {
+                continue;
+            }
+            // A path outside the repository may be another one in each clone.
+            let is_portable = source.starts_with(repository::root_of(folder));
+            let name = quoted(&if is_portable { path_from(folder, source) } else { text.to_string() });
+            if files::matching(source, "*") == files::matching(source, ".git?*") {
+                if is_chosen && is_portable { &mut empty } else { &mut doubtful }.insert(name);
+            } else if git(folder, None, &["ls-files", "--", &text]).is_ok_and(|tracked| tracked.is_empty()) {
+                doubtful.insert(name);
+            }
+        }
+        if !empty.is_empty() || !doubtful.is_empty() {
+            self.add("\n# The mounted folders with data. They start empty, whatever `docker compose up` has left in them.");
+            self.lines.extend(doubtful.iter().map(|name| format!("# Add {name} if it is one.")));
+            self.add(&format!("empty = [{}]", Vec::from_iter(empty).join(", ")));
         }
     }
 

@@ -362,6 +362,7 @@ fn migrate_before(services: &mut Vec<Service>, index: usize, script: String, is_
             ignored: Vec::new(),
             replicas: 1,
             own: Vec::new(),
+            migration: None,
             ..service.deployment.clone()
         },
         left_out: Vec::new(),

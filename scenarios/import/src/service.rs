@@ -415,7 +415,7 @@ pub(super) fn shared_volumes(services: &[Service]) -> BTreeSet<&str> {
 }
 
 /// Whether a bind mount shows a container something of its host.
-fn is_of_machine(source: &str, target: &str) -> bool {
+pub(super) fn is_of_machine(source: &str, target: &str) -> bool {
     let is_system =
         ["/etc/", "/proc", "/sys", "/dev", "/var/", "/run"].iter().any(|start| source.starts_with(start));
     source.starts_with('~') || source.ends_with(".sock") || source == "/" || (is_system && source == target)

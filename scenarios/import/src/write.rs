@@ -49,7 +49,7 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
     for (key, value, why) in workload::keys(project).into_iter().filter(|(key, ..)| key != outside::KEY) {
         comment(&mut text, why);
         let mut value = concealed(project, &key, value, false);
-        if project.replaced.is_some() && crate::project_file::PATH_KEYS.contains(&key.as_str()) {
+        if project.applied.is_some() && crate::project_file::PATH_KEYS.contains(&key.as_str()) {
             value = with_relative_paths(value, &folder);
         } else if key == "beside" {
             // Another password may need the encoding that this one doesn't.

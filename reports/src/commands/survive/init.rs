@@ -196,12 +196,11 @@ fn start(program: &Program, survey: &SurviveArgs) -> Result<Exit> {
         };
         words += &format!(", and `GET /` gets {status}");
         next = again(program, "record", survey);
-        if let Some(up) = survey
-            .unbuilt_project(program)?
-            .and_then(|project| visit::compose_up(&project, survey))
-            .filter(|_| !has_requests)
+        if !has_requests
+            && let Some(up) = visit::compose_up(program, survey.unbuilt_project(program)?.as_ref(), survey)?
         {
-            next = format!("start the application with empty stores, as by `{up}`, then: {next} --proxy");
+            words += &format!("\nto record a visit, start the application in another terminal: {up}");
+            next += " --proxy";
         }
     } else if let Err(failure) = opened.start(program, &journal)? {
         return Ok(opened.not_served(program, &failure));

@@ -222,3 +222,14 @@ fn manifests_get_their_builds_and_test_values_from_the_file() {
     project.run("hogwash import --output ../s.toml; cat ../s.toml", 0, &["\"tested\""]);
     project.applies_all(&format!("{MIGRATE}; {LIST}"), &[CHANGED]);
 }
+
+#[test]
+fn what_a_visit_leaves_in_a_mounted_folder_reaches_no_version() {
+    needs_programs!();
+    let Some(project) = Errands::new(r#"sed -i 's|"data:|"./db:|' compose.yaml"#) else { return };
+    let words = [r#"empty = ["db"]"#, "empty-0:/data", "book-visit-web"];
+    project.run("hogwash init; cat hogwash.toml ../store/visit.yaml", 0, &words);
+    project.run("mkdir db; echo 'no database at all' >db/errands.db; hogwash init", 0, &["`GET /` gets 200"]);
+    assert!(!project.run(&format!("{MIGRATE}; {LIST}"), 0, &[CHANGED]).contains("errands.db"));
+    project.run(r#"sed -i 's/"db"/"bd"/' hogwash.toml; hogwash record"#, 2, &["no service mounts `bd`"]);
+}

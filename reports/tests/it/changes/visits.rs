@@ -82,7 +82,10 @@ fn a_wrong_address_port_or_command_is_refused_before_the_visit() {
         ("hogwash record --proxy $app/login", "without a path"),
         ("hogwash record --proxy $app --listen ${app##*:}", "can't listen"),
         ("hogwash record --proxy $app -- ./none", "can't be started"),
-        ("kill $server; wait; hogwash record --proxy $app", "`docker compose -f compose.yaml up`"),
+        (
+            "kill $server; wait; hogwash record --proxy $app",
+            "docker compose -p book-visit -f compose.yaml -f ../store/visit.yaml up",
+        ),
     ] {
         project.run(&format!("{START}{script}"), 2, &[words]);
     }

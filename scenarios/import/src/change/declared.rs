@@ -29,7 +29,7 @@ impl Project {
             files: self.files.clone(),
             left_out: self.left_out.clone(),
             tools: self.tools.clone(),
-            replaced: self.replaced.clone().unwrap_or_default(),
+            replaced: self.applied.as_ref().map(|applied| applied.replaced.clone()).unwrap_or_default(),
         }
     }
 }

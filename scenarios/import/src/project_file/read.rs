@@ -58,6 +58,10 @@ impl ProjectFile {
             paths.get_ref().iter().for_each(|path| check_path(root.log, path, paths.span()));
             self.system = paths.get_ref().iter().map(|path| root.log.path_of(path).into()).collect();
         }
+        if let Some(paths) = root.get("empty", one_or_more) {
+            self.empty =
+                paths.get_ref().iter().map(|path| Spanned::new(paths.span(), path.clone())).collect();
+        }
         [self.profiles, self.without] = ["profiles", "without"]
             .map(|key| root.get(key, one_or_more).map(Spanned::into_inner).unwrap_or_default());
         [self.hosts, self.zones] = ["hosts", "zones"]

@@ -120,6 +120,61 @@ pub(super) fn replaced(request: &HttpRequest, place: &Place, value: &str) -> Htt
     changed
 }
 
+/// `request` with each value for which `new` has another. A form may have several values under one name, as checkboxes do.
+pub(super) fn mapped(
+    mut request: HttpRequest,
+    mut new: impl FnMut(&Place, &str) -> Option<String>,
+) -> HttpRequest {
+    let has_form = serde_json::from_slice::<Value>(&request.body).is_err();
+    for (place, value) in values(&request) {
+        let is_single = matches!(place, Place::Segment(_)) || matches!(place, Place::Body(_)) && !has_form;
+        if is_single && let Some(value) = new(&place, &value) {
+            request = replaced(&request, &place, &value);
+        }
+    }
+    let mut form = |form: &[u8], place: fn(String) -> Place| {
+        let old = Vec::from_iter(form_urlencoded::parse(form).into_owned());
+        let pairs = Vec::from_iter(
+            old.iter()
+                .cloned()
+                .map(|(name, value)| (name.clone(), new(&place(name), &value).unwrap_or(value))),
+        );
+        (pairs != old).then(|| form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish())
+    };
+    if let Some((path, query)) = request.target.split_once('?')
+        && let Some(query) = form(query.as_bytes(), Place::Query)
+    {
+        request.target = format!("{path}?{query}");
+    }
+    if has_form && crate::fields::parsed(&request.body).is_some() {
+        request.body = form(&request.body, |name| Place::Body(format!("/{name}")))
+            .map_or(request.body, String::into_bytes);
+    } else if let Some((boundary, old)) = multipart::boundary(&request).zip(multipart::parts(&request)) {
+        let mut parts = old.clone();
+        for part in parts.iter_mut().filter(|part| part.file.is_none()) {
+            if let Some(value) =
+                new(&Place::Body(format!("/{}", part.name)), &String::from_utf8_lossy(&part.content))
+            {
+                part.content = value.into();
+            }
+        }
+        if parts != old {
+            request.body = multipart::body(boundary, &parts);
+        }
+    }
+    request
+}
+
+/// Like [`values`], with all values of a name.
+pub(crate) fn all_values(request: &HttpRequest) -> Vec<(Place, String)> {
+    let mut all = Vec::new();
+    mapped(request.clone(), |place, value| {
+        all.push((place.clone(), value.to_owned()));
+        None
+    });
+    all
+}
+
 fn form_with(form: &[u8], name: &str, value: &str) -> String {
     let pairs = form_urlencoded::parse(form)
         .map(|(own, old)| if own == name { (own, value.into()) } else { (own, old) });

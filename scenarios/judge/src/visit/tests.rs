@@ -49,7 +49,10 @@ fn a_hurl_file_and_a_har_file_get_the_values_of_another_run_wherever_those_stand
             "200\n\n<select name=list><option>-</option><option value=ID> Work </option></select>",
             "POST /a\n\nlist=ID&count=1",
         ),
-        ("200\n\n<input type=radio name=to value=9><input type=radio name=to value=ID>", "POST /a\n\nto=ID"),
+        (
+            "200\n\n<input type=checkbox name=to value=9><input type=checkbox name=to value=ID>",
+            "POST /a\n\nto=ID&to=9",
+        ),
         ("200\n\n<td colspan=1><li data-note-id=\"ID\">", "POST /pin\n\n{\"noteId\": ID, \"paid\": 1}"),
         ("200\n\n<a href='/show?page=1&amp;id=ID'>", "GET /show?page=1&id=ID"),
     ] {
@@ -59,7 +62,7 @@ fn a_hurl_file_and_a_har_file_get_the_values_of_another_run_wherever_those_stand
             [exchange("GET /", &answer), exchange(&request, "200")]
         });
         let sent =
-            |request: &HttpRequest| (vary::values(request), request.header("x-guard").map(str::to_owned));
+            |request: &HttpRequest| (vary::all_values(request), request.header("x-guard").map(str::to_owned));
         let (text, mut session) = (visit(&then).hurl, Session::default());
         let entries = hurl::parse(&text, &|_| Ok(Vec::new())).expect(&text);
         session.capture(&entries[0], &now[0].0, &now[0].1).expect(&text);

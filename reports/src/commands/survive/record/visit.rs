@@ -11,7 +11,7 @@ use import::{Project, ProjectFile};
 use judge::report::Outcome;
 use judge::visit::{Exchange, Visit};
 use sim::plan::Plan;
-use sim::text::{counted, harmless, quoted};
+use sim::text::{counted, harmless};
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
@@ -100,7 +100,7 @@ pub(super) fn record(
             "error: the visit has no write that changes anything: record it again with `--force`, and save something"
         ),
         _ => eprintln!(
-            "the simulation starts with empty stores, so the visit must make its own account and data; to check an edit: {}",
+            "the visit must make its own account and data, and `empty` in hogwash.toml must name the mounted folders that it has filled\nto check an edit: {}",
             again(program, "record", next)
         ),
     }
@@ -113,12 +113,15 @@ fn with_last_commit(survey: &SurviveArgs) -> SurviveArgs {
 }
 
 /// The command that starts `project` on the host, unless it has manifests.
-pub(in crate::commands::survive) fn compose_up(project: &Project, survey: &SurviveArgs) -> Option<String> {
-    let here = std::env::current_dir().unwrap_or_default();
-    let files = project.compose_files().iter().map(|file| file.strip_prefix(&here).unwrap_or(file));
-    let mut flags = String::from_iter(files.map(|file| format!(" -f {}", quoted(&file.to_string_lossy()))));
-    flags.extend(survey.compose.profile.iter().map(|name| format!(" --profile {}", quoted(name))));
-    (!project.compose_files().is_empty()).then(|| format!("docker compose{flags} up"))
+pub(in crate::commands::survive) fn compose_up(
+    program: &Program,
+    project: Option<&Project>,
+    survey: &SurviveArgs,
+) -> Result<Option<String>> {
+    let (selection, path) =
+        (survey.compose.selection(&[], survey.file.as_ref()), program.common.store.join("visit.yaml"));
+    let line = project.map_or(Ok(None), |project| project.compose_up(&selection, &path));
+    Ok(line.with_context(|| format!("`{}` can't be written", path.display()))?.map(|line| harmless(&line)))
 }
 
 /// The host and port of the running application. It reads the system first, since an error after the visit would waste that.
@@ -130,9 +133,8 @@ fn application(program: &Program, survey: &SurviveArgs, address: Option<&str>) -
         .flat_map(Project::published_ports)
         .filter_map(|port| proxy::authority(&port.to_string()).ok());
     let all = named.map_or_else(|| published.collect(), |named| vec![named]);
-    let how = project
-        .and_then(|project| compose_up(&project, survey))
-        .map(|line| format!(", as by `{line}`"))
+    let how = compose_up(program, project.as_ref(), survey)?
+        .map(|line| format!("\nthis starts it: {line}"))
         .unwrap_or_default();
     match all.iter().find(|address| proxy::connect(address).is_ok()) {
         Some(address) => Ok(address.clone()),
@@ -140,7 +142,7 @@ fn application(program: &Program, survey: &SurviveArgs, address: Option<&str>) -
             "the system publishes no fixed port: name the running application, as in `--proxy http://localhost:8000`"
         ),
         None => bail!(
-            "nothing answers at {}: start the application with empty stores{how}, or name its address after `--proxy`",
+            "nothing answers at {}: start the application with empty stores, or name its address after `--proxy`{how}",
             all.join(" or ")
         ),
     }

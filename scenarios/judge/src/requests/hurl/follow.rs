@@ -35,22 +35,21 @@ impl<'a> Follower<'a> {
     }
 
     /// Replaces those values of the request with this `index` that are still as the file has them.
-    pub(crate) fn apply(&self, index: usize, mut request: HttpRequest) -> HttpRequest {
+    pub(crate) fn apply(&self, index: usize, request: HttpRequest) -> HttpRequest {
         let recorded = self.sources.seen[index].request;
         let (before, segments) =
-            (vary::values(recorded), Vec::from_iter(crate::requests::path(recorded).split('/')));
-        for (place, value) in vary::values(&request).into_iter().filter(|pair| before.contains(pair)) {
-            let name = match &place {
+            (vary::all_values(recorded), Vec::from_iter(crate::requests::path(recorded).split('/')));
+        let mut request = vary::mapped(request, |place, value| {
+            before.iter().find(|(own, old)| own == place && old == value)?;
+            let name = match place {
                 Place::Segment(at) => segments[at - 1],
                 Place::Query(name) => name,
                 Place::Body(pointer) => {
                     pointer.rsplit('/').find(|name| name.parse::<usize>().is_err()).unwrap_or_default()
                 }
             };
-            if let Some(live) = self.value(index, name, &value, matches!(place, Place::Segment(_))) {
-                request = vary::replaced(&request, &place, &live);
-            }
-        }
+            self.value(index, name, value, matches!(place, Place::Segment(_)))
+        });
         for (name, value) in request
             .headers
             .iter_mut()

@@ -21,15 +21,13 @@ pub(crate) struct Captured {
 
 impl Captured {
     /// The `request` of the exchange `index` with this replay's short IDs. Their text alone wouldn't tell them from quantities.
-    pub(crate) fn with_short_values(&self, index: usize, mut request: HttpRequest) -> HttpRequest {
-        for (_, (places, [recorded, live])) in self.short.iter().filter(|((own, _), _)| *own == index) {
-            for (place, value) in vary::values(&request) {
-                if places.contains(&place) && value == *recorded && value != *live {
-                    request = vary::with(&request, &place, live);
-                }
-            }
-        }
-        request
+    pub(crate) fn with_short_values(&self, index: usize, request: HttpRequest) -> HttpRequest {
+        vary::mapped(request, |place, value| {
+            self.short.iter().find_map(|((own, _), (places, [recorded, live]))| {
+                (*own == index && places.contains(place) && value == recorded && value != live)
+                    .then(|| live.clone())
+            })
+        })
     }
 }
 
@@ -75,7 +73,7 @@ impl Capturing {
             };
             let mut marked = session.clone();
             marked.variables.insert(name.clone(), MARK.into());
-            let values = vary::values(&template::on_trial(|| marked.request(entry)).unwrap_or_default());
+            let values = vary::all_values(&template::on_trial(|| marked.request(entry)).unwrap_or_default());
             let places =
                 values.into_iter().filter(|(_, value)| value.parse() == Ok(MARK)).map(|(place, _)| place);
             source.uses.insert((position, name.clone()), places.collect());
