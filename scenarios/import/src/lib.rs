@@ -359,7 +359,7 @@ fn declared(path: &Path, arguments: &Selection, notes: &mut Vec<String>) -> Resu
 /// Adds what flags and `hogwash.toml` say to the containers of `system`, and returns what that file changes.
 fn complete(
     System { containers, cluster, project, .. }: &mut System,
-    path: &PathBuf,
+    path: &Path,
     arguments: &Selection,
     notes: &mut Vec<String>,
 ) -> Result<Option<project_file::Applied>> {

@@ -209,7 +209,7 @@ fn add_named(containers: &mut [Container], selection: &Selection) -> Result<()> 
 /// Adds the builds of `selection`, and the Dockerfile beside a `compose_file` for the image that has the name of its folder.
 pub(super) fn add_builds(
     containers: &mut [Container],
-    compose_file: Option<&PathBuf>,
+    compose_file: Option<&Path>,
     selection: &Selection,
     notes: &mut Vec<String>,
 ) -> Result<()> {
@@ -217,8 +217,7 @@ pub(super) fn add_builds(
     if selection.change.is_some() || containers.iter().any(|one| one.is_build_added) {
         share_builds(containers);
     }
-    let folder =
-        compose_file.map(|file| folder_of(file)).filter(|folder| folder.join("Dockerfile").is_file());
+    let folder = compose_file.map(folder_of).filter(|folder| folder.join("Dockerfile").is_file());
     let built = Vec::from_iter(
         containers
             .iter()

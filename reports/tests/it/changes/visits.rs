@@ -128,3 +128,39 @@ fn a_har_file_gets_the_token_of_a_script_and_the_id_in_a_handler() {
         &["5 of 5 requests work"],
     );
 }
+
+#[test]
+fn a_websocket_passes_and_an_upload_and_a_compressed_page_are_recorded() {
+    let Some(project) = Errands::new(DECLARE) else { return };
+    let script = r#"cat >app/server.py <<'END'
+import gzip, http.server
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        if self.headers["Upgrade"]:
+            self.wfile.write(b"HTTP/1.1 101 \r\nUpgrade: websocket\r\n\r\n")
+            self.wfile.write(self.rfile.readline().upper())
+        else:
+            self.wfile.write(b"HTTP/1.0 200 \r\nContent-Encoding: gzip\r\n\r\n" + gzip.compress(b"<p>key 0a1b2c3d4e5f</p>"))
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.do_GET()
+server = http.server.HTTPServer(("localhost", 0), Handler)
+print(f"http://localhost:{server.server_port}", flush=True)
+server.serve_forever()
+END"#;
+    let visit = r#"proxy; python3 -S - ${BASE_URL##*:} <<'END'
+import socket, sys
+own = socket.create_connection(("localhost", sys.argv[1]))
+own.sendall(f"GET /live HTTP/1.1\r\nHost: localhost:{sys.argv[1]}\r\nUpgrade: websocket\r\n\r\n".encode())
+own.recv(999), own.sendall(b"echoed\n"), print(own.recv(99))
+END
+        head -c 3000 /bin/sh >photo.png; curl -s --compressed $BASE_URL
+        curl -s --compressed $BASE_URL -F guard=0a1b2c3d4e5f -F photo=@photo.png; until_has photo hogwash.hurl
+        kill $recorder; until_has 'not recorded: GET /live' ../log; kill -KILL $recorder || true
+        cmp photo.png hogwash-uploads/photo.png; cat hogwash.hurl"#;
+    project.run(
+        &format!("{script}{START}{visit}"),
+        0,
+        &["ECHOED", "guard: {{guard}}", "file,hogwash-uploads/photo.png"],
+    );
+}

@@ -31,7 +31,7 @@ fn cases() -> impl Iterator<Item = (&'static str, tempfile::TempDir)> {
 }
 
 fn system(path: &Path) -> Result<System> {
-    read(path, &files(path, &[]), &mut Vec::new())
+    read(path, &files(path, &[]), Variables::new(), &mut Vec::new())
 }
 
 /// What matters of a container.

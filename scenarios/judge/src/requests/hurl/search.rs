@@ -159,7 +159,13 @@ impl Sources<'_> {
     fn long(&self, index: usize, folder: Option<&str>, value: &str) -> Option<Source> {
         let in_url = form_urlencoded::byte_serialize(value.as_bytes()).collect();
         let escaped = [(in_url, "urlDecode"), (value.replace('/', r"\/"), r#"replace "\\/" "/""#)];
-        (0..index).find_map(|index| {
+        // No encoding changes this part, and most answers lack it.
+        let plain =
+            value.split(|letter: char| !letter.is_ascii_alphanumeric()).max_by_key(|part| part.len())?;
+        let may_have = |index: &usize| {
+            !self.seen[*index].mails.is_empty() || requests::gives(self.seen[*index].response, plain)
+        };
+        (0..index).filter(may_have).find_map(|index| {
             let named = self.named[index].iter().find_map(|(own, source)| match own == value {
                 true => Some(source.clone()),
                 false => (own.contains('%') && percent_decode_str(own).decode_utf8_lossy() == value)
@@ -212,8 +218,10 @@ impl Sources<'_> {
             };
             return linked.filter(is_made).or_else(named).or_else(marked);
         }
+        let attributes = ["\"", "'", ""].map(|quote| format!("name={quote}{name}{quote}"));
         let offered = |index: usize| {
-            let text = Some(self.text(index)).filter(|text| is_id && text.contains(name))?;
+            let text = Some(self.text(index))
+                .filter(|text| is_id && attributes.iter().any(|own| text.contains(own)))?;
             Some(Source {
                 index,
                 mail_to: None,
