@@ -17,7 +17,10 @@ pub(crate) struct Entry {
 
 impl Entry {
     pub(crate) fn find(program: &Program, path: &Path, flags: &ComposeArgs) -> Result<Self> {
-        let is_built_in = path.to_str().and_then(scenarios::library::file).is_some();
+        let is_built_in = path.to_str().is_some_and(|word| {
+            scenarios::library::file(word).is_some()
+                || review::library::BUILT_IN.iter().any(|(name, _)| *name == word)
+        });
         if is_built_in && !import::has_system(path) {
             return Ok(Self { system: path.to_owned(), flags: flags.clone(), file: None });
         }

@@ -14,6 +14,10 @@ pub(crate) mod compose {
         [".yaml", ".yml"].iter().any(|ending| word.ends_with(ending))
     }
 
+    pub(crate) fn with_declared(words: &[String]) -> Vec<String> {
+        words.to_vec()
+    }
+
     pub(crate) fn scenario(_: &Program, word: &str, _: bool) -> anyhow::Result<Scenario> {
         Err(super::lacks(&format!("the importer for `{word}`")))
     }

@@ -11,7 +11,7 @@ mod batch;
 mod commands;
 #[cfg(not(any(live, hogwash_lean)))]
 mod compose;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod entry;
 pub mod exit;
 #[cfg(not(live))]
@@ -29,7 +29,7 @@ mod options;
 #[cfg(not(live))]
 pub mod page;
 mod program;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod proxy;
 #[cfg(not(live))]
 mod pull;
@@ -103,7 +103,7 @@ pub fn main_serving(stack: impl Stack, served: &'static [(&'static str, u32)]) -
         Err(error) => {
             let coloured = terminal::coloured(program.common.color, &std::io::stderr());
             eprintln!("{}", program::render(&error, coloured).trim_end());
-            #[cfg(not(live))]
+            #[cfg(not(any(live, hogwash_lean)))]
             if error.is::<import::NeedsPull>() {
                 eprintln!("{}", program.advice("--pull"));
             }

@@ -227,7 +227,13 @@ pub(crate) fn revise(settings: &mut BTreeMap<String, String>, nodes: &[NodePlan]
     let rereads = has_log
         || !["", "none"].contains(&setting("workload.isolation")) && program_roles(settings).any(is_cluster);
     if is_application || program_roles(settings).any(is_cluster) {
-        let revision = if is_application { "3" } else { "2" };
+        // Baselines name their plans, so only those whose requests differ get the fourth.
+        let has_archive = setting("workload.description").to_lowercase().ends_with(".har");
+        let revision = match is_application {
+            true if has_archive => "4",
+            true => "3",
+            false => "2",
+        };
         settings.entry("workload.revision".to_owned()).or_insert_with(|| revision.to_owned());
     }
     if rereads {

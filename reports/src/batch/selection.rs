@@ -233,7 +233,7 @@ fn sort(path: &Path) -> Result<Sort, ScenarioError> {
     // By lines, so that a file with a syntax error is reported.
     Ok(if has(&["version ", "version="]) && has(&["node ", "node=", "[[node]]"]) {
         Sort::Plan
-    } else if has(&["[[claim]]", "[[initiating-event]]"]) || import::ProjectFile::is_at(path) {
+    } else if has(&["[[claim]]", "[[initiating-event]]"]) || is_project_file(path) {
         Sort::Other
     } else if has(&["[nodes", "nodes ", "nodes.", "[workload", "workload ", "workload.", "[[fault]]"]) {
         Sort::Scenario
@@ -276,6 +276,16 @@ fn matches(pattern: &str, text: &str) -> bool {
             && (fits(&pattern.replace("**", "*")) || fits(&pattern.replace("**", "*/**/*")))
     };
     pattern == text || fits(pattern) || is_within_name()
+}
+
+#[cfg(not(hogwash_lean))]
+fn is_project_file(path: &Path) -> bool {
+    import::ProjectFile::is_at(path)
+}
+
+#[cfg(hogwash_lean)]
+fn is_project_file(_: &Path) -> bool {
+    false
 }
 
 #[cfg(test)]

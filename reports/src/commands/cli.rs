@@ -49,7 +49,7 @@ Exit codes: 0 all held, or failed as expected · 1 violation · 2 usage or scena
 #[cfg_attr(not(live), expect(clippy::large_enum_variant, reason = "there is only one"))]
 pub enum Verb {
     /// Write hogwash.toml, which tells all commands how this repository is built and run, and start the system once
-    #[cfg(not(live))]
+    #[cfg(not(any(live, hogwash_lean)))]
     #[command(after_help = "\
 Examples:
   hogwash init --pull
@@ -184,7 +184,7 @@ Examples:
     Review(ReviewArgs),
     /// The commands that a lean build refuses
     #[cfg(all(hogwash_lean, not(live)))]
-    #[command(name = "survive", aliases = ["record", "import", "review"], hide = true, disable_help_flag = true)]
+    #[command(name = "survive", aliases = ["init", "record", "import", "review"], hide = true, disable_help_flag = true)]
     LeftOut {
         /// Their arguments
         #[arg(allow_hyphen_values = true)]

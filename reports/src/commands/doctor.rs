@@ -1,17 +1,16 @@
 //! `hogwash doctor`: what this host can run, what the repository here needs, and what to do about the rest.
 
-use crate::cli::ComposeArgs;
-use crate::entry::Entry;
+#[cfg(not(hogwash_lean))]
+mod repository;
+
 use crate::exit::Exit;
 use crate::program::Program;
 use images::Engine;
-use import::{PROJECT_FILE, Project};
 use programs::known_products::{PRODUCTS, Product};
 use serde_json::json;
 use sim::text::harmless;
 use std::env::consts::{ARCH, OS};
 use std::io::Read as _;
-use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -64,7 +63,10 @@ pub(crate) fn print_seccomp() -> Exit {
 
 pub(crate) fn doctor(program: &Program) -> Exit {
     let checks = checks();
-    let of_repository = repository(program);
+    #[cfg(not(hogwash_lean))]
+    let of_repository = repository::checks(program);
+    #[cfg(hogwash_lean)]
+    let of_repository: [Check; 0] = [];
     let all = checks
         .iter()
         .map(|check| ("host", check))
@@ -98,56 +100,6 @@ fn checks() -> Vec<Check> {
     checks
         .extend(PRODUCTS.iter().map(|product| Check::new(product.name(), State::Warning, package(product))));
     checks
-}
-
-/// What the other commands would find in this folder. Outside a project, nothing is searched.
-fn repository(program: &Program) -> Vec<Check> {
-    let (here, call) = (Path::new("."), program.call());
-    if !import::root_of(here).join(".git").exists()
-        && !Path::new(PROJECT_FILE).exists()
-        && !import::is_compose(here)
-    {
-        return Vec::new();
-    }
-    let check = |name, result| Check::new(name, State::Warning, result);
-    let found = Entry::find(program, here, &ComposeArgs::default())
-        .and_then(|entry| Ok((entry.unbuilt_project(program)?, entry)));
-    let (project, entry) = match found {
-        Ok(both) => both,
-        Err(error) => return vec![check("system", Err(format!("{error:#}").trim_end().to_owned()))],
-    };
-    let declared = entry.file.as_ref().map(|file| file.path.display().to_string());
-    let requests = project.names_requests().then(|| format!("named; `{call} record` checks them"));
-    vec![
-        check(
-            "system",
-            project.missing_application.clone().map_or(Ok(project.path.display().to_string()), Err),
-        ),
-        check(
-            "declared",
-            declared
-                .ok_or(format!("there is no {PROJECT_FILE}, so builds are guessed: `{call} init` writes it")),
-        ),
-        check("images", images(program, &project)),
-        check("requests", requests.ok_or(format!("none are named: `{call} record --proxy` records a visit"))),
-    ]
-}
-
-fn images(program: &Program, project: &Project) -> Result<String, String> {
-    let images = import::Images { sources: &program.images, may_build: false };
-    let mut missing = project.needed_images();
-    missing.retain(|image| images.lack(std::slice::from_ref(image)));
-    match () {
-        () if !missing.is_empty() => Err(format!(
-            "the engine lacks {}: `{} init --pull` fetches what is missing",
-            missing.join(", "),
-            program.call()
-        )),
-        () if program.images.engines().is_ok_and(|all| !all.is_empty()) => Ok("none is missing".to_owned()),
-        () => Err(project
-            .missing()
-            .unwrap_or("without an engine, this host's programs build and run the services".to_owned())),
-    }
 }
 
 fn kernel(release: &str) -> Result<String, String> {

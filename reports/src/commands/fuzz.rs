@@ -2,46 +2,33 @@
 #![expect(clippy::disallowed_methods, reason = "reports are written to the machine's disk")]
 
 mod around;
+mod failures;
+mod lines;
 mod test_program;
 
-use crate::batch::exercised;
-use crate::batch::progress::Progress;
-use crate::batch::remote;
 use crate::batch::selection::{self, Selection};
+use crate::batch::{exercised, remote};
 use crate::cli::FuzzArgs;
 use crate::exit::Exit;
-use crate::forms::batch::{self, Failure};
-use crate::forms::github;
-use crate::forms::swept;
+use crate::forms::{batch, github, swept};
 use crate::interrupt;
-use crate::page::{EVENTS_MOST, Page};
 use crate::program::Program;
 use crate::run::cause::described;
 use crate::run::conclusion::listed;
-use crate::run::happened::Happened;
-use crate::run::past::PastRun;
 use crate::run::reproduce::{self, Started};
 use crate::run::software;
 use crate::run::words::{brief, law_in_words};
-use crate::run::{clues, likely};
 use anyhow::Result;
-use scenarios::expectation::Judgement;
-use scenarios::fuzz::sweep::{self, Find, Notice, Swept};
-use scenarios::fuzz::{self, Batch, Distinct, Event, Events, Results, Run, RunResult, Summary, Target};
-use scenarios::runner::{self, Options, Until};
-use scenarios::store::{Broken, Store};
-use scenarios::{describe, planner, replay, usual};
+use failures::failure;
+use lines::Lines;
+use scenarios::fuzz::sweep::{self, Find, Swept};
+use scenarios::fuzz::{self, Batch, Distinct, Results, Run, RunResult, Summary, Target};
+use scenarios::planner;
+use scenarios::store::Store;
 use serde_json::{Value, json};
-use sim::fault::Inject;
-use sim::plan::Plan;
-use sim::stack::Stack;
-use sim::text::counted;
-use sim::text::harmless;
+use sim::text::{counted, harmless};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::ThreadId;
 use std::time::Duration;
 
 pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
@@ -62,15 +49,8 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     started.keep(&program.store(), &name);
     let stop = interrupt::flag("current runs will be finished")?;
     let is_compose = matches!(&crate::compose::with_declared(&arguments.scenarios)[..], [word] if crate::compose::is_file(word));
-    let lines = Lines {
-        program,
-        progress: Progress::new(program.common.quiet),
-        enough: (arguments.fail_fast || is_compose).then(|| (stop.clone(), AtomicBool::new(false))),
-        fails_fast: arguments.fail_fast,
-        troubles: Mutex::default(),
-        broken: Mutex::default(),
-        found: Mutex::default(),
-    };
+    let lines =
+        Lines::new(program, (arguments.fail_fast || is_compose).then(|| stop.clone()), arguments.fail_fast);
     let ended = if arguments.sweep {
         lines.progress.begin_open();
         sweep::sweep(&batch, &program.stack, &lines, &stop)
@@ -239,138 +219,6 @@ fn batch(
 /// Maximum number of failing runs with a page.
 const PAGES_MOST: usize = 10;
 
-/// Prints events of the batch, one per line.
-struct Lines<'a> {
-    program: &'a Program,
-    progress: Progress,
-    /// With `--fail-fast` or a compose file: ends the batch, and whether a failure did.
-    enough: Option<(Arc<AtomicBool>, AtomicBool)>,
-    /// Whether any failure ends it. Otherwise only a cluster that doesn't serve before its faults does, as on every seed.
-    fails_fast: bool,
-    /// Reasons that were reported: a full disk is one problem, not one per run.
-    troubles: Mutex<BTreeSet<String>>,
-    /// By thread: laws that its last run broke unexpectedly, until that is reported.
-    broken: Mutex<Vec<(ThreadId, BTreeSet<String>)>>,
-    /// The failures that sweeps have printed, by target and first violation.
-    found: Mutex<BTreeSet<(String, String)>>,
-}
-
-impl Lines<'_> {
-    fn tell(&self, run: &Run, notice: &Notice<'_>) {
-        if let Notice::Failed(broken) = notice {
-            let key = (batch::target(run), broken.fingerprint.clone());
-            if self.found.lock().unwrap_or_else(PoisonError::into_inner).insert(key) {
-                self.progress.distinct();
-                if !self.program.json() {
-                    self.progress.beside(|| println!("{}", violation(run, broken)));
-                }
-            }
-        } else if let Some(line) = swept::notice(notice).filter(|_| !self.program.common.quiet) {
-            self.progress.beside(|| eprintln!("{line}"));
-        }
-    }
-
-    fn is_enough(&self, result: &RunResult) -> bool {
-        let is_idle =
-            matches!(result, RunResult::Ended(run) if run.shows_nothing().is_some() && run.faults.is_empty());
-        result.has_failed() && (self.fails_fast || is_idle)
-    }
-
-    /// Notes what a run of this thread broke unexpectedly.
-    fn note(&self, result: &RunResult) {
-        let mut broken = self.broken.lock().unwrap_or_else(PoisonError::into_inner);
-        let this = std::thread::current().id();
-        broken.retain(|(thread, _)| *thread != this);
-        if let RunResult::Ended(summary) = result {
-            let laws = summary.judgements.iter().filter(|(_, one)| **one == Judgement::Unexpected);
-            broken.push((this, laws.map(|(law, _)| law.clone()).collect()));
-        }
-    }
-
-    /// Whether this is the first unexpected violation of this thread's run that is new.
-    fn is_news(&self, one: &Broken) -> bool {
-        let mut broken = self.broken.lock().unwrap_or_else(PoisonError::into_inner);
-        let this = std::thread::current().id();
-        let mut laws = broken.iter_mut().filter(|(thread, _)| *thread == this).map(|(_, laws)| laws);
-        let Some(laws) = laws.next().filter(|laws| laws.contains(&one.invariant)) else { return false };
-        laws.clear();
-        true
-    }
-}
-
-impl Events for Lines<'_> {
-    fn event(&self, event: &Event<'_>) {
-        match event {
-            Event::Begun { runs, done, distinct } => self.progress.begin(*runs, *done, Some(*distinct)),
-            Event::Ended { run, result } => {
-                if let RunResult::Ended(summary) = result {
-                    self.progress.faults(summary.faults.values().flat_map(BTreeMap::values).sum());
-                }
-                self.progress.ended();
-                self.note(result);
-                if let Some((stop, failed)) = self.enough.as_ref().filter(|_| self.is_enough(result)) {
-                    failed.store(true, Ordering::Relaxed);
-                    stop.store(true, Ordering::Relaxed);
-                }
-                if self.program.json() {
-                    let line = ended(run, result);
-                    self.progress.beside(|| println!("{line}"));
-                }
-            }
-            Event::Sweep { run, notice } => self.tell(run, notice),
-            // A sweep has told its failure already.
-            Event::New { run, .. } if run.strike.is_some() => {}
-            Event::New { run, broken, .. } => {
-                self.progress.distinct();
-                // One line per run is enough: its other violations are in the summary.
-                if !self.program.json() && self.is_news(broken) {
-                    self.progress.beside(|| println!("{}", violation(run, broken)));
-                }
-            }
-            Event::Trouble { run, message } => {
-                let reason = message.rsplit(": ").next().unwrap_or(message).to_owned();
-                if self.troubles.lock().unwrap_or_else(PoisonError::into_inner).insert(reason) {
-                    let message = harmless(message);
-                    self.progress.beside(|| eprintln!("{}, seed {}: {message}", run.scenario, run.seed));
-                }
-            }
-        }
-    }
-}
-
-/// The JSON line of a run, of the same type as in `run`.
-fn ended(run: &Run, result: &RunResult) -> Value {
-    let mut line = json!({"v": 1, "type": "run-finished", "scenario": run.scenario, "variant": run.variant,
-        "seed": run.seed, "seed-text": run.seed.to_string()});
-    if run.guided {
-        line["guided"] = json!(true);
-    }
-    if let Some(strike) = &run.strike {
-        line["strike"] = json!(strike);
-    }
-    if let RunResult::Ended(summary) = result {
-        line["digest"] = json!(summary.digest);
-        line["events"] = json!(summary.events);
-        line["messages"] = json!(summary.messages);
-        line["sim-ns"] = json!(summary.sim_ns);
-        line["wall-ns"] = json!(summary.wall_ns);
-        line["verdicts"] = json!(summary.verdicts);
-        line["violations"] = json!(summary.violations);
-        line["nothing-served"] = json!(summary.nothing_served);
-        line["outage"] = json!(summary.outage.map(crate::forms::json::outage));
-    } else {
-        line["failed"] = json!(result);
-    }
-    line
-}
-
-/// A violation, on one line.
-fn violation(run: &Run, broken: &Broken) -> String {
-    let guided = if run.guided { ", guided" } else { "" };
-    let (target, law, message) = (batch::target(run), &broken.invariant, harmless(&broken.message));
-    format!("{target}, seed {}{guided}: {law}: {message}", run.seed)
-}
-
 /// The results of a batch, and how to report them.
 pub(super) struct Finish<'a> {
     pub(super) stores: &'a [Store],
@@ -451,90 +299,6 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     let is_idle = is_idle || how.sweeps.iter().any(has_gaps);
     let unwritten = written.is_err() || summarized.is_err();
     Ok(Finished { is_weak: is_idle || how.left > 0 || summary.timed_out || summary.undecided > 0, unwritten })
-}
-
-/// A failure with its command and page.
-fn failure(program: &Program, one: &fuzz::Failure, started: &Started, with_page: bool) -> Failure {
-    let plan = one.plan.as_deref().filter(|plan| Path::new(plan).is_file());
-    let run = plan.and_then(|plan| {
-        replay::find(plan, &program.store(), program.stack.as_ref()).ok().filter(|found| found.run.is_some())
-    });
-    let file = started.files.get(&one.first.scenario).cloned();
-    if let (Some(file), Some((stored, _))) = (&file, run.as_ref().and_then(|run| run.run.as_ref())) {
-        reproduce::keep_origin(file, stored);
-    }
-    let trouble = one.trouble.clone().unwrap_or_default();
-    Failure {
-        target: batch::target(&one.first),
-        file: github::file(&one.first.scenario, file.as_deref()),
-        laws: one.laws().map(str::to_owned).collect(),
-        message: one.broken.first().map_or(trouble, |(root, _)| root.message.clone()),
-        cause: match &one.first.strike {
-            Some(strike) => strike.faults.clone(),
-            None => run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),
-        },
-        unsynced: plan
-            .zip(one.broken.first())
-            .filter(|_| with_page)
-            .and_then(|(plan, (root, _))| unsynced(program, plan, &root.fingerprint)),
-        is_error: one.is_error,
-        first: one.first.clone(),
-        runs: one.runs,
-        outage: None,
-        seeds: one.seeds.iter().copied().collect(),
-        reproduce: started.command(&program.call(), &one.first, plan),
-        page: run.filter(|_| with_page).and_then(|_| page(program, plan?)),
-    }
-}
-
-/// The faults of a plan and its changed settings, if there are few.
-fn cause(plan: &Plan, stack: &dyn Stack) -> Vec<String> {
-    let mut cause = match describe::faults(plan) {
-        faults if faults.len() <= CAUSES_MOST => faults,
-        faults => vec![format!("{} faults", faults.len())],
-    };
-    let changed = usual::changed(plan, stack);
-    let changed = changed.iter().map(|changed| format!("{}={}", changed.name, changed.value));
-    let changed: Vec<String> = changed.take(CAUSES_MOST).collect();
-    if !changed.is_empty() {
-        cause.push(format!("with {}", changed.join(" ")));
-    }
-    cause.iter().map(|cause| brief(cause)).collect()
-}
-
-/// What a power loss took from programs, if the history ties the violation `root` to it. A stored run lacks the files, so a short one
-/// is made again.
-fn unsynced(program: &Program, stored: &str, root: &str) -> Option<String> {
-    let run = PastRun::find(stored, &program.store(), program.stack.as_ref()).ok()?;
-    let (plan, summary) = (&run.plan, &run.capsule);
-    (plan.is_programs() && summary.events <= EVENTS_MOST).then_some(())?;
-    let broken = summary.violations.iter().find(|broken| broken.fingerprint == root)?;
-    let happened = Happened::of(run.events());
-    let likely = likely::of(plan, &happened, broken)?;
-    likely
-        .faults
-        .iter()
-        .all(|index| matches!(plan.faults[*index].inject, Inject::PowerLoss(_)))
-        .then_some(())?;
-    let options = Options { until: Until::Broken(&broken.invariant), ..Options::default() };
-    let report = runner::run(plan, &program.stack, options).ok()?;
-    let files = Some(clues::blamed_files(&report, &happened, &likely)).filter(|files| !files.is_empty())?;
-    Some(format!(
-        "likely cause: {}. Data is {}: {}",
-        likely.sentence(plan),
-        clues::UNSYNCED,
-        files.join("; ")
-    ))
-}
-
-/// Writes the page of the run of a plan, beside it.
-fn page(program: &Program, plan: &str) -> Option<String> {
-    let stack = program.stack.as_ref();
-    let run = PastRun::find(plan, &program.store(), stack).ok()?;
-    let path = run.folder.join("report.html");
-    let page = Page::of(&run, stack, &program.call()).with_passage(program.stack.clone());
-    std::fs::write(&path, page.html()).ok()?;
-    Some(path.display().to_string())
 }
 
 /// The last JSON line of a batch.
@@ -697,9 +461,6 @@ fn show_marks(program: &Program, summary: &Summary, required: bool) {
         println!("  reached, and not among the marks that the stack lists: {mark}");
     }
 }
-
-/// Maximum number of faults or settings in a failure's cause.
-const CAUSES_MOST: usize = 2;
 
 /// The exit code. With `all_marks`, an unreached mark counts like a violation.
 pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finished: &Finished) -> Exit {

@@ -179,7 +179,8 @@ entries contents db-1 "$FIRST"; entries contents db-2 '[[0, "0.1"], [1, "0.3"]]'
 fn a_message_that_all_replicas_keep_has_not_vanished() {
     needs_programs!();
     let (functions, _) = REPLACED.split_once("send 0.1").unwrap();
-    let facts = r#"send 0.1 0 db-1; sleep 1; say empty '"queue": "orders"'; entries contents db-1 '[[0, "0.1"]]'"#;
+    let facts =
+        r#"send 0.1 0 db-1; sleep 1; say empty '"queue": "orders"'; entries contents db-1 '[[0, "0.1"]]'"#;
     let scenario = "duration = '2s'\ndrain = '1s'\nnodes.db = { run = 'sleep 1000' }
         nodes.user = { run = 'sh server', files = 'server', once = true }";
     let text = Folder::new(scenario, &format!("{functions}{facts}")).says("run x.toml --costs none");

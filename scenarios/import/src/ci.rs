@@ -51,8 +51,16 @@ impl BuildStep {
 pub(crate) fn publishing<'a>(steps: &'a [BuildStep], image: &str) -> Vec<&'a BuildStep> {
     let tag = |image: &str| crate::files::name(image).split([':', '@']).nth(1).map(str::to_owned);
     let wanted = tag(image).unwrap_or("latest".to_owned());
+    let owner = |image: &str| {
+        let part = image.rsplit('/').nth(1);
+        part.filter(|part| !part.contains(UNKNOWN) && !part.contains(['.', ':'])).map(str::to_lowercase)
+    };
+    let is_same = |own: &str| {
+        image_name(own).eq_ignore_ascii_case(image_name(image))
+            && owner(own).zip(owner(image)).is_none_or(|(one, other)| one == other)
+    };
     let fit = |step: &BuildStep| {
-        let own = step.tags.iter().filter(|own| image_name(own).eq_ignore_ascii_case(image_name(image)));
+        let own = step.tags.iter().filter(|own| is_same(own));
         own.map(|own| tag(own).map_or((false, true), |own| (own == wanted, own == UNKNOWN))).max()
     };
     let best = steps.iter().filter_map(fit).max();

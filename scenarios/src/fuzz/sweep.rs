@@ -170,6 +170,9 @@ pub struct Count {
     /// Those whose run reached a limit.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub errors: u64,
+    /// Those of `errors` whose limit was CPU time.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub capped: u64,
 }
 
 fn is_zero(count: &u64) -> bool {
@@ -208,7 +211,7 @@ impl Swept {
     /// no time was left for, and no error of the sweep.
     pub fn capped(&self) -> u64 {
         let dense = self.strikes.get(&Family::Dense).filter(|count| count.errors < count.struck);
-        dense.map_or(0, |count| count.errors)
+        dense.map_or(0, |count| count.capped)
     }
 
     /// Number of known strikes without a run.

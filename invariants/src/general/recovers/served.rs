@@ -24,7 +24,7 @@ const COMPARED_REQUESTS: usize = 20;
 /// Number of failed requests in the evidence.
 const SHOWN: usize = 5;
 /// A test hangs if it outlasts its run, and has shown no work for this long after the stalls.
-const HANGS_AFTER_NS: u64 = 30_000_000_000;
+const HANGS_AFTER_NS: u64 = 300_000_000_000;
 
 /// Requests of the built-in clients and of programs. A write or read counts like a submission.
 pub(super) struct Served {

@@ -153,8 +153,8 @@ pub(super) fn unapplied([old, new]: [&Description; 2], skipped: &[PathBuf]) -> B
         service.recipe.as_ref().map(|recipe| recipe.content_without(&is_left_out))
     };
     let running = new.running();
-    let hidden =
-        old.declared.replaced.iter().filter(|(key, value)| new.declared.replaced.get(key) != Some(value));
+    let (before, after) = (&old.declared.replaced, &new.declared.replaced);
+    let hidden = before.iter().chain(after).filter(|(key, _)| before.get(*key) != after.get(*key));
     let mut all = BTreeSet::from_iter(hidden.map(|((name, variable), _)| {
         format!("{variable} of {name}: both versions have its test value from hogwash.toml")
     }));

@@ -164,7 +164,10 @@ impl Diff {
                 && (repository::is_about_project(path) || roles.is_empty() && new.is_document(path))
         };
         diff.has_only_documents = !all.is_empty() && all.iter().all(is_for_readers);
-        diff.has_code = account.code.iter().any(|file| repository::is_code(&file.path));
+        diff.has_code = account
+            .code
+            .iter()
+            .any(|file| may_be_code(&file.path) && file.path.extension().is_none_or(|end| end != "hurl"));
         let later = accounted(
             checkout.base.later.iter().map(|name| checkout.repository.join(name)),
             checkout,

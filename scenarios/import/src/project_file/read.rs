@@ -18,6 +18,8 @@ use toml::{Spanned, Table, Value};
 /// Keys at the top of scenarios, plans and reviews. Such a file may have had this name first.
 const OF_OTHER_FILES: &str = "duration nodes node claim initiating-event event dependency needs entrances stand-ins \
     causes components production past-outage quorums safeguards";
+/// Keys that none of those has.
+const OWN: [&str; 5] = ["system", "images", "services", "variables", "build"];
 /// The keys of a service that no role of a scenario has.
 const OF_SERVICES: [&str; 2] = ["environment", "migrate"];
 
@@ -27,7 +29,7 @@ impl ProjectFile {
         path.ends_with(PROJECT_FILE) && path.is_file() && {
             let source = read_text(path).unwrap_or_default();
             let table = section::parse(&source, &Log::default()).into_inner();
-            table.contains_key("system")
+            OWN.iter().any(|key| table.contains_key(*key))
                 || !OF_OTHER_FILES.split_whitespace().any(|key| table.contains_key(key))
         }
     }

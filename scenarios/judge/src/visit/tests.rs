@@ -108,3 +108,14 @@ fn no_password_is_written_whatever_holds_it() {
         assert!(hurl::inputs(&hurl::parse(&text, &|_| Ok(Vec::new())).unwrap()).is_empty(), "{text}");
     }
 }
+
+#[test]
+fn no_password_is_written_that_was_sent_earlier_or_looks_like_a_variable() {
+    let requests = [
+        "POST /rate\n\n{\"value\": \"Typed-4711\"}",
+        "POST /join\n\n{\"password\": \"Typed-4711\"}",
+        "POST /in\n\n{\"query\": \"mutation { login(password: \\\"$ecret-4711\\\") }\"}",
+    ];
+    let Visit { hurl, .. } = visit(&requests.map(|request| exchange(request, "200")));
+    assert!(hurl.contains("/rate") && !hurl.contains("4711"), "{hurl}");
+}

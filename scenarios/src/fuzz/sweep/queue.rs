@@ -5,6 +5,7 @@ use super::system::System;
 use super::{Count, Find};
 use crate::fuzz::journal::Entry;
 use crate::fuzz::{RunResult, causes};
+use crate::sandbox::Cut;
 use crate::store::Broken;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -185,6 +186,7 @@ impl Queue {
         let Some(struck) = &entry.run.strike else { return };
         if entry.result.is_error() {
             count.errors += new;
+            count.capped += new * u64::from(matches!(entry.result, RunResult::CutOff(Cut::Cpu { .. })));
             return;
         }
         if struck.missed && !has_failed {

@@ -151,6 +151,7 @@ impl Swept {
             count.failed += more.failed;
             count.missed += more.missed;
             count.errors += more.errors;
+            count.capped += more.capped;
         }
         let known = BTreeSet::from_iter(self.finds.iter().map(|find| (find.family, find.message.clone())));
         self.finds.extend(

@@ -46,7 +46,8 @@ const CHEAP: &str = "+IOs false";
 /// The start script and the version of the first RabbitMQ on the `PATH`, if that is an unpacked distribution.
 fn unpacked() -> Option<(PathBuf, String)> {
     let name = PRODUCT.servers[0];
-    let first = std::env::split_paths(&sim::host::path()).find_map(|folder| folder.join(name).canonicalize().ok())?;
+    let first =
+        std::env::split_paths(&sim::host::path()).find_map(|folder| folder.join(name).canonicalize().ok())?;
     let version = |plugin: DirEntry| Some(plugin.file_name().to_str()?.strip_prefix("rabbit-")?.to_owned());
     let version = first.parent()?.with_file_name("plugins").read_dir().ok()?.flatten().find_map(version)?;
     Some((first.with_file_name(name), version))
@@ -56,7 +57,9 @@ fn unpacked() -> Option<(PathBuf, String)> {
 fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
     let mut launch = Launch { words: config.command.clone(), ..Launch::default() };
     // A single node takes Debian's if there is one, as in plans up to 0.9.0.
-    if let Some((server, version)) = unpacked().filter(|_| seat.peers.len() > 1 || !Path::new(PRODUCT.program).is_file()) {
+    if let Some((server, version)) =
+        unpacked().filter(|_| seat.peers.len() > 1 || !Path::new(PRODUCT.program).is_file())
+    {
         launch.environment.insert("HOGWASH_SERVER".to_owned(), server.display().to_string());
         launch.version = Some(version);
     }

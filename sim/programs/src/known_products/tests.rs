@@ -132,7 +132,8 @@ fn the_file_of_pgbouncer_decides_its_pool_mode_before_any_variable() {
 }
 
 fn member(keys: &[(&str, &str)]) -> Instance {
-    Instance::clustered_in_role(|key| keys.iter().find(|(own, _)| *own == key).map_or("", |(_, value)| value)).unwrap()
+    Instance::clustered_in_role(|key| keys.iter().find(|(own, _)| *own == key).map_or("", |(_, value)| value))
+        .unwrap()
 }
 
 #[test]
@@ -143,15 +144,20 @@ fn a_broker_syncs_only_if_its_own_configuration_says_so() {
         std::fs::write(folder.path().join("own"), text).unwrap();
         member(&[("image", "nats"), ("run", "-c /n.conf"), ("volumes", &volume)]).syncs()
     };
-    assert!(syncs("jetstream {\r\n  sync_interval = \"always\"\r\n}") && syncs("jetstream: { sync: always }"));
+    assert!(
+        syncs("jetstream {\r\n  sync_interval = \"always\"\r\n}") && syncs("jetstream: { sync: always }")
+    );
     assert!(!syncs("jetstream {\n  # sync_interval: always\n}") && !syncs("jetstream { sync_interval: 1s }"));
     let flushes = |env| member(&[("image", "apache/kafka"), ("env", env)]).syncs();
-    assert!(flushes("KAFKA_LOG_FLUSH_INTERVAL_MESSAGES=1") && !flushes("KAFKA_LOG_FLUSH_INTERVAL_MESSAGES=100"));
+    assert!(
+        flushes("KAFKA_LOG_FLUSH_INTERVAL_MESSAGES=1") && !flushes("KAFKA_LOG_FLUSH_INTERVAL_MESSAGES=100")
+    );
 }
 
 #[test]
 fn frequent_snapshots_of_zookeeper_come_with_small_logs() {
-    let added = |env, limits| member(&[("image", "zookeeper"), ("env", env)]).limited(limits, None).unwrap().added;
+    let added =
+        |env, limits| member(&[("image", "zookeeper"), ("env", env)]).limited(limits, None).unwrap().added;
     assert_eq!(added("", "snapCount=20"), ["snapCount=20", "preAllocSize=16"]);
     assert_eq!(added("", "preAllocSize=8"), ["preAllocSize=8"]);
     assert_eq!(added("ZOO_PRE_ALLOC_SIZE=9", "snapCount=20"), ["snapCount=20"]);

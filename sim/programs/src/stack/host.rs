@@ -37,7 +37,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     },
     Setting {
         name: TIMER_SLACK,
-        why: "the least time that a program's sleep takes, as with systemd's `TimerSlackNSec`; a cluster's sweep has `1ms`, which saves CPU time where threads poll",
+        why: "the least time that a program's relative sleep takes, from `50us` on; a cluster's sweep has `1ms`, which saves CPU time where threads poll",
         default: "50us",
         kind: SettingKind::Duration,
     },

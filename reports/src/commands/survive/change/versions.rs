@@ -308,7 +308,8 @@ pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Re
     let behind = diff.is_behind.then(|| Qualification::MergeBase { branch: harmless(from) });
     let unvalidated = comparison.unvalidated.clone().map(|command| Qualification::Unvalidated { command });
     let scope = behind.into_iter().chain(unvalidated).collect();
-    let is_adoption = !diff.has_code && earlier.file.as_ref().is_some_and(ProjectFile::is_changed);
+    let is_adoption =
+        checkout.is_some() && !diff.has_code && earlier.file.as_ref().is_some_and(ProjectFile::is_changed);
     let diff = checkout.iter().flat_map(Checkout::notes).chain(diff.lines);
     let diff = diff.map(|line| harmless(&format!("git: {line}"))).collect();
     let origin = Origin { plans, declared: [old.declared, new.declared.clone()], skipped };

@@ -62,6 +62,8 @@ struct Writer<'a> {
     style: Style<'a>,
     /// The names of the fields whose input a page hides.
     hidden_inputs: BTreeSet<String>,
+    /// What any request sends as a password. An earlier one may send it under another name, as to rate its strength.
+    passwords: BTreeSet<String>,
     sources: Sources<'a>,
     /// The index of the request that is being written.
     index: usize,
@@ -103,14 +105,25 @@ fn hidden_inputs(Seen { response, .. }: &Seen<'_>) -> Vec<String> {
     page.and_then(|page| page.select("//input[@type='password']/@name")).unwrap_or_default()
 }
 
+fn passwords(Seen { request, .. }: &Seen<'_>) -> Vec<String> {
+    let is_one = |place: &Place| matches!(place, Place::Body(name) if name.rsplit('/').next().is_some_and(is_password));
+    requests::vary::values(request)
+        .into_iter()
+        .filter(|(place, _)| is_one(place))
+        .map(|(_, value)| value)
+        .collect()
+}
+
 /// `host` is that of requests that name none.
 pub(crate) fn write(seen: &[Seen<'_>], host: &str, style: Style<'_>) -> Written {
     let hidden_inputs = seen.iter().filter(|_| style.is_of_browser).flat_map(hidden_inputs).collect();
+    let passwords = seen.iter().filter(|_| style.is_of_browser).flat_map(passwords).collect();
     let (captures, secrets, files, jar) = Default::default();
     let called = called(seen);
     let mut writer = Writer {
         style,
         hidden_inputs,
+        passwords,
         sources: Sources::new(seen),
         index: 0,
         called,
@@ -258,13 +271,10 @@ impl Writer<'_> {
 
     /// Whether a browser also sends `value` as a password, as in a field that confirms it. A word such as `admin` may be the user too.
     fn repeats_password(&self, value: &str) -> bool {
-        let is_password = |(place, own): &(Place, String)| {
-            own == value
-                && matches!(place, Place::Body(name) if name.rsplit('/').next().is_some_and(is_password))
-        };
-        self.style.is_of_browser
+        self.passwords.contains(value)
             && !value.chars().all(|letter| letter.is_ascii_lowercase())
-            && requests::vary::values(self.sources.seen[self.index].request).iter().any(is_password)
+            && (value.len() >= DISTINCT
+                || passwords(&self.sources.seen[self.index]).iter().any(|own| own == value))
     }
 
     /// `value` with variables for all of it or for its parts. `escape` writes the rest.
@@ -277,7 +287,7 @@ impl Writer<'_> {
             // GraphQL declares and uses a variable as `$password`.
             is_password(field)
                 && !secret.is_empty()
-                && !secret.starts_with('$')
+                && (!secret.starts_with('$') || value.contains(&format!("\"{secret}\"")))
                 && !value.contains(&format!("${field}"))
         });
         if let Some((field, secret)) = inner.filter(|_| self.style.is_of_browser) {

@@ -1,0 +1,104 @@
+//! The failures of a batch: their causes, commands and pages.
+
+use crate::forms::batch::{self, Failure};
+use crate::forms::github;
+use crate::page::{EVENTS_MOST, Page};
+use crate::program::Program;
+use crate::run::happened::Happened;
+use crate::run::past::PastRun;
+use crate::run::reproduce::{self, Started};
+use crate::run::words::brief;
+use crate::run::{clues, likely};
+use scenarios::runner::{self, Options, Until};
+use scenarios::{describe, fuzz, replay, usual};
+use sim::fault::Inject;
+use sim::plan::Plan;
+use sim::stack::Stack;
+use std::path::Path;
+
+/// Maximum number of faults or settings in a failure's cause.
+const CAUSES_MOST: usize = 2;
+
+/// A failure with its command and page.
+pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started, with_page: bool) -> Failure {
+    let plan = one.plan.as_deref().filter(|plan| Path::new(plan).is_file());
+    let run = plan.and_then(|plan| {
+        replay::find(plan, &program.store(), program.stack.as_ref()).ok().filter(|found| found.run.is_some())
+    });
+    let file = started.files.get(&one.first.scenario).cloned();
+    if let (Some(file), Some((stored, _))) = (&file, run.as_ref().and_then(|run| run.run.as_ref())) {
+        reproduce::keep_origin(file, stored);
+    }
+    let trouble = one.trouble.clone().unwrap_or_default();
+    Failure {
+        target: batch::target(&one.first),
+        file: github::file(&one.first.scenario, file.as_deref()),
+        laws: one.laws().map(str::to_owned).collect(),
+        message: one.broken.first().map_or(trouble, |(root, _)| root.message.clone()),
+        cause: match &one.first.strike {
+            Some(strike) => strike.faults.clone(),
+            None => run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),
+        },
+        unsynced: plan
+            .zip(one.broken.first())
+            .filter(|_| with_page)
+            .and_then(|(plan, (root, _))| unsynced(program, plan, &root.fingerprint)),
+        is_error: one.is_error,
+        first: one.first.clone(),
+        runs: one.runs,
+        outage: None,
+        seeds: one.seeds.iter().copied().collect(),
+        reproduce: started.command(&program.call(), &one.first, plan),
+        page: run.filter(|_| with_page).and_then(|_| page(program, plan?)),
+    }
+}
+
+/// The faults of a plan and its changed settings, if there are few.
+fn cause(plan: &Plan, stack: &dyn Stack) -> Vec<String> {
+    let mut cause = match describe::faults(plan) {
+        faults if faults.len() <= CAUSES_MOST => faults,
+        faults => vec![format!("{} faults", faults.len())],
+    };
+    let changed = usual::changed(plan, stack);
+    let changed = changed.iter().map(|changed| format!("{}={}", changed.name, changed.value));
+    let changed: Vec<String> = changed.take(CAUSES_MOST).collect();
+    if !changed.is_empty() {
+        cause.push(format!("with {}", changed.join(" ")));
+    }
+    cause.iter().map(|cause| brief(cause)).collect()
+}
+
+/// What a power loss took from programs, if the history ties the violation `root` to it. A stored run lacks the files, so a short one
+/// is made again.
+fn unsynced(program: &Program, stored: &str, root: &str) -> Option<String> {
+    let run = PastRun::find(stored, &program.store(), program.stack.as_ref()).ok()?;
+    let (plan, summary) = (&run.plan, &run.capsule);
+    (plan.is_programs() && summary.events <= EVENTS_MOST).then_some(())?;
+    let broken = summary.violations.iter().find(|broken| broken.fingerprint == root)?;
+    let happened = Happened::of(run.events());
+    let likely = likely::of(plan, &happened, broken)?;
+    likely
+        .faults
+        .iter()
+        .all(|index| matches!(plan.faults[*index].inject, Inject::PowerLoss(_)))
+        .then_some(())?;
+    let options = Options { until: Until::Broken(&broken.invariant), ..Options::default() };
+    let report = runner::run(plan, &program.stack, options).ok()?;
+    let files = Some(clues::blamed_files(&report, &happened, &likely)).filter(|files| !files.is_empty())?;
+    Some(format!(
+        "likely cause: {}. Data is {}: {}",
+        likely.sentence(plan),
+        clues::UNSYNCED,
+        files.join("; ")
+    ))
+}
+
+/// Writes the page of the run of a plan, beside it.
+fn page(program: &Program, plan: &str) -> Option<String> {
+    let stack = program.stack.as_ref();
+    let run = PastRun::find(plan, &program.store(), stack).ok()?;
+    let path = run.folder.join("report.html");
+    let page = Page::of(&run, stack, &program.call()).with_passage(program.stack.clone());
+    std::fs::write(&path, page.html()).ok()?;
+    Some(path.display().to_string())
+}

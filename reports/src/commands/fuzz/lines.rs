@@ -1,0 +1,155 @@
+//! What a batch prints while it runs.
+
+use crate::batch::progress::Progress;
+use crate::forms::{batch, swept};
+use crate::program::Program;
+use scenarios::expectation::Judgement;
+use scenarios::fuzz::sweep::Notice;
+use scenarios::fuzz::{Event, Events, Run, RunResult};
+use scenarios::store::Broken;
+use serde_json::{Value, json};
+use sim::text::harmless;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::ThreadId;
+
+/// Prints events of the batch, one per line.
+pub(super) struct Lines<'a> {
+    program: &'a Program,
+    pub(super) progress: Progress,
+    /// With `--fail-fast` or a compose file: ends the batch, and whether a failure did.
+    pub(super) enough: Option<(Arc<AtomicBool>, AtomicBool)>,
+    /// Whether any failure ends it. Otherwise only a cluster that doesn't serve before its faults does, as on every seed.
+    fails_fast: bool,
+    /// Reasons that were reported: a full disk is one problem, not one per run.
+    troubles: Mutex<BTreeSet<String>>,
+    /// By thread: laws that its last run broke unexpectedly, until that is reported.
+    broken: Mutex<Vec<(ThreadId, BTreeSet<String>)>>,
+    /// The failures that sweeps have printed, by target and first violation.
+    found: Mutex<BTreeSet<(String, String)>>,
+}
+
+impl<'a> Lines<'a> {
+    /// With `stop`, a failure may end the batch.
+    pub(super) fn new(program: &'a Program, stop: Option<Arc<AtomicBool>>, fails_fast: bool) -> Self {
+        let (progress, enough) =
+            (Progress::new(program.common.quiet), stop.map(|stop| (stop, AtomicBool::new(false))));
+        let (troubles, broken, found) = Default::default();
+        Self { program, progress, enough, fails_fast, troubles, broken, found }
+    }
+
+    fn tell(&self, run: &Run, notice: &Notice<'_>) {
+        if let Notice::Failed(broken) = notice {
+            let key = (batch::target(run), broken.fingerprint.clone());
+            if self.found.lock().unwrap_or_else(PoisonError::into_inner).insert(key) {
+                self.progress.distinct();
+                if !self.program.json() {
+                    self.progress.beside(|| println!("{}", violation(run, broken)));
+                }
+            }
+        } else if let Some(line) = swept::notice(notice).filter(|_| !self.program.common.quiet) {
+            self.progress.beside(|| eprintln!("{line}"));
+        }
+    }
+
+    fn is_enough(&self, result: &RunResult) -> bool {
+        let is_idle =
+            matches!(result, RunResult::Ended(run) if run.shows_nothing().is_some() && run.faults.is_empty());
+        result.has_failed() && (self.fails_fast || is_idle)
+    }
+
+    /// Notes what a run of this thread broke unexpectedly.
+    fn note(&self, result: &RunResult) {
+        let mut broken = self.broken.lock().unwrap_or_else(PoisonError::into_inner);
+        let this = std::thread::current().id();
+        broken.retain(|(thread, _)| *thread != this);
+        if let RunResult::Ended(summary) = result {
+            let laws = summary.judgements.iter().filter(|(_, one)| **one == Judgement::Unexpected);
+            broken.push((this, laws.map(|(law, _)| law.clone()).collect()));
+        }
+    }
+
+    /// Whether this is the first unexpected violation of this thread's run that is new.
+    fn is_news(&self, one: &Broken) -> bool {
+        let mut broken = self.broken.lock().unwrap_or_else(PoisonError::into_inner);
+        let this = std::thread::current().id();
+        let mut laws = broken.iter_mut().filter(|(thread, _)| *thread == this).map(|(_, laws)| laws);
+        let Some(laws) = laws.next().filter(|laws| laws.contains(&one.invariant)) else { return false };
+        laws.clear();
+        true
+    }
+}
+
+impl Events for Lines<'_> {
+    fn event(&self, event: &Event<'_>) {
+        match event {
+            Event::Begun { runs, done, distinct } => self.progress.begin(*runs, *done, Some(*distinct)),
+            Event::Ended { run, result } => {
+                if let RunResult::Ended(summary) = result {
+                    self.progress.faults(summary.faults.values().flat_map(BTreeMap::values).sum());
+                }
+                self.progress.ended();
+                self.note(result);
+                if let Some((stop, failed)) = self.enough.as_ref().filter(|_| self.is_enough(result)) {
+                    failed.store(true, Ordering::Relaxed);
+                    stop.store(true, Ordering::Relaxed);
+                }
+                if self.program.json() {
+                    let line = ended(run, result);
+                    self.progress.beside(|| println!("{line}"));
+                }
+            }
+            Event::Sweep { run, notice } => self.tell(run, notice),
+            // A sweep has told its failure already.
+            Event::New { run, .. } if run.strike.is_some() => {}
+            Event::New { run, broken, .. } => {
+                self.progress.distinct();
+                // One line per run is enough: its other violations are in the summary.
+                if !self.program.json() && self.is_news(broken) {
+                    self.progress.beside(|| println!("{}", violation(run, broken)));
+                }
+            }
+            Event::Trouble { run, message } => {
+                let reason = message.rsplit(": ").next().unwrap_or(message).to_owned();
+                if self.troubles.lock().unwrap_or_else(PoisonError::into_inner).insert(reason) {
+                    let message = harmless(message);
+                    self.progress.beside(|| eprintln!("{}, seed {}: {message}", run.scenario, run.seed));
+                }
+            }
+        }
+    }
+}
+
+/// The JSON line of a run, of the same type as in `run`.
+fn ended(run: &Run, result: &RunResult) -> Value {
+    let mut line = json!({"v": 1, "type": "run-finished", "scenario": run.scenario, "variant": run.variant,
+        "seed": run.seed, "seed-text": run.seed.to_string()});
+    if run.guided {
+        line["guided"] = json!(true);
+    }
+    if let Some(strike) = &run.strike {
+        line["strike"] = json!(strike);
+    }
+    if let RunResult::Ended(summary) = result {
+        line["digest"] = json!(summary.digest);
+        line["events"] = json!(summary.events);
+        line["messages"] = json!(summary.messages);
+        line["sim-ns"] = json!(summary.sim_ns);
+        line["wall-ns"] = json!(summary.wall_ns);
+        line["verdicts"] = json!(summary.verdicts);
+        line["violations"] = json!(summary.violations);
+        line["nothing-served"] = json!(summary.nothing_served);
+        line["outage"] = json!(summary.outage.map(crate::forms::json::outage));
+    } else {
+        line["failed"] = json!(result);
+    }
+    line
+}
+
+/// A violation, on one line.
+fn violation(run: &Run, broken: &Broken) -> String {
+    let guided = if run.guided { ", guided" } else { "" };
+    let (target, law, message) = (batch::target(run), &broken.invariant, harmless(&broken.message));
+    format!("{target}, seed {}{guided}: {law}: {message}", run.seed)
+}
