@@ -202,6 +202,11 @@ fn a_start_with_idle_threads_leaves_the_time_for_a_long_stall() {
     let Some(project) = Project::built("cc -O -pthread -o app/late $S/late.c") else { return };
     project.scenario("./late", "[[fault]]\nat = \"0s\"\nfor = \"400ms\"\ninject.stall = { role = \"app\" }");
     assert!(project.failing_seed(60, "case.toml").is_some());
+    for seed in 0..4 {
+        project.hogwash(&format!("run case.toml --seed {seed}"));
+        let (_, text) = project.hogwash("events latest --kind stall");
+        assert!(!text.contains("count_alone"), "{text}");
+    }
 }
 
 #[test]

@@ -24,10 +24,15 @@ static void *read_table(void *nothing) {
     return nothing;
 }
 
+__attribute__((noinline)) static void count_alone(void) {
+    TEN(TEN(TEN(counted++;)))
+}
+
 int main(void) {
     pthread_t other;
     pthread_create(&other, 0, idle, 0);
-    TEN(TEN(TEN(counted++;)))
+    usleep(100000);
+    count_alone();
     pthread_create(&other, 0, read_table, 0);
     for (; version < 60; version++) usleep(1000);
     return 0;
