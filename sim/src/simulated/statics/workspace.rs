@@ -1,5 +1,4 @@
 //! The crates of the service's own workspace. A symbol doesn't say where its crate is from, but `Cargo.lock` does.
-#![expect(clippy::disallowed_methods, reason = "the workspace is on the host")]
 
 use std::env;
 use std::path::PathBuf;
