@@ -88,6 +88,8 @@ fn call(path: &Path, here: &Path, search: &[PathBuf]) -> String {
         };
         return match (within("examples"), name.as_str()) {
             (true, _) => format!("cargo run{release} --example {name} --"),
+            // Any other command would build all of it again.
+            (false, "hogwash") if cfg!(hogwash_lean) && within("quick") => "cargo demo".to_owned(),
             (false, "hogwash") => format!("cargo run{release} --"),
             (false, _) => format!("cargo run{release} --bin {name} --"),
         };

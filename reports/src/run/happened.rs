@@ -128,15 +128,7 @@ impl Happened {
                     began.end_ns = Some(event.at_ns);
                 }
             }
-            Fact::FaultEffect { fault, effect, .. } => {
-                if let Some(began) = self.faults.get_mut(fault) {
-                    // A node that is down has no process to end, but still has its page cache.
-                    let is_lost = effect.is_empty()
-                        && began.nodes.iter().any(|node| self.disk_losses.contains(&(began.at_ns, *node)));
-                    began.effect =
-                        Some(if is_lost { "took unsynced data".to_owned() } else { effect.clone() });
-                }
-            }
+            Fact::FaultEffect { fault, effect, .. } => self.note_effect(*fault, effect),
             Fact::DiskLoss { unsynced_bytes: 1.., .. } => {
                 _ = self.disk_losses.insert((event.at_ns, event.node))
             }
@@ -184,6 +176,14 @@ impl Happened {
             }
             _ => {}
         }
+    }
+
+    fn note_effect(&mut self, fault: u32, effect: &str) {
+        let Some(began) = self.faults.get_mut(&fault) else { return };
+        // A node that is down has no process to end, but still has its page cache.
+        let is_lost = effect.is_empty()
+            && began.nodes.iter().any(|node| self.disk_losses.contains(&(began.at_ns, *node)));
+        began.effect = Some(if is_lost { "took unsynced data" } else { effect }.to_owned());
     }
 
     /// When the first fault began, and when the last ended.

@@ -12,10 +12,10 @@ pub const METHOD: u64 = 1;
 /// and the number of the thread's frames, each a method's ID and a location. The answer 1 removes the breakpoint.
 pub const HIT: u64 = 2;
 /// Like [`CLASS`], when another thread than the main one calls a method of it.
-#[allow(dead_code, reason = "only the agent for stalls tells it")]
+#[allow(dead_code, clippy::allow_attributes, reason = "only the agent for stalls tells it")]
 pub const RUNS: u64 = 3;
 /// Breakpoints are hit again and again without being told: the number of these messages in a row.
-#[allow(dead_code, reason = "only the agent for stalls tells it")]
+#[allow(dead_code, clippy::allow_attributes, reason = "only the agent for stalls tells it")]
 pub const LOOPS: u64 = 4;
 /// It goes on setting the breakpoints of a method.
 pub const SETS: u64 = 5;
