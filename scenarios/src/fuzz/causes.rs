@@ -358,7 +358,10 @@ mod tests {
     #[test]
     fn dense_runs_that_only_fail_to_recover_are_one_failure() {
         let strike = |(index, faults): (u64, &[&str])| {
-            let mut entry = ended(index, "x", &[("recovers", "not idle", false)], faults);
+            // Runs with the very same violations are one failure anyway.
+            let also = format!("error {index}");
+            let broken = [("recovers", "not idle", false), ("errors", &also, false)];
+            let mut entry = ended(index, "x", &broken, faults);
             entry.run.strike = Some(crate::fuzz::Struck { faults: Vec::new(), missed: false, plan: None });
             entry
         };
