@@ -37,6 +37,8 @@ const SET_UP_NS: u64 = SECOND / 2;
 const RATE_PER_S: f64 = 10.0;
 /// A quick run multiplies the scenario's load only up to this rate.
 const QUICK_PER_S: f64 = 100.0;
+/// The most load of a quiet run.
+const QUIET_PER_S: f64 = 2.0;
 
 /// How a run arranges its faults.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -48,20 +50,22 @@ enum Style {
     Slow,
     /// One node after the other stays away, so the cluster lives on its bare quorum, and each must catch up from the one before.
     Relay,
+    /// So few requests that no later write repairs what a fault interrupts.
+    Quiet,
 }
 
 /// Runs have these in turn.
-const STYLES: [Style; 8] = {
-    use Style::{Bursts, Quick, Relay, Slow};
-    [Bursts, Bursts, Quick, Relay, Bursts, Slow, Relay, Quick]
+const STYLES: [Style; 9] = {
+    use Style::{Bursts, Quick, Quiet, Relay, Slow};
+    [Bursts, Bursts, Quick, Relay, Bursts, Slow, Relay, Quick, Quiet]
 };
 
 impl Style {
-    /// The factor of its times. Its load has the inverse one, so all runs have about as many requests.
+    /// The factor of its times. Its load has the inverse one, so most runs have about as many requests.
     fn stretch(self) -> f64 {
         match self {
             Self::Quick => 0.25,
-            Self::Bursts => 1.0,
+            Self::Bursts | Self::Quiet => 1.0,
             Self::Relay => 1.5,
             Self::Slow => 4.0,
         }
@@ -69,11 +73,11 @@ impl Style {
 
     /// Its rate of requests, if the seed has made `drawn` of the scenario's `own`.
     fn rate_per_s(self, own: f64, drawn: f64) -> f64 {
-        if self == Self::Quick {
-            return (drawn / self.stretch()).min(QUICK_PER_S.max(drawn));
+        match self {
+            Self::Quick => (drawn / self.stretch()).min(QUICK_PER_S.max(drawn)),
+            Self::Quiet => own.min(QUIET_PER_S),
+            _ => (own.min(RATE_PER_S) * (drawn / own).max(0.5) / self.stretch()).ceil(),
         }
-        let usual = own.min(RATE_PER_S);
-        (usual * (drawn / own).max(0.5) / self.stretch()).ceil()
     }
 }
 
@@ -160,6 +164,8 @@ impl<'a> Dense<'a> {
         let is_late = |name: &str| !has_boot || name == "load" || boot::is_late(&system.plan, name);
         let servers = servers(self.made);
         open.choices.retain(|choice| servers.is_some() || is_late(draws::name(choice)));
+        // The first power loss tests the user's own setup, which an option such as `flush` would cure.
+        open.choices.retain(|choice| number != BLACKOUTS[0] || draws::name(choice) != "workload.options");
         let stream = |name: &str| {
             let set = self.shard.batch_index(servers.unwrap_or(0));
             let owner = if is_late(name) { format!("dense/{number}") } else { format!("servers/{set}") };
@@ -238,6 +244,11 @@ mod tests {
         assert_eq!(rates(10.0, 20.0), [80.0, 20.0, 5.0]);
         assert_eq!(rates(500.0, 500.0), [500.0, 10.0, 3.0]);
         assert_eq!(rates(4.0, 1.0), [4.0, 2.0, 1.0]);
+    }
+
+    #[test]
+    fn a_quiet_run_ignores_the_drawn_load() {
+        assert_eq!([500.0, 0.5].map(|own| Style::Quiet.rate_per_s(own, 4.0 * own)), [2.0, 0.5]);
     }
 
     #[test]
