@@ -40,6 +40,12 @@ pub(crate) fn scenario(program: &Program, word: &str, with_faults: bool) -> Resu
             sim::text::quoted(word)
         );
     }
+    of_entry(program, &entry, with_faults)
+}
+
+/// The same for the compose file of `entry`.
+pub(crate) fn of_entry(program: &Program, entry: &Entry, with_faults: bool) -> Result<Scenario> {
+    let (path, call) = (&entry.system, program.call());
     let say = |text: &str| {
         if !program.common.quiet {
             eprintln!("{text}");
@@ -57,7 +63,7 @@ pub(crate) fn scenario(program: &Program, word: &str, with_faults: bool) -> Resu
         say(&format!(
             "note: {} may lack libraries: `{call} init {}` writes hogwash.toml, whose `build = true` installs them",
             unbuilt.join(", "),
-            sim::text::quoted(word)
+            sim::text::quoted(&path.display().to_string())
         ));
     }
     let origin = project.scenario_path();

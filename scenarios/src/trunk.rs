@@ -27,6 +27,12 @@ const VARIABLE: &str = "HOGWASH_BRANCH";
 /// Interval in which a trunk that is still starting learns that its run must stop.
 const LOOK: Duration = Duration::from_millis(25);
 
+/// `plan` with a [boot](sim::boot) that ends before its faults, so that its run can be a branch; `None` unless it has replicas of
+/// programs, and hogwash can tell when these are ready.
+pub fn with_boot(plan: &Plan, stack: &dyn Stack) -> Option<Plan> {
+    crate::boot::with(plan, stack)
+}
+
 /// A world that is kept at its branch point, once it has run. Dropping it ends the world.
 #[derive(Default)]
 pub struct Trunk {

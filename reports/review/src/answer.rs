@@ -7,7 +7,7 @@ mod software;
 
 pub use claim::{COLUMNS, ClaimAnswer, Column, Kept, Link, Open};
 pub use figure::{ClaimVerdict, Figure};
-pub use grounds::{Certainty, Doubt, Grounds, Guess, Need};
+pub use grounds::{Certainty, Doubt, Grounds, Guess, Need, Uncounted};
 pub use software::{Saving, SoftwareAnswer, SoftwareCause, WithGuesses};
 
 pub(super) use claim::HEADS;
@@ -97,6 +97,11 @@ impl Answer {
         let mut nodes = self.claims.first()?.nodes?;
         nodes.nodes = replicas;
         Some(nodes.share_from((replicas + 1).saturating_sub(needed)) * super::models::HOURS_PER_YEAR)
+    }
+
+    /// Whether it follows from a review file, whose keys the reader can change.
+    pub(crate) fn has_file(&self) -> bool {
+        self.way.is_empty() && !self.software.grounds.is_cluster
     }
 
     /// All references to plans.

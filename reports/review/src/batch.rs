@@ -5,6 +5,7 @@ use super::outcome::{Frame, Outcome, OutcomeObserver};
 use anyhow::{Context, Result, bail};
 use scenarios::sandbox::{self, Budget, Cut, Ending, Sandbox};
 use scenarios::store::{plan_digest, program_digest};
+use scenarios::trunk::Trunks;
 use serde::{Deserialize, Serialize};
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -17,6 +18,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Version of the ledger format.
 const LEDGER_VERSION: u32 = 3;
+
+/// A boot costs about as much as a run, so each job should have this many runs to branch from its own.
+const RUNS_PER_BOOT: usize = 4;
 
 /// How the run of a plan ended.
 #[derive(Clone, Debug, PartialEq)]
@@ -61,6 +65,17 @@ impl Runs {
     /// Whether any run reached a limit that another host might not have reached.
     pub fn any_error(&self) -> bool {
         self.0.values().any(|ran| matches!(ran, Ran::CutOff(cut) if cut.is_error()))
+    }
+
+    /// Lets each store that a run has emptied be down for these `seconds`, until its data is restored.
+    pub fn set_restore(&mut self, seconds: f64) {
+        for ran in self.0.values_mut() {
+            if let Ran::Ended(outcome) = ran
+                && outcome.is_emptied
+            {
+                outcome.restore_seconds = seconds;
+            }
+        }
     }
 
     /// The run of `plan`; `None` if the review was interrupted before it.
@@ -155,17 +170,21 @@ impl Batch<'_> {
         let (ledger, mut done) = self.open(&measured)?;
         done.extend(before.0);
         done.retain(|digest, _| wanted.contains_key(digest));
-        let left = Vec::from_iter(wanted.iter().filter(|(digest, _)| !done.contains_key(*digest)));
+        let mut left = Vec::from_iter(wanted.iter().filter(|(digest, _)| !done.contains_key(*digest)));
+        left.sort_by_cached_key(|(_, (plan, _))| plan.boot().map(|boot| plan_digest(&boot)));
+        let has_boots = left.iter().any(|(_, (plan, _))| plan.boot().is_some());
+        let jobs = if has_boots { self.jobs.min(left.len().div_ceil(RUNS_PER_BOOT)) } else { self.jobs };
+        let trunks = has_boots.then(|| Trunks::new(jobs));
         watcher.begin(wanted.len() as u64, done.len() as u64);
         let next = AtomicUsize::new(0);
         let kept = Mutex::new(Kept { done, ledger, written: Ok(()) });
         std::thread::scope(|scope| {
-            for _ in 0..self.jobs.max(1) {
+            for _ in 0..jobs.max(1) {
                 scope.spawn(|| {
                     while !self.stop.load(Ordering::Relaxed) {
                         let place = next.fetch_add(1, Ordering::Relaxed);
                         let Some((digest, (plan, frame))) = left.get(place) else { return };
-                        let ran = self.one(plan, frame.as_ref());
+                        let ran = self.one(plan, frame.as_ref(), trunks.clone());
                         kept.lock().unwrap_or_else(PoisonError::into_inner).add(&measured, digest, ran);
                         watcher.ended();
                     }
@@ -212,10 +231,10 @@ impl Batch<'_> {
         Ok((Some(file), done))
     }
 
-    fn one(&self, plan: &Plan, frame: Option<&Frame>) -> Ran {
+    fn one(&self, plan: &Plan, frame: Option<&Frame>, trunks: Option<Trunks>) -> Ran {
         let (observer, outcome) = OutcomeObserver::new(plan, self.run);
         let observer = frame.into_iter().fold(observer, OutcomeObserver::within);
-        let sandbox = Sandbox { budget: self.budget, ..Sandbox::default() };
+        let sandbox = Sandbox { budget: self.budget, trunks, ..Sandbox::default() };
         match sandbox::run_observed(plan, self.stack, &sandbox, vec![Box::new(observer)]) {
             Ok(Ending::Ended(_)) => {
                 Ran::Ended(Box::new(outcome.lock().unwrap_or_else(PoisonError::into_inner).clone()))

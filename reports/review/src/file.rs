@@ -17,7 +17,7 @@ pub use chain::Dependency;
 pub use event::{Event, Place, Rate, Sizes};
 pub use experience::{FleetLog, PastOutage, Production};
 pub use frequencies::{FLAWS, Frequency};
-pub use inputs::{Inputs, Needed, Safeguards, USUAL_CLAIM, Unsimulated};
+pub use inputs::{Inputs, Needed, Safeguards, USUAL_CLAIM, USUAL_LOSS_CLAIM, Unsimulated};
 pub use lasting::Lasting;
 pub use records::{Components, LogFile, Records};
 
@@ -45,6 +45,9 @@ const HORIZON_MAX_NS: u64 = 100 * 8_766 * HOUR;
 const RUN_MAX_NS: u64 = 24 * HOUR;
 /// Maximum number of seeds per event.
 const SEEDS_MAX: u64 = 1_000_000;
+/// Without stated seeds: those that an event may get on average, and those of mitigations.
+const SEEDS_PLANNED: u64 = 32;
+const MITIGATION_SEEDS: u64 = 2;
 /// Maximum number of replicas of a claim. Each number of them that can be down is a stratum.
 const REPLICAS_MAX: u32 = 32;
 /// Minimum request rate. With fewer requests per second, one second can't show whether the service is up.
@@ -61,7 +64,7 @@ pub struct Review {
     pub horizon_hours: f64,
     /// Confidence level of all intervals.
     pub confidence: f64,
-    /// Seeds per event.
+    /// Seeds per event. In [rounds](crate::study::Study::run_in_rounds), the most that it may get.
     pub seeds: u64,
     /// The first seed.
     pub base: u64,
@@ -241,12 +244,17 @@ impl Review {
     }
 }
 
+/// Whether the file `source` has this `key` at its top level.
+pub fn states(source: &[u8], key: &str) -> bool {
+    String::from_utf8_lossy(source).parse::<toml::Table>().is_ok_and(|table| table.contains_key(key))
+}
+
 fn read(root: &Section<'_>, origin: &str, stack: &dyn Stack) -> Option<Review> {
     let name = root.need("name", "name = \"region\"", value::text);
     let why = root.need("why", "why = \"what is to be decided, in a sentence\"", value::text);
     let horizon = root.need("horizon", "horizon = \"365d\"", value::duration(HOUR, HORIZON_MAX_NS));
     let confidence = root.get("confidence", value::share(0.5, 0.999_999));
-    let seeds = root.need("seeds", "seeds = 40", value::whole(1, SEEDS_MAX));
+    let seeds = root.get("seeds", value::whole(1, SEEDS_MAX));
     let base = root.get("first-seed", value::whole(0, u64::MAX));
     let run = run(root);
     let topology = topology(root, origin, stack);
@@ -276,13 +284,13 @@ fn read(root: &Section<'_>, origin: &str, stack: &dyn Stack) -> Option<Review> {
     }
     let claims = claims(root, &|section| replicas(section, topology.as_ref()));
     root.finish();
-    let seeds = seeds?.into_inner();
+    let seeds = seeds.map(Spanned::into_inner);
     Some(Review {
         name: name?.into_inner(),
         why: why?.into_inner(),
         horizon_hours: event::hours(horizon?.into_inner()),
         confidence: confidence.map_or(0.95, Spanned::into_inner),
-        seeds,
+        seeds: seeds.unwrap_or(SEEDS_PLANNED),
         base: base.map_or(0, Spanned::into_inner),
         run,
         topology: topology?,
@@ -291,7 +299,11 @@ fn read(root: &Section<'_>, origin: &str, stack: &dyn Stack) -> Option<Review> {
         dependencies,
         past_outages,
         mitigations,
-        mitigation_seeds: seeds_of_mitigations.map_or(seeds.max(2), Spanned::into_inner),
+        mitigation_seeds: seeds_of_mitigations
+            .map(Spanned::into_inner)
+            .or(seeds)
+            .unwrap_or(MITIGATION_SEEDS)
+            .max(2),
         combinations: combinations.is_some_and(Spanned::into_inner),
         floor_seeds: floor.map(|(seeds, _)| seeds),
         floor_replicas: floor.map_or(0, |(_, replicas)| replicas),

@@ -1,6 +1,6 @@
 //! The reliability review: what a claim is worth when failures share causes.
 //!
-//! A review [`mod@file`], or a [`deployed`] system, is divided into [`strata`], each with a frequency and simulated runs. A [`batch`] runs them. Their
+//! A review [`mod@file`], a [`deployed`] system, or a cluster of [`servers`] is divided into [`strata`], each with a frequency and simulated runs. A [`batch`] runs them. Their
 //! [`outcome`]s are combined ([`compose`]) into an [`answer`], which [`words`] and [`page`] show. [`evidence`] reads
 //! incident logs, and [`calc`] answers from closed [`models`].
 //!
@@ -42,7 +42,13 @@ pub mod reference;
 #[cfg(not(live))]
 pub mod replayed;
 #[cfg(not(live))]
+mod replicas;
+#[cfg(not(live))]
 pub mod restarts;
+#[cfg(not(live))]
+mod rounds;
+#[cfg(not(live))]
+pub mod servers;
 #[cfg(not(live))]
 pub mod software;
 pub mod splitting;

@@ -6,7 +6,8 @@
 
 use super::compose::seconds;
 use super::file::{Good, Run};
-use super::harm;
+use super::{harm, replicas};
+use invariants::delivery::confirmations;
 use invariants::effects::{Damage, Judge};
 use invariants::outage::{Requests, Window};
 use invariants::service::is_of_the_input;
@@ -28,8 +29,14 @@ const STEADY: u64 = 30 * SECOND;
 pub struct Outcome {
     /// Requests that clients sent.
     pub submitted: u64,
-    /// Requests that were acknowledged and never done, not even after recovery, and acknowledged writes that are gone.
+    /// Requests that were acknowledged and never done, not even after recovery, and confirmed writes and messages that are gone.
     pub lost: u64,
+    /// Whether a store started anew without any of its data.
+    #[serde(default)]
+    pub is_emptied: bool,
+    /// The time until that data is restored, which is an input. The store answers meanwhile, but it isn't up.
+    #[serde(default)]
+    pub restore_seconds: f64,
     /// Whether the stack finished its work within the time limit.
     pub drained: bool,
     /// Duration of the faults.
@@ -91,7 +98,7 @@ impl Outcome {
         let simulated = self.fault_seconds.min(hours * 3_600.0);
         let within = within - share * (self.fault_seconds - simulated);
         let seen = after + if simulated < self.fault_seconds { within.min(simulated) } else { within };
-        (seen.max(0.0) + share * (hours * 3_600.0 - simulated)) / 3_600.0
+        (seen.max(0.0) + self.restore_seconds + share * (hours * 3_600.0 - simulated)) / 3_600.0
     }
 
     /// Share of requests that fail in the steady state.
@@ -143,6 +150,8 @@ pub struct OutcomeObserver {
     window: (u64, u64),
     frame: Option<Frame>,
     role_of: Vec<String>,
+    /// By node: its role, and its cluster if that has several.
+    counts_for: Vec<BTreeSet<String>>,
     index_of: BTreeMap<String, usize>,
     /// By fault: names of the nodes that it hits, including `leader of ROLE`.
     hits: Vec<Vec<String>>,
@@ -166,6 +175,8 @@ pub struct OutcomeObserver {
     writes: BTreeSet<Id>,
     /// The events that show this.
     of_store: Vec<Event>,
+    /// All events since the first message was published.
+    of_broker: Vec<Event>,
     /// Requests that were served before a store lost all its data.
     emptied: usize,
     /// Judges the rounds of an application's users, and the number of their writes whose effects are missing.
@@ -199,8 +210,15 @@ impl OutcomeObserver {
         let start = plan.faults.iter().map(|fault| fault.start_ns).max().unwrap_or(0);
         let end = plan.faults.iter().map(|fault| fault.end_ns).min().unwrap_or(0);
         let mut down: BTreeMap<String, [Down; 2]> = BTreeMap::new();
-        for node in &plan.nodes {
-            down.entry(node.role.clone()).or_default().iter_mut().for_each(|down| down.spent_ns.push(0));
+        let groups = if plan.is_programs() { scenarios::partitions::groups(plan) } else { Vec::new() };
+        let counts_for = Vec::from_iter(plan.nodes.iter().map(|node| {
+            let own = groups.iter().filter(|group| group.nodes.contains(&node.name));
+            BTreeSet::from_iter(
+                own.map(|group| replicas::name(&plan.settings, group)).chain([node.role.clone()]),
+            )
+        }));
+        for name in counts_for.iter().flatten() {
+            down.entry(name.clone()).or_default().iter_mut().for_each(|down| down.spent_ns.push(0));
         }
         down.values_mut().flatten().for_each(|down| down.spent_ns.push(0));
         let observer = Self {
@@ -209,6 +227,7 @@ impl OutcomeObserver {
             window: (start, end.max(start)),
             frame: None,
             role_of: plan.nodes.iter().map(|node| node.role.clone()).collect(),
+            counts_for,
             index_of: plan.nodes.iter().enumerate().map(|(index, node)| (node.name.clone(), index)).collect(),
             hits: plan.faults.iter().map(|fault| harm::hit(&fault.inject)).collect(),
             holds: BTreeMap::new(),
@@ -223,6 +242,7 @@ impl OutcomeObserver {
             done: BTreeSet::new(),
             writes: BTreeSet::new(),
             of_store: Vec::new(),
+            of_broker: Vec::new(),
             emptied: 0,
             effects: Default::default(),
             drained: false,
@@ -247,8 +267,9 @@ impl OutcomeObserver {
         change(self);
         let after = self.is_down(node);
         let window = self.window;
-        let Some(downs) = self.role_of.get(node).and_then(|role| self.down.get_mut(role)) else { return };
-        for ((down, before), after) in downs.iter_mut().zip(before).zip(after) {
+        let Some(names) = self.counts_for.get(node) else { return };
+        let own = self.down.iter_mut().filter(|(name, _)| names.contains(*name));
+        for ((down, before), after) in own.flat_map(|(_, downs)| downs.iter_mut().zip(before).zip(after)) {
             if before == after {
                 continue;
             }
@@ -301,6 +322,9 @@ impl OutcomeObserver {
     /// Keeps what tells whether writes are lost.
     fn note_store(&mut self, event: &Event) {
         let is_client = self.plan.nodes.get(event.node.0 as usize).is_some_and(NodePlan::is_client);
+        if !self.of_broker.is_empty() || is_client && matches!(event.fact, Fact::Publish { .. }) {
+            self.of_broker.push(event.clone());
+        }
         let (judge, missing) = &mut self.effects;
         judge.hear(&event.fact);
         match &event.fact {
@@ -328,6 +352,9 @@ impl OutcomeObserver {
         let jobs = self.acknowledged.difference(&self.done).filter(|id| !self.writes.contains(id)).count();
         // Programs don't tell when a job is done.
         let jobs = if self.frame.is_some() { self.emptied.max(self.effects.1) } else { jobs };
+        let messages = confirmations(&self.plan, std::mem::take(&mut self.of_broker));
+        let jobs =
+            jobs + messages.iter().filter(|one| one.missed_ns.is_some() && !one.is_on_a_replica).count();
         if self.writes.is_empty() {
             return jobs as u64;
         }
@@ -354,6 +381,7 @@ impl OutcomeObserver {
         let mut outcome = Outcome {
             submitted: self.submitted.len() as u64,
             lost: self.lost(),
+            is_emptied: self.emptied > 0,
             drained: self.drained,
             fault_seconds: seconds(end - start),
             recovery_seconds: seconds(recovery_ns.unwrap_or(window.to_ns.saturating_sub(end))),

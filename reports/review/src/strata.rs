@@ -6,6 +6,8 @@ mod plans;
 
 pub use nodes::{FailureRates, Maintenance, NodeFailures};
 
+pub(crate) use plans::forget_cause;
+
 use super::alike;
 use super::deployed::Deployed;
 use super::failing::Failing;
@@ -13,6 +15,7 @@ use super::file::{Dependency, Event, Place, Review, Run};
 use super::harm;
 use super::models::{HOURS_PER_YEAR, real};
 use super::outcome::{Below, Outcome};
+use super::replicas;
 use super::worlds::Factor;
 use nodes::CauseRate;
 use scenarios::ScenarioError;
@@ -106,6 +109,8 @@ pub struct Strata<'a> {
     pub failing: Failing,
     /// The deployed system that the review is of, unless it is of its own topology.
     pub(crate) deployed: Option<&'a Deployed>,
+    /// By name, the seeds that a stratum gets at least.
+    pub(crate) seeds_least: BTreeMap<String, u64>,
     /// Mean [`pull`] of all locations of events.
     pull_mean: f64,
 }
@@ -132,7 +137,7 @@ impl<'a> Strata<'a> {
             pulls.extend(event.places(&nodes).iter().map(|place| pull(place.per_year, hours)));
         }
         let pull_mean = pulls.iter().sum::<f64>() / real(pulls.len().max(1) as u64);
-        Self { review, stack, failing, deployed: None, pull_mean }
+        Self { review, stack, failing, deployed: None, seeds_least: BTreeMap::new(), pull_mean }
     }
 
     /// What the `review` of a `deployed` system needs beside its cases.
@@ -221,7 +226,8 @@ impl<'a> Strata<'a> {
                 faults.len() - 1
             });
             let own = self.share(draft.per_year, self.review.events[draft.index].lasting.hours_mean(), seeds);
-            faults[fault].1 = faults[fault].1.max(own);
+            faults[fault].1 =
+                faults[fault].1.max(own).max(self.seeds_least.get(&draft.name).copied().unwrap_or(0));
             fault_of.push(fault);
         }
         let stratum = |(draft, fault): (Draft, usize)| {
@@ -265,7 +271,7 @@ impl<'a> Strata<'a> {
         seeds: impl Fn(f64, f64) -> u64,
     ) -> Result<Vec<Stratum>, ScenarioError> {
         let causes = self.causes(topology, role, only_private)?;
-        let Some(rates) = self.rates(&causes, nodes_of(topology, role)) else { return Ok(Vec::new()) };
+        let Some(rates) = self.rates(&causes, replicas::count(topology, role)) else { return Ok(Vec::new()) };
         let failures = rates.at(&[]);
         let mut strata = Vec::new();
         for down in least..=failures.nodes {
@@ -294,14 +300,22 @@ impl<'a> Strata<'a> {
     ) -> Result<Vec<Stratum>, ScenarioError> {
         let claimed = self.review.claimed_roles();
         let mut strata = Vec::new();
-        for nodes in topology.nodes.iter().filter(|nodes| nodes.count > 1 && nodes.role != CLIENT_ROLE) {
-            let is_claimed = claimed.contains(nodes.role.as_str());
+        let mut names = Vec::new();
+        for nodes in topology.nodes.iter().filter(|nodes| nodes.role != CLIENT_ROLE) {
+            let cluster = claimed.iter().copied().find(|name| replicas::has(topology, name, &nodes.role));
+            let name = cluster.unwrap_or(&nodes.role);
+            if replicas::count(topology, name) > 1 && !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        for name in names {
+            let is_claimed = claimed.contains(name);
             let seeds = |per_year: f64, hours: f64| match self.share(per_year, hours, seeds) {
                 seeds if is_claimed => seeds.max(least),
                 _ if per_year * hours < NEGLIGIBLE * HOURS_PER_YEAR => 0,
                 seeds => seeds,
             };
-            strata.extend(self.overlaps_with(topology, &nodes.role, only_private, 2, seeds)?);
+            strata.extend(self.overlaps_with(topology, name, only_private, 2, seeds)?);
         }
         strata.extend(
             (self.review.events.len()..)
@@ -353,7 +367,7 @@ impl<'a> Strata<'a> {
                 .find(|stop| stop.name() == role)
                 .and_then(|stop| self.rates(&causes, stop.replicas)));
         }
-        Ok(self.rates(&self.causes(topology, role, false)?, nodes_of(topology, role)))
+        Ok(self.rates(&self.causes(topology, role, false)?, replicas::count(topology, role)))
     }
 
     fn rates(&self, causes: &[Cause<'_>], nodes: u32) -> Option<FailureRates> {
@@ -394,7 +408,7 @@ impl<'a> Strata<'a> {
         let nodes = topology.plan_nodes();
         let hits = self.hits(topology, event)?.into_iter();
         let mut on_role =
-            hits.filter(|hits| hits.draws.iter().flatten().any(|name| is_of(name, role, &nodes)));
+            hits.filter(|hits| hits.draws.iter().flatten().any(|name| is_of(name, role, topology, &nodes)));
         Ok(on_role.next().map(|hits| hits.place))
     }
 
@@ -411,8 +425,8 @@ impl<'a> Strata<'a> {
         only_private: bool,
     ) -> Result<Vec<Cause<'_>>, ScenarioError> {
         let nodes = topology.plan_nodes();
-        let count = nodes_of(topology, role);
-        let counts = |name: &&String| is_of(name, role, &nodes);
+        let count = replicas::count(topology, role);
+        let counts = |name: &&String| is_of(name, role, topology, &nodes);
         let mut causes = Vec::new();
         let events = self.review.events.iter().enumerate();
         for (index, event) in events.filter(|(_, event)| self.failing.fails(event, role)) {
@@ -514,13 +528,9 @@ struct Cause<'a> {
 }
 
 /// Whether a fault's target `name` is a node of `role` or its leader.
-fn is_of(name: &str, role: &str, nodes: &[NodePlan]) -> bool {
+fn is_of(name: &str, role: &str, topology: &Scenario, nodes: &[NodePlan]) -> bool {
     match sim::fault::Member::of(name) {
         Some(member) => member.has(role),
-        None => nodes.iter().any(|node| node.name == name && node.role == role),
+        None => nodes.iter().any(|node| node.name == name && replicas::has(topology, role, &node.role)),
     }
-}
-
-fn nodes_of(topology: &Scenario, role: &str) -> u32 {
-    topology.nodes.iter().find(|nodes| nodes.role == role).map_or(0, |nodes| nodes.count)
 }

@@ -8,6 +8,7 @@ mod deployed;
 mod events;
 mod floors;
 mod formula;
+mod in_rounds;
 mod mitigations;
 mod open;
 mod past;
@@ -39,6 +40,10 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Study<'a> {
     review: &'a Review,
     strata: Strata<'a>,
+    /// The seeds of an event and location, on average.
+    seeds: u64,
+    /// Whether its plans are [simplified](Self::sharing_runs).
+    shares_runs: bool,
     /// Possible frequencies and durations of all inputs.
     worlds: Worlds,
     /// Events with shared causes, by location.
@@ -99,6 +104,8 @@ impl<'a> Study<'a> {
         Self {
             review,
             strata,
+            seeds: review.seeds,
+            shares_runs: false,
             worlds,
             shared,
             private,
@@ -119,6 +126,8 @@ impl<'a> Study<'a> {
         let Self {
             review: _,
             strata: _,
+            seeds: _,
+            shares_runs: _,
             worlds: _,
             software: _,
             shared,
@@ -142,6 +151,32 @@ impl<'a> Study<'a> {
             .collect()
     }
 
+    fn plans_mut(&mut self) -> impl Iterator<Item = &mut Plan> {
+        let Self {
+            shared,
+            private,
+            shared_rest,
+            private_rest,
+            past,
+            unmitigated,
+            mitigated,
+            floors,
+            sets,
+            ..
+        } = self;
+        let floors = floors
+            .iter_mut()
+            .flat_map(|(_, sizes)| sizes)
+            .flat_map(|step| [&mut step.events, &mut step.twin]);
+        [shared, shared_rest, private, private_rest, past, unmitigated]
+            .into_iter()
+            .chain(mitigated.iter_mut().map(|(_, strata)| strata))
+            .chain(floors)
+            .flatten()
+            .flat_map(|stratum| &mut stratum.plans)
+            .chain(sets.iter_mut().flat_map(|set| &mut set.plans))
+    }
+
     /// The answer that follows from `runs`.
     ///
     /// # Errors
@@ -156,7 +191,9 @@ impl<'a> Study<'a> {
         let mitigations = self.mitigations(runs);
         let (loss, down_hours) =
             (self.weighed(Measure::Loss, &all), self.with_inputs(Measure::Downtime, &all));
-        let after = compose::a_year(&all, |_, outcome| outcome.down_after_seconds / 3_600.0);
+        let after = compose::a_year(&all, |_, outcome| {
+            (outcome.down_after_seconds + outcome.restore_seconds) / 3_600.0
+        });
         let plans: BTreeMap<String, bool> = self
             .plans()
             .into_iter()
@@ -176,7 +213,7 @@ impl<'a> Study<'a> {
                 confidence: review.confidence,
                 run: review.run,
                 first_seed: review.base,
-                seeds: review.seeds,
+                seeds: self.seeds,
                 runs: plans.len() as u64,
                 made: plans.values().filter(|made| **made).count() as u64,
                 failed: self.failed(runs),
@@ -297,6 +334,17 @@ impl<'a> Study<'a> {
             left_out.push(format!(
                 "downtime after the end of a run, where the service had not recovered by then (`run.after` makes runs longer): {}",
                 open.join(", ")
+            ));
+        }
+        let unread = |one: &&Seen<'_>| {
+            one.stratum.plans.first().is_some_and(|plan| plan.boot().is_some())
+                && one.known().any(|outcome| !outcome.drained)
+        };
+        let unread = Vec::from_iter(shared.iter().filter(unread).map(|one| one.stratum.name.as_str()));
+        if !unread.is_empty() {
+            left_out.push(format!(
+                "losses that a run didn't see, since it couldn't read every replica in the end: {}",
+                unread.join(", ")
             ));
         }
         let unserved = self.strata.failing.unserved;

@@ -33,8 +33,8 @@ pub fn lines(answer: &Answer) -> Vec<String> {
     let mut lines: Vec<String> = interrupted(answer).into_iter().collect();
     lines.extend(screen::verdicts(answer, sentence));
     lines.extend(beginning(answer));
-    for claim in answer.claims.iter().filter(|claim| claim.name != USUAL_CLAIM || answer.production.is_some())
-    {
+    let has_columns = answer.production.is_some() || answer.way.is_empty();
+    for claim in answer.claims.iter().filter(|claim| claim.name != USUAL_CLAIM || has_columns) {
         lines.push(claim.name.clone());
         let row = |(name, column): (&str, _)| vec![format!("  {name}"), cell(claim, column)];
         lines.extend(table(&claim.columns().map(row)));
@@ -104,13 +104,17 @@ fn beginning(answer: &Answer) -> Vec<String> {
     let Some(claim) = answer.claims.first() else { return Vec::new() };
     let guessed = software::with_guesses(claim, answer).map(|cell| vec![software::GUESSED.to_owned(), cell]);
     if answer.way.is_empty() {
-        return table(guessed.as_slice());
+        let given = screen::rows("given, but not simulated", software::unsimulated(answer));
+        return table(
+            &[Vec::from_iter(guessed), screen::rows("assumed", answer.caveats.clone()), given].concat(),
+        );
     }
     let mut rows = Vec::from_iter(
         SUMMARY.into_iter().zip(summary(claim, answer)).map(|(head, cell)| vec![head.to_owned(), cell]),
     );
     rows.splice(2..2, guessed);
     rows.extend(screen::rows("downtime", grounds::downtime(answer)));
+    rows.extend(screen::rows(grounds::UNCOUNTED, grounds::uncounted(answer)));
     rows.extend(screen::rows("advice", grounds::advice(answer)));
     rows.extend(screen::rows("from the survey", answer.software.grounds.surveyed.clone()));
     rows.extend(
@@ -398,7 +402,7 @@ pub(super) const FLOOR: [FloorColumn; 6] = [
 pub(super) fn floor_measure(floor: &Floor) -> (String, Unit) {
     match floor.measure {
         Measure::Loss => (format!("{}: probability of a loss", floor.claim), Unit::Percent),
-        Measure::Downtime => (format!("{}: downtime a month", floor.claim), claims::MONTH),
+        Measure::Downtime => (format!("{}: downtime a year", floor.claim), YEAR),
     }
 }
 

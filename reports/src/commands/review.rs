@@ -9,6 +9,7 @@ mod fleet;
 mod gaps;
 mod needs;
 mod records;
+mod servers;
 mod stated;
 mod surveyed;
 mod system;
@@ -24,7 +25,7 @@ use anyhow::{Context, Result};
 use review::answer::{Answer, ClaimVerdict};
 use review::batch::{Batch, Runs, Watcher};
 use review::failing::Failing;
-use review::file::{Inputs, Review, USUAL_CLAIM};
+use review::file::{Inputs, Review, USUAL_CLAIM, USUAL_LOSS_CLAIM, states};
 use review::page::Stamp;
 use review::software::Software;
 use review::study::Study;
@@ -57,7 +58,9 @@ struct Reviewed {
 
 pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> {
     let entry = crate::entry::Entry::find(program, &arguments.file, &arguments.compose)?;
-    let reviewed = if entry.is_deployed() {
+    let reviewed = if servers::is_cluster(program, &entry) {
+        servers::review(program, arguments, entry)?
+    } else if entry.is_deployed() {
         system::review(program, arguments, entry)?
     } else {
         Ok(of_file(program, arguments)?)
@@ -77,8 +80,10 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     if let Some(exit) = reviewed.trouble {
         return Ok(exit);
     }
-    let mut claims =
-        answers.iter().flat_map(|answer| &answer.claims).filter(|claim| claim.name != USUAL_CLAIM);
+    let mut claims = answers
+        .iter()
+        .flat_map(|answer| &answer.claims)
+        .filter(|claim| ![USUAL_CLAIM, USUAL_LOSS_CLAIM].contains(&&*claim.name));
     let missed = claims.any(|claim| claim.correlated.verdict == ClaimVerdict::Missed);
     // A run in which a task spins leaves the claims unproven.
     Ok(if missed || answers.iter().any(|answer| !answer.failed.is_empty()) {
@@ -101,10 +106,19 @@ fn needs_file(program: &Program, name: &str) -> PathBuf {
     folder(program).join(format!("{}.needs.toml", file_name(name)))
 }
 
+/// Gives `review` the seeds of the command line, and `with_mitigations` its mitigations too.
+fn set_seeds(arguments: &ReviewArgs, review: &mut Review, with_mitigations: bool) {
+    let Some(seeds) = arguments.seeds else { return };
+    review.set_seeds(seeds);
+    if with_mitigations {
+        review.mitigation_seeds = seeds;
+    }
+}
+
 fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Reviewed> {
     anyhow::ensure!(
         arguments.frequencies.is_none() && arguments.inputs.is_none(),
-        "`--inputs` and `--frequencies` are for manifests and compose files: a review file has its own"
+        "`--inputs` and `--frequencies` are for manifests, compose files and scenarios: a review file has its own"
     );
     let stack = program.stack.as_ref();
     let (source, origin) = (library::find(&arguments.file)?, arguments.file.display().to_string());
@@ -112,9 +126,8 @@ fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Reviewed> {
         scenarios::library::require_service(stack, "a built-in review")?;
     }
     let mut review = Review::parse(&source, &origin, stack)?;
-    if let Some(seeds) = arguments.seeds {
-        review.set_seeds(seeds);
-    }
+    let has_seeds = states(&source, "seeds");
+    set_seeds(arguments, &mut review, !has_seeds && !states(&source, "mitigation-seeds"));
     let stop = interrupt::flag("current runs will be finished; the same command continues from there")?;
     let ledger = folder(program).join(LEDGER);
     let batch = Batch {
@@ -135,7 +148,12 @@ fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Reviewed> {
     let software = Software { exposures, ..Software::default() };
     let made = Failing::measure(&review, &batch, &progress).and_then(|failing| {
         let study = Study::with(&review, stack, failing)?.with_software(&software);
-        let runs = batch.run(&study.plans(), &progress)?;
+        // Stated seeds keep the very runs of earlier releases.
+        let mut study = if has_seeds { study } else { study.sharing_runs() };
+        let runs = match has_seeds || arguments.seeds.is_some() {
+            true => batch.run(&study.plans(), &progress)?,
+            false => study.run_in_rounds(&batch, &progress)?,
+        };
         Ok((study, runs))
     });
     progress.0.finish();

@@ -77,6 +77,8 @@ mod released;
 mod review;
 mod review_boards;
 mod review_claims;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod review_clusters;
 mod review_faults;
 mod review_grounds;
 mod review_runs;

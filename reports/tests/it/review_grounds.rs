@@ -217,6 +217,62 @@ fn a_guess_that_matters_gets_both_figures_and_no_tick() {
 }
 
 #[test]
+fn each_workload_off_the_way_is_a_question_ranked_by_its_cost() {
+    let without_service = |name| workload(name, 1, name, "").split_inclusive('\n').take(2).collect();
+    let folder = Folder::new(&[
+        workload("web", 2, "web", ""),
+        without_service("cheap"),
+        without_service("coordinator"),
+    ]);
+    let inputs = POISON.to_owned() + &POISON.replace("each = 1", "each = 20\nof = 'coordinator'");
+    let [text, errors] = folder.review(&inputs, "", 0);
+    has(
+        &text,
+        &["rests on a guess", "Do requests to web need coordinator? If so: 21 h a year. If not: 60 min"],
+    );
+    let place = |part| text.find(part).unwrap_or_else(|| panic!("no `{part}` in {text}"));
+    assert!(
+        place("coordinator: would add up to 20 h a year") < place("cheap: would add up to 60 min a year")
+    );
+    has(&errors, &["cheap", "coordinator", "as through a registry"]);
+    let answered = folder.answer("web", &format!("needs.web = ['coordinator']\n{inputs}"), "");
+    near(&answered["down-hours"]["value"], 21.0);
+    assert_eq!(answered["software"]["grounds"]["uncounted"], json!([]));
+}
+
+#[test]
+fn an_emptied_store_is_down_until_its_restore_and_gets_advice_in_each_form() {
+    let replicas = |kind: &str, count| {
+        let store =
+            workload("store", count, "mysql", "").replace("kind: Deployment", &format!("kind: {kind}"));
+        let store = match kind {
+            "ReplicationController" => {
+                store.replace("apps/v1", "v1").replacen("{matchLabels: {app: store}}", "{app: store}", 1)
+            }
+            _ => store,
+        };
+        Folder::new(&[workload("web", 1, "web", "'store:6379'"), store])
+    };
+    let drains = "[[event]]\nname = 'drain'\nper-year-each = 3\nsource = 'a test'\n";
+    let folder = replicas("ReplicationController", 1);
+    let [text, _] = folder.review(drains, "", 0);
+    has(&text, &["counts as down for 30 min (a guess", "The first fix: a volume claim for store"]);
+    let answer = folder.answer("web", &format!("restore = '2h'\n{drains}"), "");
+    near(&answer["down-hours"]["value"], 6.0);
+    near(&answer["software"]["advice"][0]["hours"]["value"], 6.0);
+    has(&answer["way"][1]["why"].to_string(), &["stated: "]);
+    let recreated = replicas("Deployment", 2);
+    recreated.write(
+        "k8s.yaml",
+        &recreated.read(&json!("k8s.yaml")).replace("replicas: 2", "replicas: 2, strategy: {type: Recreate}"),
+    );
+    has(
+        &recreated.review(&drains.replace("drain", "store-rollout"), "", 0)[0],
+        &["Run store as a StatefulSet with a volume claim"],
+    );
+}
+
+#[test]
 fn logged_outages_count_in_full_once_and_for_their_own_workload() {
     let folder = Folder::of_two_entrances();
     let row = |name: &str, month: u32, cause: &str| {
@@ -270,6 +326,11 @@ fn deployments_give_the_rates_of_changes_and_errors_name_keys_that_exist() {
     has(
         &folder.review("", "--frequencies deploys.csv", 2)[1],
         &["changes a year of web, and the limit is 50000"],
+    );
+    folder.write("deploys.csv", &format!("service,deployed_at,status,restored_at\n{}", rows.repeat(100)));
+    has(
+        &folder.review("", "--frequencies deploys.csv", 2)[1],
+        &["200001 lines, and the limit for a history of deployments is 100000"],
     );
     folder.write("deploys.csv", &history.replace("deployed_at", "shipped").replace("failure", "undone"));
     let inputs = "[[deployments]]\nfile = 'deploys.csv'\ncolumn = ['start=shipped', 'state=status']\n";

@@ -129,6 +129,25 @@ fn guesses_take_the_tick_and_change_the_exit_code_only_on_request() {
 }
 
 #[test]
+fn a_safeguard_has_one_figure_in_the_advice_and_in_the_chart() {
+    // The rollback shortens these releases by 10 min each, and guessed causes too.
+    let reviewed = review(
+        MANIFESTS,
+        &event("bad-release", "of = 'web'; per-year-each = 4; flaws = { errors = 1 }"),
+        &[],
+    );
+    reviewed.shows(&[
+        "saves 40 min a year: ",
+        "rollback",
+        "would save a year",
+        "rollback",
+        "40 min, and ",
+        " of guessed causes",
+    ]);
+    assert!(!reviewed.page.contains("a month"), "{}", reviewed.page);
+}
+
+#[test]
 fn safeguards_count_from_manifests_and_from_inputs() {
     let bad = event("bad-release", "per-year-each = 10; flaws = { errors = 1 }");
     let steps =

@@ -266,6 +266,10 @@ fn join(group: &Group, cluster: &str, services: &mut [Service]) {
 }
 
 impl Tested {
+    pub(super) fn has_replicas(&self) -> bool {
+        self.group.nodes() > 1
+    }
+
     fn start_seconds(&self) -> u64 {
         self.others.iter().chain([&self.group]).map(Group::start_seconds).max().unwrap_or_default()
     }

@@ -217,6 +217,11 @@ impl Project {
         clusters::arrange(project, arguments)
     }
 
+    /// Whether its clients use a cluster, since it has no application.
+    pub fn is_cluster_alone(&self) -> bool {
+        self.tested.as_ref().is_some_and(clusters::Tested::has_replicas)
+    }
+
     /// The scenario file beside the compose file or the manifests; in their folder if only that has the files that they name.
     pub fn scenario_path(&self) -> PathBuf {
         let (name, named) = (format!("{}.toml", self.title), kubernetes::named_files(&self.documents));

@@ -68,6 +68,19 @@ pub struct RoleChange {
 }
 
 impl RoleChange {
+    /// The same with this `count` of nodes.
+    #[must_use]
+    pub fn with_count(self, count: u32) -> Self {
+        Self { count: Some(count), ..self }
+    }
+
+    /// The same with this `placement` in the domains of a `kind`.
+    #[must_use]
+    pub fn with_domain(mut self, kind: &str, placement: Placement) -> Self {
+        self.domains.insert(kind.to_owned(), placement);
+        self
+    }
+
     /// `role` with these changes.
     pub fn apply(&self, role: &RoleNodes) -> RoleNodes {
         let mut domains = role.domains.clone();

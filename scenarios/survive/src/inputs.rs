@@ -15,7 +15,7 @@ const LARGE: [&str; 5] = ["node_modules", ".venv", "venv", "target", "vendor"];
 const READ_BYTES_MAX: u64 = 8 << 20;
 
 /// A digest of the files that `plan` names, without those that the survey itself has `written`.
-pub(crate) fn digest(plan: &Plan, written: &[&Path]) -> Digest {
+pub fn digest(plan: &Plan, written: &[&Path]) -> Digest {
     let mut roots = Vec::from_iter(judge::recording_files(plan).into_iter().map(|file| (file, false)));
     for (name, value) in &plan.settings {
         let (role, key) = name.rsplit_once('.').unwrap_or_default();

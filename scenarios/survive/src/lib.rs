@@ -10,7 +10,7 @@
 // What a plan says of a system.
 mod certificates;
 pub mod costs;
-mod inputs;
+pub mod inputs;
 pub mod roles;
 pub mod stores;
 

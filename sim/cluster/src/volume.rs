@@ -10,7 +10,9 @@ impl Objects {
         let index = self.index_of(role)?;
         let workload = &mut self.workloads[index];
         let is_single = workload.kind == Kind::Deployment && workload.replicas == 1;
-        (workload.form == Form::Usual && (is_single || workload.kind == Kind::StatefulSet)).then_some(())?;
+        let is_bare = matches!(workload.form, Form::ReplicaSet | Form::ReplicationController);
+        ((workload.form == Form::Usual || is_bare) && (is_single || workload.kind == Kind::StatefulSet))
+            .then_some(())?;
         let name = format!("{role}-claim").replace('_', "-");
         let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "10Gi"}}});
         // Databases refuse the root of a volume, which has `lost+found`.
@@ -18,9 +20,11 @@ impl Objects {
         let container = json!({"name": workload.main()?.name, "volumeMounts": [mount]});
         let mut spec = json!({"template": {"spec": {"containers": [container]}}});
         workload.has_claim = true;
-        if is_single {
+        if is_single && !is_bare {
             workload.strategy = Strategy::Recreate;
             spec["strategy"] = json!({"type": "Recreate", "rollingUpdate": null});
+        }
+        if is_single {
             spec["template"]["spec"]["volumes"] =
                 json!([{"name": name, "persistentVolumeClaim": {"claimName": name}}]);
         } else {
@@ -30,6 +34,7 @@ impl Objects {
         let remarks = [
             Some("the volume starts empty: save the data first"),
             Some("check that `mountPath` is the folder with its data"),
+            is_bare.then_some("a running pod keeps its old template: delete it afterwards"),
             (!is_single).then_some(
                 "the templates are immutable: first delete the StatefulSet with `--cascade=orphan`",
             ),

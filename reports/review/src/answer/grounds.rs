@@ -13,6 +13,10 @@ pub struct Grounds {
     pub file: String,
     /// The doubt that matters most, if any could change a verdict, or double or halve the downtime.
     pub doubt: Option<Doubt>,
+    /// The other doubts that matter, the largest first.
+    pub further_doubts: Vec<Doubt>,
+    /// Each workload that isn't counted, the costliest first.
+    pub uncounted: Vec<Uncounted>,
     /// What requests may need, and no figure has.
     pub unrated: Vec<String>,
     /// The share of the downtime whose rate or duration is hogwash's own.
@@ -21,6 +25,30 @@ pub struct Grounds {
     pub surveyed: Vec<String>,
     /// Whether it has found poison whose rate the headline lacks.
     pub has_unrated_poison: bool,
+    /// The hours for which a store that has lost its data counts as down, and whether the team has given them.
+    pub restore: Option<(f64, bool)>,
+    /// The stores that lose their data with their pods, and that no patch can give a volume claim.
+    pub unpatched_stores: Vec<String>,
+    /// Whether it is of a [cluster](crate::servers), whose events and cures are hogwash's own.
+    pub is_cluster: bool,
+}
+
+/// A workload off the way of requests.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Uncounted {
+    /// Its name.
+    pub name: String,
+    /// Its own downtime a year, which is the most that it would add; `None` if its runs don't tell.
+    pub hours: Option<f64>,
+}
+
+impl Uncounted {
+    /// The workload with this `name`.
+    pub fn new(name: String, hours: Option<f64>) -> Self {
+        Self { name, hours }
+    }
 }
 
 /// A dependency, or the entrance.

@@ -27,6 +27,8 @@ pub struct SoftwareAnswer {
     pub replica: Option<[Saving; 2]>,
     /// What each safeguard saves, and all together.
     pub safeguards: Vec<Saving>,
+    /// By the name of a replica's or safeguard's saving, the part of its hours that the headline has.
+    pub headline_savings: BTreeMap<String, f64>,
     /// For stand-ins: the seconds of a slower start, and the hours a year that it adds.
     pub slow_start: Option<(u64, f64)>,
 }

@@ -5,12 +5,17 @@ use super::rows::Reader;
 use super::states::State;
 use super::table::Table;
 use super::watch::Watch;
-use super::{EvidenceError, Incident, Options, log, short};
+use super::{EvidenceError, Incident, Options, json, log, short};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// What such a history calls the start, and an incident log doesn't.
 const STARTS: [&str; 4] = ["deployed_at", "deployed", "released_at", "released"];
+
+/// A history of more lines is refused unread.
+pub(crate) const LINES_MOST: usize = 100_000;
+/// The lines that show what a table is about.
+const HEAD_LINES: usize = 200;
 
 pub(crate) struct History {
     /// Each change of a component, and whether it failed. Its end is when the service was restored.
@@ -39,6 +44,13 @@ pub(crate) fn is_history(text: &str, options: &Options) -> bool {
             && !columns.has(Column::Cause)
             && header.iter().map(plain).any(|name| name.contains("deploy") || name.contains("release"))
     })
+}
+
+/// The first lines of `text`, if it is a table with more than a history may have.
+pub(crate) fn head_of_long(text: &str) -> Option<&str> {
+    let end = |lines| text.match_indices('\n').nth(lines).map(|(end, _)| end);
+    end(LINES_MOST).filter(|_| json::within(text).is_none())?;
+    Some(&text[..end(HEAD_LINES)?])
 }
 
 pub(crate) fn read(text: &str, options: &Options) -> Result<History, EvidenceError> {

@@ -12,6 +12,9 @@ use std::collections::BTreeMap;
 use toml::Spanned;
 use toml::de::DeValue;
 
+/// A guess: a person notices lost data, and restores a backup.
+const USUAL_RESTORE_SECONDS: u64 = 1_800;
+
 /// The inputs of the review of a deployed system.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Inputs {
@@ -37,6 +40,8 @@ pub struct Inputs {
     pub unsimulated: Vec<Unsimulated>,
     /// The team's logs and surveys.
     pub records: Records,
+    /// The time to restore the data of a store that has lost it, if the team has given one.
+    pub restore_seconds: Option<u64>,
     /// Whether stand-ins run even where the programs could.
     pub wants_stand_ins: bool,
     /// Changed settings of the system.
@@ -131,6 +136,7 @@ impl Default for Inputs {
             counts_guesses: false,
             unsimulated: Vec::new(),
             records: Records::default(),
+            restore_seconds: None,
             wants_stand_ins: false,
             settings: Vec::new(),
         }
@@ -188,11 +194,18 @@ impl Inputs {
         if let Some(section) = root.section("safeguards", "the table of safeguards") {
             self.safeguards.read(&section);
         }
+        let restore = root.get("restore", value::duration(0, 30 * 24 * HOUR));
+        self.restore_seconds = restore.map(|ns| ns.into_inner() / SECOND).or(self.restore_seconds);
         self.counts_guesses |= root.get("count-guesses", value::flag).is_some_and(Spanned::into_inner);
         self.wants_stand_ins |= root.get("stand-ins", value::flag).is_some_and(Spanned::into_inner);
         self.settings.extend(records::assignments(root, "set"));
         self.records.read(root);
         root.finish();
+    }
+
+    /// The seconds for which a store that has lost its data is down.
+    pub fn restore(&self) -> u64 {
+        self.restore_seconds.unwrap_or(USUAL_RESTORE_SECONDS)
     }
 
     /// The frequency of the events of this `kind`.
@@ -222,6 +235,8 @@ impl Inputs {
 
 /// The name of the claim that hogwash makes if the team has none.
 pub const USUAL_CLAIM: &str = "99.9 % available (a default)";
+/// The same about the data of a cluster.
+pub const USUAL_LOSS_CLAIM: &str = "no confirmed write is lost (a default)";
 
 #[cfg(test)]
 mod tests {

@@ -26,7 +26,15 @@ impl Inputs {
     /// # Errors
     /// If it can't be read, or none of its rows is about that system.
     pub fn add_log(&mut self, text: &str, log: &LogFile, system: &Components) -> Result<()> {
-        if log.has_deployments.unwrap_or_else(|| deployments::is_history(text, &log.options)) {
+        let is_history =
+            |text| log.has_deployments.unwrap_or_else(|| deployments::is_history(text, &log.options));
+        ensure!(
+            !deployments::head_of_long(text).is_some_and(is_history),
+            "it has {} lines, and the limit for a history of deployments is {}; keep the latest, and one row for each rollout",
+            text.lines().count(),
+            deployments::LINES_MOST
+        );
+        if is_history(text) {
             self.add_deployments(text, log, system)
         } else {
             self.add_incidents(text, log, Some(system))

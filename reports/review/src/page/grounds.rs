@@ -18,7 +18,12 @@ pub(super) fn grounds(body: &mut Markup, answer: &Answer) {
         });
     };
     line(&format!("Downtime of {}:", answer.why), "", grounds::downtime(answer));
-    line("? Question:", "open", grounds::question(answer));
+    grounds::questions(answer).for_each(|text| line("? Question:", "open", Some(text)));
+    if !own.uncounted.is_empty() {
+        let head = format!("? Do {} need these? None is counted:", answer.why);
+        body.element("p", &[], |line| line.leaf("strong", &[("class", &"open")], head));
+        list(body, &grounds::uncounted(answer));
+    }
     body.element("figure", &[("class", &"needs")], |figure| {
         figure.leaf("figcaption", &[], format!("The dependencies of {}", answer.why));
         figure.element("div", &[("class", &"scroll")], |scroll| tree(scroll, &own.needs, None));

@@ -17,7 +17,7 @@ pub(super) fn savings(body: &mut Markup, answer: &Answer) {
             figure.element("span", &[], |row| {
                 let width = format!("width: {:.1}%", 70.0 * hours(one) / most.max(f64::MIN_POSITIVE));
                 row.leaf("i", &[("class", &class), ("style", &width)], "\u{a0}");
-                row.text(unbroken(&software::saved(one)));
+                row.text(unbroken(&software::saved(one, answer)));
             });
         }
     });

@@ -2,7 +2,7 @@
 
 use super::{Cause, Strata};
 use crate::file::{Event, Place};
-use crate::{harm, restarts};
+use crate::{harm, replicas, restarts};
 use scenarios::ScenarioError;
 use scenarios::planner;
 use scenarios::scenario::{FaultSpec, Harm, Injection, Scenario, When};
@@ -150,8 +150,12 @@ impl Strata<'_> {
         let run = &self.review.run;
         let stream = |what: &str| Stream::named(seed, &format!("review/{role}/{down}/{what}"));
         let mut plan = planner::plan(&self.world(topology), self.stack, None, seed, &[])?;
-        let mut names: Vec<String> =
-            plan.nodes.iter().filter(|node| node.role == role).map(|node| node.name.clone()).collect();
+        let mut names: Vec<String> = plan
+            .nodes
+            .iter()
+            .filter(|node| replicas::has(topology, role, &node.role))
+            .map(|node| node.name.clone())
+            .collect();
         stream("which").shuffle(&mut names);
         let mut rng = stream("cause");
         for (place, node) in (0..u64::from(down)).zip(&names) {
@@ -171,8 +175,8 @@ impl Strata<'_> {
     }
 }
 
-/// Names a fault of one node by its kind, so that events with the same effect share their runs.
-fn forget_cause(fault: &mut Fault) {
+/// Names a fault by its kind, so that events with the same effect share their runs.
+pub(crate) fn forget_cause(fault: &mut Fault) {
     fault.shared = None;
     fault.inject.word().clone_into(&mut fault.name);
 }

@@ -110,7 +110,7 @@ impl Study<'_> {
                 self.common_cause(role, mechanism.unwrap_or("all"), &seen)
             };
             // A single node has none to fail with.
-            if self.review.topology.nodes.iter().any(|nodes| nodes.role == role && nodes.count == 1) {
+            if crate::replicas::count(&self.review.topology, role) == 1 {
                 continue;
             }
             causes.extend(of(None));
@@ -203,9 +203,10 @@ pub(super) fn blast_radius(strata: &Strata<'_>, shared: &[Seen<'_>]) -> Option<B
             let nodes: u32 = outcome
                 .down_at_once
                 .keys()
-                .filter(|role| *role != sim::plan::CLIENT_ROLE)
+                .filter(|role| plan.nodes.iter().any(|node| !node.is_client() && node.role == **role))
                 .map(|role| strata.down_at_once(seen.stratum, outcome, role))
-                .sum();
+                .sum::<u32>()
+                .min(of);
             let unserved = 1.0 - outcome.served.iter().copied().fold(1.0, f64::min);
             let larger = largest.as_ref().is_none_or(|one| (nodes, unserved) > (one.nodes, one.unserved));
             if larger {

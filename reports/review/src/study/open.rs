@@ -24,20 +24,25 @@ impl Study<'_> {
             ClaimVerdict::Open => {}
         }
         let is_open = |times| judged(times).against(claim.target) == ClaimVerdict::Open;
-        let (mut few, mut enough) = (1, (SEEDS_MAX / self.review.seeds).max(2));
+        // After rounds, the strata that matter have more than the mean.
+        let made = match self.seeds == self.review.seeds {
+            true => self.seeds,
+            false => seen.iter().map(|one| one.outcomes.len() as u64).fold(1, u64::max),
+        };
+        let (mut few, mut enough) = (1, (SEEDS_MAX / made).max(2));
         let at_most = judged(enough);
         if at_most.against(claim.target) == ClaimVerdict::Open {
             let input = at_most.value().and_then(|_| self.widest_input(claim, seen));
             let more = (at_most.below()? / claim.target).max(2.0);
             #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a number of seeds")]
-            let seeds = (real(enough * self.review.seeds) * more) as u64;
+            let seeds = (real(enough * made) * more) as u64;
             return input.or_else(|| Some(Open::Runs { seeds, event: self.least_known(claim, seen) }));
         }
         while enough > few + 1 + few / 8 {
             let middle = (few * enough).isqrt().max(few + 1);
             if is_open(middle) { few = middle } else { enough = middle }
         }
-        Some(Open::Runs { seeds: enough * self.review.seeds, event: self.least_known(claim, seen) })
+        Some(Open::Runs { seeds: enough * made, event: self.least_known(claim, seen) })
     }
 
     /// The event whose runs leave the widest interval.

@@ -44,7 +44,11 @@ impl Way<'_> {
 }
 
 /// All causes of downtime.
-pub(super) struct Periods<'a>(Vec<Way<'a>>);
+pub(super) struct Periods<'a> {
+    ways: Vec<Way<'a>>,
+    /// The events of all ways in an hour.
+    per_hour: f64,
+}
 
 impl<'a> Periods<'a> {
     /// `None` if runs are missing.
@@ -63,17 +67,17 @@ impl<'a> Periods<'a> {
                 outcomes,
             })
         };
-        seen.iter().zip(alike::firsts(seen)).map(way).collect::<Option<_>>().map(Self)
+        seen.iter().zip(alike::firsts(seen)).map(way).collect::<Option<_>>().map(Self::new)
     }
 
-    fn per_hour(&self) -> f64 {
-        self.0.iter().map(|way| way.per_year).sum::<f64>() / HOURS_PER_YEAR
+    fn new(ways: Vec<Way<'a>>) -> Self {
+        Self { per_hour: ways.iter().map(|way| way.per_year).sum::<f64>() / HOURS_PER_YEAR, ways }
     }
 
     /// `count`, or fewer periods of `hours` if there are many events.
     fn number(&self, hours: f64, count: u64) -> u64 {
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a number of periods")]
-        let most = (EVENTS_MAX * real(count) / real(PERIODS) / (self.per_hour() * hours)).max(100.0) as u64;
+        let most = (EVENTS_MAX * real(count) / real(PERIODS) / (self.per_hour * hours)).max(100.0) as u64;
         count.min(most)
     }
 
@@ -84,13 +88,13 @@ impl<'a> Periods<'a> {
 
     /// Draws `count` periods of `hours` that have an event. The share of such periods is known.
     fn sample(&self, hours: f64, count: u64, rng: &mut Stream) -> Sample {
-        let eventful = -(-self.per_hour() * hours).exp_m1();
+        let eventful = -(-self.per_hour * hours).exp_m1();
         if eventful <= 0.0 {
             return Sample { each: 0.0, hours: Vec::new() };
         }
         let count = self.number(hours, count);
         let drawn = (0..count).map(|_| {
-            let first = -sim::rng::ln(1.0 - rng.unit() * eventful) / self.per_hour();
+            let first = -sim::rng::ln(1.0 - rng.unit() * eventful) / self.per_hour;
             self.one(hours, Some(first), rng).min(hours)
         });
         let mut hours: Vec<f64> = drawn.filter(|hours| *hours > 0.0).collect();
@@ -100,7 +104,7 @@ impl<'a> Periods<'a> {
 
     /// Hours of downtime of one period, whose first event may be given. An outage counts in the period in which it begins.
     fn one(&self, hours: f64, first: Option<f64>, rng: &mut Stream) -> f64 {
-        let per_hour = self.per_hour();
+        let per_hour = self.per_hour;
         let (mut next, mut at, mut down) = (first, 0.0, 0.0);
         if per_hour <= 0.0 {
             return down;
@@ -111,11 +115,11 @@ impl<'a> Periods<'a> {
                 return down;
             }
             let mut left = rng.unit() * per_hour * HOURS_PER_YEAR;
-            let drawn = self.0.iter().find(|way| {
+            let drawn = self.ways.iter().find(|way| {
                 left -= way.per_year;
                 left < 0.0
             });
-            if let Some(way) = drawn.or(self.0.last())
+            if let Some(way) = drawn.or(self.ways.last())
                 && let Some(outcome) = rng.pick(&way.outcomes)
             {
                 down += outcome.down_hours(way.lasts(rng));
@@ -134,16 +138,16 @@ impl<'a> Periods<'a> {
                 ..way.clone()
             }
         };
-        Self(self.0.iter().map(way).collect())
+        Self::new(self.ways.iter().map(way).collect())
     }
 
     /// The same with runs drawn with replacement.
     fn resampled(mut self, rng: &mut Stream) -> Self {
-        for index in 0..self.0.len() {
-            let Way { first, outcomes, .. } = &self.0[index];
-            self.0[index].outcomes = match *first == index {
+        for index in 0..self.ways.len() {
+            let Way { first, outcomes, .. } = &self.ways[index];
+            self.ways[index].outcomes = match *first == index {
                 true => outcomes.iter().filter_map(|_| rng.pick(outcomes).copied()).collect(),
-                false => self.0[*first].outcomes.clone(),
+                false => self.ways[*first].outcomes.clone(),
             };
         }
         self
@@ -229,7 +233,7 @@ impl Study<'_> {
             worlds.iter().map(|world| periods.in_world(world).sample(hours, few, &mut rng)).collect();
         // Events that were harmless may break the promise in a run that wasn't made.
         let mut hidden = BTreeMap::new();
-        for way in periods.0.iter().filter(|way| way.stratum.known().is_none()) {
+        for way in periods.ways.iter().filter(|way| way.stratum.known().is_none()) {
             let made = way.outcomes.len() as u64;
             let harmless = way.outcomes.iter().filter(|outcome| outcome.settled_share() < 0.5).count();
             let bound = bound_after_none(made, confidence).ok()? * real(harmless as u64) / real(made);

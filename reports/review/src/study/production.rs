@@ -38,8 +38,8 @@ impl Study<'_> {
         let events = if is_loss { production.losses } else { production.outages };
         let shown = match &production.fleet {
             Some(fleet) if events == 0 => {
-                let nodes = self.review.topology.nodes.iter().find(|nodes| nodes.role == claim.role);
-                of_fleet(fleet, nodes.map_or(0, |nodes| nodes.count).into(), claim.failures.into())?
+                let nodes = crate::replicas::count(&self.review.topology, &claim.role);
+                of_fleet(fleet, nodes.into(), claim.failures.into())?
             }
             _ => Shown { number: real(events), events, hours: production.down_hours, is_of_fleet: false },
         };

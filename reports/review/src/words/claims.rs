@@ -1,15 +1,13 @@
 //! Formats a claim, its verdict and the details.
 
 use super::figure::origin;
-use super::{TIME, say, years};
+use super::{TIME, YEAR, say, years};
 use crate::answer::{Answer, ClaimAnswer, ClaimVerdict, Column, Figure, Open};
 use crate::figures::{Unit, percent, time, two_digits};
 use crate::file::{Good, Measure};
 use crate::models::{HOURS_PER_YEAR, real};
 use sim::text::counted;
 
-/// A share of the time, as time in a month.
-pub(super) const MONTH: Unit = Unit::Hours(HOURS_PER_YEAR / 12.0);
 /// The limit of `--seeds`.
 pub(super) const SEEDS_MAX: u64 = 1_000_000;
 
@@ -61,7 +59,7 @@ pub(super) fn lacking(claim: &ClaimAnswer, answer: &Answer) -> String {
         }
         Some(Open::Recovery { event }) => {
             // Only a review file has these keys.
-            let longer = if answer.way.is_empty() { ", or raise `run.after` and `run.drain`" } else { "" };
+            let longer = if answer.has_file() { ", or raise `run.after` and `run.drain`" } else { "" };
             format!(
                 ". The real figure may be higher, since after `{event}` the service wasn't back when a run ended: replay it{longer}"
             )
@@ -90,15 +88,16 @@ pub(super) fn result(claim: &ClaimAnswer, answer: &Answer) -> String {
             )
         }
         (None, Measure::Loss) => format!(
-            "the probability of losing an accepted request within {} is {}; claimed: below {}",
+            "the probability of losing {} within {} is {}; claimed: below {}",
+            if answer.software.grounds.is_cluster { "a confirmed write" } else { "an accepted request" },
             years(answer.horizon_hours),
             say(figure, Unit::Percent),
             percent(claim.target)
         ),
         (None, Measure::Downtime) => format!(
-            "{} of downtime a month in the long run; claimed: below {} ({} availability)",
-            say(figure, MONTH),
-            MONTH.with(claim.target, 3),
+            "{} of downtime a year in the long run; claimed: below {} ({} availability)",
+            super::time_a_year(figure),
+            YEAR.with(claim.target, 3),
             percent(1.0 - claim.target)
         ),
     }
@@ -117,7 +116,7 @@ pub(crate) fn number(claim: &ClaimAnswer, figure: &Figure) -> String {
             format!("{} of {}s broken", say(figure, Unit::Percent), kept.promise.per.word())
         }
         (_, None, Measure::Loss) => say(figure, Unit::Percent),
-        (_, None, Measure::Downtime) => format!("{} a month", say(figure, MONTH)),
+        (_, None, Measure::Downtime) => format!("{} a year", super::time_a_year(figure)),
     };
     number + &origin(figure)
 }
@@ -127,8 +126,8 @@ pub fn notes(claim: &ClaimAnswer, answer: &Answer) -> Vec<String> {
     let mut lines = budget(claim);
     lines.extend(claim.planned.iter().map(|share| {
         format!(
-            "planned maintenance doesn't count: {} of downtime a month; `with-planned = true` counts it",
-            say(share, MONTH)
+            "planned maintenance doesn't count: {} of downtime a year; `with-planned = true` counts it",
+            say(share, YEAR)
         )
     }));
     lines.extend(
@@ -140,15 +139,15 @@ pub fn notes(claim: &ClaimAnswer, answer: &Answer) -> Vec<String> {
     lines.extend(replicas(claim));
     lines.extend(claim.time_below.iter().map(|below| {
         format!(
-            "time with less than {} of requests served: {} a month",
+            "time with less than {} of requests served: {} a year",
             percent(answer.run.down_below),
-            say(below, MONTH)
+            say(below, YEAR)
         )
     }));
     lines.extend(claim.mean_over_ranges.map(|mean| {
         let mean = match claim.measure {
             Measure::Loss => Unit::Percent.with(mean, 2),
-            Measure::Downtime => format!("{} of downtime a month", MONTH.with(mean, 2)),
+            Measure::Downtime => format!("{} of downtime a year", YEAR.with(mean, 2)),
         };
         format!("on average over the given ranges of all inputs: {mean}")
     }));
@@ -170,7 +169,7 @@ fn budget(claim: &ClaimAnswer) -> Vec<String> {
     let Some(burn_rate) = &claim.burn_rate else { return Vec::new() };
     let (allowed, period, hours) = match claim.promise.as_ref().map(|kept| kept.promise) {
         Some(promise) => (1.0 - promise.availability, promise.per.word(), promise.per.hours()),
-        None => (claim.target, "month", HOURS_PER_YEAR / 12.0),
+        None => (claim.target, "year", HOURS_PER_YEAR),
     };
     vec![
         format!(
@@ -205,11 +204,11 @@ fn replicas(claim: &ClaimAnswer) -> Vec<String> {
         return lines;
     }
     lines.push(format!(
-        "time a month with {} of {of} {role} nodes down: {} by formula, {} simulated, {} with shared causes",
+        "time a year with {} of {of} {role} nodes down: {} by formula, {} simulated, {} with shared causes",
         claim.failures,
-        say(formula, MONTH),
-        say(twin, MONTH),
-        say(correlated, MONTH)
+        say(formula, YEAR),
+        say(twin, YEAR),
+        say(correlated, YEAR)
     ));
     lines.extend(claim.effective_replicas.filter(|_| of > 1).map(|effective| {
         format!(

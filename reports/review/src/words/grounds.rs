@@ -1,7 +1,7 @@
 //! Formats what a headline rests on, and the advice that follows from it.
 
 use super::{TIME, rough_share, table};
-use crate::answer::{Answer, Doubt, Guess, Need, Saving};
+use crate::answer::{Answer, Doubt, Guess, Need, Saving, Uncounted};
 use crate::compose::share_of_time;
 use crate::file::Measure;
 use sim::text::{counted, harmless};
@@ -36,9 +36,27 @@ pub fn needs(all: &[Need]) -> Vec<String> {
     table(&rows)
 }
 
-/// The question whose answer matters most, with the figure for each answer.
-pub(crate) fn question(answer: &Answer) -> Option<String> {
-    let Doubt { workloads, guess, other_hours } = answer.software.grounds.doubt.as_ref()?;
+/// The head of [`uncounted`].
+pub(crate) const UNCOUNTED: &str = "do requests need these?";
+
+/// Each workload that isn't counted with what it would cost, the costliest first.
+pub(crate) fn uncounted(answer: &Answer) -> Vec<String> {
+    let line = |Uncounted { name, hours }: &Uncounted| match hours {
+        Some(hours) if *hours > 0.0 => format!("{name}: would add up to {} a year", TIME.with(*hours, 2)),
+        Some(_) => format!("{name}: no downtime of it was seen"),
+        None => format!("{name}: its runs don't tell what it would add"),
+    };
+    answer.software.grounds.uncounted.iter().map(line).collect()
+}
+
+/// The questions whose answers matter, the most important first.
+pub(crate) fn questions(answer: &Answer) -> impl Iterator<Item = String> {
+    let own = &answer.software.grounds;
+    own.doubt.iter().chain(&own.further_doubts).map(|doubt| question(doubt, answer))
+}
+
+/// A question with the figure for each answer.
+fn question(Doubt { workloads, guess, other_hours }: &Doubt, answer: &Answer) -> String {
     let amount =
         |hours: f64| if hours > 0.0 { TIME.with(hours, 2) + " a year" } else { "none seen".to_owned() };
     let own = amount(answer.down_hours.value().unwrap_or(0.0)) + ", as counted here";
@@ -54,7 +72,7 @@ pub(crate) fn question(answer: &Answer) -> Option<String> {
         }
     };
     let [yes, no] = if *guess == Guess::Needed { [own, other] } else { [other, own] };
-    Some(format!("{question} If so: {yes}. If not: {no}"))
+    format!("{question} If so: {yes}. If not: {no}")
 }
 
 /// The downtime a year, and how much of it is a guess.

@@ -1,19 +1,21 @@
 //! The result of a review on one screen.
 
-use super::claims::{MONTH, SEEDS_MAX, lacking, result};
+use super::claims::{SEEDS_MAX, lacking, result};
 use super::summary::{YEAR, time_a_year};
 use super::{
     SUMMARY, TIME, cell, effects, grounds, interrupted, limit, say, software, summary, table, verdict,
 };
-use crate::answer::{Answer, ClaimAnswer, ClaimVerdict, Column, HEADS, MitigationAnswer, Open};
+use crate::answer::{Answer, ClaimAnswer, ClaimVerdict, Column, EventAnswer, HEADS, MitigationAnswer, Open};
 use crate::compose::share_of_time;
 use crate::figures::{percent, two_digits};
-use crate::file::Measure;
+use crate::file::{Measure, USUAL_LOSS_CLAIM};
 use sim::text::{counted, harmless, quoted};
 
 /// The most items of a list, and the most entrances beside the first.
 const ITEMS_MOST: usize = 2;
 const OTHERS_MOST: usize = 4;
+/// The most workloads off the way.
+const UNCOUNTED_MOST: usize = 4;
 
 /// The verdicts of all entrances, with the causes and advice of one: the first that misses a claim, or else the first.
 /// `call` starts hogwash.
@@ -57,7 +59,7 @@ fn next(answer: &Answer, call: &str) -> Option<String> {
         Open::Runs { seeds, .. } => {
             (*seeds <= SEEDS_MAX).then(|| format!("run it again with `--seeds {seeds}`"))
         }
-        Open::Frequency { event, .. } | Open::Duration { event, .. } => Some(if answer.way.is_empty() {
+        Open::Frequency { event, .. } | Open::Duration { event, .. } => Some(if answer.has_file() {
             format!("narrow the range of `{event}` in the review file")
         } else {
             format!(
@@ -72,10 +74,17 @@ fn next(answer: &Answer, call: &str) -> Option<String> {
         Open::Unfinished { .. } => None,
     };
     let has_patches = answer.mitigations.iter().any(|one| one.patch.is_some());
-    to_answer(answer).or_else(|| answer.claims.iter().find_map(settles)).or_else(|| {
-        let patches = if has_patches { "; -v and the page have patches" } else { "" };
-        answer.software.advice.first().map(|_| format!("for less downtime, take the first advice{patches}"))
-    })
+    // Real servers can't be run often enough to prove a default claim about losses.
+    to_answer(answer)
+        .or_else(|| answer.claims.iter().filter(|claim| claim.name != USUAL_LOSS_CLAIM).find_map(settles))
+        .or_else(|| {
+            let patches = if has_patches { "; -v and the page have patches" } else { "" };
+            answer
+                .software
+                .advice
+                .first()
+                .map(|_| format!("for less downtime, take the first advice{patches}"))
+        })
 }
 
 fn is_mean(claim: &ClaimAnswer) -> bool {
@@ -87,9 +96,6 @@ fn headline(claim: &ClaimAnswer, answer: &Answer) -> String {
     let figure = &claim.correlated.figure;
     let text = match () {
         () if !is_mean(claim) => result(claim, answer),
-        () if answer.way.is_empty() => {
-            format!("down {} a month; the target allows {}", say(figure, MONTH), MONTH.with(claim.target, 2))
-        }
         () => {
             format!("down {} a year; the target allows {}", time_a_year(figure), YEAR.with(claim.target, 2))
         }
@@ -113,15 +119,19 @@ pub(super) fn verdicts(answer: &Answer, sentence: fn(&ClaimAnswer, &Answer) -> S
     lines.extend(
         answer.claims.iter().map(|claim| format!("{}: {}", earned(claim, answer), sentence(claim, answer))),
     );
-    lines.extend(grounds::question(answer).map(|text| format!("QUESTION: {text}")));
+    lines.extend(some(grounds::questions(answer).map(|text| format!("QUESTION: {text}")).collect()));
     lines
 }
 
 /// The first `items`, and how many follow.
-fn some(mut items: Vec<String>) -> Vec<String> {
-    if items.len() > ITEMS_MOST {
-        let more = items.drain(ITEMS_MOST..).count();
-        items[ITEMS_MOST - 1] += &format!(" (and {more} more)");
+fn some(items: Vec<String>) -> Vec<String> {
+    first(items, ITEMS_MOST)
+}
+
+fn first(mut items: Vec<String>, most: usize) -> Vec<String> {
+    if items.len() > most {
+        let more = items.drain(most..).count();
+        items[most - 1] += &format!(" (and {more} more)");
     }
     items
 }
@@ -149,6 +159,7 @@ fn of_entrance(answer: &Answer) -> Vec<String> {
         rows(HEADS.production, summary::production(claim, answer)),
         rows(SUMMARY[2], [loss]),
         rows("largest causes", [summary::largest_causes(claim, answer)]),
+        rows(grounds::UNCOUNTED, first(grounds::uncounted(answer), UNCOUNTED_MOST)),
         rows("advice", some(grounds::advice(answer))),
         rows("from the survey", some(answer.software.grounds.surveyed.clone())),
         rows("taken never to fail", [grounds::some_names(&answer.software.grounds.unrated, 4)]),
@@ -160,8 +171,12 @@ fn of_entrance(answer: &Answer) -> Vec<String> {
 fn in_short(answer: &Answer) -> Vec<String> {
     let claims = Vec::from_iter(answer.claims.iter().map(|claim| earned(claim, answer)));
     let loss = software::loss(answer).map(|text| format!("DATA IS LOST: {text}"));
-    let figures = grounds::question(answer).or_else(|| grounds::downtime(answer));
-    let details = loss.into_iter().chain(figures).map(|text| format!("  {text}"));
+    let figures = grounds::questions(answer).next().or_else(|| grounds::downtime(answer));
+    let names = Vec::from_iter(answer.software.grounds.uncounted.iter().map(|one| one.name.clone()));
+    let uncounted = (!names.is_empty()).then(|| {
+        format!("{} {}", grounds::UNCOUNTED, harmless(&grounds::some_names(&names, UNCOUNTED_MOST)))
+    });
+    let details = loss.into_iter().chain(figures).chain(uncounted).map(|text| format!("  {text}"));
     [format!("{}: {}", answer.why, claims.join("; "))].into_iter().chain(details).collect()
 }
 
@@ -175,6 +190,12 @@ fn largest_event(claim: &ClaimAnswer, answer: &Answer) -> Option<String> {
         two_digits(event.per_year),
         TIME.with(event.hours, 2)
     ))
+}
+
+/// How often `event` happens at all its places, and who says so.
+fn rate(event: &EventAnswer) -> String {
+    let (per_year, hours) = (two_digits(event.per_year), TIME.with(event.hours, 2));
+    format!("{}: {per_year} a year, for {hours} ({})", event.name, event.source)
 }
 
 fn of_file(answer: &Answer) -> Vec<String> {
@@ -195,21 +216,32 @@ fn of_file(answer: &Answer) -> Vec<String> {
             &format!("  {}", software::GUESSED),
             guessed.map(|all| {
                 format!(
-                    "{} a month, with bad releases, configs and poison at default rates; not part of the verdict",
-                    say(&share_of_time(all.down_hours.clone()), MONTH)
+                    "{} a year, with bad releases, configs and poison at default rates; not part of the verdict",
+                    say(&share_of_time(all.down_hours.clone()), YEAR)
                 )
             }),
         ));
         all.extend(rows("  largest causes", [summary::largest_causes(claim, answer)]));
-        all.extend(rows("  your input", largest_event(claim, answer)));
-        all.extend(rows(
-            "  advice",
-            best.map(|one| {
-                format!("{}: {}", one.names.join(" and "), effects(one)[usize::from(is_downtime)])
-            }),
-        ));
+        let effect = |one: &MitigationAnswer| {
+            format!("{}: {}", one.names.join(" and "), effects(one)[usize::from(is_downtime)])
+        };
+        if answer.has_file() {
+            all.extend(rows("  your input", largest_event(claim, answer)));
+            all.extend(rows("  advice", best.map(effect)));
+        } else {
+            all.extend(rows("  cures", answer.mitigations.iter().map(effect)));
+        }
         lines.push(claim.name.clone());
         lines.extend(table(&all));
+    }
+    if !answer.has_file() {
+        let all = [
+            rows("rates", answer.events.iter().map(rate)),
+            rows("assumed", answer.caveats.clone()),
+            rows("given, but not simulated", some(software::unsimulated(answer))),
+        ];
+        lines.push("what it rests on; `--inputs` takes your own rates and claims".to_owned());
+        lines.extend(table(&all.concat()).into_iter().map(|line| format!("  {line}")));
     }
     lines
 }

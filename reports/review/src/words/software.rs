@@ -19,12 +19,16 @@ pub(crate) fn loss(answer: &Answer) -> Option<String> {
     let (per_year, first) = (causes.clone().map(|one| one.per_year).sum::<f64>(), causes.next()?);
     let fix = answer.mitigations.first().filter(|one| one.losses.value < 0.0);
     let fix = fix.map(|one| format!(". The first fix: {}", one.names.join(" and ")));
-    Some(format!(
-        "about {} times a year, most often when {}{}",
-        two_digits(per_year),
-        first.name,
-        fix.unwrap_or_default()
-    ))
+    let grounds = &answer.software.grounds;
+    let restore = grounds.restore.map(|(hours, is_given)| {
+        let whose = if is_given { "as you say" } else { "a guess, which `restore` replaces" };
+        format!(". An emptied store counts as down for {} ({whose})", TIME.with(hours, 2))
+    });
+    let unpatched = (!grounds.unpatched_stores.is_empty()).then(|| {
+        format!(". Run {} as a StatefulSet with a volume claim", grounds.unpatched_stores.join(", "))
+    });
+    let rest = String::from_iter([restore, unpatched, fix].into_iter().flatten());
+    Some(format!("about {} times a year, most often when {}{rest}", two_digits(per_year), first.name))
 }
 
 /// Why a deployed system gets no tick although it meets `claim`, as the end of the verdict.
@@ -117,16 +121,21 @@ pub(crate) fn savings_title(answer: &Answer) -> String {
     format!("a further replica and each safeguard would save a year{}", all.unwrap_or_default())
 }
 
-/// The amount of `saving`.
-pub(crate) fn saved(saving: &Saving) -> String {
+/// The amount of `saving`. Its first figure is what it saves of the headline, as in the advice.
+pub(crate) fn saved(saving: &Saving, answer: &Answer) -> String {
     if let Figure::None { reason } = &saving.hours {
         return reason.clone();
     }
     let alone = saving.hours.value().unwrap_or(0.0);
-    match saving.hours_with_others.filter(|hours| *hours > 1.25 * alone.max(1.0 / 3_600.0)) {
-        Some(hours) => format!("{}; with the others, {}", amount(alone), amount(hours)),
-        None => amount(alone),
-    }
+    let counted = answer.software.headline_savings.get(&saving.name).copied().unwrap_or(alone);
+    let guessed = match (alone - counted) * 3_600.0 {
+        1.0.. => format!(", and {} of guessed causes", amount(alone - counted)),
+        ..-1.0 => format!(", but {} in guessed causes", amount(alone - counted)),
+        _ => String::new(),
+    };
+    let with_others = saving.hours_with_others.filter(|hours| *hours > 1.25 * alone.max(1.0 / 3_600.0));
+    let with_others = with_others.map(|hours| format!("; with the others, {} of all causes", amount(hours)));
+    amount(counted) + &guessed + &with_others.unwrap_or_default()
 }
 
 /// The hours of downtime a year, with the guessed causes.
@@ -154,7 +163,7 @@ pub(super) fn lines(answer: &Answer) -> Vec<String> {
         lines.push(format!("  {name}: {per_year} a year, ended after {lasting}; source: {source}"));
         lines.push(format!("    downtime a year, {counted}: {down}"));
     }
-    let rows = Vec::from_iter(savings(answer).map(|one| vec![one.name.clone(), saved(one)]));
+    let rows = Vec::from_iter(savings(answer).map(|one| vec![one.name.clone(), saved(one, answer)]));
     lines.extend((!rows.is_empty()).then(|| format!("what {}", savings_title(answer))));
     lines.into_iter().chain(table(&rows)).chain(slow_start(answer)).collect()
 }

@@ -29,7 +29,7 @@ pub struct ComposeArgs {
     /// The number of the cluster's hosts [default: 6]
     #[arg(long, value_name = "COUNT")]
     pub hosts: Option<u32>,
-    /// The number of its zones [default: 3]
+    /// The number of its zones [default: 3]; in the review of a store's cluster, that of power feeds [default: 1]
     #[arg(long, value_name = "COUNT")]
     pub zones: Option<u32>,
 }

@@ -8,10 +8,10 @@ use std::path::PathBuf;
 #[cfg(not(any(live, hogwash_lean)))]
 #[derive(Clone, Debug, Args)]
 pub struct ReviewArgs {
-    /// The review: a .toml file, the built-in `queue` or `region`, Kubernetes manifests, a compose file, or their folder
+    /// The review: a .toml file, the built-in `queue` or `region`, Kubernetes manifests, a compose file, their folder, or a cluster's scenario
     #[arg(default_value = ".")]
     pub file: PathBuf,
-    /// Seeds per event [default: the file's; 12 with stand-ins, and 3 with a deployed system's programs]
+    /// Seeds per event; more give narrower intervals [default: the file's, or as many as decide the claims; 12 with stand-ins, and 3 with an application's programs]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub seeds: Option<u64>,
     /// Runs at once [default: the number of cores]

@@ -14,12 +14,12 @@ use anyhow::{Context as _, Result, ensure};
 use programs::cluster::Fleet;
 use review::answer::{Answer, ClaimVerdict, Figure};
 use review::batch::{Batch, Runs};
-use review::deployed::{Cure, Deployed, RUN, frequency_of};
+use review::deployed::{Cure, Deployed, RUN, down_hours, frequency_of};
 use review::failing::UNSERVED_MAX;
 use review::figures::percent;
 use review::file::{Inputs, Measure};
 use review::outcome::Frame;
-use review::software::Software;
+use review::software::{Exposure, Software, Standing};
 use review::study::Study;
 use scenarios::case::Case;
 use sim::plan::Plan;
@@ -82,6 +82,18 @@ impl<'a> Entrance<'a> {
             .filter(|answer| answer.failed.is_empty() && deployed.unserved(&runs) <= UNSERVED_MAX))
     }
 
+    /// Its downtime a year alone, which takes far less time than an answer; `None` if a run has no outcome.
+    pub(super) fn own_hours(&self, seeds: u64) -> Result<Option<f64>> {
+        let (deployed, software) = self.planned(seeds);
+        let Some(review) = deployed.review_with(&self.inputs, &software, self.subject.plan()) else {
+            return Ok(Some(0.0));
+        };
+        let runs = self.run(deployed.runs(), Runs::default(), "trying it alone")?;
+        let modelled = software.exposures.iter().filter(|one| one.standing == Standing::Headline);
+        let modelled: f64 = modelled.map(Exposure::down_hours).sum();
+        Ok(down_hours(&review, &deployed.cases, &runs).map(|hours| hours + modelled))
+    }
+
     /// Runs its cases, and then those with the cures that they suggest. Also returns how the worst run ended.
     pub(super) fn study(&self, arguments: &ReviewArgs, way: &Way<'_>) -> Result<(Answer, Option<Exit>)> {
         let Self { context: Context { program, system, surveyed, .. }, inputs, subject, fleet } = self;
@@ -131,7 +143,21 @@ impl<'a> Entrance<'a> {
                 claim.production.verdict = ClaimVerdict::Open;
             }
         }
+        let mut outcomes = deployed
+            .cases
+            .iter()
+            .flat_map(|case| &case.runs)
+            .filter_map(|(plan, _)| runs.of(plan)?.outcome());
+        if outcomes.any(|one| one.is_emptied) {
+            let hours = Duration::from_secs(inputs.restore()).as_secs_f64() / 3_600.0;
+            answer.software.grounds.restore = Some((hours, inputs.restore_seconds.is_some()));
+            answer.software.grounds.unpatched_stores = variants::without_volumes(subject);
+        }
         answer.software.grounds = doubts::grounds(self, way, surveyed, &answer)?;
+        // A dependency has one status, that of its evidence.
+        for (stop, need) in answer.way.iter_mut().zip(&answer.software.grounds.needs) {
+            stop.why = format!("{}: {}{}", need.certainty.word(), need.evidence, stop.why);
+        }
         answer.software.grounds.file = super::needs_file(program, subject.name()).display().to_string();
         if !is_stopped() {
             answer.software.advice = advice::all(self, &review, &deployed.cases, &answer)?;
@@ -216,7 +242,9 @@ impl<'a> Entrance<'a> {
         let plans = wanted.map(|(plan, lasts)| (plan, Some(Frame { lasts: lasts.clone(), users_apart })));
         let runs = batch.resume(before, plans, &progress);
         progress.0.finish();
-        runs
+        let mut runs = runs?;
+        runs.set_restore(Duration::from_secs(self.inputs.restore()).as_secs_f64());
+        Ok(runs)
     }
 }
 

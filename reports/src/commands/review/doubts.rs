@@ -1,23 +1,29 @@
 //! How much of a headline is a guess: its rates, and the dependency whose other answer changes it most.
 
 use super::deployed::{Context, Entrance};
-use super::needs::{Alternative, Way};
+use super::needs::{self, Alternative, Way};
 use super::surveyed::Surveyed;
 use anyhow::Result;
-use review::answer::{Answer, ClaimAnswer, Doubt, Grounds, Guess};
+use review::answer::{Answer, ClaimAnswer, Doubt, Grounds, Guess, Uncounted};
 use review::file::{Inputs, Measure, Needed};
+use survive::trial::Stop;
 
 /// A doubt that changes no verdict matters if it changes the downtime by this factor, and by a minute a year.
 const FACTOR: f64 = 2.0;
 const HOURS_LEAST: f64 = 1.0 / 60.0;
 /// The other answer gets this many times fewer seeds.
 const FEWER_SEEDS: u64 = 6;
+/// An uncounted workload joins the question if it costs this share of what the costliest does.
+const COST_LEAST: f64 = 0.1;
 
 /// The share of the downtime of `answer` whose rate or duration `inputs` don't give.
 fn guessed_share(answer: &Answer, inputs: &Inputs) -> Option<f64> {
     // The events that follow from a rate of rollouts have no frequency of their own.
     let is_given = |name: &str| {
-        inputs.frequencies.iter().any(|one| one.title() == name && !one.has_guess())
+        let loses = answer.contributors.iter().any(|one| one.measure == Measure::Loss && one.name == name);
+        let has_guessed_restore =
+            loses && answer.software.grounds.restore.is_some_and(|(_, is_given)| !is_given);
+        inputs.frequencies.iter().any(|one| one.title() == name && !one.has_guess()) && !has_guessed_restore
             || inputs.dependencies.iter().any(|one| one.name == name)
     };
     let causes = answer.contributors.iter().filter(|one| one.measure == Measure::Downtime);
@@ -42,14 +48,30 @@ fn turns((claim, other): (&ClaimAnswer, &ClaimAnswer)) -> bool {
     shifted.against(claim.target) != figure.against(claim.target)
 }
 
-/// What the `answer` for `way` rests on. Its doubt is one that crosses a target, or else the one with the largest factor.
+/// The workloads off `way`, each with its own downtime, the costliest first. An unknown cost may be the largest.
+fn uncounted<'w>(
+    entrance: &Entrance<'_>,
+    way: &'w Way<'_>,
+    seeds: u64,
+) -> Result<Vec<(&'w Stop, Option<f64>)>> {
+    let given = Inputs { dependencies: Vec::new(), claims: Vec::new(), ..entrance.context.given.clone() };
+    let mut all = Vec::new();
+    for (stop, subject) in way.uncounted() {
+        let alone = Entrance::new(Context { given: &given, ..entrance.context }, &subject)?;
+        all.push((stop, alone.own_hours(seeds)?));
+    }
+    all.sort_by(|one, other| other.1.unwrap_or(f64::MAX).total_cmp(&one.1.unwrap_or(f64::MAX)));
+    Ok(all)
+}
+
+/// What the `answer` for `way` rests on. Its first doubt is one that crosses a target, or else the one with the largest factor.
 pub(super) fn grounds(
     entrance: &Entrance<'_>,
     way: &Way<'_>,
     surveyed: &Surveyed,
     answer: &Answer,
 ) -> Result<Grounds> {
-    let mut grounds = Grounds::default();
+    let mut grounds = answer.software.grounds.clone();
     grounds.needs = way.needs();
     grounds.unrated = way.unrated();
     grounds.guessed_share = guessed_share(answer, &entrance.inputs);
@@ -57,14 +79,24 @@ pub(super) fn grounds(
     grounds.has_unrated_poison = !surveyed.poisons.is_empty()
         && !answer.software.causes.iter().any(|one| one.kind == "poison" && one.in_headline);
     let hours = answer.down_hours.value().unwrap_or(0.0);
-    let mut found = None;
-    for Alternative { workloads, guess, subject } in way.alternatives() {
+    let seeds = answer.seeds.div_ceil(FEWER_SEEDS);
+    let uncounted = uncounted(entrance, way, seeds)?;
+    let least = COST_LEAST * uncounted.iter().filter_map(|(_, hours)| *hours).fold(0.0, f64::max);
+    let costly = uncounted.iter().filter(|(_, hours)| hours.is_some_and(|hours| hours >= least));
+    let added = costly.map(|(stop, _)| (*stop).clone()).collect();
+    grounds.uncounted =
+        uncounted.iter().map(|(stop, hours)| Uncounted::new(needs::name(stop), *hours)).collect();
+    grounds
+        .unrated
+        .extend(grounds.uncounted.iter().filter(|one| one.hours.is_none()).map(|one| one.name.clone()));
+    let mut found = Vec::new();
+    for Alternative { workloads, guess, subject } in way.alternatives(added) {
         let mut given = entrance.context.given.clone();
         if guess == Guess::AnyPod {
             given.quorums.extend(workloads.iter().map(|role| (role.clone(), Needed::All)));
         }
         let changed = Entrance::new(Context { given: &given, ..entrance.context }, &subject)?;
-        let Some(other) = changed.estimate(answer.seeds.div_ceil(FEWER_SEEDS))? else {
+        let Some(other) = changed.estimate(seeds)? else {
             grounds.unrated.extend(workloads.into_iter().filter(|_| guess.is_optimistic()));
             continue;
         };
@@ -76,10 +108,18 @@ pub(super) fn grounds(
         let matters = is_crossed
             || with > without && claims().any(turns)
             || with >= FACTOR * without && with - without >= HOURS_LEAST;
-        if matters && found.as_ref().is_none_or(|(most, _)| weight > *most) {
-            found = Some((weight, Doubt::new(workloads, guess, other_hours)));
+        // The workload that the question names alone has one figure.
+        if let ([name], Guess::Unneeded) = (&workloads[..], guess) {
+            let own = grounds.uncounted.iter_mut().filter(|one| one.name == *name);
+            own.for_each(|one| one.hours = Some((with - without).max(0.0)));
         }
+        found.extend(matters.then(|| (weight, Doubt::new(workloads, guess, other_hours))));
     }
-    grounds.doubt = found.map(|(_, doubt)| doubt);
+    grounds
+        .uncounted
+        .sort_by(|one, other| other.hours.unwrap_or(f64::MAX).total_cmp(&one.hours.unwrap_or(f64::MAX)));
+    found.sort_by(|(one, _), (other, _)| other.0.cmp(&one.0).then(other.1.total_cmp(&one.1)));
+    let mut doubts = found.into_iter().map(|(_, doubt)| doubt);
+    (grounds.doubt, grounds.further_doubts) = (doubts.next(), doubts.collect());
     Ok(grounds)
 }

@@ -5,25 +5,11 @@ use review::deployed::Stop;
 use review::file::Inputs;
 use survive::trial::{Reason, Subject};
 
-/// The stops of a request, each with the reason why it counts.
+/// The stops of a request. Each says only whether a single pod counts, since its evidence comes from the way.
 pub(super) fn way(subject: &Subject) -> Vec<Stop> {
     let stop = |stop: &survive::trial::Stop| {
-        let caller = stop.caller.map(|index| subject.way[index].roles.join(" or "));
-        let why = match (stop.reason, caller) {
-            (Reason::Guessed, _) => "the entrance, as a guess".to_owned(),
-            (Reason::Stated, None) => "the entrance, as you say".to_owned(),
-            (_, None) | (Reason::Exposed, _) => "the entrance".to_owned(),
-            (Reason::Stated, Some(caller)) => format!("{caller} needs it, as you say"),
-            (Reason::Named, Some(caller)) => format!("assumed: settings of {caller} name it"),
-            (Reason::Member, Some(caller)) => format!("assumed: {caller} joins its gossip ring"),
-            (Reason::Unnamed, _) => "assumed: it has a Service that no setting on the way names".to_owned(),
-            (Reason::Observed, _) if subject.has_stand_ins => {
-                "observed: the survey's requests need it".to_owned()
-            }
-            (Reason::Observed, _) => "observed: its traffic grows with the requests".to_owned(),
-        };
-        let pod = if stop.pod.is_empty() { String::new() } else { format!("; only its pod {}", stop.pod) };
-        Stop { roles: stop.roles.clone(), replicas: subject.replicas(stop), why: why + &pod }
+        let why = if stop.pod.is_empty() { String::new() } else { format!("; only its pod {}", stop.pod) };
+        Stop { roles: stop.roles.clone(), replicas: subject.replicas(stop), why }
     };
     subject.way.iter().map(stop).collect()
 }
@@ -58,7 +44,7 @@ pub(super) fn caveats(subject: &Subject, fleet: &Fleet, inputs: &Inputs) -> (Vec
             if gaps.checks_copies { gaps.stores.clone() } else { Vec::new() },
         ),
         (
-            "refilling the stores without a volume claim, unless the annotation `hogwash/workload.caches` names them",
+            "the writes since the last backup of the stores without a volume claim, unless the annotation `hogwash/workload.caches` names them",
             gaps.volatile,
         ),
         ("forced drains of workloads whose budgets allow none", gaps.undrained),

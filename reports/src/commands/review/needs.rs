@@ -29,7 +29,7 @@ pub(super) struct Alternative {
     pub(super) subject: Subject,
 }
 
-fn name(stop: &Stop) -> String {
+pub(super) fn name(stop: &Stop) -> String {
     stop.roles.join(" or ")
 }
 
@@ -104,6 +104,35 @@ impl<'a> Way<'a> {
         self.add_possible(guessed, "taken for another entrance, since no setting names it");
         self.add_possible(followers, "taken for a worker or a read replica, since no setting names it");
         self.add_possible(stores, "a store, while these requests seem to have none");
+        self.add_rest();
+    }
+
+    /// Adds every other workload of manifests that keeps running. Code may find it through a registry or a queue.
+    fn add_rest(&mut self) {
+        for role in self.subject.gaps().unreached {
+            let is_known = |role: &String| {
+                let mut known = self.subject.way.iter().chain(self.possible.iter().map(|(stop, _)| stop));
+                known.any(|stop| stop.roles.contains(role))
+            };
+            let runs =
+                self.objects.workload_of(&role).is_some_and(|one| one.replicas > 0 && !one.kind.ends());
+            if runs && !is_known(&role) {
+                let mut stop = self.objects.stop_at(&role, Reason::Unnamed);
+                stop.roles.retain(|other| !is_known(other));
+                self.add_possible(
+                    vec![stop],
+                    "no setting on the way names it, but code may find it, as through a registry",
+                );
+            }
+        }
+    }
+
+    /// What may be needed, each with a subject that has nothing else. Only manifests have the stand-ins for that.
+    pub(super) fn uncounted(&self) -> Vec<(&Stop, Subject)> {
+        let stops = self.possible.iter().map(|(stop, _)| stop).filter(|_| !self.objects.workloads.is_empty());
+        stops
+            .map(|stop| (stop, self.subject.with_stand_ins(vec![Stop { caller: None, ..stop.clone() }])))
+            .collect()
     }
 
     fn evidence(&self, stop: &Stop) -> (Certainty, String) {
@@ -208,10 +237,8 @@ impl<'a> Way<'a> {
                 ));
             }
         }
-        for alike in self.possible.chunk_by(|one, next| one.1 == next.1) {
-            let names =
-                review::words::some_names(&Vec::from_iter(alike.iter().map(|(stop, _)| name(stop))), 1);
-            all.push(Need::new(names, Some(0), Certainty::Guessed, alike[0].1.to_owned()));
+        for (stop, why) in &self.possible {
+            all.push(Need::new(name(stop), Some(0), Certainty::Guessed, (*why).to_owned()));
         }
         for (role, used) in &self.surveyed.uses {
             if used.is_needed().is_some() && self.subject.roles().all(|known| known != role) {
@@ -230,8 +257,8 @@ impl<'a> Way<'a> {
         if self.subject.replicas(stop) > 1 { 0 } else { 1 + u8::from(waits) }
     }
 
-    /// The way with all that may be needed, the one without the guesses that cost most, and those with another entrance or other pods.
-    pub(super) fn alternatives(&self) -> Vec<Alternative> {
+    /// The way with the `added` stops, the one without the guesses that cost most, and those with another entrance or other pods.
+    pub(super) fn alternatives(&self, added: Vec<Stop>) -> Vec<Alternative> {
         let way = &self.subject.way;
         let rerouted = |left_out: &[String], added: &[Stop]| {
             self.objects.rerouted(way, left_out, added, &self.inputs.needs)
@@ -247,7 +274,6 @@ impl<'a> Way<'a> {
         let most = guesses.iter().filter_map(cost).max();
         guesses.retain(|guess| cost(guess) == most);
         let left_out = Vec::from_iter(guesses.iter().flat_map(|stop| stop.roles.clone()));
-        let added = Vec::from_iter(self.possible.iter().map(|(stop, _)| stop.clone()));
         let both = [
             (&added, Guess::Unneeded, rerouted(&[], &added)),
             (&guesses, Guess::Needed, rerouted(&left_out, &[])),

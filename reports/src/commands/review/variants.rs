@@ -67,6 +67,11 @@ pub(super) fn with_volumes(subject: &Subject) -> Option<Remedy> {
     })
 }
 
+/// The stores without a volume claim to which no patch can give one.
+pub(super) fn without_volumes(subject: &Subject) -> Vec<String> {
+    with_volumes(subject).as_ref().map_or(subject, |remedy| &remedy.subject).gaps().volatile
+}
+
 /// The workloads of `fleet` that can take a further replica, and `subject` with these.
 pub(super) fn with_replicas(subject: &Subject, fleet: &Fleet) -> (Vec<String>, Subject) {
     // A second instance of a store would have other data, and a quorum grows with its members.

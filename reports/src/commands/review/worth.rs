@@ -49,9 +49,11 @@ impl Worth<'_> {
         let plans = of_replicas.iter().chain(&of_starts).flatten().flat_map(|case| &case.runs);
         let runs = self.entrance.run(plans, runs, "trying a further replica and a slower start")?;
         let now = self.modelled(fleet);
-        let added = |changed: &Subject, [before, after]: &[Vec<Case>; 2]| {
-            let in_runs = down_hours(self.review, after, &runs)? - down_hours(self.review, before, &runs)?;
-            Some(in_runs + self.modelled(&self.entrance.fleet_of(changed)) - now)
+        let in_runs = |[before, after]: &[Vec<Case>; 2]| {
+            Some(down_hours(self.review, after, &runs)? - down_hours(self.review, before, &runs)?)
+        };
+        let added = |changed: &Subject, cases| {
+            Some(in_runs(cases)? + self.modelled(&self.entrance.fleet_of(changed)) - now)
         };
         let by_formula = |stop: &Stop| {
             Some(
@@ -74,7 +76,15 @@ impl Worth<'_> {
             answer.software.slow_start = hours.map(|hours| (variants::SLOW_START, hours));
             answer.caveats.extend(hours.is_none().then(|| "a slower start: its runs failed".to_owned()));
         }
-        answer.software.safeguards = self.safeguards(now);
+        let counted = self.counted(fleet);
+        let of_replica = in_runs(&of_replicas)
+            .map(|hours| counted - self.counted(&self.entrance.fleet_of(&grown)) - hours);
+        let name = answer.software.replica.as_ref().map(|[_, simulated]| simulated.name.clone());
+        answer.software.headline_savings.extend(name.zip(of_replica));
+        for (saving, guarded) in self.safeguards(now) {
+            answer.software.headline_savings.insert(saving.name.clone(), counted - self.counted(&guarded));
+            answer.software.safeguards.push(saving);
+        }
         Ok(())
     }
 
@@ -92,25 +102,37 @@ impl Worth<'_> {
         exposures::down_hours(self.entrance.exposed(&self.deployed.cases), changed)
     }
 
-    /// What each safeguard saves of the hours that are lost `now`, and all together.
-    fn safeguards(&self, now: f64) -> Vec<Saving> {
+    /// The same for the causes in the headline.
+    fn counted(&self, changed: &Fleet) -> f64 {
+        exposures::headline_hours(self.entrance.exposed(&self.deployed.cases), changed)
+    }
+
+    /// What each safeguard saves of the hours that are lost `now`, and all together, each with its fleet.
+    fn safeguards(&self, now: f64) -> Vec<(Saving, Fleet)> {
         let fleet = &self.entrance.fleet;
         let all = Vec::from_iter(
             Safeguard::ALL.into_iter().filter(|one| !fleet.hosts.is_empty() || !one.needs_cluster()),
         );
         let without = |left_out: Option<Safeguard>| {
-            self.modelled(
-                &all.iter().copied().filter(|one| Some(*one) != left_out).fold(fleet.clone(), Fleet::with),
-            )
+            all.iter().copied().filter(|one| Some(*one) != left_out).fold(fleet.clone(), Fleet::with)
         };
-        let best = without(None);
+        let best = self.modelled(&without(None));
         let alone = |one: &Safeguard| match fleet.clone().with(*one) {
-            same if same == *fleet => saving(one.to_string(), Err("nothing to add")),
-            guarded => Saving {
-                hours_with_others: Some(without(Some(*one)) - best),
-                ..saving(one.to_string(), Ok(now - self.modelled(&guarded)))
-            },
+            same if same == *fleet => (saving(one.to_string(), Err("nothing to add")), same),
+            guarded => {
+                let hours_with_others = Some(self.modelled(&without(Some(*one))) - best);
+                (
+                    Saving {
+                        hours_with_others,
+                        ..saving(one.to_string(), Ok(now - self.modelled(&guarded)))
+                    },
+                    guarded,
+                )
+            }
         };
-        all.iter().map(alone).chain([saving("all these safeguards".to_owned(), Ok(now - best))]).collect()
+        all.iter()
+            .map(alone)
+            .chain([(saving("all these safeguards".to_owned(), Ok(now - best)), without(None))])
+            .collect()
     }
 }

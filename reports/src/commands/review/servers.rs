@@ -1,0 +1,206 @@
+//! `hogwash review` of a cluster's compose file or scenario: its real servers run under the built-in client.
+
+use super::{Reviewed, Shown, file_name, folder, keep_plans, records, set_seeds, trouble};
+use crate::batch::progress::Progress;
+use crate::cli::ReviewArgs;
+use crate::commands::survive::{SurviveArgs, again, say};
+use crate::entry::Entry;
+use crate::exit::Exit;
+use crate::program::Program;
+use crate::{compose, interrupt};
+use anyhow::{Result, bail, ensure};
+use invariants::outage::{Requests, Window};
+use review::batch::Batch;
+use review::failing::UNSERVED_MAX;
+use review::file::{Inputs, Safeguards};
+use review::servers::Servers;
+use review::study::Study;
+use scenarios::sandbox::{self, Ending, Sandbox};
+use scenarios::scenario::Scenario;
+use scenarios::{library, plan_file, planner};
+use sim::duration_text::readable;
+use sim::history::{Digest, Event, Observer};
+use sim::plan::Plan;
+use sim::text::harmless;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, PoisonError};
+
+const SECOND: u64 = 1_000_000_000;
+/// The time before an event in which the cluster must serve.
+const SERVING_NS: u64 = 3 * SECOND;
+/// The load for a compose file. Requests cost more CPU time than faults.
+const RATE_PER_S: f64 = 6.0;
+
+/// Whether `entry` is a compose file with a cluster and no application, or a scenario.
+pub(super) fn is_cluster(program: &Program, entry: &Entry) -> bool {
+    if entry.is_deployed() {
+        return import::is_compose(&entry.system)
+            && entry.unbuilt_project(program).is_ok_and(|project| project.is_cluster_alone());
+    }
+    let has = |source: &[u8], keys: [&str; 3]| keys.iter().any(|key| review::file::states(source, key));
+    library::read_file(&entry.system).is_ok_and(|source| {
+        has(&source, ["duration", "nodes", "fault"])
+            && !has(&source, ["topology", "claim", "initiating-event"])
+    })
+}
+
+pub(super) fn review(
+    program: &Program,
+    arguments: &ReviewArgs,
+    entry: Entry,
+) -> Result<Result<Reviewed, Exit>> {
+    let (stack, mut reviewed) = (program.stack.as_ref(), Reviewed::default());
+    let mut inputs = records::inputs(arguments, &mut reviewed.sources)?;
+    check_inputs(&inputs)?;
+    let feeds = entry.flags.zones;
+    ensure!(feeds != Some(0), "`--zones` is the number of power feeds, and must be at least 1");
+    ensure!(
+        entry.flags.hosts.is_none(),
+        "`--hosts` is for manifests: each node of a cluster has its own host"
+    );
+    let scenario = scenario(program, &entry)?;
+    records::add(&mut inputs, &planner::plan(&scenario, stack, None, 0, &[])?, &mut reviewed.sources)?;
+    let inputs =
+        inputs.with_outages_of(&Vec::from_iter(scenario.nodes.iter().map(|nodes| nodes.role.clone())));
+    let mut servers = Servers::of(&scenario, stack, &inputs, feeds)?;
+    set_seeds(arguments, &mut servers.review, true);
+    let plan = servers.calm_plan(stack)?;
+    reviewed.notes =
+        [inputs.records.warnings.clone(), crate::run::software::lines(&programs::software(&plan, stack))]
+            .concat();
+    reviewed.notes.iter().for_each(|note| say(program, &harmless(note)));
+    let stop = interrupt::flag("current runs will be finished; the same command continues from there")?;
+    say(program, "starting the cluster without any event …");
+    let history = match serves(program, &plan, servers.review.run.at_ns)? {
+        Ok(history) => history,
+        Err(why) => {
+            eprintln!("nothing was reviewed: {}", harmless(&why));
+            return Ok(Err(Exit::NothingRan));
+        }
+    };
+    let ledger = ledger(program, &plan, &history);
+    let review = &servers.review;
+    let batch = Batch {
+        stack: &program.stack,
+        run: &review.run,
+        budget: program.budget(),
+        jobs: program.jobs(arguments.jobs),
+        ledger: Some(&ledger),
+        stop: &stop,
+    };
+    let (mut study, progress) =
+        (Study::new(review, stack)?.sharing_runs(), Shown(Progress::new(program.common.quiet)));
+    let runs = match arguments.seeds {
+        None => study.run_in_rounds(&batch, &progress),
+        Some(_) => batch.run(&study.plans(), &progress),
+    };
+    progress.0.finish();
+    let runs = runs?;
+    let mut answer = study.answer(&runs)?;
+    servers.complete(&mut answer);
+    keep_plans(&mut answer, &study, &folder(program))?;
+    reviewed.sources.extend(study.plans().first().map(|plan| plan_file::write(plan).into_bytes()));
+    let (system, compose) = (arguments.file.display().to_string(), arguments.compose.clone());
+    Ok(Ok(Reviewed {
+        answers: vec![answer],
+        command: again(
+            program,
+            "review",
+            &SurviveArgs { system, compose, ..SurviveArgs::default() }.at(entry),
+        ),
+        trouble: trouble(&runs),
+        is_interrupted: stop.load(Ordering::Relaxed),
+        ..reviewed
+    }))
+}
+
+fn check_inputs(inputs: &Inputs) -> Result<()> {
+    let given = [
+        ("entrances", !inputs.entrances.is_empty()),
+        ("needs", !inputs.needs.is_empty()),
+        ("stand-ins", inputs.wants_stand_ins),
+        ("safeguards", inputs.safeguards != Safeguards::default()),
+        ("count-guesses", inputs.counts_guesses),
+        ("restore", inputs.restore_seconds.is_some()),
+        ("survey", !inputs.records.surveys.is_empty()),
+    ];
+    match given.iter().find(|(_, is_given)| *is_given) {
+        Some((key, _)) => bail!(
+            "`{key}` in the file of `--inputs` is for an application, and this is a cluster without one"
+        ),
+        None => Ok(()),
+    }
+}
+
+fn scenario(program: &Program, entry: &Entry) -> Result<Scenario> {
+    if !entry.is_deployed() {
+        let scenario = library::find(&entry.system.display().to_string(), program.stack.as_ref())?;
+        crate::needs::require([&scenario])?;
+        return Ok(scenario);
+    }
+    // The feeds are the review's own.
+    let flags = crate::cli::ComposeArgs { zones: None, ..entry.flags.clone() };
+    let mut scenario = compose::of_entry(
+        program,
+        &Entry { system: entry.system.clone(), flags, file: entry.file.clone() },
+        false,
+    )?;
+    scenario.workload.rate_per_s = scenario.workload.rate_per_s.min(RATE_PER_S);
+    Ok(scenario)
+}
+
+struct Served(Arc<Mutex<Requests>>);
+
+impl Observer for Served {
+    fn observe(&mut self, event: &Event) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).observe(event);
+    }
+}
+
+/// Runs `plan`, and returns the digest of its history; or else why the cluster doesn't serve just before `at_ns`.
+fn serves(program: &Program, plan: &Plan, at_ns: u64) -> Result<Result<String, String>> {
+    let requests = Arc::new(Mutex::new(Requests::new(plan)));
+    let sandbox = Sandbox { budget: program.budget(), ..Sandbox::default() };
+    let report = match sandbox::run_observed(
+        plan,
+        &program.stack,
+        &sandbox,
+        vec![Box::new(Served(requests.clone()))],
+    )? {
+        Ending::Ended(report) => report,
+        Ending::CutOff(cut) => return Ok(Err(cut.to_string())),
+        Ending::Bug(message) => bail!("a bug of hogwash: {message}"),
+    };
+    let window = Window { from_ns: at_ns - SERVING_NS, healed_ns: 0, to_ns: at_ns };
+    let seen = requests.lock().unwrap_or_else(PoisonError::into_inner).availability(window, |_| true);
+    #[expect(clippy::cast_precision_loss, reason = "a few requests")]
+    let is_up = seen.sent > 0 && seen.failed as f64 <= UNSERVED_MAX * seen.sent as f64;
+    Ok(match report.nothing_served {
+        Some(why) => Err(why),
+        None if is_up => Ok(report.digest),
+        None => Err(format!(
+            "after {}, the cluster doesn't serve its clients{}. If it starts slowly, give its scenario a longer `disk.warm`",
+            readable(at_ns),
+            seen.last_failure.map(|last| format!(" ({})", last.detail)).unwrap_or_default()
+        )),
+    })
+}
+
+/// The file for the runs of `plan`'s servers. It changes with their files and with the `history` of their start, and the one before
+/// is removed.
+fn ledger(program: &Program, plan: &Plan, history: &str) -> PathBuf {
+    let files = survive::inputs::digest(plan, &[&program.common.store]);
+    let software = programs::software(plan, program.stack.as_ref());
+    let versions = crate::run::software::json(&software);
+    let start = format!(".{}.", file_name(&plan.scenario));
+    let path = folder(program)
+        .join(format!("{start}{}.jsonl", Digest::of(format!("{files}{versions}{history}").as_bytes())));
+    for file in folder(program).read_dir().into_iter().flatten().flatten() {
+        if file.file_name().to_string_lossy().starts_with(&start) && file.path() != path {
+            // One that stays only takes room.
+            let _ = std::fs::remove_file(file.path());
+        }
+    }
+    path
+}
