@@ -19,8 +19,10 @@ impl Release {
     pub const V0_8: Self = Self { major: 0, minor: 8 };
     /// 0.9.0, the first whose baselines name their release.
     pub const V0_9: Self = Self { major: 0, minor: 9 };
+    /// 0.10.0.
+    pub const V0_10: Self = Self { major: 0, minor: 10 };
     /// The release whose checks this build has. Between two releases, that is the next one.
-    pub const CURRENT: Self = Self::V0_9;
+    pub const CURRENT: Self = Self::V0_10;
 }
 
 impl fmt::Display for Release {

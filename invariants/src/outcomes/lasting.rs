@@ -24,6 +24,8 @@ pub enum Lasting {
     Repeats,
     /// This store has lost power, and its unsynced appends have come back as zeros.
     Zeros(String),
+    /// A fault has hit a steady load.
+    Fault,
 }
 
 /// What goes wrong in an aftermath, and doesn't without its cause.
@@ -46,6 +48,7 @@ impl Harm {
             (Lasting::FirstStart(_), _) => Reason::BeforeUse,
             (Lasting::Zeros(_), _) => Reason::OtherFileSystem,
             _ if self.has_expired => Reason::Repaired,
+            (Lasting::Start(_) | Lasting::Fault, Damage::Lost) => Reason::LostOldData,
             (_, Damage::Crash | Damage::Spin | Damage::NoStart) => Reason::ProgramDown,
             (_, Damage::Blocked | Damage::Stuck) => Reason::Stuck,
             (_, Damage::Fails | Damage::Leak) => Reason::OthersFail,

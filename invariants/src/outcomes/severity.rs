@@ -37,6 +37,8 @@ impl Severity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reason {
+    /// Data is lost that the disk has had for long.
+    LostOldData,
     /// A check that stops the second request in serial order was bypassed.
     CheckBypassed,
     /// A confirmed write is done twice.
@@ -109,6 +111,7 @@ impl Reason {
     fn row(self) -> (Severity, &'static str) {
         use Severity::{High, Low, Medium, NotJudged};
         match self {
+            Self::LostOldData => (High, "data is lost that was safely stored"),
             Self::CheckBypassed => (High, "a check that stops the second request was bypassed"),
             Self::DoneTwice => (High, "a confirmed write is doubled"),
             Self::MissingFile => (High, "a file is gone, and its row isn't"),

@@ -34,6 +34,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use choice::{check_words, chosen, named, unmatched};
 use clap::Args;
 use described::{Described, described};
+use experiments::Which;
 use files::{Files, files_of, make_folders, read_baseline, write_files};
 use invariants::outcomes::Severity;
 use opened::{of_start, open};
@@ -230,16 +231,25 @@ fn ask_all(
         false => opened.system.study(&tell),
     };
     let study = study.map_err(of_start).inspect_err(|_| say_notes(program, &opened.notes()))?;
-    if let Some(study) = &study
-        && (opened.rehearse_pushes(program, arguments)?
-            || arguments.only.is_empty() && opened.system.needs_load_first(study))
-        && let Ok(Ok(start)) = opened.start(program, &journal)
-        && !opened.is_stopped()
-    {
-        return ask_rest(program, arguments, &opened.system, (start, None), journal, before).map(Ok);
+    let mut leading = None;
+    if let Some(study) = &study {
+        let has_pushes = opened.rehearse_pushes(program, arguments)?;
+        let is_load_first = has_pushes || arguments.only.is_empty() && opened.system.needs_load_first();
+        if is_load_first && !has_pushes {
+            leading = experiments::ask(program, arguments, opened, study, before, Which::Leading)?;
+        }
+        let has_error = leading.as_ref().is_some_and(|first| first.got.error.is_some());
+        if is_load_first
+            && !(leading.is_some() && (has_error || opened.is_stopped() || opened.system.is_late()))
+            && let Ok(Ok(start)) = opened.start(program, &journal)
+            && !opened.is_stopped()
+        {
+            return ask_rest(program, arguments, &opened.system, (start, leading), journal, before).map(Ok);
+        }
     }
+    let rest = Which::After(leading.as_ref().map_or(&[][..], |first| &first.got.answers));
     let first =
-        study.map(|study| experiments::ask(program, arguments, opened, &study, before)).transpose()?;
+        study.map(|study| experiments::ask(program, arguments, opened, &study, before, rest)).transpose()?;
     let is_over = opened.is_stopped() || opened.system.is_late();
     if let Some(mut first) = first.flatten() {
         let is_left = !first.is_all && (is_over || first.got.error.is_some());

@@ -5,6 +5,7 @@ mod accepted;
 mod conditions;
 mod declared;
 mod noise;
+mod past;
 mod platform;
 mod repositories;
 mod revisions;

@@ -55,7 +55,10 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("scenarios", &["sim", "linux", "invariants"]),
     ("scenarios/catalogue", &["invariants"]),
     ("scenarios/import", &["sim", "images", "scenarios", "programs", "judge"]),
-    ("scenarios/judge", &["sim", "linux", "clients", "decode", "users", "invariants", "catalogue"]),
+    (
+        "scenarios/judge",
+        &["sim", "linux", "clients", "cluster", "decode", "users", "invariants", "catalogue"],
+    ),
     (
         "scenarios/survive",
         &["sim", "decode", "scenarios", "invariants", "programs", "catalogue", "judge", "import"],

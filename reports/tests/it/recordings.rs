@@ -5,6 +5,7 @@ mod branches;
 mod disks;
 mod formats;
 mod lasting;
+mod past;
 mod piles;
 mod severities;
 mod unseen;

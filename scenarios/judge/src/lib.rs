@@ -18,11 +18,13 @@ mod clock;
 mod command;
 mod explore;
 mod fields;
+mod future;
 mod host;
 mod ids;
 mod lesson;
 mod load;
 mod observe;
+mod past;
 pub mod poison;
 pub mod programs;
 mod reply;
@@ -55,7 +57,9 @@ pub use rules::counted_columns;
 pub use scripts::matching;
 use serde::Serialize;
 use settings::setting;
-pub use settings::{COMPARED, RUN_NS, START_DATE, WITH_ERRORS, accepted_by, recording_variables};
+pub use settings::{
+    COMPARED, RUN_NS, START_DATE, WITH_ERRORS, accepted_by, has_past, recording_variables, revise,
+};
 use sim::history::Fact;
 use sim::plan::Plan;
 use sim::stack::{Client, Deployment, Task};

@@ -1,5 +1,6 @@
 //! A steady load of the recording's requests, for faults that come by the clock. A round ends in a pause of the load, or with it.
 
+mod old_data;
 mod poison;
 mod round;
 mod start_over;
@@ -223,10 +224,12 @@ impl Load {
         let request = vary::varied(&self.exchanges[*index].request, &write.places, turn + TURN_MIN);
         self.tell(Fact::Perform { id, operation: write.name.clone() });
         let response = self.send(id, &request, Some(write)).await;
+        let mark =
+            self.application.mark(&self.exchanges[*index], (&request, &write.places), response.as_ref());
         self.round.borrow_mut().sent.push(Sent {
             id,
             position,
-            mark: vary::mark(&request, &write.places),
+            mark,
             response,
             things: self.trace.borrow().clone(),
         });

@@ -97,6 +97,8 @@ pub(crate) struct Application {
     runs: Cell<usize>,
     /// How far `# @after` has set the clocks ahead.
     pub(crate) ahead: Cell<Duration>,
+    /// How far the clocks are set back, to write old data.
+    pub(crate) ago: Cell<Duration>,
     /// Whether the history tells each operation when it is first recorded.
     pub(crate) tells_operations: bool,
     /// Whether the team's `prepare` has run before.
@@ -136,10 +138,16 @@ impl Application {
             usual: None,
             runs: Cell::new(0),
             ahead: Cell::default(),
+            ago: Cell::default(),
             tells_operations: false,
             is_seeded: false,
             serving: RefCell::default(),
         }
+    }
+
+    /// See [`has_past`](crate::has_past).
+    pub(crate) fn has_past(&self) -> bool {
+        clients::revision(&self.deployment) >= crate::settings::WITH_PAST
     }
 
     /// See [`COMPARED`](crate::COMPARED).

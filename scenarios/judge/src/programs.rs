@@ -192,11 +192,21 @@ fn lines(since: Duration) -> Vec<(NodeIndex, u64, String)> {
 
 /// What the application's own programs have complained of, the worst first.
 pub(crate) fn complaints(since: Duration, nodes: &[NodePlan]) -> Vec<Repeated> {
+    logged_by_servers(since, nodes).into_iter().filter(|line| line.severity > Severity::Plain).collect()
+}
+
+/// All that they have logged, the worst first.
+pub(crate) fn logged_by_servers(since: Duration, nodes: &[NodePlan]) -> Vec<Repeated> {
+    logged_by(Kind::Server, since, nodes)
+}
+
+/// The same for the programs of any kind.
+pub(crate) fn logged_by(wanted: Kind, since: Duration, nodes: &[NodePlan]) -> Vec<Repeated> {
     let mut all = Lines::default();
-    for (node, at_ns, line) in lines(since).iter().filter(|line| kind(line.0) == Some(Kind::Server)) {
+    for (node, at_ns, line) in lines(since).iter().filter(|line| kind(line.0) == Some(wanted)) {
         all.add(*node, *at_ns, line);
     }
-    all.ranked(nodes, |_, _| true).into_iter().filter(|line| line.severity > Severity::Plain).collect()
+    all.ranked(nodes, |_, _| true)
 }
 
 /// What `node` has logged from one time to the other.

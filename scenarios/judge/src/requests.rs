@@ -24,6 +24,8 @@ use std::collections::BTreeSet;
 
 /// The most letters of an answer that a message quotes.
 const BRIEF_LETTERS: usize = 120;
+/// The fewest letters of an ID that stands nowhere else by chance.
+const ID_MIN: usize = 8;
 /// The method of what is no request, but a command. Its path is the service that it runs in, and its body the line for a shell.
 pub(crate) const RUN: &str = "RUN";
 /// Headers about how a message was carried. Without `accept-encoding`, answers can be read.
@@ -130,6 +132,21 @@ pub(crate) fn status(response: &HttpResponse) -> u16 {
 /// Whether `response` has `text`, in any case.
 pub(crate) fn shows(response: &HttpResponse, text: &str) -> bool {
     String::from_utf8_lossy(&response.body).to_lowercase().contains(&text.to_lowercase())
+}
+
+/// The long IDs that the `live` answer to `request` gives, and the `recorded` one didn't.
+pub(crate) fn new_ids(request: &HttpRequest, recorded: &HttpResponse, live: &HttpResponse) -> Vec<String> {
+    let mut leaves = Vec::new();
+    vary::leaves(&serde_json::from_slice(&live.body).unwrap_or_default(), "", &mut leaves);
+    let (sent, old) = (vary::values(request), given(recorded));
+    let is_new = |(pointer, value): &(String, String)| {
+        pointer.to_lowercase().ends_with("id")
+            && !is_credential(pointer)
+            && value.len() >= ID_MIN
+            && !old.contains(value)
+            && sent.iter().all(|(_, own)| own != value)
+    };
+    leaves.into_iter().filter(is_new).map(|(_, value)| value).collect()
 }
 
 /// The values in the JSON of `response`.

@@ -8,10 +8,11 @@ pub(crate) use capacity::rough;
 
 use super::SECOND_NS;
 use super::cause::Symptom;
+pub use super::logs::Logged;
 use super::question::Question;
 use super::roles::Link;
 use invariants::effects::{Damage, Total};
-use invariants::outcomes::{Difference, Setup, Severity};
+use invariants::outcomes::{Difference, Reason, Setup, Severity};
 use invariants::release::Release;
 use serde::{Deserialize, Serialize};
 use sim::text::{counted, length};
@@ -130,6 +131,11 @@ impl Broken {
             story.change = settings.to_vec();
             story.told += settings.len();
         }
+    }
+
+    /// Whether data is gone that the disks had before the last writes.
+    pub(crate) fn loses_old_data(&self) -> bool {
+        self.differences.first().is_some_and(|worst| worst.reason == Reason::LostOldData)
     }
 
     /// How bad it is.
@@ -254,6 +260,9 @@ pub struct Answer {
     pub symptoms: Vec<Symptom>,
     /// All that explains the outcome, in sentences.
     pub causes: Vec<String>,
+    /// If it fails, the errors that programs and proxies log only since its fault.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub logged: Vec<Logged>,
     /// Safeguards that were tried with the same seed.
     pub safeguards: Vec<Tried>,
     /// The limit that its run reached, if that is why it is undecided.
@@ -352,6 +361,12 @@ impl Answer {
     /// Whether the system doesn't survive the question.
     pub fn has_failed(&self) -> bool {
         self.outcome == Outcome::Failed
+    }
+
+    /// Whether it is survived, or would be if any data had been checked.
+    pub(crate) fn has_come_through(&self) -> bool {
+        self.outcome == Outcome::Survived
+            || self.outcome == Outcome::NotTested && self.is_back_in_time && !self.failed.is_empty()
     }
 
     /// Whether all that it shows is of low severity.

@@ -20,6 +20,7 @@ use super::targets::Targets;
 use super::{questions, timetable};
 use anyhow::Result;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::atomic::Ordering;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 
 /// About how long a confirmation of an earlier call has taken.
@@ -91,6 +92,14 @@ struct Work<'a> {
 }
 
 impl System<'_> {
+    /// Those of the `experiments` that come even before the start of a steady load. Others follow in a later call of [`Self::ask`].
+    pub fn leading(&self, experiments: &[Question]) -> Vec<Question> {
+        let first = order::leading(experiments).into_iter().take(1);
+        let first = Vec::from_iter(first.map(|index| experiments[index].clone()));
+        self.studied.has_more.store(!first.is_empty(), Ordering::Relaxed);
+        first
+    }
+
     /// Asks all `questions` but those in `known`, and calls `on` with each answer, and before that with a failure that is unconfirmed.
     /// Returns all answers in the order of questions,
     /// fewer if it was stopped or its time ran out, or with the error that ended it.
@@ -145,7 +154,7 @@ impl System<'_> {
         };
         skipped.into_iter().for_each(|index| work.answered(Answer::untested(&questions[index])));
         if !self.is_late() {
-            self.studied.pace.is_asking.store(true, std::sync::atomic::Ordering::Relaxed);
+            self.studied.pace.is_asking.store(true, Ordering::Relaxed);
         }
         let (order, ordered) = mpsc::channel();
         let ordered = Mutex::new(Some(ordered));
@@ -157,7 +166,7 @@ impl System<'_> {
                 }
             };
             std::thread::scope(|scope| (0..self.jobs.max(1)).for_each(|_| drop(scope.spawn(job))));
-            if !self.studied.is_part {
+            if !self.studied.is_part && !self.studied.has_more.swap(false, Ordering::Relaxed) {
                 self.end_trunks();
             }
             let (answers, error) = work.finish();
@@ -178,10 +187,9 @@ pub(crate) fn together(questions: &[Question], answers: &mut [Answer]) {
         let all = |is: fn(&Answer) -> bool| {
             parts.iter().all(|part| alone.iter().any(|other| other.id == *part && is(other)))
         };
-        answer.only_together = all(|part| part.outcome == Outcome::Survived);
+        answer.only_together = all(Answer::has_come_through);
         let recovers = |part: &Answer| {
-            part.outcome == Outcome::Survived
-                || part.has_failed() && part.is_back_in_time && !part.lost.is_empty()
+            part.has_come_through() || part.has_failed() && part.is_back_in_time && !part.lost.is_empty()
         };
         if !answer.only_together && !answer.is_back_in_time && all(recovers) {
             answer.only_together = true;

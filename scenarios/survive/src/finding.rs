@@ -5,7 +5,7 @@ mod load;
 pub use super::cause::Class;
 
 use super::answer::{Answer, Broken, CHANGE, Tried, released, seconds};
-use super::cause::{Cause, Symptom};
+use super::cause::{Cause, Loop, Symptom};
 use super::question::Spare;
 use super::story::Story;
 use catalogue::{Id, Kind};
@@ -15,6 +15,8 @@ use std::collections::BTreeSet;
 
 /// Number of evidence lines of a finding with several roles.
 const EVIDENCE_MOST: usize = 4;
+/// Number of further lines of logs.
+const QUOTES_MOST: usize = 2;
 
 /// One cause of failure.
 #[derive(Clone, Debug, PartialEq)]
@@ -93,6 +95,30 @@ impl<'a> Sign<'a> {
         self.story().zip(other.story()).is_some_and(|(own, other)| own.has_cause_of(other))
     }
 
+    /// The role and error that its answer never gets over, unless it may have another cause.
+    fn fatal_line(&self) -> Option<(String, String)> {
+        let line = self.answer.logged.iter().find(|one| one.is_fatal)?;
+        // One error may come from any poison, and a power loss takes data whether or not the system recovers.
+        let is_apart = self.story().is_some_and(|story| !story.odds.is_empty())
+            || self.broken.is_some_and(|broken| !broken.is_outage && !self.answer.is_aimed)
+            || self.broken.is_none() && self.class() == Class::WrongResult;
+        (!is_apart).then(|| (line.role.clone(), judge::change::without_numbers(&line.line)))
+    }
+
+    /// The role that keeps ending after a fault, however low the load is.
+    fn keeps_ending(&self) -> Option<&str> {
+        let needs_load = self.answer.capacity.as_ref().is_some_and(|one| one.back_at_per_s.is_some());
+        match &self.symptom.cause {
+            Cause::Overload { by: Loop::Endings(role) } if !needs_load => Some(role),
+            _ => None,
+        }
+    }
+
+    /// Whether it says that the system stays down, and not only what follows from that.
+    fn tells_outage(&self) -> bool {
+        self.broken.is_none_or(|broken| broken.is_outage)
+    }
+
     /// Whether it is a pile's, and gives the cause of what `other` only observes.
     fn explains(&self, other: &Self) -> bool {
         match (self.damage(), other.damage(), &other.symptom.cause) {
@@ -122,6 +148,9 @@ impl<'a> Sign<'a> {
     /// The damage, and the fault that did it. Operations that one fault harms alike share the code that is to blame.
     fn harm(&self) -> Option<Harm<'a>> {
         let ((damage, operation), Answer { question, is_aimed, roles, .. }) = (self.damage()?, self.answer);
+        if self.broken?.loses_old_data() {
+            return None;
+        }
         let topic = released::topic(self.answer).filter(|(own, _)| own == operation);
         let fault = topic.map_or(question.as_str(), |(_, what)| what);
         let step = self.broken.map(|broken| broken.step.as_str()).filter(|step| !step.is_empty());
@@ -148,6 +177,22 @@ fn have_same_columns(one: &[Sign<'_>], other: &[Sign<'_>]) -> bool {
         failing.map(Sign::contested_columns).collect::<Option<BTreeSet<_>>>()
     });
     one == other && one.is_some_and(|columns| !columns.is_empty())
+}
+
+/// Whether the system never gets over one and the same error in both groups. Answers without a run of their own have no log.
+fn have_same_error(one: &[Sign<'_>], other: &[Sign<'_>]) -> bool {
+    let is_no_overload = |loaded: &[Sign<'_>], plain: &[Sign<'_>]| {
+        let roles = Vec::from_iter(plain.iter().filter_map(Sign::fatal_line).map(|(role, _)| role));
+        loaded.iter().all(|sign| sign.keeps_ending().is_some_and(|own| roles.iter().any(|role| role == own)))
+    };
+    if is_no_overload(one, other) || is_no_overload(other, one) {
+        return true;
+    }
+    let [one, other] = [one, other].map(|signs| {
+        let logged = signs.iter().filter(|sign| sign.answer.run.is_some() && sign.keeps_ending().is_none());
+        logged.map(Sign::fatal_line).collect::<Option<BTreeSet<_>>>()
+    });
+    one == other && one.is_some_and(|errors| !errors.is_empty())
 }
 
 fn explains(one: &[Sign<'_>], other: &[Sign<'_>]) -> bool {
@@ -183,8 +228,10 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
     // Only now, since lines are looked for only in the first answer of each of these causes.
     let mut places: Vec<Vec<Sign<'_>>> = Vec::new();
     for cause in causes {
-        let has_lines =
-            |known: &&mut Vec<_>| known.iter().any(|sign| cause.iter().any(|own| own.has_lines_of(sign)));
+        let has_lines = |known: &&mut Vec<_>| {
+            known.iter().any(|sign| cause.iter().any(|own| own.has_lines_of(sign)))
+                || have_same_error(known, &cause)
+        };
         match places.iter_mut().find(has_lines) {
             Some(known) => known.extend(cause),
             None => places.push(cause),
@@ -199,7 +246,20 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
     let mut findings = Vec::from_iter(places.into_iter().map(finding));
     findings.sort_by_key(|(finding, damage)| {
         let is_of_law = matches!(finding.cause, Cause::Law { .. });
-        (finding.severity, finding.class, !is_of_law, finding.reason().unwrap_or(Reason::LostWrite), *damage)
+        // Only lost old data is worse than a system that stays down after several kinds of fault.
+        let is_fatal = |answer: &&&Answer| answer.logged.iter().any(|one| one.is_fatal);
+        let stays_down = finding.answers.len() > 1
+            && finding.answers.iter().filter(is_fatal).count() > 1
+            && finding.class != Class::WrongResult;
+        let rank = (!finding.broken.is_some_and(Broken::loses_old_data), !stays_down);
+        (
+            finding.severity,
+            rank,
+            finding.class,
+            !is_of_law,
+            finding.reason().unwrap_or(Reason::LostWrite),
+            *damage,
+        )
     });
     findings.into_iter().map(|(finding, _)| finding).collect()
 }
@@ -222,6 +282,7 @@ fn finding(mut signs: Vec<Sign<'_>>) -> (Finding<'_>, Option<Damage>) {
     // The best example is the worst, and has this cause alone and a safeguard that helps.
     signs.sort_by_key(|sign @ Sign { answer, broken, .. }| {
         let merits = (
+            sign.fatal_line().is_some() && !sign.tells_outage() || sign.keeps_ending().is_some(),
             broken.is_some_and(|broken| broken.needs_decision),
             sign.story().is_none(),
             answer.run.is_none(),
@@ -270,13 +331,28 @@ fn finding(mut signs: Vec<Sign<'_>>) -> (Finding<'_>, Option<Damage>) {
         let story = load::story(first.answer, &cause, first.broken, &first.symptom.evidence)?;
         Some(Story { headline: headline.clone(), ..story })
     };
-    let (story, damage) =
+    let (mut story, damage) =
         (first.story().cloned().or_else(under_load), first.damage().map(|(damage, _)| *damage));
+    quote_logs(first.answer, &mut evidence, story.as_mut());
     let (severity, broken, extent) = (first.severity(), first.broken, extent(first));
     (
         Finding { cause, class, severity, broken, headline, extent, answers, evidence, story, safeguards },
         damage,
     )
+}
+
+/// Adds the new lines of the logs of `answer` that neither the `evidence` nor the `story` has.
+fn quote_logs(answer: &Answer, evidence: &mut Vec<String>, story: Option<&mut Story>) {
+    let steps = story.iter().flat_map(|story| &story.steps).map(|step| &step.text);
+    let told = Vec::from_iter(evidence.iter().chain(steps));
+    let new = answer.logged.iter().filter(|one| told.iter().all(|text| !text.contains(&one.line)));
+    let quotes = Vec::from_iter(new.take(QUOTES_MOST).map(|one| format!("{} logs: {}", one.role, one.line)));
+    let at = story.as_ref().map_or(evidence.len(), |story| story.told.min(evidence.len()));
+    evidence.splice(at..at, quotes.clone());
+    if let Some(story) = story {
+        story.told += quotes.len();
+        story.wrong.extend(quotes);
+    }
 }
 
 /// What happens to users. `roles` are those of all causes with this key.

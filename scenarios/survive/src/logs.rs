@@ -3,6 +3,7 @@
 use super::roles::{self, Restart};
 use invariants::logs::{Lines, Repeated, Severity};
 use invariants::tolerances::LOG_RECENT_NS;
+use serde::{Deserialize, Serialize};
 use sim::history::{Down, Event, Fact, ProgramEnd};
 use sim::plan::{NodePlan, Plan};
 use std::collections::{BTreeSet, VecDeque};
@@ -12,6 +13,18 @@ const LINES_MOST: usize = 200;
 /// The length of quoted lines.
 const CHARS_MOST: usize = 180;
 
+/// A line of a log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+pub struct Logged {
+    /// The role that logs it.
+    pub role: String,
+    /// Its text.
+    pub line: String,
+    /// Whether that role never gets over it. Failures that have such a line in common have one cause.
+    pub is_fatal: bool,
+}
+
 /// A process that has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ending {
@@ -20,6 +33,8 @@ pub(crate) struct Ending {
     pub(crate) role: String,
     /// Why, in its own words if it has any.
     pub(crate) why: String,
+    /// Its error, or else its last line, if it has ended by itself.
+    pub(crate) words: String,
     /// Whether its exit code is 0.
     pub(crate) is_success: bool,
     /// Whether it logged an error before.
@@ -147,6 +162,21 @@ impl Logs {
         Some(format!("{} logs: {}", first.role, short(&first.line)))
     }
 
+    /// The first of the worst complaints of each role that are new between these times, and the last words of each program that is
+    /// `down`.
+    pub(crate) fn news(&self, [from_ns, to_ns]: [u64; 2], down: &[Ending]) -> Vec<Logged> {
+        let mut new = self.first_logged(from_ns, to_ns);
+        new.retain(|line| line.severity > Severity::Plain);
+        new.sort_by_key(|line| (std::cmp::Reverse(line.severity), line.first_ns));
+        let last_words = down.iter().filter(|ending| !ending.words.is_empty());
+        let fatal =
+            last_words.map(|one| Logged { role: one.role.clone(), line: short(&one.words), is_fatal: true });
+        let others =
+            new.into_iter().map(|one| Logged { role: one.role, line: short(&one.line), is_fatal: false });
+        let mut roles = BTreeSet::new();
+        fatal.chain(others).filter(|one| roles.insert(one.role.clone())).collect()
+    }
+
     /// The first line with the level of an error that `role` logs after `from_ns`, and never before.
     pub(crate) fn first_new_error(&self, role: &str, from_ns: u64) -> Option<Repeated> {
         let new = self.first_logged(from_ns, u64::MAX).into_iter();
@@ -176,8 +206,10 @@ impl Node {
     fn ending(&self, at_ns: u64, cause: Down) -> Ending {
         let exit = self.exit.as_ref().map(ToString::to_string);
         let error = self.error(at_ns);
+        let last = || Some(self.own_lines().rfind(|(_, line)| !line.trim().is_empty())?.1.clone());
         Ending {
             at_ns,
+            words: error.clone().or_else(last).filter(|_| cause == Down::Returned).unwrap_or_default(),
             node: self.name.clone(),
             role: self.role.clone(),
             is_success: self.exit == Some(ProgramEnd::Exited(0)),

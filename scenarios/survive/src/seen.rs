@@ -3,7 +3,7 @@
 mod cluster;
 
 use super::SECOND_NS;
-use super::answer::{Broken, Outage, Served};
+use super::answer::{Broken, Logged, Outage, Served};
 use super::logs::{Ending, Logs};
 use super::rounds::{Round, Rounds};
 use super::stores::{self, Store};
@@ -13,7 +13,7 @@ use invariants::outage::{Availability, Failed, Requests, Window};
 use invariants::store::{Losses, Summary};
 use invariants::tolerances::{CALM_NS, ERRORS_SETTLED_NS};
 use judge::Reply;
-use sim::history::{Event, Fact, FailureKind, Gauge, Observer};
+use sim::history::{Down, Event, Fact, FailureKind, Gauge, Observer};
 use sim::plan::Plan;
 use sim::world::LostFile;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,6 +70,8 @@ pub(crate) struct Seen {
     /// All lines that are new since the fault, and the time by which those that only echo it should have ended.
     pub(crate) all_new_lines: Vec<Repeated>,
     pub(crate) settled_ns: u64,
+    /// The most telling of them.
+    pub(crate) logged: Vec<Logged>,
     pub(crate) is_logged_out: bool,
     /// The first poisonous request that ends a program, or else that gets no answer.
     pub(crate) poison: Option<String>,
@@ -119,6 +121,8 @@ pub(crate) struct Watching {
     /// For each window that is over, the processes that were down at its end, and the new lines.
     ends: Vec<(Vec<Ending>, Vec<Repeated>)>,
     now_ns: u64,
+    /// When a fault has first hit a call, or ended a process.
+    disturbed_ns: Option<u64>,
     stop: Arc<AtomicBool>,
     has_begun: bool,
     /// Gets the first fact, each result of an experiment and each learned operation as it comes, until the run has an error.
@@ -149,6 +153,7 @@ impl Watching {
             replies: Vec::new(),
             ends: Vec::new(),
             now_ns: 0,
+            disturbed_ns: None,
             has_begun: false,
             results: None,
             stop,
@@ -187,6 +192,24 @@ impl Watching {
         self.logs.first_new_line(role, strike.at_ns, u64::MAX)
     }
 
+    /// What programs log only since an experiment has first hit or stopped one.
+    pub(crate) fn logged(&self) -> Vec<Logged> {
+        let Some(from_ns) = self.disturbed_ns else { return Vec::new() };
+        // A supervisor may just have started it once more.
+        let mut down = self.down();
+        let repeats = |one: &&Ending| {
+            let alike = self
+                .logs
+                .endings
+                .iter()
+                .filter(|other| (&other.node, &other.words) == (&one.node, &one.words));
+            alike.filter(|other| other.at_ns >= from_ns && !other.is_success).count() >= ENDINGS_MOST - 2
+        };
+        down.extend(self.logs.endings.iter().filter(repeats).cloned());
+        down.retain(|one| one.at_ns >= from_ns && !one.is_success);
+        self.logs.news([from_ns, u64::MAX], &down)
+    }
+
     /// The roles that have had a leader.
     pub(crate) fn led(&self) -> BTreeSet<String> {
         let leads = self.events.iter().filter(|event| matches!(event.fact, Fact::Lead { .. }));
@@ -199,6 +222,9 @@ impl Watching {
 
     fn note(&mut self, event: &Event) {
         self.now_ns = event.at_ns;
+        if matches!(event.fact, Fact::Strike { .. } | Fact::Exit { cause: Down::Crash | Down::Stop }) {
+            self.disturbed_ns.get_or_insert(event.at_ns);
+        }
         if matches!(event.fact, Fact::Lesson { .. }) {
             match Reply::read(&event.fact) {
                 Ok(reply) => self.replies.extend(reply),
@@ -306,6 +332,7 @@ impl Watching {
             let met_nothing = self.events.iter().any(is_harmless);
             Seen {
                 is_over: index < self.ends.len(),
+                logged: self.logs.news([slot.window.from_ns, slot.window.to_ns], &down),
                 down,
                 new_lines,
                 all_new_lines: self.logs.first_logged(slot.window.from_ns, slot.window.to_ns),

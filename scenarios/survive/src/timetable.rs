@@ -2,7 +2,7 @@
 //!
 //! The load is steady throughout, since a lower one would cure overloads that sustain themselves.
 
-use super::question::{Question, Setting};
+use super::question::{Effect, Question, Setting};
 use super::roles::{self, Restart};
 use super::{SECOND_NS, setting, stores};
 use invariants::outage::Window;
@@ -20,6 +20,9 @@ const GAP_NS: u64 = SECOND_NS;
 const GRACE_MAX_NS: u64 = 120 * SECOND_NS;
 /// A power loss follows a second's requests within this time, since some stores lose only their last moment's writes.
 const RUSH_NS: u64 = SECOND_NS / 20;
+
+/// In this time without requests, Linux writes all that is in its cache. What came before is old data then.
+const WRITTEN_BACK_NS: u64 = 40 * SECOND_NS;
 
 /// The time of one question.
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +61,12 @@ pub(crate) fn plan(base: &Plan, questions: &[&Question], ready_ns: u64, wait_ns:
     let mut steps = vec![(ready_ns.max(1), rate)];
     // There must be something to lose.
     let (mut slots, mut at_ns) = (Vec::new(), ready_ns + round_ns + 2 * SECOND_NS);
+    let ends_processes =
+        questions.iter().any(|question| question.kind.spec().effect == Effect::EndsProcesses);
+    if ends_processes && stores::has_app_users(base) && judge::has_past(base) {
+        steps.extend([(at_ns, 0.0), (at_ns + WRITTEN_BACK_NS, rate)]);
+        at_ns += WRITTEN_BACK_NS + 2 * SECOND_NS;
+    }
     for (number, question) in questions.iter().enumerate() {
         let healed_ns = at_ns + question.length_ns;
         let to_ns = healed_ns.max(at_ns + stopped_ns(question, &roles)) + wait_ns.max(SETTLE_NS) + round_ns;

@@ -2,7 +2,9 @@
 //!
 //! All but [`update`] and [`search_memory`] work on the current node: call them within [`sim::control::on`].
 
-pub use crate::machine::inspect::{debuggee, execute, handles, host_path, processes, search_memory, update};
+pub use crate::machine::inspect::{
+    debuggee, execute, handles, host_path, memory_kills, processes, search_memory, update,
+};
 
 use std::path::PathBuf;
 

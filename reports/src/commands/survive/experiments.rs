@@ -30,6 +30,15 @@ pub(super) struct First {
     pub(super) is_all: bool,
 }
 
+/// Which experiments a call makes.
+#[derive(Clone, Copy)]
+pub(super) enum Which<'a> {
+    /// Those that come before the start of a steady load.
+    Leading,
+    /// All but those with these answers.
+    After(&'a [Answer]),
+}
+
 /// Whether `--only` names no other question, and no rules are to be written.
 pub(super) fn may_suffice(arguments: &SurviveArgs, plan: &Plan) -> bool {
     let others = questions::possible(plan, None);
@@ -45,6 +54,7 @@ pub(super) fn ask(
     opened: &Opened<'_>,
     study: &Study,
     before: Option<&[Answer]>,
+    which: Which<'_>,
 ) -> Result<Option<First>> {
     let (system, mut start) = (&opened.system, Start::of(study));
     let all = questions::experiments(&start);
@@ -66,15 +76,22 @@ pub(super) fn ask(
         write_rules(arguments, &start)?;
     }
     let shard = arguments.shard.unwrap_or_default();
-    let asked = share(&questions, shard);
-    start.warnings.iter().for_each(|warning| say(program, &format!("warning: {warning}")));
+    let (asked, earlier) = match which {
+        Which::Leading => (system.leading(&share(&questions, shard)), &[][..]),
+        Which::After(earlier) => (share(&questions, shard), earlier),
+    };
+    if asked.is_empty() && matches!(which, Which::Leading) {
+        return Ok(None);
+    }
+    let warnings = start.warnings.iter().filter(|_| earlier.is_empty());
+    warnings.for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("making {} with these requests …", counted(asked.len(), "experiment")));
     let part = format!(" experiments {}", system.studied.programs());
     // With the system's own plan, it would count as an interrupted survey, which keeps its cost profile.
     let journal =
         answers::journal(program, arguments, &judge::experiments(&opened.described.plan, &[]), &part);
     let journal = answers::resumed(program, arguments, &start, journal);
-    let got = answers::ask(program, system, &asked, &start, &journal, &[]);
+    let got = answers::ask(program, system, &asked, &start, &journal, earlier);
     // Experiments charge no costs, but a baseline passes its profile on.
     start.costs.profile = costs.given();
     Ok(Some(First { rare: known - questions.len(), start, questions, shard, got, journal, is_all }))

@@ -1,13 +1,19 @@
 //! Finds what programs and their databases say about a failure.
 
+use super::pass::Pass;
 use super::rig::Rig;
-use super::{Clues, Kind};
+use super::{Clues, Finding, Harm, Kind};
 use crate::programs;
+use invariants::logs::Repeated;
 use sim::history::NodeIndex;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// A shorter log has no stack, and may not tell the real error.
 const STACK_MIN: usize = 5;
+/// The most lines of proxies in a finding, and the most letters of each.
+const PROXY_LINES_MAX: usize = 3;
+const QUOTED_MAX: usize = 160;
 
 /// An error of a database.
 struct Refusal {
@@ -28,6 +34,25 @@ impl Rig {
     pub(super) fn is_application(&self, node: NodeIndex) -> bool {
         let name = self.change.name_of(self.role(node));
         self.change.units.iter().all(|unit| unit.name != name || unit.kind != Kind::Store)
+    }
+
+    /// What proxies have logged only in the last stages of `pass`, if they answer for their servers in `finding`.
+    pub(super) fn proxy_lines(&self, pass: &Pass, finding: &Finding) -> Vec<String> {
+        let has_no_server = pass.answers().any(|(_, got)| matches!(got.status, Some(502..=504)));
+        if finding.harm != Harm::Fails || !has_no_server || self.change.is_released() {
+            return Vec::new();
+        }
+        let mut all = programs::logged_by(Kind::Proxy, Duration::ZERO, &self.application.deployment.nodes);
+        // The references came before it, and its control after it.
+        all.retain(|one| {
+            [one.first_ns, one.last_ns]
+                .iter()
+                .all(|at_ns| pass.span().contains(&Duration::from_nanos(*at_ns)))
+        });
+        all.sort_by_key(|one| one.first_ns);
+        let quoted =
+            |one: &Repeated| format!("{} logs: {}", one.role, crate::fields::cut(&one.line, QUOTED_MAX));
+        all.iter().take(PROXY_LINES_MAX).map(quoted).collect()
     }
 
     fn refusal(&self, such: impl Fn(NodeIndex) -> bool) -> Option<Refusal> {

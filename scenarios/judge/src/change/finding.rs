@@ -5,6 +5,7 @@ use crate::service::{Clues, without_numbers};
 use catalogue::{Id, Kind, Selector};
 use invariants::effects::Damage;
 use invariants::outcomes::{Difference, Reason};
+use invariants::release::Release;
 use serde::{Deserialize, Serialize};
 
 /// What goes wrong.
@@ -172,11 +173,14 @@ pub struct Stage {
     /// Whether the rollout itself starts the new replicas in it, and no later restart.
     #[serde(default)]
     pub is_rollout: bool,
+    /// The release that added it to its question. Against an older baseline, its findings only warn.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<Release>,
 }
 
 impl Stage {
     pub(super) fn new(kind: StageKind, when: impl Into<String>, is_reached: bool) -> Self {
-        Self { kind, when: when.into(), is_reached, is_rollout: false }
+        Self { kind, when: when.into(), is_reached, is_rollout: false, since: None }
     }
 }
 

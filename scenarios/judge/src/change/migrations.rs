@@ -9,7 +9,9 @@ use super::oracle::Places;
 use super::rig::Down;
 use super::statements::Statement;
 use super::trials::{Act, Trials};
-use super::{Answer, Clues, Finding, Harm, Kind, Question, Stage, StageKind, Unit, Version, tables};
+use super::{
+    Answer, Clues, Finding, Harm, Kind, Question, Stage, StageKind, Unit, Version, past, tables, tell,
+};
 use crate::observe::step::{self, Step};
 use crate::observe::wire::Moment;
 use crate::supervisor::interrupt::{Hits, Limits, until_hit};
@@ -44,35 +46,19 @@ pub(super) struct Migration<'a> {
 /// Answers those `items` of the agenda that begin with worn data.
 pub(super) async fn ask(examiner: &mut Examiner, start: Origin<'_>, items: &[&Item]) {
     let change = examiner.rig.change.clone();
-    let book = start.book;
-    let trials = Trials { change: &change, cuts: book.script.cuts };
-    let trial = trials.worn();
-    let clients = examiner.perform(start, &trials.wear(), Version::New).await;
-    let before = tables::all(&examiner.rig.application).await;
-    let small = tables::small(&examiner.rig.application, &book.script).await.unwrap_or_default();
-    let disks = match examiner.rig.save(Version::Old).await {
-        Ok(disks) => disks,
+    let trials = Trials { change: &change, cuts: start.book.script.cuts };
+    let (worn, taken) = match past::take_over(examiner, start, &trials).await {
+        Ok(both) => both,
         Err(why) => return items.iter().for_each(|item| item.skip(&why)),
     };
-    let origin = Origin { book: &book.worn(&clients), disks: &disks, clients: Some(&clients) };
-    let pass = examiner.perform(origin, &trial.acts, Version::New).await;
-    // Of SQLite, neither the statements nor the schema are known.
-    let has_migrated = examiner.rig.migration.is_empty()
-        || before.is_err()
-        || tables::all(&examiner.rig.application).await != before;
-    let judge = async {
-        let answer = examiner
-            .judge(origin, &trial, &pass, |one| {
-                !matches!(one.finding.harm, Harm::Differs | Harm::ThirdValue)
-                    && one.slot.is_none_or(|slot| !book.is_moved(slot.request))
-            })
-            .await;
-        examiner.answer(answer);
-    };
-    let ((), news) = collect(judge).await;
-    reply(&change, &trial.question.id, false, news);
-    if has_migrated && !pass.has_no_request() {
-        return examine(examiner, &trials, origin, &small, items).await;
+    let ((), news) = collect(async {
+        taken.news.iter().for_each(tell);
+        examiner.answer(taken.answer);
+    })
+    .await;
+    reply(&change, &trials.worn().question.id, false, news);
+    if taken.has_migrated {
+        return examine(examiner, &trials, worn.origin(), &worn.small, items).await;
     }
     let faults = items.iter().filter(|item| matches!(item.probe, Probe::Migration(..)));
     faults.for_each(|item| reply(&change, &item.question.id, false, Vec::new()));

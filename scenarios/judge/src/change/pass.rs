@@ -1,5 +1,6 @@
 //! Performs the acts of a trial, and keeps what comes of each request.
 
+use super::future::watch;
 use super::outcome::{Outcome, effects, send};
 use super::player::Player;
 use super::rig::{Checkpoint, Down, Rig};
@@ -9,6 +10,7 @@ use super::trials::{Act, moves};
 use super::{Change, Kind, Stage, Version};
 use crate::aftermath::{Phase, Programs, RECOVERY};
 use crate::clock::now;
+use crate::future::Period;
 use crate::observe::exchange::Exchange;
 use crate::observe::sender::{Code, LATE};
 use crate::requests::hurl::{Capturing, Served};
@@ -50,6 +52,8 @@ pub(super) enum Event {
     /// What the jobs that were queued have done.
     Jobs(Box<Outcome>),
     Down(Down),
+    /// The last two periods of the schedules.
+    Future(Vec<Period>),
     /// What the stores hold at a cut, or after a step of the rollout.
     Rows(Result<Rc<Rows>, String>),
 }
@@ -85,6 +89,7 @@ pub(super) struct Pass {
     /// The number of requests whose job or call never came.
     timeouts: usize,
     begun: Duration,
+    ended: Duration,
     /// How long its system had been starting and running by then.
     lead: Duration,
     /// How long after that each act and request has begun, here and in the pass that this is the control of.
@@ -105,6 +110,11 @@ impl Pass {
     /// When its system began to start.
     pub(super) fn resumed_at(&self) -> Duration {
         self.begun - self.lead
+    }
+
+    /// The time from its first act to its end.
+    pub(super) fn span(&self) -> std::ops::RangeInclusive<Duration> {
+        self.begun..=self.ended
     }
 
     pub(super) fn answers(&self) -> impl Iterator<Item = (Slot, &Outcome)> {
@@ -294,6 +304,7 @@ impl Pass {
             let event = Event::Rows(self.look(rig, script).await);
             self.note(acts.len(), stage(acts.len()), event);
         }
+        self.ended = now();
     }
 
     async fn act(
@@ -345,8 +356,18 @@ impl Pass {
                 events.extend(rig.crashed().map(Event::Down));
             }
             Act::Wait(seconds) => sleep(Duration::from_secs(*seconds)).await,
+            Act::Future => {
+                events.extend(watch(rig, script).await.map(|all| all.map_or_else(Event::Down, Event::Future)))
+            }
+            Act::Date(ago) => {
+                rig.travel(*ago).await?;
+                self.log_in_again(rig, script).await;
+                if !ago.is_zero() {
+                    self.wear(rig, script, u32::try_from(ago.as_secs() / 86_400).ok()).await;
+                }
+            }
             Act::Wear => {
-                self.wear(rig, script).await;
+                self.wear(rig, script, None).await;
                 // A migration may repair such rows.
                 self.has_written = false;
             }
@@ -447,8 +468,19 @@ impl Pass {
         matches!(self.purpose, Purpose::Alone(_)) && script.is_repeatable(index)
     }
 
-    async fn wear(&mut self, rig: &Rig, script: &Script) {
-        let mut names = BTreeSet::new();
+    /// Repeats the logins of the requests so far, whose sessions time may have ended.
+    async fn log_in_again(&mut self, rig: &Rig, script: &Script) {
+        let logins = (0..self.sent).map(|index| script.login_for(index, self.sent));
+        for step in BTreeSet::from_iter(logins.flatten()) {
+            let (_, answer) =
+                send(rig, &script.exchanges[step], &self.request(script, step), Duration::ZERO).await;
+            hear(rig, script, step, &mut self.player, &answer.unwrap_or_default());
+        }
+    }
+
+    /// With a `turn` for their texts, the writes come only once, and whole.
+    async fn wear(&mut self, rig: &Rig, script: &Script, turn: Option<u32>) {
+        let (mut names, first) = (BTreeSet::new(), turn.map_or(1, |turn| turn + 10));
         let adding =
             (0..self.sent).rev().filter(|index| script.exchanges[*index].entries.iter().any(adds_row));
         for index in Vec::from_iter(adding.filter(|index| names.insert(script.name(*index))).take(WORN_MAX)) {
@@ -463,8 +495,8 @@ impl Pass {
                 fields.iter().filter(|(_, value)| vary::is_text(value)).map(|pair| pair.0.clone()),
             );
             for unique in [&[][..]].into_iter().chain(texts.chunks(1)).chain([&texts[..]]) {
-                if self.add_row(rig, script, index, &vary::varied(&request, unique, 1)).await {
-                    for (turn, (place, _)) in (2..).zip(&fields) {
+                if self.add_row(rig, script, index, &vary::varied(&request, unique, first)).await {
+                    for (turn, (place, _)) in (2..).zip(fields.iter().filter(|_| turn.is_none())) {
                         self.add_row(
                             rig,
                             script,

@@ -6,6 +6,7 @@ use super::pass::{Event, Pass, Seen, Slot};
 use super::script::Script;
 use super::tables::Rows;
 use super::{Change, Clues, Finding, Harm, Stage, StageKind, fingerprint, without_numbers};
+use crate::future::Period;
 use invariants::outcomes::versions::{self, Deviation, Renumbering, Tables};
 use invariants::outcomes::{self, Part};
 use std::collections::{BTreeMap, BTreeSet};
@@ -219,8 +220,11 @@ impl Book {
         for (index, Seen { act, stage, event, .. }) in pass.seen.iter().enumerate() {
             let Some(stage) = stage else { continue };
             let mut add = |subject: String, Flaw { harm, place, text, difference }, clues: &Clues| {
-                let clues =
-                    if place.is_empty() && harm != Harm::Admits { clues.clone() } else { Clues::default() };
+                let clues = if place.is_empty() && harm != Harm::Admits || harm == Harm::JobFails {
+                    clues.clone()
+                } else {
+                    Clues::default()
+                };
                 let finding = Finding {
                     clues,
                     differences: Vec::from_iter(difference),
@@ -240,6 +244,11 @@ impl Book {
                 }
                 Event::Jobs(got) => {
                     self.of_jobs(got, pass).into_iter().for_each(|(name, flaw)| add(name, flaw, &got.clues))
+                }
+                Event::Future(periods) => {
+                    for (role, flaw, clues) in self.of_future(periods) {
+                        add(role, flaw, &clues);
+                    }
                 }
                 Event::Down(down) => {
                     let harm =
@@ -340,6 +349,12 @@ impl Book {
             references.iter().all(|reference| total(reference) != total(pass))
         });
         all
+    }
+
+    fn of_future(&self, periods: &[Period]) -> Vec<(String, Flaw, Clues)> {
+        let mut events = self.old.seen.iter().map(|seen| &seen.event);
+        let usual = events.find_map(|event| if let Event::Future(own) = event { Some(own) } else { None });
+        usual.map(|usual| super::future::flaws(&self.script, periods, usual)).unwrap_or_default()
     }
 
     /// The first operation whose queued job fails, or doesn't make its call.

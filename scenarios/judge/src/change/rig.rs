@@ -61,7 +61,7 @@ pub(super) struct Rig {
     pub(super) platform: Rc<dyn Platform>,
     pub(super) change: Change,
     /// With a role for each version. The application's has one for all of them.
-    deployment: Arc<Deployment>,
+    pub(super) deployment: Arc<Deployment>,
     pub(super) statements: Rc<RefCell<Statements>>,
     pub(super) commands: Commands,
     /// The preferred version of a unit comes last.
@@ -467,6 +467,28 @@ impl Rig {
         Ok(())
     }
 
+    /// Takes the system to the date that is this long `ago`. At the present, its programs have just started, as after a rollout.
+    pub(super) async fn travel(&mut self, ago: Duration) -> Result<(), Down> {
+        if ago.is_zero() || !self.application.can_jump_to(ago) {
+            return self.restart_at(ago).await;
+        }
+        self.application.set_date(ago);
+        Ok(())
+    }
+
+    async fn restart_at(&mut self, ago: Duration) -> Result<(), Down> {
+        let ended = self.end(false, |_, unit| unit.kind >= Kind::Server).await;
+        self.application.set_date(ago);
+        for Launch { unit, group, replicas, .. } in ended.clone() {
+            self.launch_group(unit, group, replicas);
+        }
+        for Launch { unit, .. } in ended {
+            self.await_with(unit, FIRST_RESTARTS, |_| false).await?;
+        }
+        self.await_proxy().await;
+        Ok(())
+    }
+
     /// A server that has failed since it started.
     pub(super) fn crashed(&self) -> Option<Down> {
         let has_failed = |launch: &&Launch| {
@@ -505,15 +527,7 @@ impl Programs for Rig {
     }
 
     async fn restart(&mut self) -> Result<(), Down> {
-        let ended = self.end(false, |_, unit| unit.kind >= Kind::Server).await;
-        for Launch { unit, group, replicas, .. } in ended.clone() {
-            self.launch_group(unit, group, replicas);
-        }
-        for Launch { unit, .. } in ended {
-            self.await_with(unit, FIRST_RESTARTS, |_| false).await?;
-        }
-        self.await_proxy().await;
-        Ok(())
+        self.restart_at(self.application.ago.get()).await
     }
 
     async fn revive(&mut self) -> Result<(), Down> {

@@ -44,7 +44,7 @@ pub(super) async fn read(application: &Application) -> Result<Snapshot, String> 
     application.open_stores().await.0.read(true).await
 }
 
-fn is_data(application: &Application, name: &str, table: &Table) -> bool {
+pub(super) fn is_data(application: &Application, name: &str, table: &Table) -> bool {
     table.role != files::ROLE
         && table.caveat.is_none()
         && table.lifetime.is_none()

@@ -5,6 +5,8 @@ use super::{Change, Hook, Kind, Question, Stage, StageKind, Unit, Update, Versio
 use crate::aftermath::Phase;
 use Version::{New, Old};
 use catalogue::{Id, Kind as QuestionKind};
+use invariants::release::Release;
+use std::time::Duration;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Act {
@@ -28,6 +30,10 @@ pub(super) enum Act {
     Wait(u64),
     /// Begins a phase of the aftermath.
     Enter(Phase),
+    /// Lets the schedules fire, in a branch.
+    Future,
+    /// Takes the system to the date that is this long ago. If that is over a day, each write comes once more.
+    Date(Duration),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -159,12 +165,27 @@ impl Trials<'_> {
             .concat()
     }
 
+    /// The next runs of the schedules, after which the `stage` goes on.
+    fn future(&self, stage: Act) -> Vec<Act> {
+        let later = Stage::new(StageKind::Finished, "at its next scheduled runs", true);
+        let acts = [Act::Hold(Some(Stage { since: Some(Release::V0_10), ..later })), Act::Future, stage];
+        if self.change.is_released() { Vec::new() } else { acts.into() }
+    }
+
+    /// What makes the references of the old version.
+    pub(super) fn alone(&self) -> Vec<Act> {
+        let mut acts = self.rest(0);
+        acts.splice(2..2, (!self.change.is_released()).then_some(Act::Future));
+        acts
+    }
+
     /// The new version on the migrated starting state, and its aftermath.
     pub(super) fn first(&self) -> Trial {
         let restart = hold(StageKind::Finished, "once the new version has restarted", true);
         let mut acts = self.rest(0);
         // Its connections are new. Whether it gets over their loss is a question of the survey.
-        acts.splice(2..2, [restart, Act::Enter(Phase::Restarted), Act::Read]);
+        acts.splice(2..2, [restart.clone(), Act::Enter(Phase::Restarted), Act::Read]);
+        acts.splice(5..5, self.future(restart));
         trial(
             QuestionKind::Upgraded,
             "the new version is rolled out, serves all requests, and restarts",
@@ -187,11 +208,13 @@ impl Trials<'_> {
     pub(super) fn finished(&self) -> Vec<Trial> {
         let Cuts { setup, login, middle, full, .. } = self.cuts;
         let send = |count| vec![Act::Send(count), Act::Read];
+        let mut rest = self.rest(full);
+        rest.splice(2..2, self.future(self.finish(false).remove(0)));
         let mut all = vec![
             trial(
                 QuestionKind::OldData,
                 "the new version takes over the old one's data",
-                [send(full), self.finish(false), self.rest(full)],
+                [send(full), self.finish(false), rest],
             ),
             trial(
                 QuestionKind::RollbackAfterWrites,

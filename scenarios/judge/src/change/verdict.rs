@@ -146,7 +146,7 @@ impl<'a> Verdict<'a> {
                 })
             }
             Event::Answer(..) => false,
-            Event::Jobs(_) | Event::Rows(_) => !self.failed.is_empty(),
+            Event::Jobs(_) | Event::Future(_) | Event::Rows(_) => !self.failed.is_empty(),
             // A request that ends its server has been reported.
             Event::Down(down) => self
                 .answer
@@ -173,9 +173,13 @@ impl<'a> Verdict<'a> {
                 false if finding.harm < Harm::Link => !earlier.differences.is_empty(),
                 false => earlier.harm < Harm::Link || earlier.harm == finding.harm,
             };
+            // A proxy that has lost its servers says so in each later stage.
+            let goes_on = matches!(status, Some(502..=504))
+                && earlier.stage.kind == finding.stage.kind
+                && !self.change.is_released();
             is_as_bad
                 && (earlier.cause() == finding.cause()
-                    || is_alike && (earlier.stage == finding.stage || own[0].slot.is_none()))
+                    || is_alike && (earlier.stage == finding.stage || own[0].slot.is_none() || goes_on))
         };
         if self.answer.findings.iter().zip(&self.statuses).any(hides) {
             tracing::debug!(harm = ?finding.harm, stage = finding.stage.when, "not reported: an earlier finding has its cause");

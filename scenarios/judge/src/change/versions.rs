@@ -50,7 +50,8 @@ pub(super) async fn record(
     recording.unchecked.drain(..).for_each(|note| tell(&News::Warning(note)));
     let script = Rc::new(Script::new(recording, rig.change.has_dump));
     let mut pass = Pass::new(Purpose::Alone(start.version));
-    let acts = Trials { change: &rig.change, cuts: script.cuts }.rest(0);
+    let trials = Trials { change: &rig.change, cuts: script.cuts };
+    let acts = if start.version == Old { trials.alone() } else { trials.rest(0) };
     pass.resume(rig, start, &script, &acts, New).await;
     let book = Book::new(script, pass);
     let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered));
@@ -112,7 +113,15 @@ pub(super) async fn references(
         .zip(migrated.dump.take())
         .map(|(before, after)| Ok::<_, String>(of_dump(&before?, &after?, &book.script)));
     tell(&News::Migration(examiner.rig.migration.clone()));
-    answer.findings.iter_mut().take(1).for_each(|finding| finding.wrong.extend(spread(&change, finding)));
+    for finding in answer.findings.iter_mut().take(1) {
+        let of_proxies = examiner.rig.proxy_lines(&migrated, finding);
+        // A proxy's own health check may be the cause.
+        finding.wrong.extend(if of_proxies.is_empty() {
+            Vec::from_iter(spread(&change, finding))
+        } else {
+            of_proxies
+        });
+    }
     let is_down = migrated.seen.iter().any(|seen| matches!(seen.event, Event::Down(_)))
         || migrated.answers().all(|(_, got)| got.class() > 3);
     if migrated.has_no_request() || is_down && !answer.findings.is_empty() {

@@ -1,6 +1,7 @@
 //! What the experiments whose cause stays have in common: their report, and the ordinary requests by which their
 //! [aftermath](crate::aftermath) is judged.
 
+pub(super) mod bystanders;
 pub(super) mod ordinary;
 pub(super) mod refusals;
 pub(super) mod watch;
@@ -14,6 +15,7 @@ use crate::timeline::{Event, Trail};
 use catalogue::Kind as QuestionKind;
 use invariants::effects::Damage;
 use invariants::outcomes::{Comparison, Disturbance, Harm, Lasting, Outcome, Reference, Trial};
+use invariants::release::Release;
 use sim::history::Digest;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,6 +64,10 @@ pub(super) struct Found {
     pub(super) trail: Trail,
     /// Set if correct systems may do that too.
     pub(super) habit: Option<Habit>,
+    /// The release that added its check, if that came after its question.
+    pub(super) since: Option<Release>,
+    /// Whether it is known to come from the latest request, so that no further trial is needed.
+    pub(super) is_traced: bool,
 }
 
 /// What is a harm only if a system doesn't do it without poison.
@@ -91,6 +97,14 @@ impl Stop {
     pub(super) fn unless(mut self, habit: Option<Habit>) -> Self {
         if let Self::Harm(found) = &mut self {
             found.habit = habit;
+        }
+        self
+    }
+
+    /// For a harm that only this `release` and later ones look for.
+    pub(super) fn since(mut self, release: Release) -> Self {
+        if let Self::Harm(found) = &mut self {
+            found.since = Some(release);
         }
         self
     }
@@ -140,7 +154,8 @@ impl Report {
     }
 
     /// Returns whether it is a finding now. The team may have accepted that harm.
-    pub(super) fn add(&mut self, Found { harm, trail, .. }: Found) -> bool {
+    pub(super) fn add(&mut self, Found { harm, trail, since, .. }: Found) -> bool {
+        self.comparison.setup.since = self.comparison.setup.since.max(since);
         // One error is one cause, whichever operation leads to it.
         let error =
             trail.clues.error.as_ref().map(|error| error.replace(|sign: char| sign.is_ascii_digit(), ""));

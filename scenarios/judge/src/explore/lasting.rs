@@ -17,6 +17,11 @@ impl Lab {
     fn new_damage(&self, exchange: usize) -> Vec<Vec<Poison>> {
         let of = |index: usize| damage::all(&self.exchange(index).request, &self.operations.names[index]);
         let mut own = of(exchange);
+        if self.application.has_past() {
+            let unusual =
+                damage::of_values(&self.exchange(exchange).request, &self.operations.names[exchange]);
+            own.iter_mut().zip(unusual).for_each(|(field, more)| field.extend(more));
+        }
         if !self.examples().contains(&exchange) {
             for earlier in self.earlier_like(exchange).map(|index| of(index).concat()) {
                 own.retain(|field| {
@@ -38,6 +43,7 @@ impl Lab {
         {
             fields.push(damage::of_browsers(&recorded.request));
         }
+        fields.extend(self.application.has_past().then(|| damage::of_protocol(&recorded.request)));
         fields
     }
 
@@ -68,7 +74,10 @@ impl Lab {
         let (rare, piles): (Vec<_>, Vec<_>) =
             self.listed_piles(&examples).into_iter().partition(|pile| pile.experiment.is_rare);
         let leaks = examples.iter().map(|index| self.brief(*index, Kind::Leak, self.has_password(*index)));
-        let encodings = examples.iter().map(|index| self.brief(*index, Kind::Encoding, false));
+        let mut encoded = examples.clone();
+        // A cache passes the answer to one client on to all.
+        encoded.sort_by_key(|index| !(self.application.has_past() && self.exchange(*index).may_be_cached()));
+        let encodings = encoded.iter().map(|index| self.brief(*index, Kind::Encoding, false));
         let zeros = Vec::from_iter(self.listed_zeros(&examples));
         let sorts = [piles, leaks.collect(), encodings.collect(), zeros, all.split_off(all.len().min(1))];
         let mut turns = Vec::from_iter(sorts.into_iter().flat_map(|sort| sort.into_iter().enumerate()));

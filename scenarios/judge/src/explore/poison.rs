@@ -1,5 +1,6 @@
 //! A poison client: sends each damaged form of a request, and judges what that does to others.
 
+mod contrast;
 mod culprit;
 mod retries;
 
@@ -15,12 +16,13 @@ use crate::observe::step::{Kind as StepKind, Step};
 use crate::observe::wire::USER_HEADER;
 use crate::programs;
 use crate::requests::Trace;
-use crate::requests::damage::Poison;
+use crate::requests::damage::{Poison, Validity};
 use crate::secrets;
 use crate::service::Kind as Program;
 use crate::stores::{self, Snapshot};
 use crate::supervisor::TICK;
 use crate::timeline::{Hop, Kind, Leftover};
+use contrast::Contrast;
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::{HIDDEN_ERROR, Lasting, Request};
 use sim::history::{Fact, NodeIndex};
@@ -166,9 +168,11 @@ impl Client<'_> {
     async fn judge(&self, mut all: Vec<Poison>, mut report: Report) -> Result<Report, Skip> {
         let is_harmed = &self.ordinary.lab.is_harmed;
         loop {
-            match self.search(&all).await {
+            match self.contrast_and_search(&mut all, &mut report).await {
                 Ok(Searched { kept, unstarted }) => {
-                    let sent = counted(all.len(), "damaged request");
+                    let has_valid = all.iter().any(|one| one.validity != Validity::Damaged);
+                    let noun = if has_valid { "damaged or unusual request" } else { "damaged request" };
+                    let sent = counted(all.len(), noun);
                     report.comparison.story = vec![format!("it keeps {kept} of {sent}")];
                     if kept == 0 && self.is_signed().await.map_err(Stop::into_skip)? {
                         let why =
@@ -195,6 +199,29 @@ impl Client<'_> {
             }
             return Ok(report);
         }
+    }
+
+    /// The comparison with a control comes first, since programs may remember poison that a restore has removed.
+    async fn contrast_and_search(&self, all: &mut [Poison], report: &mut Report) -> Result<Searched, Stop> {
+        if !self.ordinary.lab.application.has_past() {
+            return self.search(all).await;
+        }
+        let mut contrast = self.contrast(all).await?;
+        if let Contrast::Breaks(index) = contrast {
+            all[..=index].rotate_right(1);
+        }
+        let searched = self.search(all).await?;
+        if matches!(contrast, Contrast::Breaks(_)) && !self.is_logged_out.get() {
+            contrast = self.contrast(&all[1..]).await?;
+        }
+        match contrast {
+            Contrast::Equal => {}
+            Contrast::Breaks(_) => report.not_judged(
+                "a program fails after several of these requests, and after none alone".to_owned(),
+            ),
+            Contrast::Unknown(why) => report.not_judged(why),
+        }
+        Ok(searched)
     }
 
     /// Whether the same JSON in other bytes is refused. No damage then gets further.
@@ -294,8 +321,9 @@ impl Client<'_> {
             self.unjudged.borrow_mut().extend(earlier);
         }
         self.left.take();
+        self.ordinary.watch.is_patient.set(false);
         for poison in all {
-            self.send(poison).await?;
+            self.send(poison, &self.ordinary.request()).await?;
         }
         if checks.is_empty() { Ok(true) } else { self.aftermath(checks).await }
     }
@@ -344,10 +372,13 @@ impl Client<'_> {
         }
     }
 
-    /// Sends one damaged request, and waits for its jobs.
-    async fn send(&self, poison: &Poison) -> Result<(), Stop> {
+    /// Sends a `whole` request with its damage, and waits for its jobs.
+    async fn send(&self, poison: &Poison, whole: &HttpRequest) -> Result<(), Stop> {
         let ordinary @ Ordinary { lab, exchange, watch, .. } = &self.ordinary;
-        let (recorded, request, begun) = (lab.exchange(*exchange), poison.apply(&ordinary.request()), now());
+        let (recorded, request, begun) = (lab.exchange(*exchange), poison.apply(whole), now());
+        watch.is_patient.set(watch.is_patient.get() || poison.validity == Validity::Large);
+        watch.count_kills();
+        tracing::debug!(poison = poison.words(), "sends");
         let told = Actor { exchange: *exchange, request: request.clone() }.described();
         let body = told.body.clone().unwrap_or_else(|| format!("with {} bytes", request.body.len()));
         let quoted = format!("{} {} {body}", told.method, told.target);

@@ -2,6 +2,7 @@
 //!
 //! Each start is hit at the first write that no earlier one was hit at, so a migration needs no way back.
 
+mod old_data;
 mod zeros;
 
 use crate::aftermath::{Phase, RECOVERY};
@@ -17,11 +18,13 @@ use crate::observe::wire::{Moment, habit};
 use crate::observe::{Application, Shell};
 use crate::service::Kind as Program;
 use crate::study::Experiment;
+use crate::supervisor::STEADY;
 use crate::supervisor::interrupt::{Hits, Limits, until_hit};
 use crate::{programs, settings};
 use catalogue::{Id, Kind as QuestionKind};
 use invariants::effects::Damage;
 use invariants::outcomes::Lasting;
+use invariants::release::Release;
 use sim::control;
 use sim::history::{Fact, NodeIndex};
 use sim::net::tap;
@@ -39,6 +42,8 @@ const USUAL: Limits = Limits { commits: 40, files: 8, repeats: 2 };
 const WHOLE: Limits = Limits { commits: 1000, files: 1000, repeats: usize::MAX };
 /// After this time, Linux has written all that is in its cache.
 const WRITEBACK: Duration = Duration::from_secs(40);
+/// After this time, its journal has the new names of files.
+const COMMITTED: Duration = Duration::from_secs(12);
 
 pub(crate) struct Interruption {
     pub(crate) role: String,
@@ -205,6 +210,25 @@ impl Interruption {
         }
     }
 
+    /// Starts `nodes` from a settled disk, and cuts their power once their renames are durable, and their contents aren't.
+    async fn cut_later(
+        &self,
+        application: &Application,
+        watch: &Watch<'_>,
+        nodes: &[NodeIndex],
+    ) -> Result<(), Stop> {
+        let cut = async {
+            application.stop(nodes).await;
+            sleep(WRITEBACK).await;
+            watch.start(None).await?;
+            sleep(COMMITTED.saturating_sub(STEADY)).await;
+            self.strike(watch, nodes, format!("{} s after its start", COMMITTED.as_secs()));
+            sleep(AWAY).await;
+            watch.start(Some(&self.role)).await
+        };
+        cut.await.map_err(|stop| stop.since(Release::V0_10))
+    }
+
     fn strike(&self, watch: &Watch<'_>, nodes: &[NodeIndex], when: String) {
         for node in nodes.iter().copied().filter(|node| programs::kind(*node).is_some()) {
             control::crash(node);
@@ -300,23 +324,27 @@ impl Lab {
         all
     }
 
+    /// An exchange that works, if possible one that `role` has a part in.
+    async fn example_for(&self, role: &str) -> Result<usize, Skip> {
+        let lacks_role = |index: &usize| self.exchange(*index).path.iter().all(|step| step.from != role);
+        let example = self.examples().into_iter().min_by_key(lacks_role);
+        let exchange = example.ok_or_else(|| Skip::NeedsFreshRun("no request works".to_owned()))?;
+        self.check_operations(self.operation_of(exchange).into_iter()).await?;
+        Ok(exchange)
+    }
+
     pub(super) async fn with_interrupted_start(&self, interruption: &Interruption) -> Result<Report, Skip> {
         let (application, role) = (&self.application, &interruption.role);
         if interruption.is_first {
             return Err(Skip::NeedsFreshRun("it must be the only experiment of its run".to_owned()));
         }
-        let lacks_role = |index: &usize| self.exchange(*index).path.iter().all(|step| step.from != *role);
-        let example = self.examples().into_iter().min_by_key(lacks_role);
-        let exchange = example.ok_or_else(|| Skip::NeedsFreshRun("no request works".to_owned()))?;
-        self.check_operations(self.operation_of(exchange).into_iter()).await?;
+        let exchange = self.example_for(role).await?;
         let ordinary @ Ordinary { watch, .. } = &Ordinary::learn(self, exchange).await?;
         // The other replicas go on running, but must not answer in its place.
         let nodes = Vec::from_iter(watch.replicas(role).into_iter().take(1));
-        let is_hit = |name: &str| nodes.iter().any(|node| watch.name(*node) == name);
-        application
-            .front
-            .pinned
-            .replace(application.front.addresses.iter().find(|(name, _)| is_hit(name)).cloned());
+        let (front, is_hit) =
+            (&application.front, |name: &str| nodes.iter().any(|node| watch.name(*node) == name));
+        front.pinned.replace(front.addresses.iter().find(|(name, _)| is_hit(name)).cloned());
         let prepare = async || {
             ordinary.begin().await?;
             ordinary.perform(exchange, &ordinary.request()).await?;
@@ -334,9 +362,8 @@ impl Lab {
             application.clear_breakpoint();
             started?;
             ordinary.recovers(RECOVERY, &[]).await?;
-            Ok::<_, Stop>(
-                writes.first_steps.take().values().any(|step| step.from == *role && is_stored(step)),
-            )
+            let steps = writes.first_steps.take();
+            Ok::<_, Stop>(steps.values().any(|step| step.from == *role && is_stored(step)))
         };
         if !control.await.map_err(Stop::into_skip)? {
             return interruption.report(&self.terms.accepted, Ok(Hits::default()));
@@ -344,10 +371,24 @@ impl Lab {
         // A restart alone may end a login.
         let is_logged_out = ordinary.refusals.take_uncounted();
         ordinary.refusals.count(if is_logged_out { Counted::None } else { Counted::All });
-        prepare().await.map_err(Stop::into_skip)?;
+        let prepare_past = async {
+            let past = ordinary.past().await?;
+            application.stop(&nodes).await;
+            sleep(WRITEBACK).await;
+            watch.begin();
+            Ok(Some(past))
+        };
+        let past = if application.has_past() { prepare_past.await } else { prepare().await.map(|()| None) };
+        let past = past.map_err(Stop::into_skip)?;
         let result = async {
             let hits =
                 without_habits(application, role, interruption.hit(application, watch, &nodes)).await?;
+            if let Some(past) = &past {
+                if interruption.cuts_power && hits.all.iter().any(|(step, _)| step.kind == Kind::Disk) {
+                    interruption.cut_later(application, watch, &nodes).await?;
+                }
+                ordinary.check_past(past, &nodes).await?;
+            }
             // Whether others get over the loss of a store or a peer is another question.
             let state = ordinary.snapshot().await?;
             if harm_in(ordinary.recovers(RECOVERY, &[]).await)?.is_some() {
@@ -356,10 +397,12 @@ impl Lab {
             Ok(hits)
         };
         let mut report = interruption.report(&self.terms.accepted, result.await)?;
+        if let Some(past) = past.filter(|_| report.trail.is_none()) {
+            past.complete(&mut report, interruption.cuts_power);
+        }
         if is_logged_out && report.trail.is_none() {
-            report.not_judged(
-                "it starts again, but ordinary requests are refused after any restart".to_owned(),
-            );
+            let why = "it starts again, but ordinary requests are refused after any restart";
+            report.not_judged(why.to_owned());
         }
         Ok(report)
     }

@@ -302,12 +302,13 @@ impl Lab {
         let snapshot = async || application.snapshot(false).await.map_err(Skip::NeedsFreshRun);
         let (request, earlier) =
             (vary::varied(&recorded.request, places, turn), application.calls(|_| true).len());
-        let (mark, before) = (vary::mark(&request, places), snapshot().await?);
+        let before = snapshot().await?;
         let scene = Scene::new(self, recorded.before.clone(), vec![Actor { exchange: *index, request }]);
         scene.park();
         let response =
             if watches { delayed(self, |_| SLOW, scene.send(0)).await } else { scene.send(0).await };
         let response = response.filter(|response| response.status < 400);
+        let mark = application.mark(recorded, (&scene.actors[0].request, places), response.as_ref());
         let mut stages = vec![snapshot().await?];
         if watches && recorded.has_job() {
             application.wire.borrow_mut().trap =

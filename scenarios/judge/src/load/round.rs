@@ -30,6 +30,8 @@ pub(super) struct Round {
     pub(super) sent: Vec<Sent>,
     /// Whether it also has requests without rules, which add to its counts.
     pub(super) has_others: bool,
+    /// The writes of the first round, which the disks have had since.
+    pub(super) old: Vec<Sent>,
     before: Snapshot,
     /// The number of earlier calls.
     calls: usize,
@@ -40,7 +42,7 @@ pub(super) struct Round {
 }
 
 impl Round {
-    fn is_pruned(&self, table: &str) -> bool {
+    pub(super) fn is_pruned(&self, table: &str) -> bool {
         self.pruned.iter().any(|own| own.eq_ignore_ascii_case(table))
     }
 }
@@ -61,6 +63,9 @@ impl Load {
         wire.outgoing = outgoing;
         drop(wire);
         let mut round = self.round.borrow_mut();
+        if round.old.is_empty() && self.application.has_past() {
+            round.old = std::mem::take(&mut round.sent);
+        }
         (round.sent, round.has_others) = Default::default();
         (round.before, round.calls) = (before, self.application.calls(|_| true).len());
         self.tell(Fact::Round { manner: Manner::Struck, aim: String::new() });
@@ -115,13 +120,19 @@ impl Load {
                 self.odd_in(first.get_or_insert_with(|| state.clone()), state, has_counts)
             }));
             let is_right = has_counts && odd.is_empty();
+            let has_loss = breaches.iter().flatten().any(|breach| breach.damage == Damage::Lost);
             let is_settled = odd.is_empty()
                 && breaches.is_some_and(|all| all.iter().all(|breach| breach.damage == Damage::DoneTwice));
             let is_late = waited >= if is_settled { within.min(TAKING_BACK) } else { within };
             if is_right || is_late && must_end {
                 let (facts, state, obstacle) = match observed {
                     Ok((facts, state)) => (
-                        [facts, self.compare_values(&state, &odd).await].concat(),
+                        [
+                            facts,
+                            if has_loss { self.lost_old_data(&state).await } else { Vec::new() },
+                            self.compare_values(&state, &odd).await,
+                        ]
+                        .concat(),
                         Some(state),
                         String::new(),
                     ),
@@ -150,7 +161,8 @@ impl Load {
 
     /// The rules of the round, all that has changed in it, and the state now.
     async fn observe(&self) -> Result<(Vec<Fact>, Snapshot), String> {
-        let (shown, state) = (self.read_back().await?, self.look().await?);
+        let sent = self.round.borrow().sent.clone();
+        let (shown, state) = (self.read_back(sent).await?, self.look().await?);
         self.round.borrow_mut().pruned.extend(self.application.wire.borrow().steps.iter().flat_map(removals));
         let (round, mut facts) = (self.round.borrow(), shown);
         let calls = self.application.calls(|_| true).split_off(round.calls);
@@ -221,8 +233,8 @@ impl Load {
     }
 
     /// For each acknowledged write whose text no store shows, whether a read does.
-    async fn read_back(&self) -> Result<Vec<Fact>, String> {
-        let (sent, mut facts, mut answers) = (self.round.borrow().sent.clone(), Vec::new(), BTreeMap::new());
+    pub(super) async fn read_back(&self, sent: Vec<Sent>) -> Result<Vec<Fact>, String> {
+        let (mut facts, mut answers) = (Vec::new(), BTreeMap::new());
         for Sent { id, position, mark, response, things } in sent {
             let (index, Write { view, .. }) = &self.writes[position];
             let is_view = |request: &&HttpRequest| Some(&requests::kind(request)) == view.as_ref();

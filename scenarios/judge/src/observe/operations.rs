@@ -63,6 +63,14 @@ impl Exchange {
         self.entries.is_empty() && requests::is_read(&self.request) && self.response.status < 300
     }
 
+    /// Whether it is a read that fills a cache, or lets a proxy keep its answer.
+    pub(crate) fn may_be_cached(&self) -> bool {
+        let has_life = |value: &str| value.contains("age=") && !value.contains("age=0");
+        requests::is_read(&self.request)
+            && (self.path.iter().any(|step| step.is_write && !step.is_sql)
+                || self.response.header("cache-control").is_some_and(has_life))
+    }
+
     pub(crate) fn has_effect(&self) -> bool {
         !self.entries.is_empty() || !self.expiring.is_empty()
     }

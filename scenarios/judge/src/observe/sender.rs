@@ -135,6 +135,20 @@ impl Application {
         async move { Ok(requests::unmasked(&request, answer.await?.0)) }
     }
 
+    /// What tells the write `request` from others like the `recorded` one: its text at `places`, or else the ID in its `answer`.
+    pub(crate) fn mark(
+        &self,
+        recorded: &Exchange,
+        (request, places): (&HttpRequest, &[vary::Place]),
+        answer: Option<&HttpResponse>,
+    ) -> Option<String> {
+        vary::mark(request, places).or_else(|| {
+            let answer = answer.filter(|_| self.has_past())?;
+            let id = requests::new_ids(request, &recorded.response, answer).into_iter().next();
+            id.or_else(|| vary::short_mark(request, places))
+        })
+    }
+
     /// Tells the watch of files which values a request has, since a folder may be named by one.
     pub(crate) fn announce(&self, request: &HttpRequest) {
         let values =

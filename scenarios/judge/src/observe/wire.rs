@@ -202,6 +202,11 @@ impl Wire {
         !self.called.contains(role) && (is_connected || habits.any(|(from, _)| from == role))
     }
 
+    /// The steps since the log was last cleared, and the writes among the habits.
+    pub(crate) fn all_steps(&self) -> impl Iterator<Item = &Step> {
+        self.steps.iter().chain(self.habitual.values())
+    }
+
     /// Those since the log was last cleared.
     pub(crate) fn new_mails(&self) -> Vec<Mail> {
         let calls = self.outgoing.iter().map(|outgoing| &outgoing.call);

@@ -1,5 +1,9 @@
 //! The same request with one field damaged, as a careless client would send it.
 
+mod unusual;
+
+pub(crate) use unusual::{of_protocol, of_values};
+
 use super::multipart;
 use super::vary::{self, Place};
 use crate::secrets;
@@ -54,6 +58,7 @@ pub(crate) enum Field {
     /// The path with its query.
     Target,
     Header(String),
+    Method,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,8 +74,19 @@ enum Edit {
 /// An edit, and what the field then is.
 type Flaw = (&'static str, Edit);
 
+/// Whether a route may have to accept a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Validity {
+    Damaged,
+    /// It is valid, and nobody may have expected it.
+    Unusual,
+    /// So is this, and it may rightly cause much work.
+    Large,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Poison {
+    pub(crate) validity: Validity,
     pub(crate) field: Field,
     /// The field's recorded value, if that is free text.
     pub(crate) usual: Option<String>,
@@ -131,10 +147,7 @@ fn flaws(field: &Field, value: &Value, secrets: &[String]) -> Vec<Flaw> {
             let as_text = |(how, edit): Flaw| set(how, edit.text("").unwrap_or_default());
             of_number().into_iter().map(as_text).chain([set("is empty", "")]).collect()
         }
-        (_, Value::String(text)) => {
-            let has_secret = secrets.iter().any(|secret| !secret.is_empty() && text.contains(secret));
-            of_text(if has_secret || secrets::is_altered(text, "") { "word" } else { text })
-        }
+        (_, Value::String(text)) => of_text(if has_secret(text, secrets) { "word" } else { text }),
         (_, Value::Number(_)) => of_number(),
         (_, Value::Array(_)) => vec![set("is empty", json!([])), set("is of another type", "a")],
         (_, Value::Object(_)) => vec![set("is empty", json!({})), set("is of another type", "a")],
@@ -213,19 +226,28 @@ fn fields(request: &HttpRequest, name: &str) -> Vec<(Field, Value)> {
     all
 }
 
-/// All damaged forms of `request`, field by field.
-pub(crate) fn all(request: &HttpRequest, name: &str) -> Vec<Vec<Poison>> {
-    let mut secrets = super::secrets(request);
+/// Its passwords, and the credentials in its query.
+fn secrets_of(request: &HttpRequest) -> Vec<String> {
     let of_query = vary::values(request)
         .into_iter()
         .filter(|(place, _)| matches!(place, Place::Query(name) if super::is_credential(name)));
-    secrets.extend(of_query.map(|(_, value)| value));
+    super::secrets(request).into_iter().chain(of_query.map(|(_, value)| value)).collect()
+}
+
+/// Whether a variant of `text` would give away a part of a secret.
+fn has_secret(text: &str, secrets: &[String]) -> bool {
+    secrets.iter().any(|secret| !secret.is_empty() && text.contains(secret)) || secrets::is_altered(text, "")
+}
+
+/// All damaged forms of `request`, field by field.
+pub(crate) fn all(request: &HttpRequest, name: &str) -> Vec<Vec<Poison>> {
+    let secrets = secrets_of(request);
     let body = String::from_utf8_lossy(&request.body);
     let may_halve = super::secrets(request).is_empty() || multipart::boundary(request).is_some();
     let may_halve = may_halve && !secrets::is_altered(&body, "");
     let of_field = |(field, value): (Field, Value)| {
         let usual = value.as_str().filter(|text| vary::is_text(text)).map(str::to_owned);
-        let poison = |flaw| Poison { field: field.clone(), usual: usual.clone(), flaw, dropped: Vec::new() };
+        let poison = |flaw| Poison::new(field.clone(), usual.clone(), flaw);
         let flaws = flaws(&field, &value, &secrets).into_iter();
         flaws.filter(|(_, edit)| may_halve || *edit != Edit::Halve).map(poison).collect()
     };
@@ -263,8 +285,7 @@ pub(crate) fn of_encoding(request: &HttpRequest, name: &str) -> Vec<Vec<Poison>>
         all.push((Field::Header(name.clone()), None, vec![set("is malformed", malformed), absent]));
     }
     let poisons = |(field, usual, flaws): (Field, Option<String>, Vec<Flaw>)| {
-        let poison = |flaw| Poison { field: field.clone(), usual: usual.clone(), flaw, dropped: Vec::new() };
-        flaws.into_iter().map(poison).collect()
+        flaws.into_iter().map(|flaw| Poison::new(field.clone(), usual.clone(), flaw)).collect()
     };
     all.into_iter().map(poisons).collect()
 }
@@ -279,7 +300,7 @@ pub(crate) fn of_browsers(request: &HttpRequest) -> Vec<Poison> {
     all.push((header("range"), set("is reversed", "bytes=9-1")));
     all.push((header("range"), set("is beyond the end", "bytes=9999999999-")));
     all.retain(|_| request.method == "GET");
-    all.into_iter().map(|(field, flaw)| Poison { field, usual: None, flaw, dropped: Vec::new() }).collect()
+    all.into_iter().map(|(field, flaw)| Poison::new(field, None, flaw)).collect()
 }
 
 /// `request` with all kinds of damage, but only in its first fields. A broken body comes first, since a server parses that first.
@@ -338,6 +359,7 @@ impl Edit {
         match (field, multipart::parts(request)) {
             _ if *self == Self::Keep => {}
             (Field::Path, _) => new.target.insert_str(super::path(request).len(), &self.text("")?),
+            (Field::Method, _) => new.method = self.text("")?,
             (Field::Target, _) => new.target = self.text("")?,
             (Field::Header(name), _) => {
                 new.headers.retain(|(own, _)| own != name);
@@ -392,9 +414,13 @@ impl Edit {
 }
 
 impl Poison {
+    fn new(field: Field, usual: Option<String>, flaw: Flaw) -> Self {
+        Self { validity: Validity::Damaged, field, usual, flaw, dropped: Vec::new() }
+    }
+
     /// A request without damage, which stands in for poison in a control.
     pub(crate) fn none() -> Self {
-        Self { field: Field::Body, usual: None, flaw: ("is whole", Edit::Keep), dropped: Vec::new() }
+        Self::new(Field::Body, None, ("is whole", Edit::Keep))
     }
 
     pub(crate) fn apply(&self, request: &HttpRequest) -> HttpRequest {
@@ -435,6 +461,7 @@ impl Poison {
             Field::FileName(_) => "file name".to_owned(),
             Field::Body => "body".to_owned(),
             Field::Path | Field::Target => "path".to_owned(),
+            Field::Method => "method".to_owned(),
             Field::Header(name) => format!("header {name}"),
         };
         format!("{field} {}", self.flaw.0)

@@ -14,6 +14,7 @@ const KEY_MIN: usize = 8;
 
 /// The fewest letters of a text that stands nowhere else by chance.
 const MARK_MIN: usize = 6;
+const SHORT_MARK_MIN: usize = 4;
 
 /// Where a value stands in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -217,12 +218,25 @@ pub(crate) fn is_text(value: &str) -> bool {
     !is_date && value.parse::<f64>().is_err() && value.parse::<bool>().is_err() && other(value, 1) != value
 }
 
-/// The text at `places` by which `request` can be recognised in a store or an answer. Others may be escaped there.
+/// Whether no store or answer would escape or shorten `text`.
+pub(crate) fn is_plain(text: &str) -> bool {
+    text.len() <= WORD_MAX
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" -_.@".contains(&byte))
+}
+
+/// The text at `places` by which `request` can be recognised in a store or an answer.
 pub(crate) fn mark(request: &HttpRequest, places: &[Place]) -> Option<String> {
-    let is_plain =
-        |text: &String| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" -_.@".contains(&byte));
-    let texts = values(request).into_iter().filter(|(place, _)| places.contains(place)).map(|(_, text)| text);
-    texts.filter(is_plain).find(|text| (MARK_MIN..=WORD_MAX).contains(&text.len()))
+    plain_text(request, places, MARK_MIN)
+}
+
+/// The same with a shorter text, which others may have too.
+pub(crate) fn short_mark(request: &HttpRequest, places: &[Place]) -> Option<String> {
+    plain_text(request, places, SHORT_MARK_MIN)
+}
+
+fn plain_text(request: &HttpRequest, places: &[Place], least: usize) -> Option<String> {
+    let texts = values(request).into_iter().filter(|(place, _)| places.contains(place));
+    texts.map(|(_, text)| text).find(|text| is_plain(text) && text.len() >= least)
 }
 
 /// `request` as another one of its user: with the `turn`th other value at `places`, and another idempotency key.

@@ -1,7 +1,7 @@
 //! Asks questions that aim at single requests. The users of one run try them in turn, and judge each before the next.
 #![expect(clippy::disallowed_types, reason = "a survey has a time limit")]
 
-use super::experiments::{answer, last_poison, of_fact};
+use super::experiments::{answer, is_stuck, last_poison, of_fact};
 use super::{Job, Work};
 use crate::answer::{Answer, Broken, Outcome};
 use crate::seen::Watching;
@@ -209,6 +209,9 @@ impl Work<'_> {
             // It shows what the old version does instead.
             Some(run) if self.system.is_compared() => answer.run = Some(run.name()),
             run => run.into_iter().for_each(StoredRun::discard),
+        }
+        if answer.has_failed() && !self.questions[index].is_stage() {
+            answer.logged = self.telling(watching.logged(), is_stuck(&self.questions[index], &answer));
         }
         // The story of an aftermath has its error.
         let complaint = watching.complaint(answer.roles.first()).filter(|_| !answer.is_aftermath);

@@ -2,7 +2,7 @@
 
 use super::Work;
 use super::limits::unless_cut;
-use crate::answer::{Answer, Outcome, Tried};
+use crate::answer::{Answer, Logged, Outcome, Tried};
 use crate::question::Question;
 use crate::safeguards::{self, Safeguard};
 use crate::seen::Seen;
@@ -130,7 +130,19 @@ impl Work<'_> {
             headlines.chain(symptoms.iter().flat_map(|symptom| symptom.evidence.clone())).collect();
         answer.causes.dedup();
         (answer.symptoms, answer.safeguards) = (symptoms, tried);
+        answer.logged = self.telling(seen.logged.clone(), answer.back_ns.is_none());
         Ok(())
+    }
+
+    /// `lines` with those of the application first. If the system `is_stuck`, their first error is fatal.
+    pub(super) fn telling(&self, mut lines: Vec<Logged>, is_stuck: bool) -> Vec<Logged> {
+        let role = |one: &Logged| self.roles.iter().find(|role| role.name == one.role);
+        let is_own = |one: &Logged| role(one).is_some_and(|role| role.instance.is_none());
+        // A store tells of its own recovery.
+        lines.retain(|one| one.is_fatal || !role(one).is_some_and(|role| role.is_store()));
+        lines.sort_by_key(|one| (!one.is_fatal, !is_own(one)));
+        lines.iter_mut().take(1).for_each(|first| first.is_fatal |= is_stuck && is_own(first));
+        lines
     }
 
     /// Repeats the question while another manner could change its answer.

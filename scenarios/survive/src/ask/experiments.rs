@@ -3,10 +3,11 @@
 use crate::answer::{Answer, Broken, Outcome};
 use crate::change::stages;
 use crate::logs::short;
-use crate::question::Question;
+use crate::question::{Kind, Question};
 use crate::rounds::{self, Round};
 use crate::seen::Watching;
 use crate::story::Story;
+use invariants::effects::Damage;
 use invariants::outcomes::{Comparison, Disturbance, Severity, Verdict};
 use judge::Reply;
 use judge::change::News;
@@ -50,11 +51,34 @@ pub(super) fn of_fact(question: &Question, fact: &Fact) -> Option<Answer> {
             }
             for broken in &mut answer.broken {
                 broken.story = Story::of_json(json, &question.name).map(Box::new);
+                if outlasts_late_store(question, broken) {
+                    tell_late_store(question, broken);
+                }
                 broken.story.iter().for_each(|story| broken.headline.clone_from(&story.headline));
             }
             Some(answer)
         }
         _ => None,
+    }
+}
+
+/// Whether requests have failed for as long as `question` waits, after a program has started without its store.
+pub(super) fn is_stuck(question: &Question, answer: &Answer) -> bool {
+    answer.broken.iter().any(|broken| outlasts_late_store(question, broken))
+}
+
+fn outlasts_late_store(question: &Question, broken: &Broken) -> bool {
+    question.kind == Kind::LateStores && matches!(broken.damage, Some((Damage::Fails, _)))
+}
+
+/// The oracle takes that for any restart of the store.
+fn tell_late_store(question: &Question, broken: &mut Broken) {
+    broken.is_transient = false;
+    if let Some(story) = &mut broken.story {
+        story.headline =
+            format!("The application never recovers if it starts before {}", question.roles.join(" and "));
+        "let the start retry its connections until the store is up, or end the whole container so that it is restarted"
+            .clone_into(&mut story.fix);
     }
 }
 

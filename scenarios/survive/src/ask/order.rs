@@ -16,19 +16,22 @@ const AIMED_MAX: usize = 12;
 const LASTING_SHARE: (u64, u64) = (2, 9);
 /// The most work, in about system calls, of the piles and leaks that come before the other experiments.
 const EARLY_COST_MAX: u64 = 1_200_000;
+/// The most questions with poison of values that come before those.
+const LEADING_MAX: usize = 3;
 /// The place of the last run.
 const END: usize = 1 << 16;
 
 /// The runs for the questions with the indexes `open`. Shared causes come first: the team's bad configurations, probes that ask
-/// a store, a power loss, piles, leaks and poison.
+/// a store, the poison of values, and power losses. Then come piles, leaks and damaged encodings.
 /// Experiments follow, which find most. Questions with a run of their own are spread among the others, so that no long run
 /// keeps one core busy at the end.
 ///
-/// If the call `is_brief` or continues another, one run of experiments goes ahead. A long poison could else take all of each call.
+/// If the call `is_brief` or continues another, one run of experiments goes ahead of the piles.
 pub(super) fn jobs(questions: &[Question], mut open: Vec<usize>, is_brief: bool) -> VecDeque<Job> {
     let is_continued = open.len() < questions.iter().filter(|one| !one.is_skipped).count();
-    let power = power_loss(questions).filter(|job| open.contains(&job.first()));
-    open.retain(|index| Some(*index) != power.as_ref().map(Job::first));
+    let mut causes = causes(questions);
+    causes.retain(|job| open.contains(&job.first()));
+    open.retain(|index| causes.iter().all(|job| job.first() != *index));
     let [mut aimed, mut lasting, mut starts, mut pushes, mut shared] = Default::default();
     let mut alone = Vec::new();
     for index in open {
@@ -65,7 +68,7 @@ pub(super) fn jobs(questions: &[Question], mut open: Vec<usize>, is_brief: bool)
     let ahead = if is_brief || is_continued { passing.next().map(Job::Aimed) } else { None };
     let experiments = in_turns(questions, passing.collect(), lasting).into_iter().map(Job::Aimed);
     let rest = placed.into_iter().map(|(_, job)| job);
-    pushes.into_iter().chain(ahead).chain(power).chain(early).chain(experiments).chain(rest).collect()
+    pushes.into_iter().chain(causes).chain(ahead).chain(early).chain(experiments).chain(rest).collect()
 }
 
 /// Takes the first piles, leaks and damaged encodings out of `lasting`. They restart nothing, so they answer soon.
@@ -95,16 +98,30 @@ pub(super) fn stages(questions: &[Question], mut open: Vec<usize>, jobs: usize) 
     runs.into_iter().map(Job::Aimed).collect()
 }
 
-/// The power loss that comes before the experiments, if these are many. One under load needs another start, so an experiment is preferred.
-fn power_loss(questions: &[Question]) -> Option<Job> {
-    questions.iter().filter(|one| one.is_aimed()).nth(AIMED_MAX)?;
+/// The indexes of the first questions with poison of values: one, and more while they are cheap.
+pub(super) fn leading(questions: &[Question]) -> Vec<usize> {
+    let mut all = (0..questions.len()).filter(|index| questions[*index].kind == Kind::PoisonedFields);
+    let mut first = Vec::from_iter(all.next());
+    while let Some(next) = all.next().filter(|next| {
+        first.len() < LEADING_MAX && cost(questions, &first) + questions[*next].cost <= EARLY_COST_MAX
+    }) {
+        first.push(next);
+    }
+    first
+}
+
+/// The runs that come before the other experiments, if there are any: poison and power losses by turns.
+fn causes(questions: &[Question]) -> Vec<Job> {
+    if !questions.iter().any(Question::is_aimed) {
+        return Vec::new();
+    }
     let of_kind = |kind| questions.iter().position(|one| one.kind == kind && !one.is_skipped);
-    let under_load = || [Kind::AllLosePower, Kind::PowerLoss].into_iter().find_map(of_kind);
-    let aimed = questions
-        .iter()
-        .position(|one| one.kind == Kind::PowerLossAtStep)
-        .map(|index| Job::Aimed(vec![index]));
-    aimed.or_else(|| Some(Job::Alone(under_load()?, None)))
+    let aimed = |index| Job::Aimed(vec![index]);
+    let mut poison = leading(questions).into_iter().map(aimed);
+    let under_load = [Kind::AllLosePower, Kind::PowerLoss].into_iter().find_map(of_kind);
+    let at_calls = [Kind::StartPowerCut, Kind::PowerLossAtStep].into_iter().filter_map(of_kind).map(aimed);
+    let first = poison.next().into_iter().chain(under_load.map(|index| Job::Alone(index, None)));
+    first.chain(at_calls).chain(poison).collect()
 }
 
 /// The runs of a `stretch`, in which each experiment follows the earlier ones with its references.
@@ -168,44 +185,49 @@ mod tests {
         assert_eq!(Vec::from_iter(growing(&[9, 2, 0, 1], (2, 2))), [[2, 9], [0, 1]]);
     }
 
-    #[test]
-    fn poison_comes_first_and_then_gets_a_third_of_the_work() {
-        let question = |index| Question {
-            cost: if index < 84 { 1 } else { 9 },
-            references: [13, 30].contains(&index).then_some(0),
-            ..asking(if index < 84 { Kind::AtOnce } else { Kind::PoisonedFields })
-        };
-        let all = jobs(&Vec::from_iter((0..91).map(question)), (0..91).collect(), false);
-        assert_eq!(Vec::from_iter(all.iter().map(Job::first)), [84, 0, 12, 23, 36, 48, 85, 60, 72, 87]);
-        assert!(matches!(&all[2], Job::Aimed(run) if run.starts_with(&[12, 13, 30, 14])));
+    fn firsts(questions: &[Question], open: std::ops::Range<usize>) -> Vec<usize> {
+        jobs(questions, open.collect(), false).iter().map(Job::first).collect()
     }
 
     #[test]
-    fn a_power_loss_comes_first_and_once_also_if_no_experiment_has_one() {
-        let firsts = |aimed: Option<usize>, open: std::ops::Range<usize>| {
-            let question = |index| match index {
-                _ if aimed == Some(index) => asking(Kind::PowerLossAtStep),
-                ..14 => asking(Kind::AtOnce),
-                _ => asking(Kind::AllLosePower),
-            };
-            Vec::from_iter(
-                jobs(&Vec::from_iter((0..15).map(question)), open.collect(), false).iter().map(Job::first),
-            )
+    fn poison_comes_first_and_then_gets_a_third_of_the_work() {
+        let question = |index| Question {
+            cost: EARLY_COST_MAX * if index < 84 { 1 } else { 9 },
+            references: [13, 30].contains(&index).then_some(0),
+            ..asking(if index < 84 { Kind::AtOnce } else { Kind::PoisonedFields })
         };
-        assert_eq!(firsts(Some(12), 0..15), [12, 0, 13, 14]);
-        assert_eq!(firsts(None, 0..15), [14, 0, 12]);
-        assert_eq!(firsts(Some(12), 13..15), [13, 14]);
-        assert_eq!(firsts(None, 2..15), [2, 14], "a continued call asks experiments first");
+        let all = jobs(&Vec::from_iter((0..92).map(question)), (0..92).collect(), false);
+        assert_eq!(Vec::from_iter(all.iter().map(Job::first)), [84, 85, 0, 12, 23, 36, 48, 86, 60, 72, 88]);
+        assert!(matches!(&all[3], Job::Aimed(run) if run.starts_with(&[12, 13, 30, 14])));
+    }
+
+    #[test]
+    fn poison_of_values_and_power_losses_come_before_leaks_and_encodings_and_once() {
+        let questions = [
+            Kind::AtOnce,
+            Kind::PowerLossAtStep,
+            Kind::Leak,
+            Kind::PoisonedEncoding,
+            Kind::PoisonedFields,
+            Kind::PoisonedFields,
+            Kind::StartPowerCut,
+            Kind::PowerLoss,
+            Kind::AllLosePower,
+        ]
+        .map(asking);
+        assert_eq!(firsts(&questions, 0..9), [4, 8, 6, 1, 5, 2, 0, 7]);
+        assert_eq!(firsts(&questions[..8], 0..8), [4, 7, 6, 1, 5, 2, 0], "one role is all");
+        assert_eq!(firsts(&questions, 5..9), [8, 6, 5, 7]);
     }
 
     #[test]
     fn in_a_large_survey_poison_still_comes_first_and_then_gets_a_tenth() {
         let question = |index| Question {
-            cost: if index < 1200 { 1 } else { 12 },
+            cost: EARLY_COST_MAX * if index < 1200 { 1 } else { 12 },
             ..asking(if index < 1200 { Kind::AtOnce } else { Kind::PoisonedFields })
         };
-        let all = jobs(&Vec::from_iter((0..1203).map(question)), (0..1203).collect(), false);
-        assert_eq!(Vec::from_iter((0..all.len()).filter(|at| all[*at].first() >= 1200)), [0, 28]);
+        let all = firsts(&Vec::from_iter((0..1204).map(question)), 0..1204);
+        assert_eq!(Vec::from_iter((0..all.len()).filter(|at| all[*at] >= 1200)), [0, 1, 29]);
     }
 
     #[test]
@@ -214,21 +236,19 @@ mod tests {
             cost: EARLY_COST_MAX / 2,
             ..asking([Kind::AtOnce, Kind::PoisonedFields, Kind::Pile][usize::min(index, 2)])
         };
-        let all = jobs(&Vec::from_iter((0..5).map(question)), (0..5).collect(), false);
-        assert_eq!(Vec::from_iter(all.iter().map(Job::first)), [2, 1, 0, 4]);
+        assert_eq!(firsts(&Vec::from_iter((0..5).map(question)), 0..5), [1, 2, 4, 0]);
     }
 
     #[test]
     fn a_start_with_many_writes_holds_up_no_poison() {
         let place = |cost| {
             let question = |index| Question {
-                cost: if index < 15 { 1 } else { cost },
-                ..asking(if index < 15 { Kind::PoisonedFields } else { Kind::FirstStartKilled })
+                cost: EARLY_COST_MAX * if index < 16 { 1 } else { cost },
+                ..asking(if index < 16 { Kind::PoisonedFields } else { Kind::FirstStartKilled })
             };
-            let all = jobs(&Vec::from_iter((0..16).map(question)), (0..16).collect(), false);
-            all.iter().position(|job| job.first() == 15)
+            firsts(&Vec::from_iter((0..17).map(question)), 0..17).iter().position(|first| *first == 16)
         };
-        assert_eq!([1, 7, 40].map(place), [2, 3, 5].map(Some));
+        assert_eq!([1, 7, 40].map(place), [3, 4, 6].map(Some));
     }
 
     #[test]

@@ -93,6 +93,7 @@ impl Rehearsal {
                 Damage::Lost | Damage::HalfDone | Damage::DoneTwice | Damage::OtherValues
             ),
             differences,
+            since: finding.stage.since,
             ..Broken::graded(severity)
         }
     }

@@ -1,7 +1,7 @@
 //! The answer to a question under load, from what its run has shown.
 
 use crate::answer::{Answer, Broken, Outcome, POISON};
-use crate::question::{Effect, Question, Spare};
+use crate::question::{Effect, Kind, Question, Spare};
 use crate::rounds::Round;
 use crate::seen::Seen;
 use crate::targets::Targets;
@@ -10,6 +10,12 @@ use invariants::release::Release;
 
 fn count(number: impl TryInto<usize>) -> usize {
     number.try_into().unwrap_or(usize::MAX)
+}
+
+/// Whether it can't be survived by serving again alone.
+fn is_about_data(question: &Question) -> bool {
+    let cuts_power = matches!(question.kind, Kind::PowerLoss | Kind::AllLosePower | Kind::DomainPowerLoss);
+    question.kind.spec().effect == Effect::LosesDisk || cuts_power && !question.is_stateless
 }
 
 impl Broken {
@@ -70,7 +76,7 @@ impl Answer {
             // Failed requests prove that users depend on it.
             () if question.untested.is_some() && seen.failed.is_empty() => Outcome::NotTested,
             () if seen.met_nothing && seen.last_failure.is_none() => Outcome::NoEffect,
-            () if question.kind.spec().effect == Effect::LosesDisk && !answer.has_checked_data() => {
+            () if is_about_data(question) && !answer.has_checked_data() => {
                 answer.causes.push("no data was checked: record a write that can be repeated".to_owned());
                 Outcome::NotTested
             }

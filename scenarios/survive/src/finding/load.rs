@@ -21,6 +21,7 @@ pub(super) fn story(
     }
     let damage = broken.and_then(|broken| broken.damage.as_ref());
     let (expected, fix) = match (cause, damage) {
+        _ if broken.is_some_and(Broken::loses_old_data) => ("what was safely stored stays", fixes::OLD_DATA),
         (Cause::Law { .. }, Some((Damage::Lost, _)))
             if answer.is_back_in_time && answer.safeguards.iter().any(|tried| tried.survived) =>
         {

@@ -5,6 +5,10 @@ use invariants::outcomes::{Change, Circumstance, Comparison, Delivery, Disturban
 use judge::timeline::{Call, Event};
 use std::collections::BTreeSet;
 
+/// The fix for a loss of what was safely stored.
+pub(crate) const OLD_DATA: &str =
+    "keep the data on a volume, and sync a new file and its folder before it replaces the old one";
+
 /// `parts` are those that are wrong.
 pub(super) fn usual(
     comparison: &Comparison,

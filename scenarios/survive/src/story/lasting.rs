@@ -25,6 +25,7 @@ pub(crate) fn word(comparison: &Comparison) -> Option<&'static str> {
         Disturbance::Aftermath { cause: Lasting::Failover(_), .. } => Some("demoted"),
         Disturbance::Aftermath { cause: Lasting::Backup(_), .. } => Some("backup"),
         Disturbance::Aftermath { cause: Lasting::Zeros(_), .. } => Some("zeros"),
+        Disturbance::Aftermath { cause: Lasting::Fault, .. } => Some("old"),
         Disturbance::Circumstance { what: Circumstance::Lag(_), .. } => Some("lag"),
         _ => None,
     }
@@ -38,6 +39,7 @@ pub(super) fn headline(comparison: &Comparison, flaws: &[String]) -> String {
         (Lasting::Poison, []) => format!("a damaged {operation}"),
         (Lasting::Poison, [flaw]) => format!("one {operation} whose {flaw}"),
         (Lasting::Poison, all) => format!("{} damaged {operation}", all.len()),
+        (Lasting::Fault, _) => return format!("Old data of {subject} is lost, and not only its last writes"),
         (Lasting::Start(role), _) => format!("an interrupted start of {role}"),
         (Lasting::FirstStart(role), _) => format!("an interrupted first start of {role}"),
         (Lasting::Failover(store), _) => format!("a failover of {store}"),
@@ -73,6 +75,10 @@ pub(super) fn headline(comparison: &Comparison, flaws: &[String]) -> String {
         Damage::Blocked => format!("{subject} does no more jobs"),
         Damage::EndlessRetry => format!("{subject} retries a job without end"),
         Damage::Fails => format!("an ordinary {subject} fails"),
+        Damage::Lost if matches!(cause, Lasting::Start(_)) => format!("old data of {subject} is lost"),
+        Damage::OtherValues if *cause == Lasting::Poison => {
+            format!("others get wrong answers from {subject}")
+        }
         other => other.sentence(operation),
     };
     format!("After {after}, {what}")
@@ -149,6 +155,10 @@ fn odds(
 pub(super) fn story(comparison: &Comparison, verdict: &Verdict, trail: &Trail, question: &str) -> Story {
     let cause = parts(comparison).map(|(cause, _)| cause);
     let fix = match (cause, verdict.damage) {
+        (Some(Lasting::Start(_)), Damage::Lost) => fixes::OLD_DATA,
+        (Some(Lasting::Poison), Damage::OtherValues) => {
+            "let no request change what others share: put all that an answer depends on into its cache key, and let a read skip a row that it can't use"
+        }
         (Some(Lasting::Start(_) | Lasting::FirstStart(_)), _) => {
             "make each step of a start atomic or repeatable, and take only locks that end with their session, such as advisory locks"
         }

@@ -13,6 +13,8 @@ const OVERTIME: (Duration, u32) = (Duration::from_secs(10), 14);
 const SHORTEST: Duration = Duration::from_secs(1);
 /// Under this limit, the poison of one operation may take all the time.
 const BRIEF: Duration = Duration::from_secs(300);
+/// A steady load and its first question take about three starts, and get half of such a limit at most.
+const LOAD_STARTS: u32 = 6;
 /// The longest that a step says nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
@@ -183,9 +185,11 @@ impl System<'_> {
         self.are_lines_due() && !std::mem::replace(&mut lock(&self.studied.pace.needs).is_starting, true)
     }
 
-    /// Whether only a steady load can ask about a power loss, which the time limit may leave no time for after the experiments.
-    pub fn needs_load_first(&self, study: &judge::Study) -> bool {
-        self.studied.pace.limit >= BRIEF && study.experiments.iter().all(|one| one.is_rare || !one.cuts_power)
+    /// Whether a steady load starts before most experiments, so that all nodes lose power early. A short time limit must leave
+    /// room for its starts.
+    pub fn needs_load_first(&self) -> bool {
+        let pace = &self.studied.pace;
+        !pace.is_brief() || lock(&pace.needs).start * LOAD_STARTS <= pace.limit
     }
 
     /// Whether no further question may begin.

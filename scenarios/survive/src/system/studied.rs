@@ -11,6 +11,7 @@ use sim::history::Digest;
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The digests of the machine's files that a run has used, by path.
@@ -67,6 +68,8 @@ pub struct Studied {
     pub(crate) trunks: Trunks,
     /// Whether its answers are only the parts of a result. They may lead to further questions, which need those trunks.
     pub is_part: bool,
+    /// Whether further experiments follow those that are being made, and need those trunks too.
+    pub(crate) has_more: AtomicBool,
     focus: Mutex<BTreeMap<String, judge::Focus>>,
     /// The run for the lines, if a job has made it already.
     pub(crate) watched: Mutex<Option<Watched>>,

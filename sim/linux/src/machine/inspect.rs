@@ -63,6 +63,11 @@ pub fn processes() -> Vec<Process> {
     processes.values().filter(|process| !process.is_over()).map(|process| process.inspected()).collect()
 }
 
+/// The number of the current node's processes that were killed for lack of memory, since its program started.
+pub fn memory_kills() -> u64 {
+    running_host().map_or(0, |host| host.figures.kills.get())
+}
+
 /// The connections, descriptors, threads and processes that the current node holds.
 pub fn handles() -> Vec<(sim::history::Gauge, u64)> {
     running_host().map(|host| super::observe::handles(&host).into()).unwrap_or_default()

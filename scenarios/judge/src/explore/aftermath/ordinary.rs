@@ -1,7 +1,7 @@
 //! The ordinary requests of an aftermath, and their reference.
 //!
 //! What came before may rightly change their values. So they fail only by an error, by a [refusal](super::refusals) that nothing
-//! explains, or by a job that stays undone.
+//! explains, or by a job that stays undone. [Bystanders](super::bystanders) show whether values are still right.
 
 mod jobs;
 

@@ -9,6 +9,7 @@ use crate::supervisor::{NoStart, STEADY, TICK};
 use crate::timeline::{self, Hop, Trail};
 use invariants::effects::Damage;
 use invariants::outcomes::Harm;
+use invariants::release::Release;
 use sim::control;
 use sim::history::NodeIndex;
 use sim::time::sleep;
@@ -25,6 +26,12 @@ const WINDOW: Duration = Duration::from_secs(5);
 const CALLS_MAX: usize = 1500;
 /// It also spins if it computes for most of this time. Experiments charge only loops and system calls, so other work takes far less.
 const BUSY_MAX: Duration = Duration::from_secs(1);
+/// A large request may rightly cause this many times as much work.
+const PATIENCE: u32 = 20;
+/// One request may have fewer processes killed for lack of memory, if their programs replace them: a broker needs a few deliveries
+/// to set a job aside. The next kill comes within that time.
+const KILLS_MAX: u64 = 6;
+const KILLS_APART: Duration = Duration::from_secs(20);
 /// How long after the system serves a program may still be starting.
 const LATE: Duration = Duration::from_secs(60);
 
@@ -42,6 +49,15 @@ pub(in crate::explore) struct Watch<'a> {
     habits: RefCell<Option<BTreeSet<Habit>>>,
     /// By node, when it was last idle, and its CPU time then.
     idle: RefCell<BTreeMap<NodeIndex, [Duration; 2]>>,
+    /// Whether the system has got a large request.
+    pub(in crate::explore) is_patient: Cell<bool>,
+    /// By node, its [kills](kills_of) before the latest poison; `None` without any.
+    earlier_kills: RefCell<Option<BTreeMap<NodeIndex, u64>>>,
+}
+
+/// The number of processes of `node` that were killed for lack of memory, since its program started.
+fn kills_of(node: NodeIndex) -> u64 {
+    control::on(node, linux::inspect::memory_kills)
 }
 
 impl<'a> Watch<'a> {
@@ -50,10 +66,58 @@ impl<'a> Watch<'a> {
         let mut nodes = programs::nodes();
         nodes.retain(|node| programs::is_running(*node) && programs::kind(*node) != Some(Kind::Job));
         let (begun, calm) = (now().into(), now().into());
-        let (hops, habits) = Default::default();
+        let (hops, habits, is_patient, earlier_kills) = Default::default();
         let idle =
             RefCell::new(nodes.iter().map(|node| (*node, [now(), control::cpu_time(*node)])).collect());
-        Self { application, nodes, calls_max: CALLS_MAX + 20 * calls, begun, calm, hops, habits, idle }
+        Self {
+            application,
+            nodes,
+            calls_max: CALLS_MAX + 20 * calls,
+            begun,
+            calm,
+            hops,
+            habits,
+            idle,
+            is_patient,
+            earlier_kills,
+        }
+    }
+
+    /// How many times the usual work is no sign of spinning.
+    pub(in crate::explore) fn patience(&self) -> u32 {
+        if self.is_patient.get() { PATIENCE } else { 1 }
+    }
+
+    /// From now on, counts the processes that are killed for lack of memory while their program goes on.
+    pub(in crate::explore) fn count_kills(&self) {
+        let counts = self.nodes.iter().map(|node| (*node, kills_of(*node)));
+        self.earlier_kills.replace(self.application.has_past().then(|| counts.collect()));
+    }
+
+    /// By node, those since then.
+    fn kills(&self) -> BTreeMap<NodeIndex, u64> {
+        let earlier = self.earlier_kills.borrow();
+        let all =
+            earlier.iter().flatten().map(|(node, count)| (*node, kills_of(*node).saturating_sub(*count)));
+        all.filter(|(_, count)| *count > 0).collect()
+    }
+
+    /// The harm if these go on. It stops their role, since each start is costly.
+    fn kill_loop(&self) -> Option<Stop> {
+        let kills = self.kills();
+        let count = Some(kills.values().sum::<u64>()).filter(|count| *count >= KILLS_MAX)?;
+        let (node, _) = kills.iter().max_by_key(|(_, count)| **count)?;
+        let role = self.role(*node);
+        let mut clues = programs::clues(*node, [self.begun.get(), now()], &self.application.deployment.nodes);
+        clues.error = Some("the kernel kills its process for lack of memory".to_owned());
+        let sentence =
+            format!("a process of {role} runs out of memory {count} times, and each new one does too");
+        let mut found = self.with_trail(harm(Damage::Crash, &role, sentence), clues);
+        found.trail.replicas[0] = kills.keys().filter(|node| self.role(**node) == role).count();
+        found.since = Some(Release::V0_10);
+        found.is_traced = true;
+        self.replicas(&role).into_iter().for_each(control::crash);
+        Some(Stop::Harm(found.into()))
     }
 
     /// From now on, programs may end with exit code 0, or stay busy, only if they have done so before.
@@ -175,7 +239,7 @@ impl<'a> Watch<'a> {
             self.nodes.iter().find(has_role).map(|node| self.replicas(&self.role(*node))).unwrap_or_default();
         let ended = BTreeSet::from_iter(exits.iter().map(|exit| exit.node).filter(|node| all.contains(node)));
         let trail = Trail { hops, clues, replicas: [ended.len(), all.len()], ..Trail::default() };
-        Found { harm, trail, habit: None }
+        Found { harm, trail, habit: None, since: None, is_traced: false }
     }
 
     /// The log of a server that has had an error `since` then. Those of `role` are preferred.
@@ -204,36 +268,47 @@ impl<'a> Watch<'a> {
             self.replicas(&role).into_iter().for_each(control::crash);
             Err(self.found(harm(Damage::Spin, &role, format!("{role} {how}")), clues))
         };
-        first(async { Ok(work.await) }, spinning).await
+        let killing = async {
+            while self.earlier_kills.borrow().is_some() {
+                if let Some(stop) = self.kill_loop() {
+                    return Err(stop);
+                }
+                sleep(TICK).await;
+            }
+            std::future::pending().await
+        };
+        first(async { Ok(work.await) }, first(spinning, killing)).await
     }
 
     async fn until_spinning(&self) -> (NodeIndex, String) {
         let servers = self.nodes.iter().copied().filter(|node| programs::kind(*node) == Some(Kind::Server));
         loop {
             let before = Vec::from_iter(servers.clone().map(|node| (node, programs::logged(node))));
-            let (end, calls, seconds) = (now() + WINDOW, self.application.logged(), WINDOW.as_secs());
+            let (window, busy_max) = (WINDOW * self.patience(), BUSY_MAX * self.patience());
+            let calls_max = self.calls_max * self.patience() as usize;
+            let (end, calls, seconds) = (now() + window, self.application.logged(), window.as_secs());
             while now() < end {
                 sleep(TICK / 2).await;
                 self.loops().into_iter().for_each(control::crash);
                 if let Some(node) = self.endless() {
                     return (node, Ending::Endless.to_string());
-                } else if let Some((_, node)) = self.busiest().filter(|(time, _)| *time > BUSY_MAX) {
+                } else if let Some((_, node)) = self.busiest().filter(|(time, _)| *time > busy_max) {
                     return (
                         node,
-                        format!("computes for {} s without a pause, and goes on", BUSY_MAX.as_secs()),
+                        format!("computes for {} s without a pause, and goes on", busy_max.as_secs()),
                     );
                 }
                 let wire = self.application.wire.borrow();
-                let caller = wire.steps.get(calls + self.calls_max).map(|step| step.from.as_str());
+                let caller = wire.steps.get(calls + calls_max).map(|step| step.from.as_str());
                 for (node, lines) in before.iter().copied() {
                     // A start may be that busy.
                     if self.exits().iter().any(|exit| exit.node == node) {
                         continue;
                     }
                     if caller == Some(wire.role(node)) {
-                        return (node, format!("makes over {} calls within {seconds} s", self.calls_max));
-                    } else if programs::logged(node) > lines + 10 * self.calls_max {
-                        return (node, format!("logs over {} lines within {seconds} s", 10 * self.calls_max));
+                        return (node, format!("makes over {calls_max} calls within {seconds} s"));
+                    } else if programs::logged(node) > lines + 10 * calls_max {
+                        return (node, format!("logs over {} lines within {seconds} s", 10 * calls_max));
                     }
                 }
             }
@@ -253,6 +328,11 @@ impl<'a> Watch<'a> {
     pub(in crate::explore) async fn until_spread(&self) -> Result<(), Stop> {
         while self.busiest().is_some() {
             self.during(sleep(TICK)).await?;
+        }
+        let mut kills = BTreeMap::new();
+        while kills != self.kills() {
+            kills = self.kills();
+            self.during(sleep(KILLS_APART)).await?;
         }
         let goes_on = |last: &Exit| {
             now() < last.at + REDELIVERY && self.loops().len() < self.replicas(&self.role(last.node)).len()

@@ -6,7 +6,7 @@ use crate::explore::Skip;
 use crate::explore::aftermath::ordinary::Ordinary;
 use crate::explore::aftermath::refusals::Counted;
 use crate::explore::aftermath::{Found, Report, Stop, harm_in};
-use crate::requests::damage::Poison;
+use crate::requests::damage::{Poison, Validity};
 use invariants::effects::Damage;
 use invariants::outcomes::Request;
 use invariants::release::Release;
@@ -27,6 +27,9 @@ impl Case {
     fn new(doses: &[Dose], mut found: Found) -> Self {
         (found.trail.flaws, found.trail.sent_ns) =
             doses.iter().map(|dose| (dose.poison.words(), dose.sent_ns)).unzip();
+        if doses.iter().any(|dose| dose.poison.validity != Validity::Damaged) {
+            found.since = Some(Release::V0_10);
+        }
         let (poison, requests) = doses.iter().map(|dose| (dose.poison.clone(), dose.request.clone())).unzip();
         Self { poison, requests, found }
     }
@@ -70,6 +73,10 @@ impl Client<'_> {
         let is_plain = !self.ordinary.watch.loops().is_empty()
             || self.doses.borrow().last().is_some_and(|dose| matches!(dose.status, None | Some(502..=504)));
         let inquiry = Inquiry { client: self, check: self.check.get(), is_plain, health: Cell::new(None) };
+        if found.is_traced && self.doses.borrow().len() == 1 {
+            self.unjudged.take();
+            return Ok(inquiry.conclude(self.case(found).await, report, all).await);
+        }
         let is_endless = self.ordinary.watch.endless().is_some();
         let habit = found.habit.clone();
         let is_habit = async || {
@@ -108,31 +115,46 @@ impl Client<'_> {
             report.not_judged(format!("{sentence}, but hogwash can't trace that to a request"));
             return Ok(false);
         };
-        let Case { poison, requests, found } = if lab.is_screening || case.found.harm.damage == Damage::Spin {
-            case
-        } else {
-            inquiry.shrunk(case).await?
-        };
-        report.comparison.setup.requests = requests;
-        // Up to 0.8.0, that was only an endless retry.
-        if inquiry.check == Some(Check::Retries) && found.harm.damage == Damage::Blocked {
-            report.comparison.setup.since = Some(Release::V0_9);
+        if self.is_setting(&case) && inquiry.health().await == Health::Serves {
+            all.retain(|other| other.field != case.poison[0].field || other.validity == Validity::Damaged);
+            return Ok(true);
         }
-        if report.add(found) {
-            return Ok(false);
-        }
-        // The team has accepted that. Other fields may do other harm.
-        let count = all.len();
-        all.retain(|other| poison.iter().all(|own| own.field != other.field));
-        let goes_on = all.len() < count && inquiry.health().await == Health::Serves;
-        if !goes_on {
-            report.not_judged("the system doesn't recover from the poison that is accepted".to_owned());
-        }
-        Ok(goes_on)
+        let is_final = lab.is_screening || case.found.harm.damage == Damage::Spin;
+        let case = if is_final { case } else { inquiry.shrunk(case).await? };
+        Ok(inquiry.conclude(case, report, all).await)
+    }
+
+    /// Whether a valid update only makes jobs wait, without any error. It may have set their interval.
+    fn is_setting(&self, Case { poison, found, .. }: &Case) -> bool {
+        !self.ordinary.accumulates
+            && found.harm.damage == Damage::Blocked
+            && found.trail.clues.error.is_none()
+            && matches!(&poison[..], [one] if one.validity != Validity::Damaged)
     }
 }
 
 impl Inquiry<'_> {
+    /// Adds `case` to `report`. Returns whether the search goes on, with what is then left of `all`.
+    async fn conclude(&self, case: Case, report: &mut Report, all: &mut Vec<Poison>) -> bool {
+        let Case { poison, requests, found } = case;
+        report.comparison.setup.requests = requests;
+        // Up to 0.8.0, that was only an endless retry.
+        if self.check == Some(Check::Retries) && found.harm.damage == Damage::Blocked {
+            report.comparison.setup.since = Some(Release::V0_9);
+        }
+        if report.add(found) {
+            return false;
+        }
+        // The team has accepted that. Other fields may do other harm.
+        let count = all.len();
+        all.retain(|other| poison.iter().all(|own| own.field != other.field));
+        let goes_on = all.len() < count && self.health().await == Health::Serves;
+        if !goes_on {
+            report.not_judged("the system doesn't recover from the poison that is accepted".to_owned());
+        }
+        goes_on
+    }
+
     /// Takes the poison out of the stores after a harm, and if need be out of the programs' memory.
     async fn health(&self) -> Health {
         if let Some(known) = self.health.get() {

@@ -99,7 +99,7 @@ impl Client<'_> {
             };
             (tries, busy, last) = (tries + count, busy + 1, periods);
             let needed = if busy == periods { PERIODS_MIN } else { SPARSE_PERIODS_MIN };
-            if tries >= TRIES_MAX * jobs || busy >= needed && tries >= TRIES_MIN {
+            if tries >= TRIES_MAX * jobs * watch.patience() as usize || busy >= needed && tries >= TRIES_MIN {
                 self.check_work_behind().await?;
                 let seconds = (PERIOD * periods).as_secs();
                 let sentence =
