@@ -54,6 +54,8 @@ pub struct Rehearsal {
     /// The columns that the versions fill differently.
     columns: Vec<String>,
     pub(crate) safe_order: Option<Vec<String>>,
+    /// The number of stages that are left out, since both versions do the same.
+    pub(crate) skipped: usize,
 }
 
 impl Rehearsal {

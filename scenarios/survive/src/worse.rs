@@ -46,8 +46,8 @@ const SEEDS: u64 = 3;
 /// The most other steps at which the old version gets a fault whose own step has changed.
 const SIBLINGS_MAX: usize = 4;
 
-/// The number of questions for each job, after which the old version is asked about their harm.
-const BATCH: usize = 2;
+/// The number of questions under load that share a start. An experiment is a branch, and needs none.
+const LOADS_PER_START: usize = 2;
 
 /// Asks the questions that lack an earlier answer, keeps the answers for an interrupted call, and shows them. Returns all.
 pub type Ask<'a> = dyn Fn(&System<'_>, &[Question], &Start, &[Answer]) -> Result<Vec<Answer>> + 'a;
@@ -60,6 +60,8 @@ pub struct Order<'a> {
     pub comparison: &'a Comparison,
     /// Which operations run changed code, if that was measured.
     pub reach: Option<&'a Reach>,
+    /// Whether both versions, each alone, have the same statements, rows, messages and answers.
+    pub is_alike: bool,
     /// The changed lines.
     pub sources: &'a Sources<'a>,
     /// The folder in which to look for the lines of findings, unless they aren't wanted.
@@ -156,7 +158,7 @@ impl Work<'_, '_> {
         self.has_failure() && !self.order.comparison.change.is_thorough && !self.order.has_baseline
     }
 
-    /// Asks the new version as many of `touched` as the `budget` allows, a few at a time. Each answer goes to `compare` at once,
+    /// Asks the new version as many of `touched` as the `budget` allows, one for each job at a time. Each answer goes to `compare` at once,
     /// so that an early end leaves no harm half proved.
     fn ask_new(
         &mut self,
@@ -168,15 +170,23 @@ impl Work<'_, '_> {
         self.tally.left += touched.len();
         let is_thorough = self.order.comparison.change.is_thorough;
         let mut chosen = Vec::from_iter(touched.extract_if(.., |one| is_thorough || self.touch.names(one)));
-        chosen.extend(budget.take(touched));
+        chosen.extend(
+            budget
+                .take(touched)
+                .into_iter()
+                .filter(|one| !self.touch.has_equal_outcome(one, &self.operations)),
+        );
         // What needs further seeds comes last, when another failure may have made it needless.
-        chosen.sort_by_key(|question| question.kind.spec().has_crowd);
+        chosen.sort_by_key(|one| {
+            (one.kind.spec().has_crowd, !self.touch.is_changed_race(one, &self.operations))
+        });
         if !chosen.is_empty() {
             self.tell(&format!("asking the new version {} …", counted(chosen.len(), "question")));
         }
         let mut answers = Vec::new();
         let mut end = 0;
-        for batch in chosen.chunks(BATCH * self.new.system.jobs.max(1)) {
+        let each = if chosen.iter().all(Question::is_aimed) { 1 } else { LOADS_PER_START };
+        for batch in chosen.chunks(each * self.new.system.jobs.max(1)) {
             if end > 0 && self.new.system.early_end().is_some() {
                 break;
             }

@@ -26,11 +26,14 @@ pub struct Command {
 thread_local! {
     /// By node. Each world has its own thread.
     static ENDED: RefCell<Option<BTreeMap<usize, VecDeque<Command>>>> = const { RefCell::new(None) };
+    /// By node, its latest [`failed_forks`], and when the last of them ended.
+    static FAILED: RefCell<BTreeMap<usize, (u32, Duration)>> = const { RefCell::new(BTreeMap::new()) };
 }
 
 /// Keeps the commands that end from now on, and forgets earlier ones.
 pub fn watch() {
     ENDED.set(Some(BTreeMap::new()));
+    FAILED.take();
 }
 
 /// Whether they are kept.
@@ -44,6 +47,16 @@ pub fn ended(node: usize, since: Duration) -> Vec<Command> {
         let own = all.iter().filter_map(|all| all.get(&node)).flatten();
         own.filter(|command| command.span[0] >= since).cloned().collect()
     })
+}
+
+/// How many forks of one process of this node have failed in a row, each replaced by the next, if the last has at `since` or later.
+/// A master that keeps replacing its workers never ends itself.
+pub fn failed_forks(node: usize, since: Duration) -> u32 {
+    FAILED.with_borrow(|all| all.get(&node).filter(|(_, at)| *at >= since).map_or(0, |(count, _)| *count))
+}
+
+pub(crate) fn set_failed_forks(node: usize, count: u32) {
+    FAILED.with_borrow_mut(|all| all.insert(node, (count, sim::control::now())));
 }
 
 /// Keeps a `command` of `node`, if they are watched.

@@ -1,7 +1,7 @@
-//! The fields of one operation that vary by chance, however seldom.
+//! The fields of one operation, or the columns of tables, that vary by chance, however seldom.
 
 use super::view::is_within;
-use super::{Sent, View};
+use super::{Sent, Tables, View};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -26,6 +26,28 @@ impl Noise {
             } else {
                 self.places.insert(place);
             }
+        }
+    }
+
+    /// Adds the columns in which a `repeat` of the same version stores other values than the `usual` run.
+    pub fn learn_rows(&mut self, usual: &Tables, repeat: &Tables) {
+        for (name, table) in usual {
+            let Some(again) = repeat.get(name).filter(|again| again.kept() == table.kept()) else { continue };
+            let varying =
+                table.columns().into_iter().filter(|column| table.column(column) != again.column(column));
+            self.places.extend(varying.map(|column| format!("{name}.{column}")));
+        }
+    }
+
+    /// Takes the noise out of `tables`. A column with a value that users have sent stays.
+    pub fn mask_rows(&self, tables: &mut Tables, sent: &Sent) {
+        for (name, table) in tables {
+            let is_noise = |column: &&str| {
+                self.has(&format!("{name}.{column}"))
+                    && !table.column(column).distinct().any(|value| sent.is_in(value))
+            };
+            let columns = Vec::from_iter(table.columns().into_iter().filter(is_noise).map(str::to_owned));
+            columns.iter().for_each(|column| table.remove(column));
         }
     }
 

@@ -38,7 +38,12 @@ impl Table {
         }
     }
 
-    fn kept(&self) -> usize {
+    /// Leaves `column` out of all comparisons with this table.
+    pub(super) fn remove(&mut self, column: &str) {
+        self.rows.iter_mut().for_each(|(_, row)| row.retain(|(own, _)| own != column));
+    }
+
+    pub(super) fn kept(&self) -> usize {
         self.rows.len()
     }
 

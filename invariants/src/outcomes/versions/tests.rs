@@ -401,6 +401,9 @@ fn a_guess_leaves_a_warning() {
     }
     let [old, new] = ["tries=0 price=12.5", "tries=1 price=7"].map(row);
     assert_eq!(verdict(&compare_stored([&old, &new, &new], &sent("name=Tea"))), Some(false));
+    let [usual, doubled, respelled] = ["name=Tea fee=20", "name=Tea fee=40", "name=Tea fee=20.0"].map(row);
+    assert_eq!(verdict(&compare_stored([&usual, &doubled, &doubled], &sent("name=Tea"))), Some(false));
+    assert_eq!(verdict(&compare_stored([&usual, &respelled, &respelled], &sent("name=Tea"))), None);
     let lost = unstored(&[&old], &new, &sent(SHOP), &[]);
     assert_eq!(verdict(&Vec::from_iter(lost.into_iter().map(|(_, one)| one))), Some(false));
     assert_eq!(unstored(&[&old], &row("cents=1250"), &sent(SHOP), &[]), []);
@@ -473,4 +476,20 @@ fn a_field_that_has_varied_is_masked_and_hides_nothing_that_users_sent() {
         named.name("took");
         assert_eq!(is_failure(&named, &varied), usual.is_page());
     }
+}
+
+#[test]
+fn a_column_that_has_varied_is_masked_unless_it_has_a_sent_value() {
+    let sent = sent("name=Tea");
+    let [usual, varied, harmed] =
+        ["name=Tea slow=0 open=1", "name=Teas slow=1 open=1", "name=Tea slow=1 open=0"].map(row);
+    let columns = |old: &Tables| {
+        Vec::from_iter(compare_stored([old, &harmed, &harmed], &sent).into_iter().map(|one| one.key))
+    };
+    assert_eq!(columns(&usual), ["a: open", "a: slow"]);
+    let (mut noise, mut masked) = (Noise::default(), usual.clone());
+    noise.learn_rows(&usual, &varied);
+    noise.mask_rows(&mut masked, &sent);
+    assert_eq!(columns(&masked), ["a: open"]);
+    assert_eq!(Vec::from_iter(masked["a"].columns()), ["name", "open"]);
 }

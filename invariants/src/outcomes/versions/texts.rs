@@ -131,6 +131,7 @@ fn of_markup(part: &Part, [old, new]: [&View; 2], sent: &Sent) -> Option<Deviati
 }
 
 /// The columns of users' rows in which the new version stores a sent value wrongly, or the opposite flag. No read needs to show them.
+/// Any other number warns, since only a guess would take it for a setting or another unit.
 pub fn compare_stored([old, new, repeat]: [&Tables; 3], sent: &Sent) -> Vec<Deviation> {
     let mut keys = Renumbering::default();
     keys.learn(old, new, sent);
@@ -166,9 +167,15 @@ pub fn compare_stored([old, new, repeat]: [&Tables; 3], sent: &Sent) -> Vec<Devi
             let part = Part::Table(name.clone());
             let lost = before.without(&now);
             let wrong = lost.distinct().find(is_wrong);
-            all.extend(wrong.map(|value| {
+            let unexplained = keys.missing(&before, &now);
+            let is_other_number = |value: &&str| {
+                number(value)
+                    .is_some_and(|old| found.distinct().all(|now| number(now).is_some_and(|now| now != old)))
+            };
+            all.extend(wrong.or_else(|| unexplained.distinct().find(is_other_number)).map(|value| {
                 let may_be_key = !is_flag && value.parse::<u64>().is_ok() && keys.may_be_in(value);
-                let reason = unless_guessed(may_be_counter || may_be_key, Reason::Unexplained);
+                let reason =
+                    unless_guessed(may_be_counter || may_be_key || wrong.is_none(), Reason::Unexplained);
                 deviation(&part, [column, ", after the same requests"], &found, value, reason, sent)
             }));
         }

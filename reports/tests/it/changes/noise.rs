@@ -25,6 +25,29 @@ fn a_field_that_seldom_varies_is_masked_and_a_steady_one_only_if_the_team_names_
     assert_clean(&project.run(&named, 0, &[]));
 }
 
+/// By chance, each contact is stored as slow, and its request counts a visit.
+const STORED_BY_CHANCE: &str = r#"
+echo 'ALTER TABLE contacts ADD slow; ALTER TABLE contacts ADD fee; CREATE TABLE visits (n); INSERT INTO visits VALUES (0);' >migrations/2-slow.sql
+sed -i 's/^import json/import json, time/
+    s/(mail) VALUES (?)", \(.*\))$/(mail, slow, fee) VALUES (?, ?, 20)", \1, time.time_ns() \/\/ 1000 % 1000 < 400)/
+    s/^        body = /        if values and time.time_ns() \/\/ 1000 % 1000 < 500:\n            sqlite3.connect("\/data\/book.db", isolation_level=None).execute("UPDATE visits SET n = n + 1")\n&/' app.py"#;
+
+#[test]
+fn a_column_or_a_write_that_varies_is_masked_and_a_steady_one_is_not() {
+    needs_programs!();
+    let Some(project) = Project::new(STORED_BY_CHANCE) else { return };
+    let mut log = String::new();
+    for seed in 0..4 {
+        log += &project.run(&format!("{COMMENT}; {REHEARSE} -v --only change:rollout --seed {seed}"), 0, &[]);
+    }
+    assert!(
+        log.contains("it varies if the old version repeats the recording") && !log.contains("Warning:"),
+        "{log}"
+    );
+    let script = format!("sed -i 's/, 20)/, 40)/' app.py; {REHEARSE} --only change:rollout");
+    project.run(&script, 0, &["Warning:", "it has `40` instead of `20`"]);
+}
+
 /// Mails a code, which opens a session in memory. Only that may read the contacts.
 const SESSIONS: &str = r#"
 sed -i 's/^import json/import json, secrets, smtplib; sessions = set()/; /^    def do_POST/r /dev/stdin' app.py <<'END'

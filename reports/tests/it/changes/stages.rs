@@ -70,3 +70,44 @@ fn a_schema_that_the_smoke_test_installs_is_upgraded_too() {
         hogwash survive --from HEAD --jobs 1 --set workload.regressions=off"#;
     project.run(script, 1, &["what the old one has set up: POST /contacts fails after the rollout"]);
 }
+
+#[test]
+fn mixed_stages_are_skipped_only_if_both_versions_do_the_same() {
+    needs_programs!();
+    let Some(project) = Project::new("") else { return };
+    let rehearse = "hogwash survive --from HEAD --jobs 1 --set workload.regressions=off";
+    let mixed = "while both versions of web serve";
+    let words =
+        ["Can it roll out? yes\n", "rolled back? yes", "Skipped: 3 mixed stages, since both versions"];
+    let text = project.run(&format!("sed -i 's/\\brows\\b/found/' app.py; {rehearse}"), 0, &words);
+    assert!(!text.contains(mixed), "{text}");
+    // The answers stay the same, and the rows don't.
+    let edit = r#"sed -i 's/contact.get("address")/"to " + &/; s/: address}/: address.removeprefix("to ")}/' app.py"#;
+    let text = project.run(&format!("{edit}; {rehearse}"), 1, &[mixed]);
+    assert!(!text.contains("Skipped:"), "{text}");
+}
+
+/// As gunicorn does, the master listens, and replaces each worker that ends. A worker refuses a newer schema.
+const MASTER: &str = r#"sed -i '$d' app.py; cat >>app.py <<'END'
+import os, sys, time
+server = ThreadingHTTPServer(("", 8000), Handler)
+while os.fork():
+    os.wait()
+time.sleep(0.1)
+if sqlite3.connect("/data/book.db").execute("SELECT 1 FROM sqlite_master WHERE name = 'lists'").fetchall():
+    sys.exit("error: the schema is unknown")
+server.serve_forever()
+END"#;
+
+#[test]
+fn a_master_that_keeps_replacing_its_workers_has_not_started() {
+    needs_programs!();
+    let Some(project) = Project::new(MASTER) else { return };
+    project.run(
+        "echo 'CREATE TABLE lists (name);' >migrations/2-lists.sql; sed -i s/lists/later/ app.py",
+        0,
+        &[],
+    );
+    let words = ["Can it be rolled back? no", "keeps replacing workers", "the schema is unknown"];
+    project.run("hogwash survive --from HEAD --jobs 1 --only rollback", 0, &words);
+}

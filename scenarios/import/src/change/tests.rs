@@ -213,3 +213,15 @@ fn a_restriction_is_simulated_or_noted() {
     assert!(project.notes.contains(&note.to_owned()), "{:?}", project.notes);
     assert!(project.scenario(folder.path()).contains("read-only = \"/\"\nwritable = \"/tmp\"\n"));
 }
+
+#[test]
+fn an_unknown_field_is_refused_unless_the_deployed_manifests_have_one() {
+    let edits = ["backoffLimit: 2", "backoffLimit: 2\n  novel: a"];
+    let lenient = edited(MANIFESTS, &["serviceName: db", "serviceName: db\n  future: a"]);
+    for (old, expected) in [(MANIFESTS, "Refused Job/migrate"), (&lenient, "named")] {
+        let got = compared([old, &edited(old, &edits)], "").unwrap();
+        assert_eq!(verdict(&got), expected);
+        assert!(got.unvalidated.is_some());
+    }
+    assert_eq!(compared([MANIFESTS, &edited(MANIFESTS, &["Notes", "Memos"])], "").unwrap().unvalidated, None);
+}

@@ -2,6 +2,7 @@
 
 use super::{Declared, Description};
 use crate::files::read_text;
+use crate::kubernetes::release::has_schema;
 use crate::model::{Document, Ruling};
 use judge::change::{Objection, Rule};
 use std::process::{Command, Output, Stdio};
@@ -44,8 +45,8 @@ pub(super) fn validate([old, new]: [&Description; 2], ruling: &mut Ruling) {
         let is_known = |one: &Document| {
             before.documents.iter().any(|own| (&own.value, &own.as_sent) == (&one.value, &one.as_sent))
         };
-        ruling.unvalidated =
-            (!now.documents.iter().all(is_known)).then(|| "kubectl apply --dry-run=server".to_owned());
+        let is_checked = now.documents.iter().all(|one| is_known(one) || has_schema(one));
+        ruling.unvalidated = (!is_checked).then(|| "kubectl apply --dry-run=server".to_owned());
         return;
     }
     let texts = |version: &Declared| Vec::from_iter(version.files.iter().map(|file| read_text(file).ok()));

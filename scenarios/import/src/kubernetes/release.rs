@@ -4,6 +4,7 @@ pub(crate) mod hooks;
 mod policies;
 mod references;
 mod routes;
+mod schemas;
 mod updates;
 mod validation;
 mod ways;
@@ -31,10 +32,25 @@ fn objects(documents: &[Document]) -> Vec<Object> {
     documents.iter().map(|document| Object::of(document.value.clone())).collect()
 }
 
-/// What the API server has against `documents`, as kubectl sends them.
-fn faults(documents: &[Document]) -> Result<BTreeSet<(String, String)>> {
-    let sent = documents.iter().map(|one| Object::of(one.as_sent.as_ref().unwrap_or(&one.value).clone()));
-    Ok(validation::faults(&Version::new(&Vec::from_iter(sent))?))
+/// What the API server has against the new documents as kubectl sends them, and not against the old ones.
+fn faults(documents: [&[Document]; 2]) -> Result<BTreeSet<(String, String)>> {
+    let sent = |one: &Document| Object::of(one.as_sent.as_ref().unwrap_or(&one.value).clone());
+    let [old, new] = documents.map(|all| Vec::from_iter(all.iter().map(sent)));
+    // If the deployed manifests have what the schemas don't know, the team has another release, or doesn't validate.
+    let is_strict = schemas::faults(&old).iter().all(|fault| !fault.is_unknown);
+    let of = |objects: &[Object]| {
+        let mut all = validation::faults(&Version::new(objects)?);
+        let of_schemas = schemas::faults(objects).into_iter().filter(|fault| is_strict || !fault.is_unknown);
+        all.extend(of_schemas.map(|fault| (fault.title, fault.why)));
+        anyhow::Ok(all)
+    };
+    Ok(&of(&new)? - &of(&old)?)
+}
+
+/// Whether the published schemas know `document` and all its fields.
+pub(crate) fn has_schema(document: &Document) -> bool {
+    let object = [Object::of(document.value.clone())];
+    schemas::cover(&object[0]) && schemas::faults(&object).iter().all(|fault| !fault.is_unknown)
 }
 
 fn find<'a>(objects: &'a [Object], kind: &str, namespace: &str, name: &str) -> Option<&'a Object> {
@@ -59,7 +75,7 @@ pub(crate) fn judge(
 ) -> Result<Ruling> {
     let [before, after] = documents.map(objects);
     let versions @ [old, new] = [&Version::new(&before)?, &Version::new(&after)?];
-    let invalid = &faults(documents[1])? - &faults(documents[0])?;
+    let invalid = faults(documents)?;
     let mut ruling = Ruling::default();
     ruling
         .objections

@@ -35,6 +35,12 @@ pub struct Outline {
     /// Whether the rehearsal [may be brief](Change::is_brief), and its only request is a `GET /` that writes nothing.
     #[serde(default)]
     pub(super) is_brief: bool,
+    /// Whether both versions, each alone, have the same statements, rows, messages and answers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_alike: bool,
+    /// Whether their clients also bring back tokens. Those differ in each run, so only a stage can compare them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_tokens: bool,
     /// Whether a request calls a store or a service.
     #[serde(default)]
     pub(super) has_steps: bool,
@@ -75,24 +81,27 @@ pub(super) struct Item {
 }
 
 /// All that a rehearsal asks after the upgrade.
+#[derive(Default)]
 pub struct Agenda {
     pub(super) items: Vec<Item>,
     /// The IDs of the questions on whose answers the others depend.
     pub decisive: BTreeSet<String>,
     /// An order of the changed services in which no partial rollout is known to fail.
     pub safe_order: Option<Vec<String>>,
+    /// The number of stages that are left out, since both versions do the same.
+    pub skipped: usize,
 }
 
 impl Agenda {
     /// `unsafe_stages` are the IDs of the partial rollouts that have failed.
     pub fn new(change: &Change, outline: &Outline, unsafe_stages: &BTreeSet<String>) -> Self {
         if outline.is_settled {
-            return Self { items: Vec::new(), decisive: BTreeSet::new(), safe_order: Some(Vec::new()) };
+            return Self { safe_order: Some(Vec::new()), ..Self::default() };
         }
         let mut change = change.clone();
         outline.ending.iter().for_each(|unit| change.units[*unit].kind = Kind::Job);
         let mut draft = Draft {
-            agenda: Self { items: Vec::new(), decisive: BTreeSet::new(), safe_order: None },
+            agenda: Self::default(),
             trials: Trials { change: &change, cuts: outline.cuts },
             outline,
             unsafe_stages,
@@ -110,6 +119,9 @@ impl Agenda {
         let mut agenda = draft.agenda;
         if outline.is_brief {
             agenda.shorten(&change, outline.has_steps);
+        }
+        if outline.is_alike {
+            agenda.skip_mixed(&change, outline);
         }
         agenda.choose(&change.only);
         let ids = BTreeSet::from_iter(agenda.items.iter().map(|item| &item.question.id));
@@ -138,6 +150,31 @@ impl Agenda {
         if !self.items.iter().any(|item| matches!(item.probe, Probe::Migration(..))) {
             self.items.retain(|item| !matches!(item.probe, Probe::VariedData));
         }
+    }
+
+    /// Leaves out the stages that only mix two versions which do the same.
+    ///
+    /// What differs in each run can't be compared, such as a token, a hash or a signature. So each version still takes over the
+    /// other's data and jobs. Where the rollout lets the versions pass tokens to each other, that stage stays too.
+    fn skip_mixed(&mut self, change: &Change, outline: &Outline) {
+        let called = outline.called.iter().filter(|unit| change.units[**unit].is_changed());
+        let may_call_each_other = called.count() > 1;
+        let is_reached = |trial: &Trial| {
+            trial.acts.iter().any(|act| matches!(act, Act::Hold(Some(stage)) if stage.is_reached))
+        };
+        let all = self.items.len();
+        self.items.retain(|Item { question, probe }| match (question.kind(), probe) {
+            (Some(QuestionKind::RolloutMidway | QuestionKind::Warm), _) => false,
+            (Some(QuestionKind::BothVersions), Probe::Stage(trial)) => {
+                outline.has_tokens && is_reached(trial)
+            }
+            (Some(QuestionKind::PartialRollout), Probe::Stage(trial)) => {
+                may_call_each_other && is_reached(trial)
+            }
+            (Some(QuestionKind::PartialRollout), _) => may_call_each_other,
+            _ => true,
+        });
+        self.skipped = all - self.items.len();
     }
 
     fn choose(&mut self, only: &[String]) {
@@ -439,6 +476,34 @@ mod tests {
         assert_eq!(has(ids(Update::Recreate, false)), [false, true, false, false]);
         assert_eq!(has(ids(Update::Recreate, true)), [true, true, false, false]);
         assert_eq!(has(ids(Update::Rolling { first: 1, unavailable: 0 }, false)), [true, true, true, false]);
+    }
+
+    #[test]
+    fn versions_that_do_the_same_are_mixed_only_where_the_rollout_lets_them_pass_tokens() {
+        let rolling = Update::Rolling { first: 1, unavailable: 0 };
+        for (update, has_tokens, is_mixed) in
+            [(rolling, true, true), (rolling, false, false), (Update::Recreate, true, false)]
+        {
+            let groups =
+                [Old, New].map(|version| (version, Group { replicas: 1, ..Group::default() })).into();
+            let units = vec![Unit { name: "web".to_owned(), groups, update, ..Unit::default() }];
+            let outline = Outline {
+                serves: true,
+                is_alike: true,
+                has_tokens,
+                called: [0].into(),
+                ..Outline::default()
+            };
+            let agenda = Agenda::new(&Change { units, ..Change::default() }, &outline, &BTreeSet::new());
+            let has = |kind| agenda.items.iter().any(|item| item.question.is(kind));
+            assert_eq!(has(QuestionKind::BothVersions), is_mixed);
+            assert!(
+                has(QuestionKind::OldData)
+                    && has(QuestionKind::RollbackAfterWrites)
+                    && has(QuestionKind::VariedData)
+            );
+            assert!(!has(QuestionKind::Warm) && agenda.skipped > 0);
+        }
     }
 
     #[test]

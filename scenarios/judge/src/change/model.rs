@@ -161,6 +161,8 @@ pub struct Change {
     pub lacks_smoke_test: bool,
     /// Whether the caller also asks for nothing but the default, so that stages may be left out which could only warn.
     pub is_brief: bool,
+    /// Whether the caller names no stages, so that those may be left out which only mix two versions that do the same.
+    pub may_skip_stages: bool,
     /// Whether git's diff has nothing but documents.
     pub has_only_documents: bool,
     /// Whether a part of it is in no run.

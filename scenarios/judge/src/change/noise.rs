@@ -1,19 +1,23 @@
-//! Before a value that no user has sent can fail, the old version repeats its request. A field that varies there is noise.
+//! Before a value that no user has sent can fail, the old version repeats its request. A field, a column or a write that
+//! varies there is noise.
 
 use super::news::in_branch;
 use super::outcome::{Outcome, send};
-use super::pass::{Event, Pass};
-use super::references::Book;
+use super::pass::{Event, Pass, Purpose};
+use super::references::{Book, main_slot};
 use super::rig::{Checkpoint, Rig};
 use super::script::Script;
-use super::trials::Act;
-use super::{Finding, Version};
+use super::trials::{Act, Trials};
+use super::{Finding, Version, tables};
 use crate::rules::NOISE;
+use crate::stores::{self, Snapshot};
 use invariants::outcomes::versions::Noise;
-use invariants::outcomes::{ACCEPT, Value};
+use invariants::outcomes::{ACCEPT, Change, Difference, Part, Value};
+use serde::{Deserialize, Serialize};
 use sim::time::sleep;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::Duration;
 
 /// The fewest and the most branches that send the recording again, and the same for the repeats of one read.
@@ -27,52 +31,82 @@ const PAUSE: Duration = Duration::from_nanos(1_618_618_034);
 /// Stands for all operations.
 const ANY: &str = "any";
 
-type ByOperation = BTreeMap<String, Noise>;
+/// What varies by chance.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+struct Varying {
+    /// In the answers and calls of each operation.
+    fields: BTreeMap<String, Noise>,
+    columns: Noise,
+    /// The operations and tables whose rows only some runs write, as when a time in seconds is set to what it was.
+    writes: BTreeSet<(String, String)>,
+}
 
 /// What is known of all operations.
 #[derive(Default)]
 pub(super) struct Noises {
-    all: ByOperation,
-    /// The operations that have had all their repeats.
+    all: Varying,
+    /// The operations and columns that have had all their repeats.
     repeated: BTreeSet<String>,
 }
 
+/// What may be noise.
+#[derive(Default)]
+struct Suspects {
+    /// The subjects of its findings.
+    subjects: BTreeSet<String>,
+    /// The indices of the requests with such answers, and of those with such writes.
+    answers: BTreeSet<usize>,
+    writes: BTreeSet<usize>,
+    has_columns: bool,
+}
+
 impl Noises {
-    /// The fields that the `accept` lines of the rules file name.
+    /// The fields and columns that the `accept` lines of the rules file name.
     pub(super) fn named_in(lines: &BTreeSet<String>) -> Self {
         let start = format!("{ACCEPT} {NOISE} in ");
-        let mut all = ByOperation::new();
+        let mut all = Varying::default();
         for (field, operation) in
             lines.iter().filter_map(|line| line.strip_prefix(&start)?.split_once(" for "))
         {
-            all.entry(operation.to_owned()).or_default().name(field);
+            all.fields.entry(operation.to_owned()).or_default().name(field);
+            if operation == ANY {
+                all.columns.name(field);
+            }
         }
         Self { all, repeated: BTreeSet::new() }
     }
 
     /// `book` without them.
     pub(super) fn mask<'a>(&self, book: &'a Book) -> Cow<'a, Book> {
-        if self.all.is_empty() {
+        if self.all == Varying::default() {
             return Cow::Borrowed(book);
         }
-        let mut masked = book.clone();
+        let (mut masked, sent) = (book.clone(), &book.script.sent);
+        masked.unsteady.clone_from(&self.all.writes);
         for seen in &mut masked.old.seen {
-            let Event::Answer(slot, outcome) = &mut seen.event else { continue };
-            let own = self.all.get(&book.script.name(slot.request));
-            for noise in own.into_iter().chain(self.all.get(ANY)) {
-                noise.mask(&mut outcome.answer, &book.script.sent);
-                noise.mask(&mut outcome.outgoing, &book.script.sent);
+            match &mut seen.event {
+                Event::Answer(slot, outcome) => {
+                    let own = self.all.fields.get(&book.script.name(slot.request));
+                    for noise in own.into_iter().chain(self.all.fields.get(ANY)) {
+                        noise.mask(&mut outcome.answer, sent);
+                        noise.mask(&mut outcome.outgoing, sent);
+                    }
+                }
+                Event::Rows(Ok(rows)) => self.all.columns.mask_rows(&mut Rc::make_mut(rows).tables, sent),
+                _ => {}
             }
         }
         Cow::Owned(masked)
     }
 
     /// Returns whether any of `found` is new.
-    fn join(&mut self, found: ByOperation) -> bool {
+    fn join(&mut self, found: Varying) -> bool {
         let known = self.all.clone();
-        for (operation, noise) in found.into_iter().filter(|(_, noise)| *noise != Noise::default()) {
-            self.all.entry(operation).or_default().join(noise);
+        for (operation, noise) in found.fields.into_iter().filter(|(_, noise)| *noise != Noise::default()) {
+            self.all.fields.entry(operation).or_default().join(noise);
         }
+        self.all.columns.join(found.columns);
+        self.all.writes.extend(found.writes);
         known != self.all
     }
 }
@@ -90,17 +124,35 @@ fn learn(noise: &mut Noise, usual: &Outcome, repeat: &Outcome) {
 }
 
 impl Noises {
-    /// The indices of the requests whose operations have `findings` that may be noise.
-    fn suspects(&self, script: &Script, findings: &[Finding]) -> Vec<usize> {
+    /// The `findings` that may be noise, since they are about nothing that users have sent.
+    fn suspects(&self, script: &Script, findings: &[Finding]) -> Suspects {
         let is_unsent = |value: &Value| value.expected.iter().all(|text| !script.sent.is_in(text));
-        let is_suspect = |one: &&Finding| {
-            one.differences.iter().flat_map(|difference| &difference.values).any(is_unsent)
-                && !self.repeated.contains(&one.subject)
-        };
-        let names = BTreeSet::from_iter(findings.iter().filter(is_suspect).map(|one| &one.subject));
-        (0..script.cuts.end)
-            .filter(|index| !names.is_empty() && names.contains(&script.name(*index)))
-            .collect()
+        let mut all = Suspects::default();
+        for Finding { subject, differences, .. } in
+            findings.iter().filter(|one| !self.repeated.contains(&one.subject))
+        {
+            let requests =
+                Vec::from_iter((0..script.cuts.end).filter(|index| script.name(*index) == *subject));
+            for Difference { part, values, .. } in differences {
+                let table = part.as_ref().filter(|part| matches!(part, Part::Table(_)));
+                let writes_unsent = |index: &&usize| {
+                    let own =
+                        script.exchanges[**index].entries.iter().filter(|entry| Some(&entry.part) == table);
+                    let mut values = own.flat_map(|entry| &entry.fields).flat_map(|(_, value)| value);
+                    values.all(|value| !script.sent.is_in(value))
+                };
+                match (table, values.iter().any(is_unsent)) {
+                    (None, true) if !requests.is_empty() => all.answers.extend(&requests),
+                    (Some(_), true) => all.has_columns = true,
+                    (Some(_), false) if values.is_empty() && requests.iter().any(|at| writes_unsent(&at)) => {
+                        all.writes.extend(requests.iter().filter(writes_unsent));
+                    }
+                    _ => continue,
+                }
+                all.subjects.insert(subject.clone());
+            }
+        }
+        all
     }
 
     /// Repeats requests with the old version, until the `findings` of a book have no more noise, or the repeats are used up.
@@ -115,55 +167,116 @@ impl Noises {
     ) {
         let script = &*book.script;
         let left = |noises: &Self| noises.suspects(script, &findings(&noises.mask(book)));
-        let mut suspects = if rig.change.is_released() { Vec::new() } else { left(self) };
-        let Some(end) = suspects.last().map(|last| last + 1) else { return };
+        let mut suspects = if rig.change.is_released() { Suspects::default() } else { left(self) };
+        // Clients that have sent the recording already can only read again.
+        if suspects.subjects.is_empty() || clients.is_some() && suspects.answers.is_empty() {
+            return;
+        }
         let mut pass = clients.cloned().unwrap_or_default();
         pass.seen.clear();
         pass.resume(rig, disks, script, &[], Version::Old).await;
         if pass.has_no_request() {
             return;
         }
-        let cost = script.exchanges[..end].iter().map(|one| one.label.cost).sum::<u64>();
-        // Clients that have sent the recording already can only read again.
+        let cost = script.exchanges[..suspects.end(script)].iter().map(|one| one.label.cost).sum::<u64>();
         for _ in (0..repeats(BRANCHES, BRANCH_COST + cost)).filter(|_| clients.is_none()) {
             sleep(PAUSE).await;
-            let Some(found) = in_branch(replay(rig, pass.clone(), book, end)).await else { break };
+            let Some(found) = in_branch(replay(rig, pass.clone(), book, &suspects)).await else { break };
             if self.join(found) {
                 suspects = left(self);
             }
-            if suspects.is_empty() {
+            if suspects.subjects.is_empty() {
                 break;
             }
         }
         // The last request of an operation shows the most.
-        let last = BTreeMap::from_iter(suspects.into_iter().map(|index| (script.name(index), index)));
+        let last = BTreeMap::from_iter(suspects.answers.iter().map(|index| (script.name(*index), *index)));
         for index in BTreeSet::from_iter(last.values()).into_iter().filter(|at| script.is_repeatable(**at)) {
             pass.step(rig, script, (0, &Act::Send(index + 1)), Version::Old).await;
             let found = read_often(rig, &pass, script, *index).await;
-            self.join([(script.name(*index), found)].into());
+            self.join(Varying { fields: [(script.name(*index), found)].into(), ..Varying::default() });
         }
-        self.repeated.extend(last.into_keys());
+        self.repeated.extend(suspects.subjects);
         for index in 0..script.cuts.end {
-            let places = self.all.get(&script.name(index)).into_iter().flat_map(Noise::places);
+            let places = self.all.fields.get(&script.name(index)).into_iter().flat_map(Noise::places);
             script.trace_mask(
                 index,
                 &places.map(str::to_owned).collect(),
                 "it varies if the old version repeats it",
             );
         }
+        for column in self.all.columns.places().filter(|_| !script.sent.is_beside_dump) {
+            tracing::info!(column, "masked: it varies if the old version repeats the recording");
+        }
     }
 }
 
-/// Sends the first `count` requests, and returns where their answers differ from those in `book`.
-async fn replay(rig: &mut Rig, mut pass: Pass, book: &Book, count: usize) -> ByOperation {
-    pass.step(rig, &book.script, (0, &Act::Send(count)), Version::Old).await;
-    let mut all = ByOperation::new();
-    for (slot, repeat) in pass.answers() {
-        if let Some(usual) = book.old.outcome(slot) {
-            learn(all.entry(book.script.name(slot.request)).or_default(), usual, repeat);
-        }
+impl Suspects {
+    /// The number of requests that a repeat must send.
+    fn end(&self, script: &Script) -> usize {
+        let last = self.answers.union(&self.writes).last().filter(|_| !self.has_columns);
+        last.map_or(script.cuts.end, |last| last + 1)
+    }
+}
+
+/// How many rows of each table are added, updated and removed between two snapshots.
+fn writes(before: &Snapshot, after: &Snapshot) -> BTreeMap<String, [usize; 3]> {
+    let mut all = BTreeMap::<_, [usize; 3]>::new();
+    for entry in stores::changes(before, after) {
+        let kind = match entry.change {
+            Change::Added => 0,
+            Change::Updated(_) => 1,
+            Change::Removed(_) => 2,
+        };
+        all.entry(entry.part.name().to_owned()).or_default()[kind] += 1;
     }
     all
+}
+
+/// Sends the recording as far as the `suspects` need, and returns where that differs from `book`.
+async fn replay(rig: &mut Rig, mut pass: Pass, book: &Book, suspects: &Suspects) -> Varying {
+    let (script, mut found) = (&*book.script, Varying::default());
+    let end = suspects.end(script);
+    // Reads may write too, so rows are compared after just the requests of the reference.
+    let acts = match suspects.has_columns {
+        true => Trials { change: &rig.change, cuts: script.cuts }.rest(0),
+        false => vec![Act::Send(end)],
+    };
+    pass.purpose = if suspects.has_columns { Purpose::Alone(Version::Old) } else { pass.purpose };
+    let mut watched = suspects.writes.iter().peekable();
+    for (count, act) in acts.iter().enumerate() {
+        while let Some(index) = watched.next_if(|index| matches!(act, Act::Send(end) if *index < end)) {
+            pass.step(rig, script, (count, &Act::Send(*index)), Version::Old).await;
+            let before = tables::read(&rig.application).await;
+            pass.step(rig, script, (count, &Act::Send(index + 1)), Version::Old).await;
+            let (Ok(before), Ok(after)) = (before, tables::read(&rig.application).await) else { continue };
+            let recorded = &script.exchanges[*index];
+            let [usual, now] = [writes(&recorded.before, &recorded.after), writes(&before, &after)];
+            let varying = usual.keys().filter(|table| usual.get(*table) != now.get(*table));
+            let has_worked = pass
+                .outcome(main_slot(*index))
+                .is_some_and(|got| got.status == Some(recorded.response.status));
+            found
+                .writes
+                .extend(varying.filter(|_| has_worked).map(|table| (script.name(*index), table.clone())));
+        }
+        pass.step(rig, script, (count, act), Version::Old).await;
+    }
+    if suspects.has_columns {
+        pass.finish(rig, script, &acts, false).await;
+    }
+    for (slot, repeat) in pass.answers() {
+        if let Some(usual) = book.old.outcome(slot) {
+            learn(found.fields.entry(script.name(slot.request)).or_default(), usual, repeat);
+        }
+    }
+    for rows in pass.rows().filter(|_| suspects.has_columns) {
+        book.old
+            .tables(rows.sent)
+            .into_iter()
+            .for_each(|usual| found.columns.learn_rows(usual, &rows.tables));
+    }
+    found
 }
 
 /// Branches share the state of their random numbers, so a read is also repeated in a row.

@@ -65,7 +65,7 @@ fn redirect(response: &HttpResponse) -> Option<String> {
 }
 
 /// Who does what for a request.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Work {
     /// The tables and stores that it writes while its user waits.
     pub(super) written: BTreeSet<String>,
@@ -213,11 +213,12 @@ pub(super) async fn send(
 
 /// `response`, and all that has happened since the last request was sent.
 pub(super) fn effects(rig: &Rig, response: Option<&HttpResponse>) -> Outcome {
-    let application = &rig.application;
+    let (application, mut traffic) = (&rig.application, rig.traffic.borrow_mut());
+    response.into_iter().for_each(|response| traffic.answer(response));
     Outcome {
         status: response.map(|response| response.status),
         location: response.and_then(redirect),
-        answer: response.map(answer_view).unwrap_or_default(),
+        answer: response.map(|own| answer_view(&traffic.as_of_old_hosts(own))).unwrap_or_default(),
         outgoing: calls_view(&application.calls(|_| true)),
         calls: latest_calls(application),
         work: Work::of(&application.wire.borrow().steps),

@@ -3,7 +3,7 @@
 use super::future::watch;
 use super::outcome::{Outcome, effects, send};
 use super::player::Player;
-use super::rig::{Checkpoint, Down, Rig};
+use super::rig::{Checkpoint, Down, Rig, push};
 use super::script::{Script, adds_row};
 use super::tables::{self, Rows};
 use super::trials::{Act, moves};
@@ -78,7 +78,7 @@ pub(super) struct Pass {
     served: Vec<Served>,
     /// The reads of the rows that [`Act::Wear`] has added, each with the recorded one that it is made from.
     more_reads: Vec<(usize, HttpRequest)>,
-    purpose: Purpose,
+    pub(super) purpose: Purpose,
     running: BTreeSet<(usize, Version)>,
     /// Whether requests have come since the last step of the rollout.
     has_written: bool,
@@ -336,13 +336,18 @@ impl Pass {
                     } else if self.carried.is_some() || self.sent == script.cuts.full {
                         events.push(Event::Rows(self.look(rig, script).await));
                     }
+                    let begun = now();
                     events.push(self.send_next(rig, script).await);
+                    if ends_without_workers(rig, begun, &mut events) {
+                        break;
+                    }
                 }
             }
             Act::Read => {
                 let recorded = script.reads(self.sent).into_iter().map(|index| (index, None));
                 let more = self.more_reads.clone().into_iter().map(|(index, request)| (index, Some(request)));
                 for (place, (index, own)) in recorded.chain(more).enumerate() {
+                    let begun = now();
                     let (mut outcome, answer) =
                         self.send_logged_in(rig, script, index, own, Duration::ZERO).await;
                     if let Some(answer) = answer.filter(|_| self.repeats(script, index)) {
@@ -352,6 +357,9 @@ impl Pass {
                         Slot { request: index, repeat: Some((self.sent, place)) },
                         outcome.into(),
                     ));
+                    if ends_without_workers(rig, begun, &mut events) {
+                        return Ok(events);
+                    }
                 }
                 events.extend(rig.crashed().map(Event::Down));
             }
@@ -531,6 +539,13 @@ impl Pass {
     }
 }
 
+/// Adds to `events` that a server has no workers, if their last request, sent at `begun`, has failed for that.
+fn ends_without_workers(rig: &Rig, begun: Duration, events: &mut Vec<Event>) -> bool {
+    let has_failed = matches!(events.last(), Some(Event::Answer(_, outcome)) if outcome.class() == 5);
+    let down = rig.without_workers(begun).filter(|_| has_failed);
+    down.map(|down| events.push(Event::Down(down))).is_some()
+}
+
 /// What the team's test captures just before the request `index`, and from its answer.
 fn captures<'a>(rig: &Rig, script: &'a Script, index: usize) -> impl Iterator<Item = &'a Capturing> {
     let is_released = rig.change.is_released();
@@ -581,18 +596,4 @@ fn without(request: &HttpRequest, place: &Place) -> HttpRequest {
         Some(HttpRequest { body: json.to_string().into(), ..request.clone() })
     };
     in_json().unwrap_or_else(|| vary::with(request, place, ""))
-}
-
-async fn push(rig: &Rig, unit: usize, next: Version) -> Result<(), Down> {
-    let Some((running, next)) = rig.group(unit, Version::Old).zip(rig.group(unit, next)) else {
-        return Ok(());
-    };
-    rig.forget();
-    if !rig.platform.push(running, next).await {
-        let (how, nodes) =
-            (format!("the `reload` of {} fails", rig.change.units[unit].name), rig.nodes(running));
-        return Err(Down { unit, how, clues: rig.clues(|node| nodes.contains(&node)).into() });
-    }
-    sleep(LATE).await;
-    rig.crashed().map_or(Ok(()), Err)
 }

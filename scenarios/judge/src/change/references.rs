@@ -1,10 +1,11 @@
 //! What each version makes of a recording when it is alone, and all in which a pass differs from that.
 
-use super::oracle::{Flaw, References};
+use super::oracle::{Flaw, Places, References};
 use super::outcome::{Outcome, answer_view, call_names, calls_view};
 use super::pass::{Event, Pass, Seen, Slot};
 use super::script::Script;
 use super::tables::Rows;
+use super::traffic::Words;
 use super::{Change, Clues, Finding, Harm, Stage, StageKind, fingerprint, without_numbers};
 use crate::future::Period;
 use invariants::outcomes::versions::{self, Deviation, Renumbering, Tables};
@@ -22,6 +23,12 @@ pub(super) struct Book {
     pub(super) new: Option<[Pass; 2]>,
     /// What fails in the finished rollout. Later stages aren't blamed for it.
     pub(super) known: Vec<Finding>,
+    /// What its version has said in the recording, and in that pass.
+    pub(super) words: Rc<[Words; 2]>,
+    /// Whether the new version does the same, as far as that repeats.
+    pub(super) is_alike: bool,
+    /// The operations and tables whose rows the old version writes in only some runs.
+    pub(super) unsteady: BTreeSet<(String, String)>,
     /// Whether its clients have written more than the recording.
     is_worn: bool,
 }
@@ -91,7 +98,8 @@ impl Book {
                 );
             }
         }
-        Self { script, old, new: None, known: Vec::new(), is_worn: false }
+        let (known, words, unsteady) = Default::default();
+        Self { script, old, new: None, known, words, is_alike: false, unsteady, is_worn: false }
     }
 
     /// That of the reads of `clients`, who have written more. Where the new version alone drops no value, it must keep theirs.
@@ -205,9 +213,22 @@ impl Book {
 
     /// The columns that the versions fill differently.
     pub(super) fn changed_columns(&self) -> Option<Vec<String>> {
+        self.columns().map(versions::changed_columns)
+    }
+
+    /// Whether the versions leave the same columns, with the same values wherever the new version's repeat.
+    pub(super) fn has_equal_rows(&self) -> bool {
+        self.columns().is_some_and(|[old, new, repeat]| {
+            let varies = |place: &String| !old.at(place).is_empty() && new.at(place) != repeat.at(place);
+            old.differing(new).iter().all(varies)
+        })
+    }
+
+    /// What the stores hold after the old pass, and after the two new ones.
+    fn columns(&self) -> Option<[&Places; 3]> {
         let [new, repeat] = self.new.as_ref()?;
         let [old, new, repeat] = [&self.old, new, repeat].map(|pass| pass.rows().last()?.columns.as_ref());
-        Some(versions::changed_columns([old?, new?, repeat?]))
+        Some([old?, new?, repeat?])
     }
 
     /// All differences of `pass`, in their order.

@@ -124,6 +124,8 @@ fn outline(rig: &Rig, book: &Book, new_book: Option<&Book>) -> Outline {
             && book.script.api.is_none()
             && new_book.is_none()
             && book.script.exchanges.iter().all(|exchange| exchange.entries.is_empty()),
+        is_alike: book.is_alike,
+        has_tokens: book.is_alike && book.script.has_tokens(),
         has_steps: book.script.exchanges.iter().any(|exchange| !exchange.path.is_empty()),
         ending: units().filter(|unit| rig.change.units[*unit].kind == Kind::Job).collect(),
         called: units().filter(is_called).collect(),

@@ -2,12 +2,14 @@
 
 use super::commands::{Commands, Start};
 use super::statements::{Statement, Statements};
+use super::traffic::Traffic;
 use super::{Change, Clues, Disk, Group, Kind, Platform, Unit, Version};
 use crate::aftermath::Programs;
 use crate::clock::now;
 use crate::observe::Application;
 use crate::observe::front::Address;
 use crate::observe::idle::START;
+use crate::observe::sender::LATE;
 use crate::programs::{self, Ending};
 use crate::supervisor::{self, HEAD_START, Probation, Signs};
 use clients::query::{Language, Store};
@@ -26,6 +28,9 @@ pub(super) const POLL: Duration = Duration::from_millis(250);
 /// The restarts that a new version gets. At a start of the whole system, services may also fail for lack of each other.
 const RESTARTS: u32 = 1;
 const FIRST_RESTARTS: u32 = 8;
+/// The workers that a server may lose in a row, for each of those restarts and its first start. Several may race for a migration.
+const WORKERS_PER_START: u32 = 2;
+const LOSES_WORKERS: &str = "keeps replacing workers that end with an error";
 /// The most statements of a migration that are kept.
 const STATEMENTS_MAX: usize = 150;
 /// The text of a longer statement may be cut, and so hide a change at its end.
@@ -63,6 +68,7 @@ pub(super) struct Rig {
     /// With a role for each version. The application's has one for all of them.
     pub(super) deployment: Arc<Deployment>,
     pub(super) statements: Rc<RefCell<Statements>>,
+    pub(super) traffic: Rc<RefCell<Traffic>>,
     pub(super) commands: Commands,
     /// The preferred version of a unit comes last.
     launches: Vec<Launch>,
@@ -100,9 +106,12 @@ impl Rig {
         let mut statements = Statements::default();
         statements.databases.extend(databases.flat_map(|store| application.nodes(store.role())));
         let statements = Rc::new(RefCell::new(statements));
-        let heard = statements.clone();
-        application.wire.borrow_mut().listener =
-            Some(Box::new(move |written, messages| heard.borrow_mut().hear(written, messages)));
+        let traffic = Rc::new(RefCell::new(Traffic::new(&deployment, &change)));
+        let listeners = (statements.clone(), traffic.clone());
+        application.wire.borrow_mut().listener = Some(Box::new(move |written, messages| {
+            listeners.0.borrow_mut().hear(written, messages);
+            listeners.1.borrow_mut().hear(written, messages.unwrap_or_default());
+        }));
         let (launches, latest, servers, known, migrating, migration) = Default::default();
         Self {
             application,
@@ -110,6 +119,7 @@ impl Rig {
             change,
             deployment,
             statements,
+            traffic,
             commands: Commands::default(),
             launches,
             latest,
@@ -241,6 +251,14 @@ impl Rig {
             listens =
                 listens && supervisor::accepts(&self.deployment.nodes[node.0 as usize].name, port).await;
         }
+        let lost = if listens && group.port.is_some() {
+            self.lost_workers(launch, launch.probation.begun)
+        } else {
+            0
+        };
+        if lost > WORKERS_PER_START * (restarts + 1) {
+            return Err(self.down(launch, LOSES_WORKERS));
+        }
         let statements = self.statements.borrow();
         let is_write =
             |one: &&Statement| status.nodes.contains(&one.caller) && one.call.verb == decode::Verb::Write;
@@ -248,7 +266,8 @@ impl Rig {
             is_job,
             failures: failures + if may_end { 0 } else { successes },
             failures_max: if status.is_restarted { restarts * replicas } else { 0 },
-            is_healthy,
+            is_healthy: is_healthy
+                && (lost == 0 || self.lost_workers(launch, now().saturating_sub(POLL)) == 0),
             health_delay: Duration::from_secs(group.unready_seconds),
             listens: group.port.map(|_| listens),
             has_called: status.nodes.iter().all(|node| statements.callers.contains(node)),
@@ -489,6 +508,20 @@ impl Rig {
         Ok(())
     }
 
+    /// How many workers of a server have failed in a row, if the last has at `since` or later.
+    fn lost_workers(&self, Launch { unit, group, .. }: &Launch, since: Duration) -> u32 {
+        let is_judged = self.change.units[*unit].kind == Kind::Server && !self.change.is_released();
+        let nodes = self.nodes(group).into_iter().filter(|_| is_judged);
+        nodes.map(|node| linux::commands::failed_forks(node.0 as usize, since)).max().unwrap_or(0)
+    }
+
+    /// A server that still listens, but has lost one worker after another since this time. Each further request would wait for its timeout.
+    pub(super) fn without_workers(&self, since: Duration) -> Option<Down> {
+        let has_none =
+            |launch: &&Launch| self.lost_workers(launch, since) > WORKERS_PER_START * (RESTARTS + 1);
+        self.launches.iter().find(has_none).map(|launch| self.down(launch, LOSES_WORKERS))
+    }
+
     /// A server that has failed since it started.
     pub(super) fn crashed(&self) -> Option<Down> {
         let has_failed = |launch: &&Launch| {
@@ -516,6 +549,21 @@ impl Rig {
         self.statements.borrow_mut().answered.clear();
         self.application.wire.borrow_mut().clear();
     }
+}
+
+/// Gives the running `unit` the files of its `next` version.
+pub(super) async fn push(rig: &Rig, unit: usize, next: Version) -> Result<(), Down> {
+    let Some((running, next)) = rig.group(unit, Version::Old).zip(rig.group(unit, next)) else {
+        return Ok(());
+    };
+    rig.forget();
+    if !rig.platform.push(running, next).await {
+        let (how, nodes) =
+            (format!("the `reload` of {} fails", rig.change.units[unit].name), rig.nodes(running));
+        return Err(Down { unit, how, clues: rig.clues(|node| nodes.contains(&node)).into() });
+    }
+    sleep(LATE).await;
+    rig.crashed().map_or(Ok(()), Err)
 }
 
 impl Programs for Rig {

@@ -119,6 +119,29 @@ impl Script {
             .any(|value| !value.is_empty() && given.iter().any(|own| own == value))
     }
 
+    /// Whether a client brings back a session, a token or another long value that it has got in an answer or a mail.
+    pub(super) fn has_tokens(&self) -> bool {
+        let has_token = |(index, Exchange { request, .. }): (usize, &Exchange)| {
+            let earlier = &self.exchanges[..index];
+            let is_given = |one: &Exchange, word: &str| {
+                requests::gives(&one.response, word)
+                    || one.label.mails.iter().any(|mail| mail.text.contains(word) || mail.html.contains(word))
+            };
+            // An answer may only echo what a user has sent before.
+            let is_issued = |word: &str| {
+                let is_sent = |one: &Exchange| vary::values(&one.request).iter().any(|(_, own)| own == word);
+                earlier.iter().take_while(|one| !is_sent(one)).any(|one| is_given(one, word))
+            };
+            let headers = request.headers.iter().filter(|(name, _)| requests::is_credential(name));
+            let values = vary::values(request);
+            let words = headers.flat_map(|(_, value)| value.split([' ', ';', '=']));
+            words
+                .chain(values.iter().map(|(_, value)| value.as_str()))
+                .any(|word| word.len() >= TOKEN_MIN && is_issued(word))
+        };
+        self.captures.iter().any(|one| one.reads_mail) || self.exchanges.iter().enumerate().any(has_token)
+    }
+
     /// The requests that give the client of `request` a new session: its login, and the pages with the tokens of both forms.
     /// Empty without a login, or if that client has logged out within the first `sent` requests.
     pub(super) fn login_for(&self, request: usize, sent: usize) -> Vec<usize> {

@@ -30,6 +30,7 @@ const MYSQL: [&str; 2] = [
 ];
 
 /// What the stores hold at one point of a pass.
+#[derive(Clone)]
 pub(super) struct Rows {
     /// The number of requests so far.
     pub(super) sent: usize,

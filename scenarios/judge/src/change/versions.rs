@@ -3,10 +3,12 @@
 use super::acceptance::fingerprint_together;
 use super::alone::{self, Alone};
 use super::examiner::{Examiner, Origin};
+use super::likeness::Evidence;
 use super::pass::{Event, Pass, Purpose};
 use super::references::{Book, Mismatch, subject_of};
 use super::rig::{self, Checkpoint};
 use super::script::Script;
+use super::traffic::Words;
 use super::trials::Trials;
 use super::verdict::merged;
 use super::{
@@ -28,6 +30,7 @@ pub(super) async fn record(
     shell: &Shell,
 ) -> Result<Book, String> {
     let rig = &mut examiner.rig;
+    rig.traffic.borrow_mut().begin();
     rig.resume(start, &[]).await?;
     let recording = rig.application.record(shell, None).await;
     let is_optional = rig.change.lacks_smoke_test && start.version == Old;
@@ -52,8 +55,11 @@ pub(super) async fn record(
     let mut pass = Pass::new(Purpose::Alone(start.version));
     let trials = Trials { change: &rig.change, cuts: script.cuts };
     let acts = if start.version == Old { trials.alone() } else { trials.rest(0) };
+    let recorded = words_of(rig, &script);
+    rig.traffic.borrow_mut().begin();
     pass.resume(rig, start, &script, &acts, New).await;
-    let book = Book::new(script, pass);
+    let mut book = Book::new(script, pass);
+    book.words = [recorded, rig.traffic.borrow_mut().end()].into();
     let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered));
     let is_refused = book.script.exchanges.iter().all(|exchange| exchange.response.status >= 400);
     if is_guessed && start.version == Old || is_optional && (is_refused || !gaps.is_empty()) {
@@ -69,6 +75,13 @@ pub(super) async fn record(
         examiner.answer(unrecorded(start.version, gaps.join("; ")));
     }
     Ok(book)
+}
+
+/// All that was said while `script` was recorded.
+fn words_of(rig: &rig::Rig, script: &Script) -> Words {
+    let mut traffic = rig.traffic.borrow_mut();
+    script.exchanges.iter().for_each(|exchange| traffic.answer(&exchange.response));
+    traffic.end()
 }
 
 /// A recording may have tokens or IDs that only its own installation has made. So it isn't judged if another refuses it.
@@ -139,11 +152,11 @@ pub(super) async fn references(
         answer.visits.iter().any(|visit| visit.operations.contains(&(name.clone(), super::Health::Fails)))
     };
     book.known = failures.into_iter().map(|one| one.finding).filter(|one| is_blamed(&one.subject)).collect();
-    let Installed { answer: of_install, pass, script, book: new_book } =
+    let Installed { answer: of_install, pass, script, book: new_book, words } =
         install(examiner, book, start, &trials, users).await;
     // If it can't be installed, the migrated system is the only reference.
     book.new = Some([pass.unwrap_or_else(|| migrated.clone()), migrated.clone()]);
-    mask_noise(examiner, book, start, &migrated).await;
+    mask_noise(examiner, book, start, &migrated, script.as_deref()).await;
     tell_differences(book);
     let of_values =
         examiner.judge(Origin { book, disks: start, clients: None }, &first, &migrated, |_| true).await;
@@ -166,6 +179,10 @@ pub(super) async fn references(
     examiner.drop_accepted(&mut found, |one| one);
     book.known.extend(found.iter().chain(&answer.findings).filter(|one| one.harm < Harm::Link).cloned());
     add_causes(&mut answer, found);
+    book.is_alike = script.is_some_and(|test| {
+        Evidence { book, test: &test, words: [&book.words, &words], answers: [&answer, &of_install] }
+            .shows_no_difference(&examiner.rig)
+    });
     examiner.answer(answer);
     examiner.answer(of_install);
     new_book
@@ -182,12 +199,22 @@ fn await_slow_polls(examiner: &mut Examiner, migrated: &Pass) {
         late.max().map(|late| late.max(settings::within(&application.deployment) / 2)).unwrap_or_default();
 }
 
-/// Takes out of `book` the noise that would be blamed on the new version, alone or after the upgrade.
-async fn mask_noise(examiner: &mut Examiner, book: &mut Book, start: &Checkpoint, migrated: &Pass) {
+/// Takes out of `book` the noise that would be blamed on the new version: alone, in its own `test`, or after the upgrade.
+async fn mask_noise(
+    examiner: &mut Examiner,
+    book: &mut Book,
+    start: &Checkpoint,
+    migrated: &Pass,
+    test: Option<&Script>,
+) {
     let change = examiner.rig.change.clone();
     let findings = |book: &Book| {
         let of_upgrade = book.mismatches(migrated, &change).into_iter().map(|one| one.finding);
-        of_upgrade.chain(Alone::new(book).of_outcomes()).collect()
+        let alone = Alone::new(book);
+        of_upgrade
+            .chain(alone.of_outcomes())
+            .chain(test.into_iter().flat_map(|test| alone.of_writes(test)))
+            .collect()
     };
     examiner.learn_noise(Origin { book, disks: start, clients: None }, findings).await;
     if let Cow::Owned(masked) = examiner.noises.mask(book) {
@@ -240,6 +267,8 @@ struct Installed {
     /// The recording of its own test, and its references if that test has changed.
     script: Option<Rc<Script>>,
     book: Option<Book>,
+    /// What it has said in that pass, and in that recording.
+    words: [Words; 2],
 }
 
 async fn install(
@@ -262,16 +291,20 @@ async fn install(
         rig.save(New).await
     };
     let disks = disks.await;
+    rig.traffic.borrow_mut().begin();
     if let Ok(disks) = &disks {
         pass.resume(rig, disks, &book.script, &fresh.acts, New).await;
     }
+    let words = [rig.traffic.borrow_mut().end(), Words::default()];
     let mut answer =
         examiner.judge(Origin { book, disks: start, clients: None }, &fresh, &pass, |_| true).await;
     let is_usable = disks.is_ok() && answer.findings.is_empty();
     if !answer.findings.is_empty() {
         doubt_refusal(&mut answer, &book.mismatches(&pass, trials.change));
     }
-    let mut installed = Installed { answer, pass: is_usable.then_some(pass), script: None, book: None };
+    let mut installed =
+        Installed { answer, pass: is_usable.then_some(pass), script: None, book: None, words };
+    examiner.rig.traffic.borrow_mut().begin();
     let recorded = match &disks {
         Ok(disks) if trials.change.has_new_requests => record(examiner, disks, &users.shell)
             .await
@@ -287,6 +320,7 @@ async fn install(
         Ok(script) => installed.script = script,
         Err(why) => examiner.answer(unrecorded(New, why)),
     }
+    installed.words[1] = words_of(&examiner.rig, installed.script.as_ref().unwrap_or(&book.script));
     examiner.rig.application.deployment = old_users;
     installed
 }

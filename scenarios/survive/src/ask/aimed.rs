@@ -4,6 +4,7 @@
 use super::experiments::{answer, is_stuck, last_poison, of_fact};
 use super::{Job, Work};
 use crate::answer::{Answer, Broken, Outcome};
+use crate::question::Question;
 use crate::seen::Watching;
 use crate::system::System;
 use crate::system::{Activity, Stopwatch};
@@ -63,7 +64,11 @@ impl System<'_> {
 impl Work<'_> {
     /// Screens several in one run, and takes each answer as it comes.
     pub(super) fn aimed(&self, indexes: &[usize]) -> Result<()> {
-        if let [index] = indexes {
+        // A comparison of two versions asks one at a time, and most of those pass.
+        let is_screened = |one: &Question| self.system.is_compared() && !one.is_last && !one.is_lasting();
+        if let [index] = indexes
+            && !is_screened(&self.questions[*index])
+        {
             return self.confirm(*index, None);
         }
         let (mut open, activity) = (indexes.to_vec(), Activity::own());

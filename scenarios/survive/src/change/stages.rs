@@ -162,6 +162,11 @@ impl Staged {
         self.upgrade.outline.as_ref().is_some_and(|outline| outline.serves)
     }
 
+    /// Whether both versions, each alone, have the same statements, rows, messages and answers.
+    pub fn is_alike(&self) -> bool {
+        self.upgrade.outline.as_ref().is_some_and(|outline| outline.is_alike)
+    }
+
     fn agenda(&self) -> Option<Agenda> {
         Some(Agenda::new(&self.change, self.upgrade.outline.as_ref()?, &unsafe_stages(&self.answers)))
     }
@@ -214,6 +219,7 @@ impl Staged {
         let why = obstacle.map(|why| format!(": {why}")).unwrap_or_default();
         whole.unfinished =
             (left > 0).then(|| format!("{} without an answer{why}", sim::text::counted(left, "stage")));
+        whole.skipped = agenda.skipped;
         whole.safe_order = agenda.safe_order.filter(|_| left == 0);
         whole
     }

@@ -17,6 +17,7 @@ const ROLLS_OUT: &str = "Can it roll out?";
 const ORDER: &str = "In which order?";
 const UNCHANGED: &str = "No service changes";
 const WARNING: &str = "Warning:";
+const SKIPPED: &str = "Skipped:";
 /// The questions on which a "yes" for the upgrade itself rests.
 const OF_UPGRADE: [Kind; 5] = [Kind::Unapplied, Kind::Unmigrated, Kind::Upgraded, Kind::Install, Kind::Rest];
 
@@ -82,7 +83,7 @@ impl Summary {
             (label, _) => (label, answer.clone()),
         });
         let (warnings, answers): (Vec<_>, Vec<_>) =
-            all.partition(|(label, _)| [WARNING, ACCEPTED, SPENT].contains(label));
+            all.partition(|(label, _)| [WARNING, SKIPPED, ACCEPTED, SPENT].contains(label));
         let worse = self.worse.iter().map(|tally| (Tally::QUESTION, tally.words()));
         answers
             .into_iter()
@@ -162,6 +163,11 @@ impl Rehearsal {
         let mut causes = BTreeSet::from_iter(failures.iter().map(|finding| finding.cause()));
         let warnings = warnings.into_iter().chain(mild).filter(|finding| causes.insert(finding.cause()));
         answers.extend(warnings.map(|finding| (WARNING, words::headline(finding))));
+        answers.extend((self.skipped > 0).then(|| {
+            let stages = sim::text::counted(self.skipped, "mixed stage");
+            let why = "both versions have the same statements, rows, messages and answers";
+            (SKIPPED, format!("{stages}, since {why}; `--all` asks every stage"))
+        }));
         let answers = answers.into_iter().map(|(label, answer)| (label.to_owned(), answer)).collect();
         Summary { answers, scope, order, ..Summary::default() }
     }

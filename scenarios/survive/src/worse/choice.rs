@@ -74,12 +74,14 @@ pub(super) struct Touch {
     pub(super) parts: Parts,
     /// Whether no experiment cuts the power after a changed write, so that a load must.
     pub(super) lacks_power_loss: bool,
+    /// Whether only traced code has changed, and that sends and stores the same in both versions.
+    is_alike: bool,
     is_cluster: bool,
     only: Selector,
 }
 
 impl Touch {
-    pub(super) fn of(Order { plans, comparison, reach, .. }: &Order<'_>) -> Self {
+    pub(super) fn of(Order { plans, comparison, reach, is_alike, .. }: &Order<'_>) -> Self {
         let mut roles = changed_roles(&comparison.change);
         let parts = Parts::of(*plans, comparison);
         let is_measured = |role: &String| {
@@ -95,6 +97,7 @@ impl Touch {
             operations: reach.iter().flat_map(|reach| reach.operations.keys().cloned()).collect(),
             only: Selector::new(&comparison.change.only),
             stores: stores.filter(|role| roles.contains(role)).collect(),
+            is_alike: *is_alike && roles.is_empty(),
             roles,
             lacks_power_loss: false,
             is_cluster: crate::cluster::is_cluster(plans[1]),
@@ -129,13 +132,29 @@ impl Touch {
             && !chosen.iter().any(|question| question.kind == Kind::PowerLossAtStep);
     }
 
+    /// Whether both versions must come out of `question` alike: what a database keeps of equal commits doesn't depend on their sender.
+    pub(super) fn has_equal_outcome(&self, question: &Question, operations: &Operations) -> bool {
+        self.is_alike
+            && question.kind == Kind::PowerLossAtStep
+            && question.subject().is_some_and(|store| operations.is_database(store))
+            && operations.of_question(question).all(|name| operations.syncs_alike(name))
+    }
+
+    /// Whether an operation of `question` runs changed code, or takes other steps.
+    fn is_direct(&self, question: &Question, operations: &Operations) -> bool {
+        operations
+            .of_question(question)
+            .any(|name| self.operations.contains(name) || operations.has_other_steps(name))
+    }
+
+    /// Whether it is the race of such an operation. Nothing in a run without faults shows a lost lock, so those come first.
+    pub(super) fn is_changed_race(&self, question: &Question, operations: &Operations) -> bool {
+        question.kind.main_family() == Some(Family::Races) && self.is_direct(question, operations)
+    }
+
     /// Each sort gets a question before any gets many.
     pub(super) fn experiments(&self, mut all: Vec<Question>, operations: &Operations) -> Vec<Question> {
-        let is_direct = |question: &Question| {
-            operations
-                .of_question(question)
-                .any(|name| self.operations.contains(name) || operations.has_other_steps(name))
-        };
+        let is_direct = |question: &Question| self.is_direct(question, operations);
         // Another operation stands for a rare one, but may not have changed.
         let is_due = |one: &Question| {
             is_direct(one) && (!one.is_rare || one.kind.spec().compared == Compared::EvenIfRare)

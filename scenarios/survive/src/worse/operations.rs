@@ -52,6 +52,11 @@ impl Operations {
         self.both(name).is_none_or(|[old, new]| old.steps != new.steps)
     }
 
+    /// Whether both versions sync the commits of the operation `name` to SQLite, or neither does.
+    pub(super) fn syncs_alike(&self, name: &str) -> bool {
+        self.both(name).is_some_and(|[old, new]| old.is_synced == new.is_synced)
+    }
+
     /// Whether only the new version of the operation `name` calls `role`.
     pub(super) fn is_new_call(&self, name: &str, role: &str) -> bool {
         self.both(name).is_some_and(|[old, new]| new.callees.contains(role) && !old.callees.contains(role))

@@ -200,6 +200,7 @@ fn is_default(arguments: &SurviveArgs) -> bool {
 fn apply_flags(arguments: &SurviveArgs, change: &mut Change, plan: &Plan) {
     (change.has_dump, change.is_thorough) = (arguments.dump.is_some(), arguments.all);
     change.is_brief = change.lacks_smoke_test && change.required.is_empty() && is_default(arguments);
+    change.may_skip_stages = !arguments.all && arguments.only.is_empty() && arguments.check.is_empty();
     change.asks_worse = !change.lacks_smoke_test && !survive::worse::is_off(plan);
     // A fix may change which commits and stages there are, so its check asks all.
     change.only = if arguments.check.is_empty() { arguments.only.clone() } else { Vec::new() };

@@ -131,6 +131,7 @@ fn ask(
         plans: [&old, plans[1]],
         comparison,
         reach: whole.reach.as_ref(),
+        is_alike: whole.staged.is_alike(),
         sources,
         project: project.as_deref(),
         ask: &ask,

@@ -1,22 +1,13 @@
-//! The objects that the API server takes for invalid. `.ci/kubernetes updates` compares them with the real one.
+//! What the API server refuses beyond its schemas. `.ci/kubernetes updates` compares them with the real one.
 
 use super::super::document::{Field, Object};
 use super::super::workload::Declared;
-use super::super::{meaning, network, placement};
+use super::super::{network, placement};
 use super::{Version, items, text};
-use crate::fields;
 use std::collections::BTreeSet;
 
 const PROBES: [&str; 3] = ["startupProbe", "livenessProbe", "readinessProbe"];
 const HANDLERS: [&str; 4] = ["exec", "httpGet", "tcpSocket", "grpc"];
-/// The fields of a workload that are numbers or flags, as [`meaning::scoped`] names them.
-const UNQUOTED: &str = "workload.spec.replicas|parallelism|completions|backoffLimit|activeDeadlineSeconds|paused|suspend \
-    workload.spec.revisionHistoryLimit|ttlSecondsAfterFinished|minReadySeconds|progressDeadlineSeconds \
-    pod.terminationGracePeriodSeconds|shareProcessNamespace|hostNetwork|automountServiceAccountToken|enableServiceLinks \
-    pod|container.securityContext.runAsUser|runAsGroup|fsGroup|runAsNonRoot|readOnlyRootFilesystem|privileged|allowPrivilegeEscalation \
-    pod.volumes.*.configMap|secret.optional|defaultMode container.ports.*.containerPort container.volumeMounts.*.readOnly \
-    container.env.*.valueFrom.*.optional container.envFrom.*.*.optional probe.sleep.seconds \
-    probe.initialDelaySeconds|periodSeconds|timeoutSeconds|successThreshold|failureThreshold";
 
 /// The title of each invalid object, and what is wrong with it.
 #[derive(Default)]
@@ -43,33 +34,6 @@ fn is_name(name: &str, most: usize, signs: &str) -> bool {
 impl Faults {
     fn unless(&mut self, holds: bool, field: &Field<'_>, is: &str) {
         self.0.extend((!holds).then(|| (field.object.title(), format!("`{}` {is}", field.name()))));
-    }
-
-    fn text(&mut self, field: &Field<'_>) {
-        self.unless(
-            field.value().is_string() || field.value().is_null(),
-            field,
-            "must be a string: put it in quotation marks",
-        );
-    }
-
-    fn number(&mut self, field: &Field<'_>) {
-        self.unless(!field.value().is_string(), field, "must be a number, without quotation marks");
-    }
-
-    /// Checks the numbers and flags within `field`, which is at `path` of a workload.
-    fn unquoted(&mut self, field: &Field<'_>, path: &[&str]) {
-        if field.value().is_string() {
-            let is_text = !fields::has(UNQUOTED, &meaning::scoped(&field.object.kind, path));
-            return self.unless(is_text, field, "can't be a string: remove the quotation marks");
-        }
-        field
-            .entries()
-            .iter()
-            .for_each(|(key, inner)| self.unquoted(inner, &[path, &[key.as_str()]].concat()));
-        if field.value().is_array() {
-            field.items().iter().flatten().for_each(|item| self.unquoted(item, &[path, &["item"]].concat()));
-        }
     }
 
     /// Checks that `field` has one of `keys`, if it is there at all.
@@ -99,13 +63,24 @@ impl Faults {
     }
 
     fn metadata(&mut self, metadata: &Field<'_>) {
-        metadata.at("annotations").entries().iter().for_each(|(_, value)| self.text(value));
+        metadata.at("annotations").entries().iter().for_each(|(key, value)| self.key(key, value));
         self.labels(&metadata.at("labels"));
     }
 
+    /// That of a label or an annotation.
+    fn key(&mut self, key: &str, field: &Field<'_>) {
+        let (prefix, name) = key.split_once('/').unwrap_or(("", key));
+        let holds = is_name(prefix, 253, "-.") && is_name(name, 63, "-_.") && !name.is_empty();
+        self.unless(
+            holds,
+            field,
+            "needs a key of at most 63 letters, digits, `-`, `_` and `.`, after any `domain/`",
+        );
+    }
+
     fn labels(&mut self, labels: &Field<'_>) {
-        for (_, label) in labels.entries() {
-            self.text(&label);
+        for (key, label) in labels.entries() {
+            self.key(&key, &label);
             let holds = is_name(label.value().as_str().unwrap_or_default(), 63, "-_.");
             self.unless(holds, &label, "must have at most 63 letters, digits, `-`, `_` and `.`");
         }
@@ -126,10 +101,13 @@ impl Faults {
         match object.kind.as_str() {
             "ConfigMap" | "Secret" => {
                 self.name(&root.at("metadata.name"), 253, "-.");
-                ["data", "stringData"]
-                    .iter()
-                    .flat_map(|key| root.at(key).entries())
-                    .for_each(|(_, value)| self.text(&value));
+                for (key, value) in
+                    ["data", "stringData", "binaryData"].iter().flat_map(|key| root.at(key).entries())
+                {
+                    let holds =
+                        key.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter));
+                    self.unless(holds, &value, "needs a key of letters, digits, `-`, `_` and `.`");
+                }
             }
             "Service" => {
                 self.name(&root.at("metadata.name"), 63, "-");
@@ -138,13 +116,7 @@ impl Faults {
             "Ingress" if root.at("apiVersion").is("networking.k8s.io/v1") => {
                 self.name(&root.at("metadata.name"), 253, "-.");
                 for path in items(&spec, "rules").iter().flat_map(|rule| items(rule, "http.paths")) {
-                    let is_known =
-                        ["Exact", "Prefix", "ImplementationSpecific"].contains(&&*text(&path, "pathType"));
-                    self.unless(
-                        is_known,
-                        &path.at("pathType"),
-                        "must be Exact, Prefix or ImplementationSpecific",
-                    );
+                    self.unless(has(&path, "pathType"), &path.at("pathType"), "is missing");
                     self.unless(
                         text(&path, "path")
                             .chars()
@@ -154,7 +126,6 @@ impl Faults {
                         "must begin with `/`",
                     );
                     self.at_most_one(&path.at("backend.service.port"), &["name", "number"]);
-                    self.number(&path.at("backend.service.port.number"));
                 }
             }
             "PodDisruptionBudget" => self.at_most_one(&spec, &["minAvailable", "maxUnavailable"]),
@@ -180,7 +151,6 @@ impl Faults {
             "can't be None with this `type`",
         );
         for port in &ports {
-            self.number(&port.at("port"));
             self.name(&port.at("name"), 63, "-");
             self.unless(ports.len() == 1 || has(port, "name"), port, "needs a name, since there are several");
             self.port(&port.at("targetPort"));
@@ -202,7 +172,6 @@ impl Faults {
         };
         self.name(&object.root().at("metadata.name"), longest, "-.");
         self.metadata(&spec.at("template.metadata"));
-        self.unquoted(&spec, &["spec"]);
         self.labels(&pod.at("nodeSelector"));
         let selects =
             !has(&spec, "selector") || placement::matches(&spec.at("selector"), labels).unwrap_or(false);
@@ -252,9 +221,7 @@ impl Faults {
 
     fn of_container(&mut self, container: &Field<'_>, volumes: &[String]) {
         self.name(&container.at("name"), 63, "-");
-        ["command", "args"].iter().flat_map(|key| items(container, key)).for_each(|word| self.text(&word));
         for variable in items(container, "env") {
-            self.text(&variable.at("value"));
             self.at_most_one(&variable, &["value", "valueFrom"]);
             self.one_of(
                 &variable.at("valueFrom"),

@@ -28,6 +28,9 @@ pub(crate) struct Family {
     pub(crate) has_executed: Cell<bool>,
     /// The words of that program, and when it began, if commands are watched.
     pub(super) command: Cell<Option<(Vec<String>, Duration)>>,
+    /// How many forks of its parent have failed in a row before it, each replaced by the next; and the same for its own next child.
+    pub(super) predecessors: Cell<u32>,
+    pub(super) failed_children: Cell<u32>,
     /// Whether orphans below it become its children (`PR_SET_CHILD_SUBREAPER`).
     pub(crate) adopts: Cell<bool>,
     /// The flags of its action for SIGCHLD.
@@ -38,7 +41,11 @@ pub(crate) struct Family {
 
 impl Family {
     pub(crate) fn of_child(&self) -> Self {
-        Self { flags: self.flags.clone(), ..Self::default() }
+        Self {
+            flags: self.flags.clone(),
+            predecessors: self.failed_children.take().into(),
+            ..Self::default()
+        }
     }
 }
 

@@ -17,8 +17,14 @@ impl Process {
     }
 
     pub(super) fn end_command(&self, end: End) {
-        let Some((words, begun)) = self.family.command.take() else { return };
         let parent = |process: &Self| self.host.process(process.parent.get());
+        let is_failed_fork = matches!(end, End::Exited(1..)) && !self.family.has_executed.get();
+        if let Some(parent) = parent(self).filter(|_| is_failed_fork && commands::are_watched()) {
+            let (count, failed) = (self.family.predecessors.get() + 1, &parent.family.failed_children);
+            failed.set(count.max(failed.get()));
+            commands::set_failed_forks(self.host.me, failed.get());
+        }
+        let Some((words, begun)) = self.family.command.take() else { return };
         let ancestors = Vec::from_iter(std::iter::successors(parent(self), |ancestor| parent(ancestor)));
         // Health checks and probes run beside the program.
         if ancestors.last().is_some_and(|oldest| oldest.number == FIRST) {

@@ -1,0 +1,62 @@
+//! Whether the versions, each alone, do the same. Then most stages that mix them can show nothing new.
+
+use super::references::{Book, main_slot};
+use super::rig::Rig;
+use super::script::Script;
+use super::traffic::Words;
+use super::{Answer, Kind, Update, Version};
+
+/// What the first step of a rehearsal has shown.
+pub(super) struct Evidence<'a> {
+    /// Has the references of both versions.
+    pub(super) book: &'a Book,
+    /// The new version's recording of the same test.
+    pub(super) test: &'a Script,
+    /// Two runs of the old version, and two of the new one.
+    pub(super) words: [&'a [Words; 2]; 2],
+    /// Those of the upgrade and of the new installation.
+    pub(super) answers: [&'a Answer; 2],
+}
+
+impl Evidence<'_> {
+    /// Whether their statements, rows, messages and answers are equal, as far as those repeat from run to run.
+    pub(super) fn shows_no_difference(&self, rig: &Rig) -> bool {
+        let difference = self.difference(rig);
+        difference.inspect(|why| tracing::info!("all stages are asked, since {why}")).is_none()
+    }
+
+    fn difference(&self, rig: &Rig) -> Option<&'static str> {
+        let Self { book, test, words: [old, new], answers } = self;
+        let change = &rig.change;
+        let is_replaced_program = |unit: &super::Unit| {
+            matches!(unit.kind, Kind::Server | Kind::Job)
+                && unit.update != Update::Push
+                && unit.is_in(Version::Old)
+                && unit.is_in(Version::New)
+        };
+        let has_other_writes = |request: usize| {
+            let all = book.references(main_slot(request)).and_then(|both| both.all());
+            all.is_none_or(|[old, new, again]| old.work != new.work && old.work != again.work)
+        };
+        let mut exchanges = book.script.exchanges.iter().chain(&test.exchanges);
+        Some(match () {
+            () if !change.may_skip_stages => "the command names them",
+            () if change.has_new_requests => "the smoke test has changed",
+            () if change.units.iter().any(|unit| unit.is_changed() && !is_replaced_program(unit)) => {
+                "the change does more than replace the team's programs"
+            }
+            () if !rig.migrating.is_empty() => "the new version writes to a database at its start",
+            () if answers.iter().any(|one| !one.findings.is_empty() || one.unjudged.is_some()) => {
+                "the upgrade has a finding, or isn't judged"
+            }
+            () if exchanges.any(|one| !one.unseen.is_empty()) => "some calls or writes can't be seen",
+            () if (0..book.script.cuts.end).any(has_other_writes) => "a request writes to other places",
+            () if !book.has_equal_rows() => "the versions store other rows",
+            () => {
+                let place = Words::difference(old, new)?;
+                tracing::debug!(place = (!change.has_dump).then_some(place), "the versions send other words");
+                "the versions send other statements, messages or answers"
+            }
+        })
+    }
+}
