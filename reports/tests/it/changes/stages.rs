@@ -77,8 +77,7 @@ fn mixed_stages_are_skipped_only_if_both_versions_do_the_same() {
     let Some(project) = Project::new("") else { return };
     let rehearse = "hogwash survive --from HEAD --jobs 1 --set workload.regressions=off";
     let mixed = "while both versions of web serve";
-    let words =
-        ["Can it roll out? yes\n", "rolled back? yes", "Skipped: 3 mixed stages, since both versions"];
+    let words = ["Can it roll out? yes", "rolled back? yes", "Skipped: 3 mixed stages, since both versions"];
     let text = project.run(&format!("sed -i 's/\\brows\\b/found/' app.py; {rehearse}"), 0, &words);
     assert!(!text.contains(mixed), "{text}");
     // The answers stay the same, and the rows don't.
