@@ -127,7 +127,13 @@ impl Timeline {
             let named = self.misses.iter().filter(|((_, id), _)| !is_any_named || broken.ids.contains(id));
             named.map(|(_, window)| *window).collect()
         } else if is_about_service(law) {
-            Vec::from_iter(outage.map(|outage| [outage.from_ns, outage.to_ns]))
+            // An outage that ended before the faults did is not why the system hasn't recovered.
+            let is_past = |outage: &Outage| {
+                law == invariants::recovers::LAW.name && outage.is_over && Some(outage.to_ns) < self.healed_ns
+            };
+            Vec::from_iter(
+                outage.filter(|outage| !is_past(outage)).map(|outage| [outage.from_ns, outage.to_ns]),
+            )
         } else if !published.is_empty() {
             published.into_iter().map(|sent_ns| [*sent_ns, broken.at_ns]).collect()
         } else {
@@ -170,5 +176,28 @@ impl Observer for Dating {
 
     fn is_patient(&self) -> bool {
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim::history::{NodeIndex, WORLD};
+
+    #[test]
+    fn an_outage_that_has_ended_does_not_date_a_failure_to_recover() {
+        let mut timeline = Timeline::default();
+        let start = Fact::FaultStart { fault: 0, nodes: vec![NodeIndex(0)] };
+        for (at_ns, fact) in [(10, start), (50, Fact::FaultEnd { fault: 0 }), (50, Fact::Healed {})] {
+            timeline.observe(&Event { at_ns, node: WORLD, fact });
+        }
+        let dated = |law: &str, to_ns, is_over| {
+            let broken = serde_json::json!({"invariant": law, "fingerprint": "", "at-ns": 99, "message": "", "shape": "",
+                "ids": [], "evidence": []});
+            let outage = Outage { from_ns: 20, to_ns, sent: 5, failed: 5, is_over };
+            timeline.damage(&serde_json::from_value(broken).unwrap(), Some(outage)).map(|damage| damage.to_ns)
+        };
+        assert_eq!([dated("recovers", 30, true), dated("recovers", 99, false)], [None, Some(99)]);
+        assert_eq!(dated("outages", 30, true), Some(30));
     }
 }

@@ -3,7 +3,7 @@
 
 use super::exits;
 use super::happened::Happened;
-use invariants::logs::{Repeated, without_colours};
+use invariants::logs::{Repeated, Severity, without_colours};
 use invariants::outage::Outage;
 use scenarios::store::Broken;
 use sim::history::{Fact, NodeIndex};
@@ -57,7 +57,7 @@ struct Logged<'a> {
     message: String,
 }
 
-/// The new lines of the time of `root`, the most telling first.
+/// The new lines of the time of `root`, the most telling first: errors, and what the nodes say that it names.
 pub(crate) fn rare(
     plan: &Plan,
     happened: &Happened,
@@ -72,6 +72,10 @@ pub(crate) fn rare(
     let queues = BTreeSet::from_iter(
         messages.lost().filter_map(|lost| words(&lost.queue).find(|word| word.len() > 2)),
     );
+    let is_blamed = |node: NodeIndex| {
+        let node = plan.nodes.get(node.0 as usize);
+        root.zip(node).is_some_and(|(root, node)| names(&root.message, &node.name))
+    };
     let mut alike: BTreeMap<(String, String), Vec<Logged<'_>>> = BTreeMap::new();
     for (node, lines, whole) in happened.lines.by_node(&plan.nodes) {
         let message = message(&without_colours(&lines.line));
@@ -91,14 +95,17 @@ pub(crate) fn rare(
         let names_queue = |one: &Logged<'_>| words(&one.lines.line).any(|word| queues.contains(word));
         let is_new = all.iter().all(|one| one.lines.first_ns >= faults_ns);
         let timely = all.iter().filter(|one| is_new && (from_ns..=to_ns).contains(&one.lines.first_ns));
-        let first = timely.min_by_key(|one| (!names_queue(one), one.lines.first_ns))?;
+        let first = timely.min_by_key(|one| (!names_queue(one), !is_blamed(one.node), one.lines.first_ns))?;
         // The exits have lines of their own.
         Fact::Note { text: first.whole.to_owned() }.program_end().is_none().then_some(())?;
         let is_rare = all.iter().all(|one| count(Some(one.node)) <= RARE_MOST);
         let alarm = first.lines.severity as usize + usize::from(is_warning(first.whole));
         let weight = alarm.min(2) + 2 * usize::from(names_queue(first));
+        let is_telling = is_rare && weight > 0;
+        let is_blamed = alarm > 0 && is_blamed(first.node);
+        let weight = (weight + usize::from(is_blamed), first.lines.severity == Severity::Error);
         let (node, at_ns, pattern) = (first.node, first.lines.first_ns, first.lines.pattern.clone());
-        let (line, is_telling) = (first.message.clone(), is_rare && weight > 0);
+        let line = first.message.clone();
         Some((weight, Rare { node, at_ns, count: count(None), line, is_telling, pattern }))
     };
     let mut lines = Vec::from_iter(alike.into_values().filter_map(of_role));
@@ -115,6 +122,11 @@ pub(crate) fn rare(
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|sign: char| !sign.is_alphanumeric()).filter(|word| !word.is_empty())
+}
+
+/// Whether `text` has the name of this `node`, and not only a longer one.
+fn names(text: &str, node: &str) -> bool {
+    text.split(|sign: char| !sign.is_alphanumeric() && !"-_".contains(sign)).any(|word| word == node)
 }
 
 fn is_among(levels: &[&str], word: &str) -> bool {
@@ -146,6 +158,12 @@ fn message(line: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_is_named_only_by_its_whole_name() {
+        let text = "db-10 doesn't say what it holds: `db-2`: refused";
+        assert_eq!(["db-10", "db-2", "db-1", "db"].map(|node| names(text, node)), [true, true, false, false]);
+    }
 
     #[test]
     fn a_line_is_quoted_without_its_head() {
