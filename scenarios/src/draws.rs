@@ -23,6 +23,9 @@ pub(crate) const SOME_OF: &str = "some-of";
 /// Factors of the scenario's rate, and of its number of clients. Fewer clients might leave a store without one.
 const RATES: [f64; 5] = [0.25, 0.5, 0.5, 1.0, 2.0];
 const CLIENTS: [u32; 3] = [1, 1, 3];
+/// The shares of its words that a setting gets. Some bugs need few operations, so that none hides them, and others many.
+const SHARES: [f64; 3] = [0.3, 0.5, 0.8];
+const WIDE_SHARE: f64 = 0.9;
 
 /// A drawn part of a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -166,6 +169,9 @@ pub fn drawn(plan: &Plan, stack: &dyn Stack) -> Vec<Drawn> {
 pub(crate) struct Open {
     pub(crate) choices: Vec<Choice>,
     pub(crate) has_load: bool,
+    /// A setting that gets nearly all of its words, and one that gets its smallest number.
+    pub(crate) wide: Option<&'static str>,
+    pub(crate) small: Option<&'static str>,
 }
 
 impl Open {
@@ -185,7 +191,7 @@ impl Open {
                 set(plan, stack, name, plain);
             }
         }
-        Self { choices, has_load }
+        Self { choices, has_load, wide: None, small: None }
     }
 
     /// Draws into `plan` all but what `is_avoided`. `stream` returns the random stream of a setting, or of the load.
@@ -203,8 +209,14 @@ impl Open {
             };
             let rng = &mut stream(setting);
             let value = match choice {
+                Choice::OneOf { values, .. } if is_free(None) && self.small == Some(setting) => {
+                    values.iter().min_by_key(|value| value.parse::<u64>().ok()).cloned()
+                }
                 Choice::OneOf { values, .. } if is_free(None) => rng.pick(values).cloned(),
-                Choice::SomeOf { words, .. } => subset(words, &is_free, rng),
+                Choice::SomeOf { words, .. } => {
+                    let shares = if self.wide == Some(setting) { &[WIDE_SHARE][..] } else { &SHARES };
+                    subset(words, shares, &is_free, rng)
+                }
                 _ => None,
             };
             if let Some(value) = value.filter(|value| *value != plain)
@@ -254,9 +266,14 @@ fn plain(choice: &Choice, stack: &dyn Stack) -> String {
     }
 }
 
-/// Some of the free `words`; `None` if it has drawn none. Some bugs need few operations, so that none hides them, and others many.
-fn subset(words: &[String], is_free: &dyn Fn(Option<&String>) -> bool, rng: &mut Stream) -> Option<String> {
-    let share = *rng.pick(&[0.3, 0.5, 0.8])?;
+/// One of these `shares` of the free `words`; `None` if it has drawn none.
+fn subset(
+    words: &[String],
+    shares: &[f64],
+    is_free: &dyn Fn(Option<&String>) -> bool,
+    rng: &mut Stream,
+) -> Option<String> {
+    let share = *rng.pick(shares)?;
     let kept = Vec::from_iter(words.iter().filter(|word| rng.chance(share) && is_free(Some(word))).cloned());
     (!kept.is_empty()).then(|| kept.join(" "))
 }

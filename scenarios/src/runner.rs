@@ -166,6 +166,8 @@ impl RunReport {
     /// The summary without the files that it used, which only a replay needs.
     pub(crate) fn results(&self) -> RunSummary {
         let by_law = || self.laws.iter().map(|law| (law.law.name.to_owned(), law));
+        // Programs have no marks. Those of their clients are only triggers.
+        let marks = self.coverage.marks.iter().filter(|_| !self.plan.is_programs());
         RunSummary {
             v: SUMMARY_VERSION,
             scenario: self.plan.scenario.clone(),
@@ -180,7 +182,7 @@ impl RunReport {
             verdicts: by_law().map(|(name, law)| (name, law.finding.verdict)).collect(),
             exercised: by_law().map(|(name, law)| (name, law.finding.exercised)).collect(),
             judgements: by_law().map(|(name, law)| (name, law.judgement)).collect(),
-            marks: self.coverage.marks.iter().map(|(mark, times)| ((*mark).to_owned(), *times)).collect(),
+            marks: marks.map(|(mark, times)| ((*mark).to_owned(), *times)).collect(),
             faults: hits(&self.coverage),
             cases: self.coverage.cases.iter().map(sim::coverage::Case::name).collect(),
             violations: self.broken(),

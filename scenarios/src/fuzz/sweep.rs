@@ -28,6 +28,7 @@ mod series;
 mod shards;
 mod stalls;
 mod strike;
+mod swept;
 mod system;
 mod timed;
 
@@ -35,6 +36,7 @@ pub use avoid::{Avoided, Ingredient};
 pub use journal::close;
 pub use shards::{is_kept, merge};
 pub use strike::Family;
+pub use swept::{Count, Find, Notice, State, Swept};
 
 use super::done::Done;
 use super::journal::Entry;
@@ -45,7 +47,6 @@ use crate::draws::Open;
 use crate::error::ScenarioError;
 use crate::partitions::Cluster;
 use crate::sandbox::Budget;
-use crate::store::Broken;
 use crate::{describe, plan_file, planner, store};
 use agenda::Agenda;
 use blame::Blamed;
@@ -62,7 +63,6 @@ use shards::Dealer;
 use sim::fault::Fault;
 use sim::plan::Plan;
 use sim::stack::Stack;
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -75,150 +75,6 @@ const CAP: (Duration, u32) = (Duration::from_secs(30), 10);
 
 /// The folder of a store for journals, and the plans of failed strikes.
 const FOLDER: &str = ".sweep";
-
-/// What the sweep of one scenario and seed covered.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub struct Swept {
-    /// The scenario, variant and seed.
-    pub run: Run,
-    /// How far it got.
-    pub state: State,
-    /// The time of the warm start; 0 without one.
-    pub warm_ns: u64,
-    /// Number of calls and marks in the run without strikes.
-    pub moments: u64,
-    /// Until when they were counted, if there were too many. Later ones aren't struck.
-    pub counted_until_ns: Option<u64>,
-    /// Whether the run without strikes leaves `recovers` undecided.
-    pub is_undecided: bool,
-    /// The roles that it struck.
-    pub roles: Vec<String>,
-    /// The strikes of each family that has any.
-    pub strikes: BTreeMap<Family, Count>,
-    /// The first strike of each family for each way to fail. Different bugs may break a law in the same way.
-    pub finds: Vec<Find>,
-    /// Number of runs that an earlier command has made.
-    pub continued: u64,
-    /// What has changed since that command, so that its runs no longer count.
-    pub changed: Option<String>,
-    /// Number of strikes that earlier versions have survived, and that therefore come last.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub postponed: u64,
-    /// What its dense runs have left out after their failures.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub avoided: Vec<Avoided>,
-}
-
-/// What a sweep tells while it runs.
-#[non_exhaustive]
-pub enum Notice<'a> {
-    /// The run has failed, with this violation first. Explaining and storing it follow.
-    Failed(&'a Broken),
-    /// Dense runs leave something out from now on.
-    Avoids(&'a Avoided),
-    /// Each run boots anew, since the system can't be branched for this reason.
-    Unbranched(&'a str),
-    /// The strikes that are known will take about this long.
-    Left(Duration),
-}
-
-/// A strike whose run failed, or didn't show that the system recovers even with a longer load.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Find {
-    /// Its family.
-    pub family: Family,
-    /// The law that didn't hold.
-    pub law: String,
-    /// How.
-    pub message: String,
-    /// Its faults and its plan.
-    pub strike: Struck,
-}
-
-/// How far a sweep got.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum State {
-    /// It was stopped before the calls were counted.
-    NotCounted,
-    /// The scenario fails without a strike, so none was tried.
-    FailsAlone,
-    /// It was stopped with strikes left, and perhaps with some that it doesn't know yet.
-    Stopped,
-    /// It tried all strikes at the moments that it had counted.
-    Complete,
-    /// A run without a strike reached a limit, so none was tried.
-    Error,
-}
-
-/// Numbers of strikes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Count {
-    /// All that are known.
-    pub planned: u64,
-    /// Those that happened, or failed their run anyway.
-    pub struck: u64,
-    /// Those of `struck` whose run failed.
-    pub failed: u64,
-    /// Those whose run never came to their moment, or had nothing to hit.
-    pub missed: u64,
-    /// Those whose run reached a limit.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub errors: u64,
-    /// Those of `errors` whose limit was CPU time.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub capped: u64,
-}
-
-fn is_zero(count: &u64) -> bool {
-    *count == 0
-}
-
-impl Swept {
-    fn new(plan: &Plan) -> Self {
-        Self {
-            run: Run::of(&plan.scenario, plan),
-            state: State::NotCounted,
-            warm_ns: 0,
-            moments: 0,
-            counted_until_ns: None,
-            is_undecided: false,
-            roles: Vec::new(),
-            strikes: BTreeMap::new(),
-            finds: Vec::new(),
-            continued: 0,
-            changed: None,
-            postponed: 0,
-            avoided: Vec::new(),
-        }
-    }
-
-    fn describe(&mut self, system: &System) {
-        self.warm_ns = system.plan.disk.warm_ns;
-        self.roles = system.roles.iter().map(|role| role.name.clone()).collect();
-    }
-
-    fn is_cut(&self) -> bool {
-        matches!(self.state, State::NotCounted | State::Stopped)
-    }
-
-    /// Number of dense runs that were given up at their cap, if most others came to their end. They are untested, like strikes that
-    /// no time was left for, and no error of the sweep.
-    pub fn capped(&self) -> u64 {
-        let dense = self.strikes.get(&Family::Dense).filter(|count| count.errors < count.struck);
-        dense.map_or(0, |count| count.capped)
-    }
-
-    /// Number of known strikes without a run.
-    pub fn untried(&self) -> u64 {
-        self.strikes.values().map(|count| count.planned - count.struck - count.missed - count.errors).sum()
-    }
-}
 
 /// The name of the sweep of `batch`, which is the same for all its shards.
 pub fn name(batch: &Batch, stack: &dyn Stack) -> String {
@@ -347,9 +203,11 @@ impl Sweep<'_> {
         mut swept: Swept,
         runs: &mut u64,
     ) -> Result<Swept, ScenarioError> {
-        let mut agenda = Agenda::new(Queue::new(true), self.dense(&first, clusters, start), true);
-        swept.describe(&first);
-        self.strike_all(&first, Pairs::new(start, &[], Dealer::default()), &mut agenda, &mut swept, runs);
+        let mut agenda = Agenda::new(Queue::new(true), self.dense(&first, clusters, start));
+        self.open_with(dense::PLAIN, &first, start, &mut agenda, &mut swept, runs);
+        let failover_ns = hurry::failover_ns(&first, clusters, &self.counter())?;
+        agenda.dense.iter_mut().for_each(|dense| dense.failover_ns = failover_ns);
+        self.open_with(dense::OPENING, &first, start, &mut agenda, &mut swept, runs);
         let listening = census::listening(&first.plan, first.plan.disk.warm_ns);
         let Some(census) = self.counter().count(&listening, Until::Ended)? else { return Ok(swept) };
         if let Some(state) = self.obstacle(&census, &[&listening], runs)? {
@@ -396,7 +254,12 @@ impl Sweep<'_> {
         let clusters =
             if system.plan.is_programs() { Vec::new() } else { clusters::find(&system, &counter)? };
         let dense = self.dense(&system, &[], &census).filter(|_| !self.open.choices.is_empty());
-        let mut agenda = Agenda::new(Queue::new(false), dense, false);
+        let has_operations = dense.as_ref().is_some_and(Dense::has_own_operations);
+        let mut agenda = Agenda::new(Queue::new(false), dense);
+        if has_operations {
+            self.open_with(dense::SINGLE_OPENING, &system, &census, &mut agenda, &mut swept, runs);
+            agenda.opening = None;
+        }
         if let Some(pairs) = self.add_jobs(&system, &clusters, [&start, &census], &mut agenda, &mut swept)? {
             self.strike_all(&system, pairs, &mut agenda, &mut swept, runs);
         }
@@ -431,8 +294,9 @@ impl Sweep<'_> {
         swept: &mut Swept,
     ) -> Result<Option<Pairs>, ScenarioError> {
         (swept.counted_until_ns, swept.is_undecided) = (census.full_ns(), census.is_undecided);
-        let pace = hurry::pace(system, clusters, start.served_ns, &self.counter())?;
-        // Those runs may have been cut short, which would give other strikes.
+        let failover_ns = agenda.dense.as_ref().and_then(|dense| dense.failover_ns);
+        let pace = hurry::Pace::of(system, failover_ns, start.served_ns);
+        // The runs that counted may have been cut short, which would give other strikes.
         if (self.is_over)() {
             return Ok(None);
         }
@@ -440,11 +304,11 @@ impl Sweep<'_> {
         swept.moments = points::count(system, census);
         let points = points::merge(system, &census.moments, swept.warm_ns, &|_| true);
         // A scenario with its own warm start is about a system that is set up already.
-        let has_start = self.plan.disk.warm_ns == 0 && !agenda.is_opening;
+        let has_start = self.plan.disk.warm_ns == 0 && !agenda.is_opening();
         let cold = if has_start { points::first_start(system, start) } else { Vec::new() };
         let mut dealer = Dealer::new(self.work.batch.shard);
         agenda.queue.add_part(first_jobs(system, clusters, &points, cold, pace), |job| dealer.deals(job));
-        agenda.is_opening = false;
+        agenda.opening = None;
         Ok(Some(Pairs::new(census, &points, dealer)))
     }
 

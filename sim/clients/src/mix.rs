@@ -137,6 +137,8 @@ pub(super) async fn make(operation: &Operation, settings: &Settings, pool: &Pool
     let Some(endpoint) = rng.pick(&settings.targets).filter(|_| is_due) else { return };
     let made = timeout(settings.timeout + WAITS_AT_MOST, async {
         let mut connection = pool.take(settings, endpoint).await?;
+        // A sweep's faults may wait for this.
+        sim::coverage::reach(operation.word);
         connection.operate(operation.word, &mut rng).await?;
         pool.give_back(endpoint, connection);
         Ok::<_, Trouble>(())
@@ -236,7 +238,8 @@ pub fn choices(settings: &BTreeMap<String, String>) -> Vec<Choice> {
     }
     if protocol == Protocol::Nats {
         choices.push(one_of(settings::STORAGE, &["replicated"]));
-        choices.push(one_of(settings::RETENTION, &["limits", "interest", "workqueue"]));
+        // A stream that removes its messages leaves little to read again.
+        choices.push(one_of(settings::RETENTION, &["limits", "limits", "limits", "interest", "workqueue"]));
     }
     choices
 }

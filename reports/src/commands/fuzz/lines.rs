@@ -6,7 +6,7 @@ use crate::program::Program;
 use scenarios::expectation::Judgement;
 use scenarios::fuzz::sweep::Notice;
 use scenarios::fuzz::{Event, Events, Run, RunResult};
-use scenarios::store::Broken;
+use scenarios::store::{Broken, RunSummary};
 use serde_json::{Value, json};
 use sim::text::harmless;
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,7 +87,7 @@ impl Events for Lines<'_> {
             Event::Begun { runs, done, distinct } => self.progress.begin(*runs, *done, Some(*distinct)),
             Event::Ended { run, result } => {
                 if let RunResult::Ended(summary) = result {
-                    self.progress.faults(summary.faults.values().flat_map(BTreeMap::values).sum());
+                    self.progress.faults(faults(summary));
                 }
                 self.progress.ended();
                 self.note(result);
@@ -121,6 +121,11 @@ impl Events for Lines<'_> {
     }
 }
 
+/// The number of faults that happened in a run. One that hits several roles counts for each.
+fn faults(summary: &RunSummary) -> u64 {
+    summary.faults.values().flat_map(BTreeMap::values).sum()
+}
+
 /// The JSON line of a run, of the same type as in `run`.
 fn ended(run: &Run, result: &RunResult) -> Value {
     let mut line = json!({"v": 1, "type": "run-finished", "scenario": run.scenario, "variant": run.variant,
@@ -135,6 +140,7 @@ fn ended(run: &Run, result: &RunResult) -> Value {
         line["digest"] = json!(summary.digest);
         line["events"] = json!(summary.events);
         line["messages"] = json!(summary.messages);
+        line["faults"] = json!(faults(summary));
         line["sim-ns"] = json!(summary.sim_ns);
         line["wall-ns"] = json!(summary.wall_ns);
         line["verdicts"] = json!(summary.verdicts);

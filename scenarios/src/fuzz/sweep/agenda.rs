@@ -4,11 +4,13 @@
 //! neither on the number of threads nor on their speed.
 
 use super::blame::Blamed;
-use super::dense::{Dense, OPENING};
+use super::census::Census;
+use super::dense::Dense;
 use super::journal::Line;
 use super::pairs::Pairs;
 use super::queue::{Job, Queue};
 use super::rotation::Rotation;
+use super::shards::Dealer;
 use super::strike::{Family, Strike};
 use super::system::System;
 use super::{Notice, Outcome, State, Sweep, Swept};
@@ -32,8 +34,8 @@ const SINGLE_SHARE: (u64, usize) = (3, 16);
 pub(super) struct Agenda<'a> {
     pub(super) queue: Queue,
     pub(super) dense: Option<Dense<'a>>,
-    /// Whether it has only the first dense runs, since the calls aren't counted yet.
-    pub(super) is_opening: bool,
+    /// The number of dense runs after which it ends, while it has only those.
+    pub(super) opening: Option<u64>,
     known: Vec<Blamed>,
     /// The numbers of jobs that are chosen, and of those that are done.
     chosen: usize,
@@ -53,9 +55,13 @@ struct Task {
 }
 
 impl<'a> Agenda<'a> {
-    pub(super) fn new(queue: Queue, dense: Option<Dense<'a>>, is_opening: bool) -> Self {
+    pub(super) fn new(queue: Queue, dense: Option<Dense<'a>>) -> Self {
         let (known, work, measured) = Default::default();
-        Self { queue, dense, is_opening, known, chosen: 0, done: 0, work, measured }
+        Self { queue, dense, opening: None, known, chosen: 0, done: 0, work, measured }
+    }
+
+    pub(super) fn is_opening(&self) -> bool {
+        self.opening.is_some()
     }
 
     /// Whether dense runs get half of the work.
@@ -67,7 +73,7 @@ impl<'a> Agenda<'a> {
     fn next(&mut self, system: &System, rotation: &mut Rotation) -> Option<(Job, Option<String>)> {
         let has_half = self.gives_half(system);
         let is_due = |dense: &&mut Dense<'_>| match self.work {
-            _ if self.is_opening => dense.made < OPENING,
+            _ if self.opening.is_some() => Some(dense.made) < self.opening,
             [dense, others] if has_half => dense <= others,
             [dense, others] => self.chosen >= SINGLE_SHARE.1 && dense * SINGLE_SHARE.0 < others,
         };
@@ -76,12 +82,12 @@ impl<'a> Agenda<'a> {
                 self.queue.counts.entry(Family::Dense).or_default().planned += 1;
                 (Job::Strike(dense.next(system)), None)
             }
-            None if self.is_opening => return None,
+            None if self.opening.is_some() => return None,
             None => rotation.next(&mut self.queue)?,
         };
         let strike = next.0.strike();
         // Otherwise no dense run would follow for as long as the opening took.
-        if !self.is_opening {
+        if !self.is_opening() {
             self.work[usize::from(strike.family != Family::Dense)] += strike.work(system);
         }
         self.chosen += 1;
@@ -91,7 +97,7 @@ impl<'a> Agenda<'a> {
     /// How many jobs may be open, and whether all of them are awaited together.
     fn window(&self, system: &System) -> (usize, bool) {
         match system.is_cluster {
-            true if self.is_opening => (OPENING_AHEAD, false),
+            _ if self.is_opening() => (OPENING_AHEAD, false),
             true => ((self.done / 4).clamp(CLUSTER_AHEAD, AHEAD.1), false),
             false => ((self.done / 2).clamp(AHEAD.0, AHEAD.1), true),
         }
@@ -110,6 +116,21 @@ impl<'a> Agenda<'a> {
 }
 
 impl Sweep<'_> {
+    /// Makes only dense runs, until there were `count`. `census` is of a run without strikes.
+    pub(super) fn open_with(
+        &self,
+        count: u64,
+        system: &System,
+        census: &Census,
+        agenda: &mut Agenda<'_>,
+        swept: &mut Swept,
+        runs: &mut u64,
+    ) {
+        agenda.opening = Some(count);
+        swept.describe(system);
+        self.strike_all(system, Pairs::new(census, &[], Dealer::default()), agenda, swept, runs);
+    }
+
     /// Does the jobs of `agenda` until none is left or time is up. `runs` is the number of the batch's runs so far.
     pub(super) fn strike_all(
         &self,
@@ -164,7 +185,7 @@ impl Sweep<'_> {
                 *runs += 1;
             }
             if open.is_empty() {
-                swept.state = if is_cut || agenda.is_opening { State::Stopped } else { State::Complete };
+                swept.state = if is_cut || agenda.is_opening() { State::Stopped } else { State::Complete };
                 return;
             }
             for (key, replied) in open.drain(..if is_round { open.len() } else { 1 }) {
@@ -191,7 +212,7 @@ impl Sweep<'_> {
             if !is_cut && lock(&self.journal).runs() == 0 {
                 self.note(&Line::Swept(swept.clone()));
             }
-            if agenda.done >= estimate_at && !agenda.is_opening && self.work.batch.time_limit.is_none() {
+            if agenda.done >= estimate_at && !agenda.is_opening() && self.work.batch.time_limit.is_none() {
                 estimate_at = 8 * agenda.done;
                 self.tell(&Notice::Left(agenda.time_left(system, self.work.batch.jobs)));
             }

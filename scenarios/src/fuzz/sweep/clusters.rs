@@ -18,10 +18,10 @@ const STEP_NS: u64 = 20 * SECOND;
 /// Time between two faults, so that `outages` judges each alone.
 const GAP_NS: u64 = SERVED_WITHIN_NS + 5 * SECOND;
 /// A leader is known this long after the first write at the latest.
-const ELECTED_NS: u64 = 3 * SECOND;
+pub(super) const ELECTED_NS: u64 = 3 * SECOND;
 /// Cuts that outlast the longest usual timeouts, the rate of requests in them, and the longest pause of TCP between two retransmissions.
 const LONG_CUTS_NS: [u64; 2] = [80 * SECOND, 150 * SECOND];
-const QUIET_PER_S: f64 = 2.0;
+pub(super) const QUIET_PER_S: f64 = 2.0;
 const RETRANSMISSION_NS: u64 = 120 * SECOND;
 /// The most requests per second in the other runs that mostly wait for failovers.
 const LIGHT_PER_S: f64 = 10.0;
@@ -99,7 +99,7 @@ fn series(system: &System, strike: Strike, faults: impl IntoIterator<Item = (u64
 }
 
 fn of(system: &System, cluster: &Cluster) -> Vec<Strike> {
-    let light = lighter(system, LIGHT_PER_S);
+    let light = lighter(system, start_ns(system) + LONG_NS, LIGHT_PER_S);
     let cuts = |rank, shapes: &[(Shape, u64)]| {
         let faults =
             shapes.iter().filter_map(|(shape, length_ns)| Some((*length_ns, cluster.partition(*shape)?)));
@@ -146,18 +146,18 @@ fn partial(system: &System, mut strike: Strike) -> Strike {
     strike
 }
 
-/// The plan with at most `rate_per_s` from shortly after its first fault on, if it is a cluster of programs with a steady load.
-fn lighter(system: &System, rate_per_s: f64) -> Arc<Plan> {
+/// The plan with at most `rate_per_s` from `at_ns` on, if it is a cluster of programs with a steady load.
+pub(super) fn lighter(system: &System, at_ns: u64, rate_per_s: f64) -> Arc<Plan> {
     let mut plan = system.plan.clone();
     if system.is_cluster && plan.workload.steps.is_empty() && plan.workload.rate_per_s > rate_per_s {
-        plan.workload.steps.push(Step { at_ns: start_ns(system) + LONG_NS, rate_per_s });
+        plan.workload.steps.push(Step { at_ns, rate_per_s });
     }
     Arc::new(plan)
 }
 
 /// Very long cuts at a low load. The run goes on until TCP has delivered what was sent before the cut.
 fn long_cuts(system: &System, cluster: &Cluster) -> Vec<Strike> {
-    let (at_ns, quiet) = (start_ns(system), lighter(system, QUIET_PER_S));
+    let (at_ns, quiet) = (start_ns(system), lighter(system, start_ns(system) + LONG_NS, QUIET_PER_S));
     let cuts = LONG_CUTS_NS
         .into_iter()
         .flat_map(|length_ns| [Shape::Leader, Shape::Follower].map(|shape| (length_ns, shape)));

@@ -1,26 +1,32 @@
 //! Dense runs: each draws its workload, the settings of its servers, and many short [faults].
 
+mod aimed;
 mod faults;
+mod style;
+mod walk;
 
 use super::avoid::{Avoided, Avoider, Ingredient};
 use super::mixes::draw;
 use super::strike::{DOWN_NS, Family, MILLISECOND, SECOND, Strike};
 use super::system::{System, on};
+use super::timed::REPLICAS_MIN;
 use crate::draws::{self, Open};
 use crate::fuzz::journal::Entry;
 use crate::fuzz::{RunResult, Shard, causes};
 use crate::partitions::Cluster;
 use crate::{boot, describe, usual};
-use faults::Faults;
+use faults::{Faults, Kind};
 use sim::fault::{Fault, Inject};
 use sim::plan::Plan;
 use sim::rng::Stream;
 use sim::stack::{Choice, Stack};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use style::Style;
 
-/// The number of dense runs before a cluster's calls are counted.
-pub(super) const OPENING: u64 = 14;
+/// The number of dense runs before a cluster's calls are counted, and before the other strikes at a server with further operations.
+pub(super) const OPENING: u64 = 22;
+pub(super) const SINGLE_OPENING: u64 = 16;
 /// The number of those that have the plain settings of servers, and so share the first boot.
 pub(super) const PLAIN: u64 = 2;
 /// The least and the most runs that share the next settings. A boot costs about as much as three of a run's restarts.
@@ -33,53 +39,10 @@ const BEAT_NS: (u64, u64) = (SECOND / 2, 3 * SECOND / 2);
 const SPAN: (u64, u64) = (16, 60 * SECOND);
 /// Time for a drawn workload to make its topics.
 const SET_UP_NS: u64 = SECOND / 2;
-/// Requests cost more CPU time than faults. So a run's load is drawn around this rate, unless the scenario's is lower.
-const RATE_PER_S: f64 = 10.0;
-/// A quick run multiplies the scenario's load only up to this rate.
-const QUICK_PER_S: f64 = 100.0;
-/// The most load of a quiet run.
-const QUIET_PER_S: f64 = 2.0;
-
-/// How a run arranges its faults.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Style {
-    Bursts,
-    /// Shorter faults under more load, so that they meet requests, and requests meet each other.
-    Quick,
-    /// Longer faults under less load, which outlast timeouts of many seconds.
-    Slow,
-    /// One node after the other stays away, so the cluster lives on its bare quorum, and each must catch up from the one before.
-    Relay,
-    /// So few requests that no later write repairs what a fault interrupts.
-    Quiet,
-}
-
-/// Runs have these in turn.
-const STYLES: [Style; 9] = {
-    use Style::{Bursts, Quick, Quiet, Relay, Slow};
-    [Bursts, Bursts, Quick, Relay, Bursts, Slow, Relay, Quick, Quiet]
-};
-
-impl Style {
-    /// The factor of its times. Its load has the inverse one, so most runs have about as many requests.
-    fn stretch(self) -> f64 {
-        match self {
-            Self::Quick => 0.25,
-            Self::Bursts | Self::Quiet => 1.0,
-            Self::Relay => 1.5,
-            Self::Slow => 4.0,
-        }
-    }
-
-    /// Its rate of requests, if the seed has made `drawn` of the scenario's `own`.
-    fn rate_per_s(self, own: f64, drawn: f64) -> f64 {
-        match self {
-            Self::Quick => (drawn / self.stretch()).min(QUICK_PER_S.max(drawn)),
-            Self::Quiet => own.min(QUIET_PER_S),
-            _ => (own.min(RATE_PER_S) * (drawn / own).max(0.5) / self.stretch()).ceil(),
-        }
-    }
-}
+/// The time that a failover is taken to need, if it couldn't be timed.
+const FAILOVER_NS: u64 = 5 * SECOND;
+/// The setting with the operations of built-in clients, each of which reaches a mark of its name.
+const OPERATIONS: &str = "workload.operations";
 
 /// Draws the dense runs of a sweep.
 pub(super) struct Dense<'a> {
@@ -89,9 +52,18 @@ pub(super) struct Dense<'a> {
     /// The fact that shows an answer, and its mean distance, if the run without faults had enough of them.
     answers: Option<(&'static str, u64)>,
     shard: Shard,
+    /// How long the clusters need to serve again without their leaders, once that is timed.
+    pub(super) failover_ns: Option<u64>,
     /// The number of runs so far.
     pub(super) made: u64,
     pub(super) avoider: Avoider,
+}
+
+/// The unit of a run's times, the time that it allows for a failover, and the time of all its faults.
+struct Pace {
+    beat_ns: u64,
+    failover_ns: u64,
+    span_ns: u64,
 }
 
 impl<'a> Dense<'a> {
@@ -102,7 +74,16 @@ impl<'a> Dense<'a> {
         answers: Option<(&'static str, u64)>,
         shard: Shard,
     ) -> Self {
-        Self { stack, open, clusters, answers, shard, made: 0, avoider: Avoider::default() }
+        Self {
+            stack,
+            open,
+            clusters,
+            answers,
+            shard,
+            failover_ns: None,
+            made: 0,
+            avoider: Avoider::default(),
+        }
     }
 
     /// Whether its runs have operations or limits that no other run of the sweep has.
@@ -113,37 +94,35 @@ impl<'a> Dense<'a> {
     pub(super) fn next(&mut self, system: &System) -> Strike {
         let (seed, number) = (system.plan.seed, self.shard.batch_index(self.made));
         let mut rng = Stream::named(seed, &format!("sweep/dense/{number}"));
-        let mut plan = self.drawn(system, number, rng.next_u64());
-        let style = STYLES[self.made as usize % STYLES.len()];
+        let workload_seed = rng.next_u64();
+        let groups = self.clusters.iter().map(|cluster| &cluster.group.nodes);
+        let quorums = Vec::from_iter(groups.filter(|nodes| nodes.len() >= REPLICAS_MIN));
+        let style = Style::of(self.made, !quorums.is_empty());
+        let mut plan = self.drawn(system, number, style, workload_seed);
+        let members = rng.pick(&quorums).map_or(&[][..], |nodes| nodes);
+        let from_ns = plan.disk.warm_ns + SET_UP_NS;
+        let Pace { beat_ns, failover_ns, span_ns } = self.pace(system, style, number, from_ns);
         let (own_per_s, load) = (system.plan.workload.rate_per_s, &mut plan.workload);
-        let beat_ns = match load.clients {
-            // A client of the scenario's keeps its own pace.
-            0 => (system.plan.disk.warm_ns / 2).clamp(BEAT_NS.0, BEAT_NS.1),
-            _ => (BEAT_NS.1 as f64 * style.stretch()) as u64,
-        };
         if self.open.has_load && load.steps.is_empty() {
-            load.rate_per_s = style.rate_per_s(own_per_s, load.rate_per_s);
+            load.rate_per_s =
+                style.rate_per_s(own_per_s, load.rate_per_s, failover_ns as f64 / SECOND as f64);
         }
         let rarer = if load.clients > 0 { own_per_s / load.rate_per_s } else { 1.0 };
-        let from_ns = plan.disk.warm_ns + SET_UP_NS;
-        let span_ns = match (number, plan.workload.clients) {
-            (0, _) => 4 * beat_ns,
-            (_, 0) => system.at(85).saturating_sub(from_ns).clamp(4 * beat_ns, SPAN.1),
-            _ => SPAN.0 * beat_ns,
-        };
+        let plan = Arc::new(plan);
         let mut faults = Faults {
             dense: self,
             system,
-            strike: Strike::new(Family::Dense, 0, "").on(Arc::new(plan)),
+            strike: Strike::new(Family::Dense, 0, "").on(plan.clone()),
             beat_ns: beat_ns * draw(&[2, 3, 4, 6], &mut rng) / 4,
+            failover_ns,
+            favourite: None,
             span_ns: [from_ns, from_ns + span_ns],
             answers: self.answers.map(|(word, gap_ns)| (word, (gap_ns as f64 * rarer) as u64)),
             rng,
         };
-        let kinds = faults.kinds(number);
-        match style {
-            Style::Relay => faults.add_relay(&kinds),
-            _ => faults.add_bursts(&kinds),
+        match number {
+            0 => faults.add_bursts(&[Kind::Pause, Kind::SlowDisk]),
+            _ => faults.add_all(style, members, &self.operations(&plan)),
         }
         let blackout = Inject::PowerLoss(on(&system.nodes()));
         if BLACKOUTS.contains(&number) && !self.avoids(&blackout, system) {
@@ -157,9 +136,46 @@ impl<'a> Dense<'a> {
         strike
     }
 
+    /// The times of run `number`, whose faults begin at `from_ns`.
+    fn pace(&self, system: &System, style: Style, number: u64, from_ns: u64) -> Pace {
+        let failover_ns = self.failover_ns.unwrap_or(if self.clusters.is_empty() { 0 } else { FAILOVER_NS });
+        // A client of the scenario's keeps its own pace.
+        let is_own = system.plan.workload.clients == 0;
+        let beat_ns = match is_own {
+            true => (system.plan.disk.warm_ns / 2).clamp(BEAT_NS.0, BEAT_NS.1),
+            false => (BEAT_NS.1 as f64 * style.stretch()) as u64,
+        };
+        let span_ns = match style {
+            _ if number == 0 => 4 * beat_ns,
+            _ if is_own => system.at(85).saturating_sub(from_ns).clamp(4 * beat_ns, SPAN.1),
+            Style::Walk => walk::STEPS * failover_ns,
+            Style::Calls => 2 * SPAN.0 * beat_ns,
+            _ => SPAN.0 * beat_ns,
+        };
+        Pace { beat_ns, failover_ns: failover_ns.min(span_ns / 4), span_ns }
+    }
+
+    /// The operations that the built-in clients of `plan` make.
+    fn operations(&self, plan: &Plan) -> Vec<String> {
+        let made =
+            Vec::from_iter(plan.settings.get(OPERATIONS).iter().flat_map(|words| words.split_whitespace()));
+        let known = draws::choices(plan, self.stack).into_iter().flat_map(|choice| match choice {
+            Choice::SomeOf { setting, words } if setting == OPERATIONS => words,
+            _ => Vec::new(),
+        });
+        known.filter(|word| made.contains(&word.as_str()) || made == ["all"]).collect()
+    }
+
     /// The plan of run `number` without its faults.
-    fn drawn(&self, system: &System, number: u64, workload_seed: u64) -> Plan {
+    fn drawn(&self, system: &System, number: u64, style: Style, workload_seed: u64) -> Plan {
         let (mut plan, mut open) = (system.plan.clone(), self.open.clone());
+        (open.wide, open.small) = match style {
+            // Kills at calls can only hit the code that runs, and with little data each of its steps is hit more often.
+            Style::Calls => (Some(OPERATIONS), Some("workload.keys")),
+            // The one write that a walk has left without a quorum must not be overwritten.
+            Style::Walk => (None, Some("workload.writes-per-key")),
+            _ => (None, None),
+        };
         let has_boot = plan.boot().is_some();
         let is_late = |name: &str| !has_boot || name == "load" || boot::is_late(&system.plan, name);
         let servers = servers(self.made);
@@ -236,20 +252,6 @@ pub(super) fn words(plan: &Plan, faults: &[&Fault], stack: &dyn Stack) -> Vec<St
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_quick_runs_have_a_high_load() {
-        let rates =
-            |own, drawn| [Style::Quick, Style::Bursts, Style::Slow].map(|style| style.rate_per_s(own, drawn));
-        assert_eq!(rates(10.0, 20.0), [80.0, 20.0, 5.0]);
-        assert_eq!(rates(500.0, 500.0), [500.0, 10.0, 3.0]);
-        assert_eq!(rates(4.0, 1.0), [4.0, 2.0, 1.0]);
-    }
-
-    #[test]
-    fn a_quiet_run_ignores_the_drawn_load() {
-        assert_eq!([500.0, 0.5].map(|own| Style::Quiet.rate_per_s(own, 4.0 * own)), [2.0, 0.5]);
-    }
 
     #[test]
     fn ever_more_runs_share_the_settings_of_servers() {

@@ -5,15 +5,16 @@
 //! absence, and a chain's restart may heal what an earlier series has broken.
 
 use super::census::{Counter, Until};
-use super::clusters::start_ns;
+use super::clusters::{ELECTED_NS, QUIET_PER_S, lighter};
 use super::strike::{Family, SECOND, Strike};
 use super::system::{System, on};
 use crate::error::ScenarioError;
 use crate::partitions::{Cluster, Shape};
 use sim::fault::{After, Cause, Inject, Trigger, WHERE_IT_HAPPENED};
 
-/// A slower failover leaves little to save.
-const FAILOVER_MAX_NS: u64 = 9 * SECOND;
+/// A slower failover isn't waited for, and one that takes longer than the second time leaves little to save.
+const FAILOVER_MAX_NS: u64 = 20 * SECOND;
+const QUICK_NS: u64 = 9 * SECOND;
 /// Time for the next leader to take writes, and for a slower election than the measured one.
 const SERVING_NS: u64 = 3 * SECOND / 2;
 /// By how many ranks the long form is put off, unless it is one of the likeliest.
@@ -32,15 +33,25 @@ pub(super) struct Pace {
     pub(super) calm_ns: u64,
 }
 
-/// The pace of `clusters`, whose first start took `started_ns`. `None` if one doesn't fail over quickly, or time is up.
-pub(super) fn pace(
+impl Pace {
+    /// That of a `system` with this failover, whose first start took `started_ns`. `None` if it doesn't fail over quickly.
+    pub(super) fn of(system: &System, failover_ns: Option<u64>, started_ns: Option<u64>) -> Option<Self> {
+        let fault_ns = failover_ns.filter(|failover_ns| *failover_ns <= QUICK_NS + SERVING_NS)?;
+        // The first start also had an election, and waited for a write.
+        let restart_ns = started_ns.unwrap_or(u64::MAX) / 2;
+        let calm_ns = restart_ns.clamp(SECOND, system.recovery_ns()).next_multiple_of(SECOND / 10);
+        Some(Self { fault_ns, calm_ns })
+    }
+}
+
+/// The time in which all `clusters` replace a leader that is cut off, and serve again. `None` if one doesn't, or time is up.
+pub(super) fn failover_ns(
     system: &System,
     clusters: &[Cluster],
-    started_ns: Option<u64>,
     counter: &Counter<'_>,
-) -> Result<Option<Pace>, ScenarioError> {
-    let (from_ns, mut slowest_ns) = (start_ns(system), None);
-    for cluster in clusters.iter().filter(|_| system.is_cluster) {
+) -> Result<Option<u64>, ScenarioError> {
+    let (from_ns, mut slowest_ns) = (system.plan.disk.warm_ns + ELECTED_NS, None);
+    for cluster in clusters {
         let Some(cut) = cluster.partition(Shape::Leader).filter(|_| cluster.names_leader()) else {
             return Ok(None);
         };
@@ -51,16 +62,14 @@ pub(super) fn pace(
             (After { event, delay_ns: 0, length_ns: 1 }, Inject::Crash(on(&[WHERE_IT_HAPPENED.to_owned()])));
         let span = [from_ns, from_ns + FAILOVER_MAX_NS];
         let strike = Strike::new(Family::Partition, 0, "")
+            .on(lighter(system, from_ns, QUIET_PER_S))
             .at(from_ns, FAILOVER_MAX_NS, cut)
             .within(span, after, crash);
         let census = counter.count(&strike.plan(system), Until::Led(span))?;
         let Some(led_ns) = census.and_then(|census| census.led_ns) else { return Ok(None) };
         slowest_ns = slowest_ns.max(Some((led_ns - from_ns + SERVING_NS).next_multiple_of(SECOND / 10)));
     }
-    // The first start also had an election, and waited for a write.
-    let restart_ns = started_ns.unwrap_or(u64::MAX) / 2;
-    let calm_ns = restart_ns.clamp(SECOND, system.recovery_ns()).next_multiple_of(SECOND / 10);
-    Ok(slowest_ns.map(|fault_ns| Pace { fault_ns, calm_ns }))
+    Ok(slowest_ns)
 }
 
 /// Chains of the short forms of `strikes`, the likeliest first. Puts off the strikes that have one.

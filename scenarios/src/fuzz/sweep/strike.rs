@@ -378,10 +378,14 @@ impl Strike {
     pub(super) fn work(&self, system: &System) -> u64 {
         let load = &self.base(system).workload;
         let rate_per_s = load.steps.last().map_or(load.rate_per_s, |step| step.rate_per_s);
-        let restarts = self.faults.iter().filter(|fault| fault.inject.kind().takes_down);
-        let restarts = restarts.map(|fault| fault.inject.targets().len() as u64).sum::<u64>();
         let running_ms = (self.duration_ns(system) / MILLISECOND) as f64 * (1.0 + rate_per_s / BUSY_PER_S);
-        running_ms as u64 + restarts * RESTART_MS
+        running_ms as u64 + self.restarts() * RESTART_MS
+    }
+
+    /// How many nodes restart if all its faults happen.
+    pub(super) fn restarts(&self) -> u64 {
+        let downs = self.faults.iter().filter(|fault| fault.inject.kind().takes_down);
+        downs.map(|fault| fault.inject.targets().len() as u64).sum()
     }
 
     /// The plan of its run.

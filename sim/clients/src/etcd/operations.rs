@@ -196,12 +196,14 @@ impl Connection {
 
     /// A compaction keeps a write of its own revision, but may drop a deletion. With `delete`, both are about as likely.
     async fn compact(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
+        let mut kept = one_of(rng, &[0, 0, 0, 1, 5, 30]);
         if self.deletes && rng.chance(0.5) {
             let key = self.any_key(rng);
             self.put(&key, 0).await?;
             self.delete_range(key).await?;
+            kept = 0;
         }
-        let at = known(|it| it.newest).saturating_sub(one_of(rng, &[0, 0, 0, 0, 0, 1, 5, 30])).max(1);
+        let at = known(|it| it.newest).saturating_sub(kept).max(1);
         if self.call("kv/compaction", &json!({"revision": at, "physical": rng.chance(0.5)})).await?.is_ok() {
             known(|it| it.compacted = it.compacted.max(at));
         }

@@ -1,21 +1,21 @@
-//! The faults of a dense run: many short ones of a few kinds, in bursts.
+//! The faults of a dense run: many short ones of a few kinds, mostly in bursts.
 //!
 //! A burst waits for an answered request, and is dropped if none comes soon. So faults pause while nothing is answered.
 
 use super::Dense;
+use super::style::Style;
 use crate::fuzz::sweep::avoid::Ingredient;
 use crate::fuzz::sweep::mixes::draw;
 use crate::fuzz::sweep::strike::{DOWN_NS, MILLISECOND, SECOND, Strike};
 use crate::fuzz::sweep::system::{System, on, without};
-use crate::fuzz::sweep::timed::{REPLICAS_MIN, stop};
-use sim::fault::{After, Call, Cause, Cut, Delay, Inject, Links, Sequence, SlowDisk, WHERE_IT_HAPPENED};
+use crate::fuzz::sweep::timed::stop;
+use sim::fault::{After, Cause, Cut, Delay, Inject, Links, SlowDisk};
 use sim::rng::Stream;
 
 /// Time for a leader to be known.
 const LED_NS: u64 = 3 * SECOND;
-/// The calls at which a node is killed while it recovers, and at other times.
-const RECOVERY_CALLS: [&str; 7] = ["create", "rename", "unlink", "truncate", "write", "fsync", "connect"];
-const CALLS: [&str; 6] = ["fsync", "fsync", "write", "send", "rename", "unlink"];
+/// Bursts go on without restarts after this many. One restart of a JVM costs as much CPU time as ten other faults.
+const RESTARTS_MOST: u64 = 10;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -36,7 +36,8 @@ use Kind as K;
 const KILLS: [Kind; 2] = [K::Crash, K::PowerLoss];
 /// The kinds that keep a node from taking part.
 const ABSENCES: [Kind; 5] = [K::Crash, K::PowerLoss, K::Stop, K::Pause, K::Isolate];
-const OF_NODES: [Kind; 6] = [K::Crash, K::Stop, K::Stop, K::Pause, K::StuckDisk, K::SlowDisk];
+/// The kinds that restart nothing.
+const OF_NODES: [Kind; 4] = [K::Pause, K::Pause, K::StuckDisk, K::SlowDisk];
 const OF_LINKS: [Kind; 5] = [K::Isolate, K::Isolate, K::CutOneLink, K::Clog, K::Delay];
 
 impl Kind {
@@ -62,6 +63,10 @@ pub(super) struct Faults<'a> {
     pub(super) strike: Strike,
     /// The unit of its times.
     pub(super) beat_ns: u64,
+    /// How long the cluster needs to serve again without its leader.
+    pub(super) failover_ns: u64,
+    /// A node, with its role, that most faults hit. Some bugs need one node to fail again and again.
+    pub(super) favourite: Option<(String, String)>,
     /// When its first and its last burst may begin.
     pub(super) span_ns: [u64; 2],
     /// The fact that shows an answer, and its mean distance under this run's load.
@@ -70,35 +75,65 @@ pub(super) struct Faults<'a> {
 }
 
 impl Faults<'_> {
-    /// One way to kill, and up to four other kinds. With all kinds in each run, one would hide what another finds.
-    pub(super) fn kinds(&mut self, number: u64) -> Vec<Kind> {
+    /// Adds the faults of a run in this `style`, whose clients make these `operations`. A walk needs `members`.
+    pub(super) fn add_all(&mut self, style: Style, members: &[String], operations: &[String]) {
+        let kinds = self.kinds(style);
+        self.favourite = Some(self.victim(0)).filter(|_| self.rng.chance(0.4));
+        let kills = Vec::from_iter(kinds.iter().copied().filter(|kind| KILLS.contains(kind)));
+        match style {
+            Style::Walk if !kinds.is_empty() => return self.add_walk(members, &kinds),
+            Style::Calls if !kills.is_empty() => self.add_calls(&kills, kinds.contains(&K::Stop)),
+            _ => self.add_bursts(&kinds),
+        }
+        self.add_at_operations(operations, &kinds);
+    }
+
+    /// A few kinds. With all kinds in each run, one would hide what another finds. So some runs restart nothing, since a restart
+    /// heals whatever is wrong in memory.
+    fn kinds(&mut self, style: Style) -> Vec<Kind> {
         let mut others = OF_NODES.to_vec();
         others.extend(OF_LINKS.iter().filter(|_| self.system.nodes().len() > 1));
-        let mut kills = KILLS.to_vec();
-        for kinds in [&mut others, &mut kills] {
+        others.retain(|kind| style != Style::Walk || ABSENCES.contains(kind));
+        let (mut kills, mut stops) = (KILLS.to_vec(), vec![K::Stop]);
+        for kinds in [&mut others, &mut kills, &mut stops] {
             kinds.retain(|kind| {
                 !self.dense.avoider.avoids(&Ingredient::Fault(kind.word().to_owned()), self.dense.made)
             });
             self.rng.shuffle(kinds);
         }
-        if number == 0 {
-            return vec![K::Pause, K::SlowDisk];
-        }
-        let count = draw(&[1, 2, 2, 3, 4], &mut self.rng);
-        kills.into_iter().take(1).chain(others.into_iter().take(count)).collect()
+        let restarts = style == Style::Calls || self.rng.chance(0.75);
+        kills.truncate(if restarts { draw(&[1, 2], &mut self.rng) } else { 0 });
+        stops.truncate((restarts && self.rng.chance(0.7)).into());
+        others.truncate(match style {
+            Style::Calls => 0,
+            _ if kills.is_empty() => draw(&[2, 3, 4], &mut self.rng),
+            Style::Walk => draw(&[0, 0, 1, 2], &mut self.rng),
+            _ => draw(&[0, 1, 2, 2, 3, 4], &mut self.rng),
+        });
+        [kills, stops, others].concat()
     }
 
-    /// A time of about this many hundredths of a beat.
-    fn about(&mut self, hundredths: &[u64]) -> u64 {
-        let length_ns = self.beat_ns / 100 * draw(hundredths, &mut self.rng);
+    /// A time of about one of these `percents` of `unit_ns`.
+    pub(super) fn jittered(&mut self, unit_ns: u64, percents: &[u64]) -> u64 {
+        let length_ns = unit_ns / 100 * draw(percents, &mut self.rng);
         (length_ns / 100 * self.rng.below(70..130)).next_multiple_of(MILLISECOND).max(MILLISECOND)
+    }
+
+    /// The same of a beat.
+    pub(super) fn about(&mut self, percents: &[u64]) -> u64 {
+        self.jittered(self.beat_ns, percents)
+    }
+
+    pub(super) fn length_ns(&mut self, kind: Kind) -> u64 {
+        self.about(if KILLS.contains(&kind) { &[2, 10, 50, 200] } else { &[20, 100, 200, 400] })
     }
 
     pub(super) fn add_bursts(&mut self, kinds: &[Kind]) {
         let (mut at_ns, aimed) = (self.span_ns[0], draw(&[0.0, 0.3, 0.7], &mut self.rng));
+        let mut kinds = kinds.to_vec();
         while at_ns < self.span_ns[1] && !kinds.is_empty() {
             let (mut kind, mut victim, mut delay_ns) =
-                (draw(kinds, &mut self.rng), self.victim(at_ns), MILLISECOND);
+                (draw(&kinds, &mut self.rng), self.victim(at_ns), MILLISECOND);
             for _ in 0..draw(&[1, 2, 2, 3, 4], &mut self.rng) {
                 self.add_one(kind, &victim, [at_ns, delay_ns], aimed);
                 delay_ns += self.about(&[1, 10, 30]);
@@ -107,45 +142,21 @@ impl Faults<'_> {
                     victim = self.victim(at_ns);
                 }
                 if self.rng.chance(0.5) {
-                    kind = draw(kinds, &mut self.rng);
+                    kind = draw(&kinds, &mut self.rng);
                 }
             }
             at_ns += delay_ns + self.about(&[25, 50, 100, 200]);
-        }
-    }
-
-    /// Keeps one member after the other away. Each returns only when the next has left, and meanwhile another may have a short fault.
-    /// Without a cluster that can spare a member, it adds bursts.
-    pub(super) fn add_relay(&mut self, kinds: &[Kind]) {
-        let absences = Vec::from_iter(kinds.iter().copied().filter(|kind| ABSENCES.contains(kind)));
-        let groups = self.dense.clusters.iter().map(|cluster| &cluster.group.nodes);
-        let groups = Vec::from_iter(groups.filter(|nodes| nodes.len() >= REPLICAS_MIN));
-        let Some(members) = self.rng.pick(&groups).filter(|_| !absences.is_empty()) else {
-            return self.add_bursts(kinds);
-        };
-        let (mut at_ns, mut away) = (self.span_ns[0], Vec::new());
-        while at_ns < self.span_ns[1] {
-            away = self.some(without(members, &away), (members.len() - 1) / 2);
-            let (leg_ns, kind) = (self.about(&[150, 200, 300]), draw(&absences, &mut self.rng));
-            let (overlap_ns, inject) = (self.about(&[20, 50]), self.inject(kind, &away));
-            self.add(at_ns, MILLISECOND, leg_ns + overlap_ns, inject);
-            if self.rng.chance(0.5) {
-                let (other, kind) = (self.some(without(members, &away), 1), draw(kinds, &mut self.rng));
-                let (length_ns, inject) = (self.about(&[10, 40]), self.inject(kind, &other));
-                self.add(at_ns + leg_ns / 2, MILLISECOND, length_ns, inject);
+            if self.strike.restarts() >= RESTARTS_MOST {
+                kinds.retain(|kind| !KILLS.contains(kind) && *kind != K::Stop);
             }
-            at_ns += leg_ns;
         }
-    }
-
-    fn some(&mut self, mut nodes: Vec<String>, count: usize) -> Vec<String> {
-        self.rng.shuffle(&mut nodes);
-        nodes.truncate(count);
-        nodes
     }
 
     /// A role, and one of its nodes or its leader.
-    fn victim(&mut self, at_ns: u64) -> (String, String) {
+    pub(super) fn victim(&mut self, at_ns: u64) -> (String, String) {
+        if let Some(favourite) = self.favourite.clone().filter(|_| self.rng.chance(0.6)) {
+            return favourite;
+        }
         let nodes =
             self.system.roles.iter().flat_map(|role| role.nodes.iter().map(|node| (&role.name, node)));
         let (role, node) = draw(&Vec::from_iter(nodes), &mut self.rng);
@@ -167,30 +178,18 @@ impl Faults<'_> {
         aimed: f64,
     ) {
         let is_kill = KILLS.contains(&kind);
-        let length_ns = self.about(if is_kill { &[2, 10, 50, 200] } else { &[20, 100, 200, 400] });
+        let length_ns = self.length_ns(kind);
         let shared = self.inject(kind, &self.system.nodes());
         let is_shared = is_kill && self.rng.chance(0.08) && !self.dense.avoids(&shared, self.system);
         let inject = if is_shared { shared } else { self.inject(kind, std::slice::from_ref(victim)) };
         if !is_kill || is_shared || !self.rng.chance(aimed) {
-            return self.add(at_ns, delay_ns, length_ns, inject);
-        }
-        let (returned, in_recovery) = (self.rng.chance(0.5), self.rng.chance(0.5));
-        let name = draw(if in_recovery { &RECOVERY_CALLS[..] } else { &CALLS[..] }, &mut self.rng).to_owned();
-        let mut event = Cause::Call(Call { name, role: Some(role.clone()), file: None, returned });
-        let (mut from_ns, mut until_ns) = (at_ns + delay_ns, at_ns + delay_ns + self.beat_ns);
-        if in_recovery {
             self.add(at_ns, delay_ns, length_ns, inject);
-            (from_ns, until_ns) = (from_ns + length_ns, until_ns + length_ns + 2 * self.beat_ns);
-            event = Cause::Sequence(Box::new(Sequence {
-                first: Cause::Boot(role.clone()),
-                then: event,
-                within_ns: 2 * self.beat_ns,
-            }));
+        } else if self.rng.chance(0.5) {
+            self.add(at_ns, delay_ns, length_ns, inject);
+            self.kill_in_recovery(kind, role, at_ns + delay_ns + length_ns);
+        } else {
+            self.kill_at_call(kind, role, [at_ns + delay_ns, at_ns + delay_ns + self.beat_ns]);
         }
-        let length_ns = self.about(&[2, 10, 50]);
-        let (after, inject) =
-            (After { event, delay_ns: 0, length_ns }, self.inject(kind, &[WHERE_IT_HAPPENED.to_owned()]));
-        self.strike = self.strike.clone().within([from_ns, until_ns + length_ns], after, inject);
     }
 
     /// Adds a fault that begins `delay_ns` after the first answer from `at_ns` on. It is cut off soon after the last burst.
@@ -206,7 +205,7 @@ impl Faults<'_> {
         };
     }
 
-    fn inject(&mut self, kind: Kind, nodes: &[String]) -> Inject {
+    pub(super) fn inject(&mut self, kind: Kind, nodes: &[String]) -> Inject {
         let (from, all) = (nodes.to_vec(), self.system.nodes());
         let (to, both_ways) = (without(&all, nodes), self.rng.chance(0.5));
         match kind {

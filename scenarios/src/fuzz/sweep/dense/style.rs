@@ -1,0 +1,91 @@
+//! The styles of dense runs: how each arranges its faults, and the load that suits it.
+
+/// Requests cost more CPU time than faults. So a run's load is drawn around this rate, unless the scenario's is lower.
+const RATE_PER_S: f64 = 10.0;
+/// A quick run multiplies the scenario's load only up to this rate.
+const QUICK_PER_S: f64 = 60.0;
+/// The most load of a run whose kills aim at system calls.
+const QUIET_PER_S: f64 = 4.0;
+/// The requests during each step of a walk: enough for small limits to take a snapshot while a node is away.
+const PER_STEP: f64 = 20.0;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Style {
+    Bursts,
+    /// Shorter faults under more load, so that they meet requests, and requests meet each other.
+    Quick,
+    /// Longer faults under less load, which outlast timeouts of many seconds.
+    Slow,
+    /// Members leave and return one at a time, so the cluster lives on its bare quorum or just below it.
+    Walk,
+    /// Kills at system calls, with so few requests that no later write repairs what they interrupt.
+    Calls,
+}
+
+use Style::{Bursts, Calls, Quick, Slow, Walk};
+
+/// The runs that come before the cluster's failover is timed, and the turns of the others.
+const FIRST: [Style; super::PLAIN as usize] = [Bursts, Quick];
+const WITH_QUORUM: [Style; 10] = [Walk, Calls, Bursts, Walk, Quick, Walk, Calls, Bursts, Walk, Slow];
+const WITHOUT_QUORUM: [Style; 9] = [Calls, Calls, Bursts, Calls, Calls, Slow, Calls, Calls, Quick];
+
+impl Style {
+    /// That of the run after `made` others, for a system that has a cluster which can spare a member, or doesn't.
+    pub(super) fn of(made: u64, has_quorum: bool) -> Self {
+        let turns = if has_quorum { &WITH_QUORUM[..] } else { &WITHOUT_QUORUM[..] };
+        let mut all = FIRST.iter().chain(turns.iter().cycle());
+        all.nth(made as usize).copied().unwrap_or(Bursts)
+    }
+
+    /// The factor of its times. Its load has the inverse one, so most runs have about as many requests.
+    pub(super) fn stretch(self) -> f64 {
+        match self {
+            Quick => 0.25,
+            Bursts | Walk | Calls => 1.0,
+            Slow => 4.0,
+        }
+    }
+
+    /// Its rate of requests, if the seed has made `drawn` of the scenario's `own`, and a failover takes `failover_s`.
+    pub(super) fn rate_per_s(self, own: f64, drawn: f64, failover_s: f64) -> f64 {
+        let factor = (drawn / own).max(0.5);
+        match self {
+            Quick => (drawn / self.stretch()).min(QUICK_PER_S.max(own)),
+            Calls => own.min(QUIET_PER_S),
+            Walk => (own.min(RATE_PER_S).min(PER_STEP / failover_s) * factor).ceil(),
+            Bursts | Slow => (own.min(RATE_PER_S) * factor / self.stretch()).ceil(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_quick_runs_have_a_high_load() {
+        let rates = |own, drawn| [Quick, Bursts, Slow].map(|style| style.rate_per_s(own, drawn, 2.0));
+        assert_eq!(rates(10.0, 20.0), [60.0, 20.0, 5.0]);
+        assert_eq!(rates(500.0, 500.0), [500.0, 10.0, 3.0]);
+        assert_eq!(rates(4.0, 1.0), [4.0, 2.0, 1.0]);
+    }
+
+    #[test]
+    fn a_run_with_kills_at_calls_ignores_the_drawn_load() {
+        assert_eq!([500.0, 0.5].map(|own| Calls.rate_per_s(own, 4.0 * own, 2.0)), [4.0, 0.5]);
+    }
+
+    #[test]
+    fn a_walk_has_less_load_if_failovers_are_slow() {
+        assert_eq!(
+            [1.0, 4.0, 40.0].map(|failover_s| Walk.rate_per_s(50.0, 50.0, failover_s)),
+            [10.0, 5.0, 1.0]
+        );
+    }
+
+    #[test]
+    fn only_a_quorum_walks() {
+        let walks = |has_quorum| (0..52).filter(|made| Style::of(*made, has_quorum) == Walk).count();
+        assert_eq!([true, false].map(walks), [20, 0]);
+    }
+}

@@ -1,0 +1,106 @@
+//! A walk: members leave and return one at a time, around the bare quorum.
+//!
+//! Replication is easy while all take part. Its hard cases need a history: a write that reached no quorum, a member that leads just
+//! after it has caught up, or a quorum of those that know least. A random walk comes by each within some steps.
+
+use super::faults::{Faults, Kind};
+use crate::fuzz::sweep::mixes::draw;
+use crate::fuzz::sweep::strike::MILLISECOND;
+use sim::rng::Stream;
+
+/// The steps of a walk, if its time allows.
+pub(super) const STEPS: u64 = 18;
+
+/// A member, and the steps at which it leaves and returns.
+type Absence = (usize, [usize; 2]);
+
+/// Draws `steps` steps for this many `members`. Returns the absences, and for each step whether a quorum is left.
+fn walk(members: usize, steps: usize, rng: &mut Stream) -> (Vec<Absence>, Vec<bool>) {
+    let spare = (members - 1) / 2;
+    let (mut away, mut absences, mut quorums) = (Vec::<(usize, usize)>::new(), Vec::new(), Vec::new());
+    for step in 0..steps {
+        let leaves = match away.len() {
+            count if count < spare => count == 0 || rng.chance(0.8),
+            count if count == spare => rng.chance(0.85),
+            count => count < members && rng.chance(0.1),
+        };
+        if leaves {
+            let present = (0..members).filter(|member| away.iter().all(|(gone, _)| gone != member));
+            away.push((draw(&Vec::from_iter(present), rng), step));
+        } else {
+            let (member, left) = away.remove(rng.below(0..away.len() as u64) as usize);
+            absences.push((member, [left, step]));
+        }
+        quorums.push(away.len() <= spare);
+    }
+    absences.extend(away.into_iter().map(|(member, left)| (member, [left, steps])));
+    absences.sort_by_key(|(_, [left, _])| *left);
+    (absences, quorums)
+}
+
+impl Faults<'_> {
+    /// Walks with `members`, which stay away by one of `kinds`. Each quorum gets the time of a failover.
+    pub(super) fn add_walk(&mut self, members: &[String], kinds: &[Kind]) {
+        let (absences, quorums) = walk(members.len(), STEPS as usize, &mut self.rng);
+        let mut times_ns = vec![self.span_ns[0] + self.beat_ns / 2];
+        for has_quorum in quorums {
+            // A leader may not even notice that it has lost its quorum.
+            let percents = if has_quorum { &[50, 100, 100, 130][..] } else { &[5, 30, 100, 130][..] };
+            let length_ns = self.jittered(self.failover_ns, percents);
+            times_ns.push(times_ns[times_ns.len() - 1] + length_ns);
+        }
+        let end_ns = self.span_ns[1].next_multiple_of(MILLISECOND);
+        for (member, steps) in absences.into_iter().filter(|(_, [left, _])| times_ns[*left] < end_ns) {
+            let [from_ns, until_ns] = steps.map(|step| times_ns[step].min(end_ns));
+            let kind = draw(kinds, &mut self.rng);
+            let inject = self.inject(kind, &members[member..=member]);
+            self.strike = self.strike.clone().at(from_ns, until_ns - from_ns, inject);
+        }
+        // What the last steps have caused shows only if the cluster goes on.
+        self.strike = self.strike.clone().followed_by(self.failover_ns);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The members that are away after each step.
+    fn states(members: usize, seed: u64) -> Vec<Vec<usize>> {
+        let (absences, quorums) = walk(members, STEPS as usize, &mut Stream::named(seed, "walk"));
+        let state = |(step, has_quorum): (usize, bool)| {
+            let away = absences.iter().filter(|(_, [left, back])| (*left..*back).contains(&step));
+            let away = Vec::from_iter(away.map(|(member, _)| *member));
+            assert_eq!(2 * away.len() < members, has_quorum, "seed {seed}, step {step}");
+            away
+        };
+        quorums.into_iter().enumerate().map(state).collect()
+    }
+
+    #[test]
+    fn one_member_moves_at_a_time_and_a_quorum_returns() {
+        for (members, seed) in
+            [3, 4, 5, 7].into_iter().flat_map(|members| (0..50).map(move |seed| (members, seed)))
+        {
+            let states = states(members, seed);
+            assert!(states.windows(2).all(|pair| pair[0].len().abs_diff(pair[1].len()) == 1), "{states:?}");
+            assert!(states[members..].iter().any(|away| 2 * away.len() < members), "{states:?}");
+        }
+    }
+
+    #[test]
+    fn most_walks_let_a_member_pass_on_what_only_one_other_had() {
+        // One member is alone, a second joins it, and then the third joins the second.
+        let hands_on = |steps: &[Vec<usize>]| {
+            let alone = |away: &Vec<usize>| (away.len() == 2).then(|| 3 - away[0] - away[1]);
+            let lonely = [alone(&steps[0]), alone(&steps[2])];
+            lonely[0].is_some()
+                && lonely[1].is_some()
+                && steps[1].len() == 1
+                && lonely[0] != lonely[1]
+                && steps[3] == Vec::from_iter(lonely[0])
+        };
+        let count = (0..100).filter(|seed| states(3, *seed).windows(4).any(hands_on)).count();
+        assert!(count > 60, "{count} of 100");
+    }
+}
