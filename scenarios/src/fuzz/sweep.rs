@@ -206,6 +206,9 @@ impl Sweep<'_> {
         let mut agenda = Agenda::new(Queue::new(true), self.dense(&first, clusters, start));
         self.open_with(dense::PLAIN, &first, start, &mut agenda, &mut swept, runs);
         let failover_ns = hurry::failover_ns(&first, clusters, &self.counter())?;
+        if (self.is_over)() {
+            return Ok(swept);
+        }
         agenda.dense.iter_mut().for_each(|dense| dense.failover_ns = failover_ns);
         self.open_with(dense::OPENING, &first, start, &mut agenda, &mut swept, runs);
         let listening = census::listening(&first.plan, first.plan.disk.warm_ns);
@@ -257,6 +260,7 @@ impl Sweep<'_> {
         let has_operations = dense.as_ref().is_some_and(Dense::has_own_operations);
         let mut agenda = Agenda::new(Queue::new(false), dense);
         if has_operations {
+            swept.moments = points::count(&system, &census);
             self.open_with(dense::SINGLE_OPENING, &system, &census, &mut agenda, &mut swept, runs);
             agenda.opening = None;
         }

@@ -22,7 +22,7 @@ use sim::rng::Stream;
 use sim::stack::{Choice, Stack};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use style::Style;
+use style::{Style, Subject};
 
 /// The number of dense runs before a cluster's calls are counted, and before the other strikes at a server with further operations.
 pub(super) const OPENING: u64 = 22;
@@ -97,13 +97,18 @@ impl<'a> Dense<'a> {
         let workload_seed = rng.next_u64();
         let groups = self.clusters.iter().map(|cluster| &cluster.group.nodes);
         let quorums = Vec::from_iter(groups.filter(|nodes| nodes.len() >= REPLICAS_MIN));
-        let style = Style::of(self.made, !quorums.is_empty());
+        let subject = match &system.roles[..] {
+            _ if !quorums.is_empty() => Subject::Quorum,
+            [role] if role.nodes.len() == 1 && !role.files.is_empty() => Subject::Store,
+            _ => Subject::Other,
+        };
+        let style = Style::of(self.made, subject);
         let mut plan = self.drawn(system, number, style, workload_seed);
         let members = rng.pick(&quorums).map_or(&[][..], |nodes| nodes);
         let from_ns = plan.disk.warm_ns + SET_UP_NS;
         let Pace { beat_ns, failover_ns, span_ns } = self.pace(system, style, number, from_ns);
         let (own_per_s, load) = (system.plan.workload.rate_per_s, &mut plan.workload);
-        if self.open.has_load && load.steps.is_empty() {
+        if self.sets_load(system) {
             load.rate_per_s =
                 style.rate_per_s(own_per_s, load.rate_per_s, failover_ns as f64 / SECOND as f64);
         }
@@ -136,6 +141,10 @@ impl<'a> Dense<'a> {
         strike
     }
 
+    fn sets_load(&self, system: &System) -> bool {
+        self.open.has_load && system.plan.workload.steps.is_empty()
+    }
+
     /// The times of run `number`, whose faults begin at `from_ns`.
     fn pace(&self, system: &System, style: Style, number: u64, from_ns: u64) -> Pace {
         let failover_ns = self.failover_ns.unwrap_or(if self.clusters.is_empty() { 0 } else { FAILOVER_NS });
@@ -148,8 +157,9 @@ impl<'a> Dense<'a> {
         let span_ns = match style {
             _ if number == 0 => 4 * beat_ns,
             _ if is_own => system.at(85).saturating_sub(from_ns).clamp(4 * beat_ns, SPAN.1),
-            Style::Walk => walk::STEPS * failover_ns,
-            Style::Calls => 2 * SPAN.0 * beat_ns,
+            // These are long, and need their low load.
+            Style::Walk if self.sets_load(system) => walk::STEPS * failover_ns,
+            Style::Calls if self.sets_load(system) => 2 * SPAN.0 * beat_ns,
             _ => SPAN.0 * beat_ns,
         };
         Pace { beat_ns, failover_ns: failover_ns.min(span_ns / 4), span_ns }

@@ -44,7 +44,8 @@ impl Pace {
     }
 }
 
-/// The time in which all `clusters` replace a leader that is cut off, and serve again. `None` if one doesn't, or time is up.
+/// The time in which all `clusters` replace a leader that is cut off, and serve again, up to a limit. `None` if one has no known
+/// leader, or time is up.
 pub(super) fn failover_ns(
     system: &System,
     clusters: &[Cluster],
@@ -66,7 +67,7 @@ pub(super) fn failover_ns(
             .at(from_ns, FAILOVER_MAX_NS, cut)
             .within(span, after, crash);
         let census = counter.count(&strike.plan(system), Until::Led(span))?;
-        let Some(led_ns) = census.and_then(|census| census.led_ns) else { return Ok(None) };
+        let Some(led_ns) = census.map(|census| census.led_ns.unwrap_or(span[1])) else { return Ok(None) };
         slowest_ns = slowest_ns.max(Some((led_ns - from_ns + SERVING_NS).next_multiple_of(SECOND / 10)));
     }
     Ok(slowest_ns)

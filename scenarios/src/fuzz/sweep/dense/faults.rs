@@ -124,6 +124,11 @@ impl Faults<'_> {
         self.jittered(self.beat_ns, percents)
     }
 
+    /// Whether a failure has shown that this `kind` must not hit all nodes at once.
+    pub(super) fn avoids_shared(&self, kind: Kind) -> bool {
+        self.dense.avoider.avoids(&Ingredient::SharedFault(kind.word().to_owned()), self.dense.made)
+    }
+
     pub(super) fn length_ns(&mut self, kind: Kind) -> u64 {
         self.about(if KILLS.contains(&kind) { &[2, 10, 50, 200] } else { &[20, 100, 200, 400] })
     }

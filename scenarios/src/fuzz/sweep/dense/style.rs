@@ -27,12 +27,27 @@ use Style::{Bursts, Calls, Quick, Slow, Walk};
 /// The runs that come before the cluster's failover is timed, and the turns of the others.
 const FIRST: [Style; super::PLAIN as usize] = [Bursts, Quick];
 const WITH_QUORUM: [Style; 10] = [Walk, Calls, Bursts, Walk, Quick, Walk, Calls, Bursts, Walk, Slow];
-const WITHOUT_QUORUM: [Style; 9] = [Calls, Calls, Bursts, Calls, Calls, Slow, Calls, Calls, Quick];
+const ALONE: [Style; 9] = [Calls, Calls, Bursts, Calls, Calls, Slow, Calls, Calls, Quick];
+const OTHERS: [Style; 6] = [Bursts, Calls, Quick, Bursts, Slow, Bursts];
+
+/// What a system offers to faults.
+#[derive(Clone, Copy)]
+pub(super) enum Subject {
+    /// A cluster that can spare a member.
+    Quorum,
+    /// One node that keeps files.
+    Store,
+    Other,
+}
 
 impl Style {
-    /// That of the run after `made` others, for a system that has a cluster which can spare a member, or doesn't.
-    pub(super) fn of(made: u64, has_quorum: bool) -> Self {
-        let turns = if has_quorum { &WITH_QUORUM[..] } else { &WITHOUT_QUORUM[..] };
+    /// That of the run after `made` others.
+    pub(super) fn of(made: u64, subject: Subject) -> Self {
+        let turns = match subject {
+            Subject::Quorum => &WITH_QUORUM[..],
+            Subject::Store => &ALONE,
+            Subject::Other => &OTHERS,
+        };
         let mut all = FIRST.iter().chain(turns.iter().cycle());
         all.nth(made as usize).copied().unwrap_or(Bursts)
     }
@@ -85,7 +100,7 @@ mod tests {
 
     #[test]
     fn only_a_quorum_walks() {
-        let walks = |has_quorum| (0..52).filter(|made| Style::of(*made, has_quorum) == Walk).count();
-        assert_eq!([true, false].map(walks), [20, 0]);
+        let walks = |subject| (0..52).filter(|made| Style::of(*made, subject) == Walk).count();
+        assert_eq!([Subject::Quorum, Subject::Store, Subject::Other].map(walks), [20, 0, 0]);
     }
 }

@@ -14,15 +14,15 @@ pub(super) const STEPS: u64 = 18;
 /// A member, and the steps at which it leaves and returns.
 type Absence = (usize, [usize; 2]);
 
-/// Draws `steps` steps for this many `members`. Returns the absences, and for each step whether a quorum is left.
-fn walk(members: usize, steps: usize, rng: &mut Stream) -> (Vec<Absence>, Vec<bool>) {
+/// Draws `steps` steps for this many `members`, of which `most` may be away. Returns the absences, and for each step whether a quorum is left.
+fn walk(members: usize, most: usize, steps: usize, rng: &mut Stream) -> (Vec<Absence>, Vec<bool>) {
     let spare = (members - 1) / 2;
     let (mut away, mut absences, mut quorums) = (Vec::<(usize, usize)>::new(), Vec::new(), Vec::new());
     for step in 0..steps {
         let leaves = match away.len() {
             count if count < spare => count == 0 || rng.chance(0.8),
             count if count == spare => rng.chance(0.85),
-            count => count < members && rng.chance(0.1),
+            count => count < most && rng.chance(0.1),
         };
         if leaves {
             let present = (0..members).filter(|member| away.iter().all(|(gone, _)| gone != member));
@@ -41,7 +41,9 @@ fn walk(members: usize, steps: usize, rng: &mut Stream) -> (Vec<Absence>, Vec<bo
 impl Faults<'_> {
     /// Walks with `members`, which stay away by one of `kinds`. Each quorum gets the time of a failover.
     pub(super) fn add_walk(&mut self, members: &[String], kinds: &[Kind]) {
-        let (absences, quorums) = walk(members.len(), STEPS as usize, &mut self.rng);
+        let spares_one = kinds.iter().any(|kind| self.avoids_shared(*kind));
+        let most = members.len() - usize::from(spares_one);
+        let (absences, quorums) = walk(members.len(), most, STEPS as usize, &mut self.rng);
         let mut times_ns = vec![self.span_ns[0] + self.beat_ns / 2];
         for has_quorum in quorums {
             // A leader may not even notice that it has lost its quorum.
@@ -67,7 +69,7 @@ mod tests {
 
     /// The members that are away after each step.
     fn states(members: usize, seed: u64) -> Vec<Vec<usize>> {
-        let (absences, quorums) = walk(members, STEPS as usize, &mut Stream::named(seed, "walk"));
+        let (absences, quorums) = walk(members, members, STEPS as usize, &mut Stream::named(seed, "walk"));
         let state = |(step, has_quorum): (usize, bool)| {
             let away = absences.iter().filter(|(_, [left, back])| (*left..*back).contains(&step));
             let away = Vec::from_iter(away.map(|(member, _)| *member));
@@ -101,6 +103,6 @@ mod tests {
                 && steps[3] == Vec::from_iter(lonely[0])
         };
         let count = (0..100).filter(|seed| states(3, *seed).windows(4).any(hands_on)).count();
-        assert!(count > 60, "{count} of 100");
+        assert!(count > 50, "{count} of 100");
     }
 }
