@@ -38,6 +38,9 @@ impl Words {
         }
         let payloads = text.split(['"', ' ']).filter(|payload| has_payloads && payload.len() >= PAYLOAD_MIN);
         all.extend(payloads.map(|payload| digest(payload.len())));
+        // A worker may tell `7` from `"7"` and `[7]`, whose words are equal.
+        let is_content = |sign: char| !"\"[]{}".contains(sign);
+        all.extend(has_payloads.then(|| digest(text.replace(is_content, ""))));
     }
 
     fn has(&self, place: &str, word: u64) -> bool {
@@ -148,6 +151,8 @@ mod tests {
             ("12:01", "12:02", true),
             ("args", "arguments", false),
             ("1, 2", "2, 1", false),
+            ("1, 2", "\"1\", 2", false),
+            ("1, 2", "[1], 2", false),
             ("[1, 2]", "[1, 2], \"mode\": 1", false),
             ("N30ID", "N30ICJ4IjogID", false),
         ] {
