@@ -191,14 +191,13 @@ fn without_faults(scenario: &Scenario, stack: &dyn Stack, inputs: &Inputs) -> Sc
 fn spread(topology: &Scenario, groups: &[Group], feeds: u32) -> Variant {
     let servers = topology.nodes.iter().filter(|nodes| nodes.role != CLIENT_ROLE);
     let nodes = servers.map(|nodes| {
-        let index =
-            groups.iter().find_map(|group| (0..).zip(&group.roles).find(|(_, role)| **role == nodes.role));
-        let index: u32 = index.map_or(0, |(index, _)| index) % feeds;
-        let placement = match u8::try_from(index) {
-            _ if nodes.count > 1 => Placement::Spread(feeds),
-            Ok(letter @ ..26) => Placement::Same(char::from(b'A' + letter).to_string()),
-            _ => Placement::Same(format!("p{}", index + 1)),
-        };
+        let roles = groups.iter().map(|group| &group.roles).find(|roles| roles.contains(&nodes.role));
+        let earlier = roles.into_iter().flatten().take_while(|role| **role != nodes.role);
+        let before: u32 = earlier
+            .filter_map(|role| topology.nodes.iter().find(|other| other.role == *role))
+            .map(|other| other.count)
+            .sum();
+        let placement = Placement::SpreadFrom(feeds, before % feeds);
         (nodes.role.clone(), RoleChange::default().with_domain(POWER, placement))
     });
     Variant {
@@ -295,13 +294,15 @@ fn events(topology: &Scenario, inputs: &Inputs) -> (Vec<Event>, Vec<Unsimulated>
     let (mut events, mut unsimulated) = (Vec::new(), inputs.unsimulated.clone());
     let servers = topology.nodes.iter().map(|nodes| &*nodes.role).filter(|role| *role != CLIENT_ROLE);
     let servers = Vec::from_iter(servers).join(", ");
+    let hosts = topology.plan_nodes().into_iter().filter(|node| !node.is_client());
+    let feeds = std::collections::BTreeSet::from_iter(hosts.map(|mut node| node.domains.remove(POWER))).len();
     for frequency in inputs.frequencies.iter().filter(|one| one.rate.per_year > 0.0) {
         let (target, places) = match frequency.kind {
             "host-lost" => (
                 Target::Any(Between::exactly(1)),
                 topology.plan_nodes().iter().filter(|node| !node.is_client()).count(),
             ),
-            "zone-lost" => (Target::Domain { kind: POWER.to_owned(), value: None, fraction: None }, 1),
+            "zone-lost" => (Target::Domain { kind: POWER.to_owned(), value: None, fraction: None }, feeds),
             "cluster-restart" => (Target::Role { role: servers.clone(), count: None }, 1),
             _ if frequency.is_default => continue,
             _ => {

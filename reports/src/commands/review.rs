@@ -53,6 +53,8 @@ struct Reviewed {
     released: Option<review::cluster::Answer>,
     /// The exit code for runs without an outcome, unless the system is to blame.
     trouble: Option<Exit>,
+    /// The number of claims that only the guessed time of a restore misses. They don't change the exit code.
+    missed_by_guess: usize,
     is_interrupted: bool,
 }
 
@@ -80,17 +82,19 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     if let Some(exit) = reviewed.trouble {
         return Ok(exit);
     }
-    let mut claims = answers
-        .iter()
-        .flat_map(|answer| &answer.claims)
-        .filter(|claim| ![USUAL_CLAIM, USUAL_LOSS_CLAIM].contains(&&*claim.name));
-    let missed = claims.any(|claim| claim.correlated.verdict == ClaimVerdict::Missed);
+    let missed = answers.iter().map(missed_claims).sum::<usize>() > reviewed.missed_by_guess;
     // A run in which a task spins leaves the claims unproven.
     Ok(if missed || answers.iter().any(|answer| !answer.failed.is_empty()) {
         Exit::Violation
     } else {
         Exit::Success
     })
+}
+
+/// The number of the team's own claims that `answer` misses.
+fn missed_claims(answer: &Answer) -> usize {
+    let own = answer.claims.iter().filter(|claim| ![USUAL_CLAIM, USUAL_LOSS_CLAIM].contains(&&*claim.name));
+    own.filter(|claim| claim.correlated.verdict == ClaimVerdict::Missed).count()
 }
 
 fn trouble(runs: &Runs) -> Option<Exit> {

@@ -64,6 +64,16 @@ fn what_a_cluster_has_no_use_for_is_refused() {
 }
 
 #[test]
+fn a_compose_file_with_entrances_is_reviewed_as_an_application() {
+    let files = [("etcd.yaml", ETCD), ("ours.toml", "entrances = ['nowhere']")];
+    let (_, errors, _) = review(&files, "--inputs ours.toml");
+    assert!(
+        errors.contains("because of `entrances`, this cluster is reviewed as an application"),
+        "{errors}"
+    );
+}
+
+#[test]
 #[ignore = "slow: it runs three members of etcd a dozen times"]
 fn etcd_on_one_feed_is_down_with_it_and_loses_writes_only_without_syncs() {
     needs_programs!();

@@ -54,6 +54,8 @@ pub enum Placement {
     Spread(u32),
     /// Each in its own domain.
     Own,
+    /// Round robin over this many domains, beginning with the one that has this index.
+    SpreadFrom(u32, u32),
 }
 
 /// What a file changes for the nodes of a role.
@@ -258,6 +260,7 @@ fn node(role: &RoleNodes, index: u32, seed: u64) -> NodePlan {
         let value = match placement {
             Placement::Same(value) => value.clone(),
             Placement::Spread(count) => domain_name(kind, index % count),
+            Placement::SpreadFrom(count, first) => domain_name(kind, (first + index) % count),
             Placement::Own => name.clone(),
         };
         (kind.clone(), value)

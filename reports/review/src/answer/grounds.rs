@@ -40,7 +40,8 @@ pub struct Grounds {
 pub struct Uncounted {
     /// Its name.
     pub name: String,
-    /// Its own downtime a year, which is the most that it would add; `None` if its runs don't tell.
+    /// The most hours of downtime a year that it would add: its own, or the difference that it makes if a question names it
+    /// alone; `None` if its runs don't tell.
     pub hours: Option<f64>,
 }
 

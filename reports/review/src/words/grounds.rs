@@ -43,7 +43,7 @@ pub(crate) const UNCOUNTED: &str = "do requests need these?";
 pub(crate) fn uncounted(answer: &Answer) -> Vec<String> {
     let line = |Uncounted { name, hours }: &Uncounted| match hours {
         Some(hours) if *hours > 0.0 => format!("{name}: would add up to {} a year", TIME.with(*hours, 2)),
-        Some(_) => format!("{name}: no downtime of it was seen"),
+        Some(_) => format!("{name}: adds nothing that was seen"),
         None => format!("{name}: its runs don't tell what it would add"),
     };
     answer.software.grounds.uncounted.iter().map(line).collect()

@@ -94,8 +94,13 @@ impl<'a> Entrance<'a> {
         Ok(down_hours(&review, &deployed.cases, &runs).map(|hours| hours + modelled))
     }
 
-    /// Runs its cases, and then those with the cures that they suggest. Also returns how the worst run ended.
-    pub(super) fn study(&self, arguments: &ReviewArgs, way: &Way<'_>) -> Result<(Answer, Option<Exit>)> {
+    /// Runs its cases, and then those with the cures that they suggest. Also returns how the worst run ended, and the number
+    /// of claims that only a guessed restore misses.
+    pub(super) fn study(
+        &self,
+        arguments: &ReviewArgs,
+        way: &Way<'_>,
+    ) -> Result<(Answer, Option<Exit>, usize)> {
         let Self { context: Context { program, system, surveyed, .. }, inputs, subject, fleet } = self;
         let seeds = arguments.seeds.unwrap_or(if subject.has_stand_ins {
             SEEDS_OF_STAND_INS
@@ -153,6 +158,14 @@ impl<'a> Entrance<'a> {
             answer.software.grounds.restore = Some((hours, inputs.restore_seconds.is_some()));
             answer.software.grounds.unpatched_stores = variants::without_volumes(subject);
         }
+        let mut missed_by_guess = 0;
+        let is_guessed = answer.software.grounds.restore.is_some_and(|(_, is_given)| !is_given);
+        if is_guessed && !inputs.counts_guesses {
+            runs.set_restore(0.0);
+            let without = super::missed_claims(&study.answer(&runs)?);
+            missed_by_guess = super::missed_claims(&answer).saturating_sub(without);
+            runs.set_restore(Duration::from_secs(inputs.restore()).as_secs_f64());
+        }
         answer.software.grounds = doubts::grounds(self, way, surveyed, &answer)?;
         // A dependency has one status, that of its evidence.
         for (stop, need) in answer.way.iter_mut().zip(&answer.software.grounds.needs) {
@@ -163,7 +176,7 @@ impl<'a> Entrance<'a> {
             answer.software.advice = advice::all(self, &review, &deployed.cases, &answer)?;
             Worth { entrance: self, deployed: &deployed, review: &review }.add(&mut answer, runs)?;
         }
-        Ok((answer, trouble))
+        Ok((answer, trouble, missed_by_guess))
     }
 
     /// What can happen to it: in runs, and in software.

@@ -57,6 +57,16 @@ pub(super) fn inputs(arguments: &ReviewArgs, sources: &mut Vec<Vec<u8>>) -> Resu
     Ok(inputs)
 }
 
+/// Whether `inputs` name a survey, by its key or in the place of a log.
+pub(super) fn has_survey(inputs: &Inputs) -> bool {
+    // A pipe can be read only once.
+    let is_survey = |log: &LogFile| {
+        std::path::Path::new(&log.path).is_file()
+            && read(&log.path, &mut Vec::new()).is_ok_and(|text| survive::baseline::read(&text).is_ok())
+    };
+    !inputs.records.surveys.is_empty() || inputs.records.logs.iter().any(is_survey)
+}
+
 fn components(plan: &Plan) -> Components {
     let mut roles = roles::all(plan);
     roles.retain(|role| !role.is_outside);

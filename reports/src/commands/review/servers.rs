@@ -52,6 +52,12 @@ pub(super) fn review(
 ) -> Result<Result<Reviewed, Exit>> {
     let (stack, mut reviewed) = (program.stack.as_ref(), Reviewed::default());
     let mut inputs = records::inputs(arguments, &mut reviewed.sources)?;
+    // Released command lines with these keep their meaning.
+    let released = key_of_applications(&inputs).or(entry.flags.hosts.map(|_| "--hosts"));
+    if let Some(key) = released.filter(|_| entry.is_deployed()) {
+        say(program, &format!("note: because of `{key}`, this cluster is reviewed as an application"));
+        return super::system::review(program, arguments, entry);
+    }
     check_inputs(&inputs)?;
     let feeds = entry.flags.zones;
     ensure!(feeds != Some(0), "`--zones` is the number of power feeds, and must be at least 1");
@@ -115,20 +121,24 @@ pub(super) fn review(
     }))
 }
 
-fn check_inputs(inputs: &Inputs) -> Result<()> {
+/// The first key of `inputs` that only the review of an application applies to a compose file.
+fn key_of_applications(inputs: &Inputs) -> Option<&'static str> {
     let given = [
         ("entrances", !inputs.entrances.is_empty()),
         ("needs", !inputs.needs.is_empty()),
-        ("stand-ins", inputs.wants_stand_ins),
         ("safeguards", inputs.safeguards != Safeguards::default()),
         ("count-guesses", inputs.counts_guesses),
-        ("restore", inputs.restore_seconds.is_some()),
-        ("survey", !inputs.records.surveys.is_empty()),
+        ("survey", records::has_survey(inputs)),
     ];
-    match given.iter().find(|(_, is_given)| *is_given) {
-        Some((key, _)) => bail!(
-            "`{key}` in the file of `--inputs` is for an application, and this is a cluster without one"
-        ),
+    given.into_iter().find(|(_, is_given)| *is_given).map(|(key, _)| key)
+}
+
+fn check_inputs(inputs: &Inputs) -> Result<()> {
+    let key = key_of_applications(inputs)
+        .or(inputs.wants_stand_ins.then_some("stand-ins"))
+        .or(inputs.restore_seconds.map(|_| "restore"));
+    match key {
+        Some(key) => bail!("the input `{key}` is for an application, and this is a cluster without one"),
         None => Ok(()),
     }
 }

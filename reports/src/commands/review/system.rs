@@ -30,6 +30,7 @@ use survive::trial::{Reason, Stop, Subject};
 const SLOW_START: Duration = Duration::from_secs(45);
 /// The most warnings about records, without `-v`.
 const WARNINGS_MOST: usize = 5;
+const GUESSED_RESTORE: &str = "note: a claim is missed only with the guessed time of a restore; that counts for the exit code once you give `restore`";
 const STAND_INS: &str =
     "to review the manifests without their programs, add `stand-ins = true` to the file of `--inputs`";
 
@@ -95,7 +96,11 @@ pub(super) fn review(
         let context =
             Context { program, system: &opened.system, given: &inputs, surveyed, ready_ns: start.ready_ns };
         let entrance = Entrance::new(context, &way.subject)?;
-        let (answer, trouble) = entrance.study(arguments, way)?;
+        let (answer, trouble, missed_by_guess) = entrance.study(arguments, way)?;
+        if missed_by_guess > 0 {
+            say(program, GUESSED_RESTORE);
+        }
+        reviewed.missed_by_guess += missed_by_guess;
         if index == 0 && is_cluster(&imported) {
             reviewed.released = Some(cluster::Answer::of(&answer, &entrance.inputs, &start.warnings));
         }
