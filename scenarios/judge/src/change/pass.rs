@@ -326,23 +326,7 @@ impl Pass {
             Act::Stop(unit, version) => rig.stop(*unit, meant(version)).await,
             Act::Serve(unit, version) => rig.prefer(*unit, meant(version)),
             Act::Push(unit) => push(rig, *unit, next).await?,
-            Act::Send(count) => {
-                while self.sent < *count {
-                    if self.sent == 0
-                        && rig.change.has_dump
-                        && matches!(self.purpose, Purpose::Alone(Version::Old) | Purpose::Upgrade)
-                    {
-                        self.dump = Some(tables::whole(&rig.application).await);
-                    } else if self.carried.is_some() || self.sent == script.cuts.full {
-                        events.push(Event::Rows(self.look(rig, script).await));
-                    }
-                    let begun = now();
-                    events.push(self.send_next(rig, script).await);
-                    if ends_without_workers(rig, begun, &mut events) {
-                        break;
-                    }
-                }
-            }
+            Act::Send(count) => self.send_until(rig, script, *count, &mut events).await,
             Act::Read => {
                 let recorded = script.reads(self.sent).into_iter().map(|index| (index, None));
                 let more = self.more_reads.clone().into_iter().map(|(index, request)| (index, Some(request)));
@@ -353,10 +337,8 @@ impl Pass {
                     if let Some(answer) = answer.filter(|_| self.repeats(script, index)) {
                         read_again(rig, script, index, &mut self.player.clone(), &answer, &mut outcome).await;
                     }
-                    events.push(Event::Answer(
-                        Slot { request: index, repeat: Some((self.sent, place)) },
-                        outcome.into(),
-                    ));
+                    let slot = Slot { request: index, repeat: Some((self.sent, place)) };
+                    events.push(Event::Answer(slot, outcome.into()));
                     if ends_without_workers(rig, begun, &mut events) {
                         return Ok(events);
                     }
@@ -389,6 +371,24 @@ impl Pass {
             Act::Enter(phase) => phase.enter(rig).await?,
         }
         Ok(events)
+    }
+
+    async fn send_until(&mut self, rig: &Rig, script: &Script, count: usize, events: &mut Vec<Event>) {
+        while self.sent < count {
+            if self.sent == 0
+                && rig.change.has_dump
+                && matches!(self.purpose, Purpose::Alone(Version::Old) | Purpose::Upgrade)
+            {
+                self.dump = Some(tables::whole(&rig.application).await);
+            } else if self.carried.is_some() || self.sent == script.cuts.full {
+                events.push(Event::Rows(self.look(rig, script).await));
+            }
+            let begun = now();
+            events.push(self.send_next(rig, script).await);
+            if ends_without_workers(rig, begun, events) {
+                break;
+            }
+        }
     }
 
     /// Cuts all connections, and repeats the reads until pools have replaced theirs. A program may end for that.

@@ -119,12 +119,8 @@ pub(super) async fn references(
     tell(&News::Begins(first.question.text.clone()));
     let origin = Origin { book, disks: start, clients: Some(&Pass::new(Purpose::Upgrade)) };
     let (mut answer, mut migrated) = examiner.ask(origin, &first, |_| true).await;
-    let of_dump = book
-        .old
-        .dump
-        .take()
-        .zip(migrated.dump.take())
-        .map(|(before, after)| Ok::<_, String>(of_dump(&before?, &after?, &book.script)));
+    let dumps = book.old.dump.take().zip(migrated.dump.take());
+    let of_dump = dumps.map(|(before, after)| Ok::<_, String>(of_dump(&before?, &after?, &book.script)));
     tell(&News::Migration(examiner.rig.migration.clone()));
     for finding in answer.findings.iter_mut().take(1) {
         let of_proxies = examiner.rig.proxy_lines(&migrated, finding);
