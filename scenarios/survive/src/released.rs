@@ -92,6 +92,16 @@ fn has_only_new_checks(before: &[Answer], answer: &Answer) -> bool {
     let mut rest = answer.clone();
     rest.broken
         .retain(|broken| broken.since.or(broken.is_new_check.then_some(Release::V0_8)) <= Some(release));
+    // Only since 0.10.0 are writes also followed by their IDs, or by short texts.
+    let is_unchecked = |earlier: &Answer| {
+        earlier.outcome == Outcome::Survived && earlier.requests > 0 && earlier.effects.is_none()
+    };
+    if (Release::V0_8..Release::V0_10).contains(&release)
+        && !answer.is_aimed
+        && baseline::find(before, &answer.id, &answer.question).is_some_and(is_unchecked)
+    {
+        rest.broken.retain(|broken| !matches!(broken.damage, Some((Damage::Lost, _))));
+    }
     rest.broken.len() < answer.broken.len()
         && (rest.broken.is_empty() && rest.symptoms.is_empty() || !baseline::is_worse(before, &rest))
 }

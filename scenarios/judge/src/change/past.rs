@@ -179,7 +179,12 @@ pub(super) async fn take_over(
     }
     let clients = examiner.perform(start, &trials.wear(), Version::New).await;
     let worn = Worn::save(&mut examiner.rig, book, clients).await?;
-    let mut taken = worn.take_over(examiner, book, &trials.worn()).await;
+    let mut recent = trials.worn();
+    // A timer may remove rows of any age.
+    if of_past.is_some() {
+        recent.acts.insert(recent.acts.len() - 1, Act::Wait(2 * PERIOD.as_secs()));
+    }
+    let mut taken = worn.take_over(examiner, book, &recent).await;
     if let Some((before, old)) = of_past {
         let is_new = |one: &Finding| taken.answer.findings.iter().all(|known| known.subject != one.subject);
         let mut findings = Vec::from_iter(old.answer.findings.into_iter().filter(is_new));

@@ -167,7 +167,11 @@ impl Report {
             harms.push(harm);
         }
         self.trail = Some(trail);
-        !is_right(&self.comparison)
+        self.is_finding()
+    }
+
+    pub(super) fn is_finding(&self) -> bool {
+        self.trail.is_some() && !is_right(&self.comparison)
     }
 
     pub(super) fn not_judged(&mut self, why: String) {

@@ -25,6 +25,7 @@ use crate::timeline::{Hop, Kind, Leftover};
 use contrast::Contrast;
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::{HIDDEN_ERROR, Lasting, Request};
+use invariants::release::Release;
 use sim::history::{Fact, NodeIndex};
 use sim::text::counted;
 use sim::time::sleep;
@@ -37,7 +38,7 @@ use std::time::Duration;
 pub(super) type Tries = BTreeMap<(String, String), usize>;
 
 const FIELDS_MAX: usize = 40;
-/// The most requests that are sent if each needs a restart.
+/// The most damaged requests that are sent if each needs a restart, and the most unusual ones.
 const RESTARTED_MAX: usize = 16;
 /// Of the requests that overwrite each other and that no start is seen to read, the most that get a restart for their errors.
 const SUSPECTS_MAX: usize = 2;
@@ -153,22 +154,53 @@ impl Lab {
         }
         let mut all = fields.concat();
         if self.forgetting([exchange]) >= Some(Forgetting::Restart) && all.len() > RESTARTED_MAX {
-            all = all.iter().step_by(all.len().div_ceil(RESTARTED_MAX)).cloned().collect();
-            report.not_judged(format!(
-                "only {} damaged requests are sent, since each needs a restart",
-                all.len()
-            ));
+            let count = all.len();
+            all = sampled(all);
+            if all.len() < count {
+                report.not_judged(format!(
+                    "only {} damaged requests are sent, since each needs a restart",
+                    all.len()
+                ));
+            }
         }
         programs::judge_loops(true);
-        client.judge(all, report).await
+        let mut damaged = all.clone();
+        damaged.retain(|one| one.validity == Validity::Damaged);
+        let report = client.judge(all, report, self.application.has_past()).await?;
+        // A new check only warns against an older baseline, so its harm must not hide one that fails.
+        let is_new = |one: &Report| one.comparison.setup.since >= Some(Release::V0_10);
+        if is_new(&report) && !damaged.is_empty() && Box::pin(client.starts_over()).await {
+            let mut other = Report::new(name, Lasting::Poison, &self.terms.accepted);
+            other.comparison.setup.state.recorded = exchange;
+            other.comparison.context.unseen.clone_from(&report.comparison.context.unseen);
+            let other = Box::pin(client.judge(damaged, other, false)).await.ok();
+            return Ok(other.filter(|other| other.is_finding() && !is_new(other)).unwrap_or(report));
+        }
+        Ok(report)
     }
 }
 
+/// Some of the damaged requests and some of the unusual ones, so that neither sort displaces the other.
+fn sampled(all: Vec<Poison>) -> Vec<Poison> {
+    let (damaged, unusual): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|one| one.validity == Validity::Damaged);
+    let sample = |sort: Vec<Poison>| {
+        let step = sort.len().div_ceil(RESTARTED_MAX).max(1);
+        sort.into_iter().step_by(step)
+    };
+    sample(damaged).chain(sample(unusual)).collect()
+}
+
 impl Client<'_> {
-    async fn judge(&self, mut all: Vec<Poison>, mut report: Report) -> Result<Report, Skip> {
+    async fn judge(
+        &self,
+        mut all: Vec<Poison>,
+        mut report: Report,
+        has_control: bool,
+    ) -> Result<Report, Skip> {
         let is_harmed = &self.ordinary.lab.is_harmed;
         loop {
-            match self.contrast_and_search(&mut all, &mut report).await {
+            match self.contrast_and_search(&mut all, &mut report, has_control).await {
                 Ok(Searched { kept, unstarted }) => {
                     let has_valid = all.iter().any(|one| one.validity != Validity::Damaged);
                     let noun = if has_valid { "damaged or unusual request" } else { "damaged request" };
@@ -202,8 +234,13 @@ impl Client<'_> {
     }
 
     /// The comparison with a control comes first, since programs may remember poison that a restore has removed.
-    async fn contrast_and_search(&self, all: &mut [Poison], report: &mut Report) -> Result<Searched, Stop> {
-        if !self.ordinary.lab.application.has_past() {
+    async fn contrast_and_search(
+        &self,
+        all: &mut [Poison],
+        report: &mut Report,
+        has_control: bool,
+    ) -> Result<Searched, Stop> {
+        if !has_control {
             return self.search(all).await;
         }
         let mut contrast = self.contrast(all).await?;

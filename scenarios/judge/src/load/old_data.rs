@@ -1,4 +1,4 @@
-//! Tells whether a fault that has lost writes has also lost those that the disks have had for long.
+//! Tells whether a fault has lost writes that the disks have had for long.
 
 use super::{Load, Sent};
 use crate::rules::{self, Rule};
@@ -11,10 +11,12 @@ use std::collections::BTreeSet;
 
 impl Load {
     /// A comparison for the first operation whose old writes are neither in `state`, nor in its read.
-    pub(super) async fn lost_old_data(&self, state: &Snapshot) -> Vec<Fact> {
+    /// Reads count only if the round `has_loss`, since they don't tell what has merely expired.
+    pub(super) async fn lost_old_data(&self, state: &Snapshot, has_loss: bool) -> Vec<Fact> {
         let mut old = self.round.borrow().old.clone();
         old.retain(|one| one.response.is_some() && one.mark.is_some());
-        let traces = self.read_back(old.clone()).await.unwrap_or_default();
+        let traces =
+            if has_loss { self.read_back(old.clone()).await.unwrap_or_default() } else { Vec::new() };
         let missing = |fact| if let Fact::Trace { id, found: false, .. } = fact { Some(id) } else { None };
         let (hidden, round) =
             (BTreeSet::from_iter(traces.into_iter().filter_map(missing)), self.round.borrow());

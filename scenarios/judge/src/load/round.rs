@@ -125,11 +125,12 @@ impl Load {
                 && breaches.is_some_and(|all| all.iter().all(|breach| breach.damage == Damage::DoneTwice));
             let is_late = waited >= if is_settled { within.min(TAKING_BACK) } else { within };
             if is_right || is_late && must_end {
+                let checks_old = has_loss || must_end && !self.has_others.get();
                 let (facts, state, obstacle) = match observed {
                     Ok((facts, state)) => (
                         [
                             facts,
-                            if has_loss { self.lost_old_data(&state).await } else { Vec::new() },
+                            if checks_old { self.lost_old_data(&state, has_loss).await } else { Vec::new() },
                             self.compare_values(&state, &odd).await,
                         ]
                         .concat(),

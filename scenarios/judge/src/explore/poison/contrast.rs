@@ -11,7 +11,7 @@ use crate::explore::aftermath::{Habit, Stop, harm};
 use crate::explore::exact::in_branch;
 use crate::future::{self, Period, Schedules};
 use crate::observe::step::{Kind as StepKind, Step};
-use crate::requests::damage::{Field, Poison};
+use crate::requests::damage::Poison;
 use crate::requests::{self, vary};
 use crate::timeline::Kind;
 use crate::{fields, stores};
@@ -19,6 +19,7 @@ use invariants::effects::Damage;
 use invariants::release::Release;
 use serde::{Deserialize, Serialize};
 use sim::time::sleep;
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -45,6 +46,8 @@ enum Traced {
     Harmless,
     /// Ordinary requests fail after this poison, which tells more.
     Breaks(Poison),
+    /// Its user's session may rightly remember this request.
+    Remembered(Poison),
     /// No single request makes it.
     Unexplained,
 }
@@ -97,6 +100,8 @@ struct Comparer<'a> {
     ordinary: &'a Ordinary<'a>,
     maker: Option<Maker>,
     schedules: Schedules,
+    /// Whether a cache is seen to answer the operation.
+    has_hit: Cell<bool>,
 }
 
 impl Client<'_> {
@@ -106,7 +111,10 @@ impl Client<'_> {
         self.is_dirty.set(true);
         let maker = ordinary.maker().await.map_err(Stop::into_skip)?;
         let schedules = Schedules::of(&lab.application, &lab.operations.exchanges);
-        match (Comparer { client: self, ordinary, maker, schedules }).compare(all).await {
+        match (Comparer { client: self, ordinary, maker, schedules, has_hit: Cell::new(false) })
+            .compare(all)
+            .await
+        {
             Err(Stop::Skip(Skip::NeedsFreshRun(why))) => {
                 Ok(Contrast::Unknown(format!("its aftermath isn't compared with a control: {why}")))
             }
@@ -133,7 +141,7 @@ impl Comparer<'_> {
         if usual.is_broken || usual.certain.is_empty() && usual.periods.len() < 2 {
             return Ok(Contrast::Equal);
         }
-        let (mut done, mut kept) = (0, Vec::new());
+        let (mut done, mut kept, mut otherwise) = (0, Vec::new(), Contrast::Equal);
         let breaks =
             |poison: &Poison| Contrast::Breaks(all.iter().position(|one| one == poison).unwrap_or(0));
         while done < all.len() {
@@ -143,10 +151,18 @@ impl Comparer<'_> {
             if seen.is_broken {
                 return Ok(Contrast::Breaks(done + seen.sent.saturating_sub(1)));
             }
-            if let Traced::Breaks(poison) =
-                self.trace(&rest[..seen.sent], &seen, &usual, Horizon::Reads).await?
-            {
-                return Ok(breaks(&poison));
+            match self.trace(&rest[..seen.sent], &seen, &usual, Horizon::Reads).await? {
+                Traced::Harmless => {}
+                Traced::Breaks(poison) => return Ok(breaks(&poison)),
+                // That explains nothing about the requests after it.
+                Traced::Remembered(poison) => {
+                    done += rest.iter().position(|one| *one == poison).map_or(seen.sent, |at| at + 1);
+                    continue;
+                }
+                Traced::Unexplained => {
+                    let why = "reads differ after several of these requests, and after none alone";
+                    otherwise = Contrast::Unknown(why.to_owned());
+                }
             }
             kept.extend(seen.kept.iter().map(|index| rest[*index].clone()));
             done += seen.sent;
@@ -158,14 +174,14 @@ impl Comparer<'_> {
             let horizon = Horizon::Trial(&usual, WHOLE);
             let seen = self.branch(&kept, horizon, Duration::ZERO).await?;
             return Ok(match self.trace(&kept, &seen, &usual, horizon).await? {
-                Traced::Harmless => Contrast::Equal,
+                Traced::Harmless | Traced::Remembered(_) => otherwise,
                 Traced::Breaks(poison) => breaks(&poison),
                 Traced::Unexplained => Contrast::Unknown(
                     "timers fail after all these requests together, and after none alone".to_owned(),
                 ),
             });
         }
-        Ok(Contrast::Equal)
+        Ok(otherwise)
     }
 
     /// Lets a cache of the operation expire. Returns whether there is one.
@@ -187,8 +203,10 @@ impl Comparer<'_> {
             Ok::<_, Skip>([first.0 && first.1 >= queries.len().min(1), first != second])
         };
         if let [true, is_cached] = probe().await? {
+            self.has_hit.set(is_cached);
             return Ok(is_cached || recorded.may_be_cached());
         }
+        self.has_hit.set(true);
         for seconds in WAITS {
             sleep(Duration::from_secs(seconds)).await;
             if probe().await?[0] {
@@ -239,11 +257,10 @@ impl Comparer<'_> {
             tracing::debug!(fails, count = first.len(), "a half of the poison");
             all = if fails { first } else { second };
         }
-        // A user may choose its own language or order, which its session keeps.
+        // A user may choose its own language or order, which its session keeps. A cache would pass that on to others.
         let request = &self.ordinary.lab.exchange(self.ordinary.exchange).request;
-        if self.is_read() && matches!(all[0].field, Field::Query(_)) && !vary::credentials(request).is_empty()
-        {
-            return Ok(Traced::Harmless);
+        if self.is_read() && !self.has_hit.get() && !vary::credentials(request).is_empty() {
+            return Ok(Traced::Remembered(all[0].clone()));
         }
         if self.breaks_others(all).await? {
             return Ok(Traced::Breaks(all[0].clone()));

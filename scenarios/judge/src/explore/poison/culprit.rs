@@ -124,6 +124,17 @@ impl Client<'_> {
         Ok(inquiry.conclude(case, report, all).await)
     }
 
+    /// Takes all poison out after a harm. Returns whether the system is fit for another search.
+    pub(super) async fn starts_over(&self) -> bool {
+        if self.ordinary.watch.endless().is_some() || self.is_logged_out.get() {
+            return false;
+        }
+        self.doses.take();
+        self.unjudged.take();
+        let inquiry = Inquiry { client: self, check: None, is_plain: false, health: Cell::new(None) };
+        inquiry.health().await == Health::Serves
+    }
+
     /// Whether a valid update only makes jobs wait, without any error. It may have set their interval.
     fn is_setting(&self, Case { poison, found, .. }: &Case) -> bool {
         !self.ordinary.accumulates
