@@ -224,4 +224,6 @@ fn an_unknown_field_is_refused_unless_the_deployed_manifests_have_one() {
         assert!(got.unvalidated.is_some());
     }
     assert_eq!(compared([MANIFESTS, &edited(MANIFESTS, &["Notes", "Memos"])], "").unwrap().unvalidated, None);
+    let fewer = edited(MANIFESTS, &["backoffLimit: 2", ""]);
+    assert!(compared([MANIFESTS, &fewer], "").unwrap().unvalidated.is_some(), "the field may be required");
 }

@@ -5,6 +5,7 @@ use crate::files::read_text;
 use crate::kubernetes::release::has_schema;
 use crate::model::{Document, Ruling};
 use judge::change::{Objection, Rule};
+use serde_json::Value;
 use std::process::{Command, Output, Stdio};
 
 /// The ways to call Compose. It needs no daemon to read a file.
@@ -38,6 +39,22 @@ fn refusal(tool: &[&str], version: &Declared) -> Option<String> {
     (!output.status.success()).then(|| sim::text::harmless(&Vec::from_iter(errors).join(" ")))
 }
 
+fn has_same_fields(old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Object(old), Value::Object(new)) => {
+            old.len() == new.len()
+                && old.iter().all(|(key, old)| new.get(key).is_some_and(|new| has_same_fields(old, new)))
+        }
+        (Value::Array(old), Value::Array(new)) => {
+            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| has_same_fields(old, new))
+        }
+        _ => {
+            [old, new].iter().all(|value| !value.is_object() && !value.is_array())
+                && old.is_null() == new.is_null()
+        }
+    }
+}
+
 /// Adds to `ruling` what the platform has against the new files, or that nothing could ask it.
 pub(super) fn validate([old, new]: [&Description; 2], ruling: &mut Ruling) {
     let [before, now] = [old, new].map(|version| &version.declared);
@@ -45,7 +62,15 @@ pub(super) fn validate([old, new]: [&Description; 2], ruling: &mut Ruling) {
         let is_known = |one: &Document| {
             before.documents.iter().any(|own| (&own.value, &own.as_sent) == (&one.value, &one.as_sent))
         };
-        let is_checked = now.documents.iter().all(|one| is_known(one) || has_schema(one));
+        // The schemas don't say which fields are required, so they vouch only for new values.
+        let has_only_new_values = |one: &Document| {
+            before
+                .documents
+                .iter()
+                .any(|own| own.title == one.title && has_same_fields(&own.value, &one.value))
+        };
+        let is_checked =
+            now.documents.iter().all(|one| is_known(one) || has_schema(one) && has_only_new_values(one));
         ruling.unvalidated = (!is_checked).then(|| "kubectl apply --dry-run=server".to_owned());
         return;
     }
