@@ -141,13 +141,7 @@ impl<'a> Entrance<'a> {
                 import::as_values(&arguments.file, &arguments.compose.files, patch).unwrap_or(patch.clone());
         }
         answer.software.unsimulated = stated::unsimulated(inputs, (subject, fleet), &review, &deployed.cases);
-        if self.context.given.production.is_none() && inputs.production.is_some() {
-            for claim in answer.claims.iter_mut().filter(|claim| claim.measure == Measure::Loss) {
-                claim.production.figure =
-                    Figure::None { reason: "an incident log doesn't tell of lost data".to_owned() };
-                claim.production.verdict = ClaimVerdict::Open;
-            }
-        }
+        self.leave_losses_open(&mut answer);
         let mut outcomes = deployed
             .cases
             .iter()
@@ -177,6 +171,17 @@ impl<'a> Entrance<'a> {
             Worth { entrance: self, deployed: &deployed, review: &review }.add(&mut answer, runs)?;
         }
         Ok((answer, trouble, missed_by_guess))
+    }
+
+    /// Keeps hours of production that come from an incident log from deciding claims about lost data.
+    fn leave_losses_open(&self, answer: &mut Answer) {
+        if self.context.given.production.is_none() && self.inputs.production.is_some() {
+            for claim in answer.claims.iter_mut().filter(|claim| claim.measure == Measure::Loss) {
+                claim.production.figure =
+                    Figure::None { reason: "an incident log doesn't tell of lost data".to_owned() };
+                claim.production.verdict = ClaimVerdict::Open;
+            }
+        }
     }
 
     /// What can happen to it: in runs, and in software.

@@ -97,10 +97,7 @@ pub(super) fn review(
             Context { program, system: &opened.system, given: &inputs, surveyed, ready_ns: start.ready_ns };
         let entrance = Entrance::new(context, &way.subject)?;
         let (answer, trouble, missed_by_guess) = entrance.study(arguments, way)?;
-        if missed_by_guess > 0 {
-            say(program, GUESSED_RESTORE);
-        }
-        reviewed.missed_by_guess += missed_by_guess;
+        add_guesses(program, &mut reviewed, missed_by_guess);
         if index == 0 && is_cluster(&imported) {
             reviewed.released = Some(cluster::Answer::of(&answer, &entrance.inputs, &start.warnings));
         }
@@ -112,6 +109,14 @@ pub(super) fn review(
         }
     }
     Ok(Ok(reviewed))
+}
+
+/// Counts the claims that are `missed` only with a guessed restore, and says so.
+fn add_guesses(program: &Program, reviewed: &mut Reviewed, missed: usize) {
+    if missed > 0 {
+        say(program, GUESSED_RESTORE);
+    }
+    reviewed.missed_by_guess += missed;
 }
 
 /// `arguments` with the system and the flags that `survey` has found.
