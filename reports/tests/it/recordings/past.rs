@@ -19,9 +19,11 @@ fn poison_that_stops_a_timer_for_others_is_found_and_a_skipped_entry_is_none() {
             sql("INSERT INTO reminders VALUES (?, ?)", number, title)"#;
     edit(&folder, "app.py", "while True:", timer);
     let arguments = survive(&["POST /bulletins:poison"]);
-    let words = ["whose title is", "long, worker does no more jobs", "ERROR: too long", "in a control"];
-    run(&folder, &[], &arguments, 1, &words);
-    edit(&folder, "app.py", "print(\"ERROR: too long\", flush=True)\n                break", "continue");
+    run(&folder, &[], &arguments, 1, &["whose title is too long, worker", "ERROR: too long"]);
+    // Without an error, only the control shows it.
+    edit(&folder, "app.py", "print(\"ERROR: too long\", flush=True)\n                break", "break");
+    run(&folder, &[], &arguments, 1, &["whose title is too long", "does no more jobs", "in a control"]);
+    edit(&folder, "app.py", "> 200:\n                break", "> 200:\n                continue");
     run(&folder, &[], &arguments, 0, &["no lasting harm"]);
 }
 
