@@ -63,6 +63,8 @@ impl Servers {
         let mut groups = partitions::groups(&plan);
         let target =
             listed_roles(setting(&topology, "workload.target")).next().and_then(|one| one.split(':').next());
+        // A scenario may name none.
+        let target = target.filter(|role| !role.is_empty());
         let tested = groups
             .iter()
             .position(|group| target.is_none_or(|role| group.roles.iter().any(|own| own == role)));

@@ -49,8 +49,12 @@ fn without_stated_seeds_runs_go_to_the_event_that_keeps_a_claim_open() {
 #[test]
 fn what_a_cluster_has_no_use_for_is_refused() {
     let single = "name = 'one'\nduration = '10s'\nworkload.client = 'redis'\nnodes.db = { run = 'true' }\n";
+    // It is a cluster although it names no target.
+    let lists = "name = 'three'\nduration = '10s'\nworkload = { client = 'postgres', isolation = 'serializable' }\n\
+                 nodes.db = { run = 'true', count = 3 }\n";
     for (files, flags, words) in [
         (&[("one.toml", single)][..], "", "has no cluster to review"),
+        (&[("three.toml", lists)], "", "remove `isolation`"),
         (
             &[("etcd.yaml", ETCD), ("ours.toml", "stand-ins = true")],
             "--inputs ours.toml",
