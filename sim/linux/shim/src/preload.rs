@@ -174,6 +174,7 @@ unsafe extern "C" fn answer(number: i64, a: *const [u64; 6]) -> isize {
             call::brk | call::mmap if number == call::brk || a[3] & MAP_ANONYMOUS != 0 => {
                 take_memory(number, a)
             }
+            call::mremap => resize_memory(a),
             _ if is_machines_memory(number) => raw(number, a),
             _ if takes_descriptor(number) && own.is_machines(a[0]) => stat::level(number, &a, raw(number, a)),
             _ if own.is_machines(a[0]) && posting::is_of_descriptor(number, &a) => {
@@ -273,9 +274,18 @@ unsafe fn take_memory(number: i64, a: [u64; 6]) -> isize {
     result
 }
 
+/// Resizes a mapping on the machine, as `realloc` does with a large buffer, and lets the world check the total as it grows.
+unsafe fn resize_memory(a: [u64; 6]) -> isize {
+    let result = raw(call::mremap, a);
+    if a[2] / GROWTH > a[1] / GROWTH {
+        unsafe { ask(page::notice::GREW, [0; 6]) };
+    }
+    result
+}
+
 /// Calls on memory with the same result in every run.
 fn is_machines_memory(number: i64) -> bool {
-    matches!(number, call::mprotect | call::munmap | call::mremap | call::madvise | call::arch_prctl)
+    matches!(number, call::mprotect | call::munmap | call::madvise | call::arch_prctl)
 }
 
 /// Calls on a descriptor that need only the machine if it is a file of the machine.

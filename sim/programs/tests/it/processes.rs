@@ -116,6 +116,31 @@ fn a_program_that_fills_more_memory_than_its_node_has_is_killed() {
 }
 
 #[test]
+fn a_buffer_that_grows_in_place_counts_as_memory() {
+    needs_programs!();
+    let script = "kept = bytearray()\nfor _ in range(100_000): kept += b'x' * 4000\nprint('too much')";
+    let run = World::new(1).memory(50 << 20).python("a", script).run(1);
+    let output = run.output("a");
+    assert!(output[0].starts_with("! out of memory: a kills process 100 (python3)"), "{output:?}");
+    assert!(!output.contains(&"too much"), "{output:?}");
+}
+
+#[test]
+#[ignore = "slow: fills gigabytes"]
+fn a_process_that_fills_one_huge_mapping_is_killed_before_its_end() {
+    needs_programs!();
+    let child = "import os\nif os.fork() == 0: b'x' * (3 << 30); print('too much')\nelse: print(os.wait()[1], flush=True)";
+    let script = format!("{child}; b'x' * (3 << 30)");
+    let run = World::new(1).memory(50 << 20).python("a", &script).run(1);
+    let killed = |number| {
+        format!(
+            "! out of memory: a kills process {number} (python3), which uses 1074 MiB; the node has 50 MiB"
+        )
+    };
+    assert_eq!(run.output("a")[..3], [&killed(101), "9", &killed(100)]);
+}
+
+#[test]
 fn a_script_on_the_path_is_told_where_it_is() {
     needs_programs!();
     // On most systems it is a shell script.

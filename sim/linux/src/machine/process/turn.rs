@@ -174,6 +174,9 @@ impl Thread {
             if host.is_debugged.get() && super::super::inspect::is_traced(pid) {
                 continue;
             }
+            if interval == LOOK && self.process.ends_for_excess() {
+                return false;
+            }
             let now = computed(pid);
             let begun = begun.get_or_insert(now);
             let used = first + now.saturating_sub(*begun);
