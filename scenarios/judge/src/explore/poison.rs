@@ -153,6 +153,8 @@ impl Lab {
             client.learn_timers().await.map_err(Stop::into_skip)?;
         }
         let mut all = fields.concat();
+        // Large requests cost most, and make hogwash wait longer for all that follow.
+        all.sort_by_key(|one| one.validity == Validity::Large);
         if self.forgetting([exchange]) >= Some(Forgetting::Restart) && all.len() > RESTARTED_MAX {
             let count = all.len();
             all = sampled(all);
@@ -358,7 +360,7 @@ impl Client<'_> {
             self.unjudged.borrow_mut().extend(earlier);
         }
         self.left.take();
-        self.ordinary.watch.is_patient.set(false);
+        self.ordinary.watch.has_large_request.set(false);
         for poison in all {
             self.send(poison, &self.ordinary.request()).await?;
         }
@@ -413,7 +415,8 @@ impl Client<'_> {
     async fn send(&self, poison: &Poison, whole: &HttpRequest) -> Result<(), Stop> {
         let ordinary @ Ordinary { lab, exchange, watch, .. } = &self.ordinary;
         let (recorded, request, begun) = (lab.exchange(*exchange), poison.apply(whole), now());
-        watch.is_patient.set(watch.is_patient.get() || poison.validity == Validity::Large);
+        let (had_large, is_large) = (watch.has_large_request.get(), poison.validity == Validity::Large);
+        watch.has_large_request.set(had_large || is_large);
         watch.count_kills();
         tracing::debug!(poison = poison.words(), "sends");
         let told = Actor { exchange: *exchange, request: request.clone() }.described();
@@ -467,6 +470,7 @@ impl Client<'_> {
             self.go_on(live, &deliveries).await?;
         }
         lab.application.wire.borrow_mut().probe = None;
+        watch.has_large_request.set(had_large || is_large && (dose.is_kept || dose.may_linger));
         dose.is_suspect = sent.is_error() || !ordinary.complaints(begun).is_empty();
         self.doses.borrow_mut().pop();
         self.doses.borrow_mut().push(dose);

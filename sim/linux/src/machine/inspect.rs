@@ -68,6 +68,13 @@ pub fn memory_kills() -> u64 {
     running_host().map_or(0, |host| host.figures.kills.get())
 }
 
+/// Whether a thread of the current node is in a loop that can't end by itself.
+pub fn is_looping() -> bool {
+    let Some(host) = running_host() else { return false };
+    let processes = host.processes.borrow();
+    processes.values().any(|process| process.threads.borrow().values().any(|thread| thread.is_looping()))
+}
+
 /// The connections, descriptors, threads and processes that the current node holds.
 pub fn handles() -> Vec<(sim::history::Gauge, u64)> {
     running_host().map(|host| super::observe::handles(&host).into()).unwrap_or_default()

@@ -27,7 +27,7 @@ const CALLS_MAX: usize = 1500;
 /// It also spins if it computes for most of this time. Experiments charge only loops and system calls, so other work takes far less.
 const BUSY_MAX: Duration = Duration::from_secs(1);
 /// A large request may rightly cause this many times as much work.
-const PATIENCE: u32 = 20;
+const LARGE_WORK_FACTOR: u32 = 20;
 /// One request may have fewer processes killed for lack of memory, if their programs replace them: a broker needs a few deliveries
 /// to set a job aside. The next kill comes within that time.
 const KILLS_MAX: u64 = 6;
@@ -49,8 +49,8 @@ pub(in crate::explore) struct Watch<'a> {
     habits: RefCell<Option<BTreeSet<Habit>>>,
     /// By node, when it was last idle, and its CPU time then.
     idle: RefCell<BTreeMap<NodeIndex, [Duration; 2]>>,
-    /// Whether the system has got a large request.
-    pub(in crate::explore) is_patient: Cell<bool>,
+    /// Whether the system is answering a large request, or has kept one.
+    pub(in crate::explore) has_large_request: Cell<bool>,
     /// By node, its [kills](kills_of) before the latest poison; `None` without any.
     earlier_kills: RefCell<Option<BTreeMap<NodeIndex, u64>>>,
 }
@@ -66,7 +66,7 @@ impl<'a> Watch<'a> {
         let mut nodes = programs::nodes();
         nodes.retain(|node| programs::is_running(*node) && programs::kind(*node) != Some(Kind::Job));
         let (begun, calm) = (now().into(), now().into());
-        let (hops, habits, is_patient, earlier_kills) = Default::default();
+        let (hops, habits, has_large_request, earlier_kills) = Default::default();
         let idle =
             RefCell::new(nodes.iter().map(|node| (*node, [now(), control::cpu_time(*node)])).collect());
         Self {
@@ -78,14 +78,19 @@ impl<'a> Watch<'a> {
             hops,
             habits,
             idle,
-            is_patient,
+            has_large_request,
             earlier_kills,
         }
     }
 
     /// How many times the usual work is no sign of spinning.
-    pub(in crate::explore) fn patience(&self) -> u32 {
-        if self.is_patient.get() { PATIENCE } else { 1 }
+    pub(in crate::explore) fn work_factor(&self) -> u32 {
+        if self.has_large_request.get() { LARGE_WORK_FACTOR } else { 1 }
+    }
+
+    /// How long `node` may compute. No size of a request excuses an endless loop, and each second of one costs many real ones.
+    fn busy_max(&self, node: NodeIndex) -> Duration {
+        if control::on(node, linux::inspect::is_looping) { BUSY_MAX } else { BUSY_MAX * self.work_factor() }
     }
 
     /// From now on, counts the processes that are killed for lack of memory while their program goes on.
@@ -284,19 +289,19 @@ impl<'a> Watch<'a> {
         let servers = self.nodes.iter().copied().filter(|node| programs::kind(*node) == Some(Kind::Server));
         loop {
             let before = Vec::from_iter(servers.clone().map(|node| (node, programs::logged(node))));
-            let (window, busy_max) = (WINDOW * self.patience(), BUSY_MAX * self.patience());
-            let calls_max = self.calls_max * self.patience() as usize;
+            let window = WINDOW * self.work_factor();
+            let calls_max = self.calls_max * self.work_factor() as usize;
             let (end, calls, seconds) = (now() + window, self.application.logged(), window.as_secs());
             while now() < end {
                 sleep(TICK / 2).await;
                 self.loops().into_iter().for_each(control::crash);
                 if let Some(node) = self.endless() {
                     return (node, Ending::Endless.to_string());
-                } else if let Some((_, node)) = self.busiest().filter(|(time, _)| *time > busy_max) {
-                    return (
-                        node,
-                        format!("computes for {} s without a pause, and goes on", busy_max.as_secs()),
-                    );
+                } else if let Some((time, node)) = self.busiest()
+                    && time > self.busy_max(node)
+                {
+                    let seconds = self.busy_max(node).as_secs();
+                    return (node, format!("computes for {seconds} s without a pause, and goes on"));
                 }
                 let wire = self.application.wire.borrow();
                 let caller = wire.steps.get(calls + calls_max).map(|step| step.from.as_str());

@@ -379,7 +379,7 @@ impl Comparer<'_> {
     async fn observe(&self, all: &[Poison], horizon: Horizon<'_>, seen: &mut Seen) -> Result<Seen, Stop> {
         let (client, ordinary @ Ordinary { exchange, watch, .. }) = (self.client, self.ordinary);
         watch.begin();
-        watch.is_patient.set(false);
+        watch.has_large_request.set(false);
         // A worker may recycle itself in that time. The ordinary requests find out whether poison makes it.
         watch.nodes.iter().for_each(|node| _ = watch.allow(Habit::Ends(watch.role(*node))));
         client.doses.take();

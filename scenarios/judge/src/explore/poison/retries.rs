@@ -32,6 +32,13 @@ impl Client<'_> {
         Ok(())
     }
 
+    /// Notes the `counts` of a period in a control. A known timer may have done less at first, if it began late or had fewer rows.
+    fn raise_timers(&self, counts: &Tries) {
+        for (kind, known) in self.timers.borrow_mut().iter_mut() {
+            *known = counts.get(kind).copied().unwrap_or(0).max(*known);
+        }
+    }
+
     /// Waits for a period, and counts its deliveries, and the writes and calls that are like those of the operation's job.
     async fn period(&self) -> Result<Tries, Stop> {
         let (wire, watch, deliveries) =
@@ -87,6 +94,9 @@ impl Client<'_> {
         let (mut tries, mut busy, mut last) = (0, 0, 0);
         for periods in 1.. {
             let (begun, counts) = (now(), self.period().await?);
+            if is_control {
+                self.raise_timers(&counts);
+            }
             let logged = ordinary.complaints(begun).into_iter().next().map(|line| (line.count, line.role));
             let (verb, habit) =
                 if logged.is_some() { ("fails", None) } else { ("repeats a job", Some(Habit::Works)) };
@@ -99,7 +109,9 @@ impl Client<'_> {
             };
             (tries, busy, last) = (tries + count, busy + 1, periods);
             let needed = if busy == periods { PERIODS_MIN } else { SPARSE_PERIODS_MIN };
-            if tries >= TRIES_MAX * jobs * watch.patience() as usize || busy >= needed && tries >= TRIES_MIN {
+            if tries >= TRIES_MAX * jobs * watch.work_factor() as usize
+                || busy >= needed && tries >= TRIES_MIN
+            {
                 self.check_work_behind().await?;
                 let seconds = (PERIOD * periods).as_secs();
                 let sentence =

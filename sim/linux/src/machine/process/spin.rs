@@ -99,6 +99,12 @@ impl Thread {
         Some(Watch { thread: self, next, delay, has_spun, stays })
     }
 
+    /// Whether its last turn has ended with a proof that it spins.
+    pub(crate) fn is_looping(&self) -> bool {
+        let stop = self.stop.borrow();
+        stop.content.is_some() && !stop.is_guess
+    }
+
     fn content(&self, memory: &[(u64, usize)]) -> u64 {
         let bytes = memory.iter().flat_map(|(at, length)| bytes_at(self.process.pid.get(), *at, *length));
         digest(bytes.map(|byte| u64::from(byte) + 1))
