@@ -48,6 +48,18 @@ fn a_column_or_a_write_that_varies_is_masked_and_a_steady_one_is_not() {
     project.run(&script, 0, &["Warning:", "it has `40` instead of `20`"]);
 }
 
+#[test]
+fn a_write_whose_number_varies_is_still_missed_if_it_vanishes() {
+    needs_programs!();
+    let old = r#"echo 'CREATE TABLE visits (n);' >migrations/2-visits.sql
+sed -i 's/^import json/import json, time/
+    s/^        body = /        for n in range(bool(values) * (1 + time.time_ns() \/\/ 1000 % 7)):\n            sqlite3.connect("\/data\/book.db", isolation_level=None).execute("INSERT INTO visits VALUES (1)")\n&/' app.py"#;
+    let Some(project) = Project::new(old) else { return };
+    assert_clean(&project.run(&format!("{COMMENT}; {REHEARSE} --only change:rollout"), 0, &[]));
+    let script = format!("sed -i 's/bool(values)/0/' app.py; {REHEARSE} --only change:rollout");
+    project.run(&script, 1, &["visits"]);
+}
+
 /// Mails a code, which opens a session in memory. Only that may read the contacts.
 const SESSIONS: &str = r#"
 sed -i 's/^import json/import json, secrets, smtplib; sessions = set()/; /^    def do_POST/r /dev/stdin' app.py <<'END'

@@ -110,3 +110,12 @@ fn a_master_that_keeps_replacing_its_workers_has_not_started() {
     let words = ["Can it be rolled back? no", "keeps replacing workers", "the schema is unknown"];
     project.run("hogwash survive --from HEAD --jobs 1 --only rollback", 0, &words);
 }
+
+#[test]
+fn a_master_whose_workers_fail_only_for_some_seconds_has_started() {
+    needs_programs!();
+    let Some(project) = Project::new(MASTER) else { return };
+    let edit = r"sed -i 's/^while os.fork/begun = time.time()\n&/; s/^if sqlite3.*/if time.time() < begun + 9:/' app.py";
+    let rehearse = "hogwash survive --from HEAD --jobs 1 --only change:rollout";
+    project.run(&format!("{edit}; {rehearse}"), 0, &["Can it roll out? yes"]);
+}

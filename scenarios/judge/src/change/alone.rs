@@ -201,7 +201,7 @@ impl<'a> Alone<'a> {
             if !requests::is_read(&before.request) {
                 let entries = [before, now].map(with_expiring);
                 let mut tables = self.judged_tables(before, now, new);
-                tables.retain(|table| !self.book.unsteady.contains(&(old.name(request), table.clone())));
+                tables.retain(|table| !self.book.unsteady.explains(&old.name(request), table, now));
                 let mut found =
                     versions::compare_writes(&entries[0], &entries[1], &tables, self.is_felt(request));
                 // It may delete more of the application's own rows, such as sessions.

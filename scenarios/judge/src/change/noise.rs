@@ -9,6 +9,7 @@ use super::rig::{Checkpoint, Rig};
 use super::script::Script;
 use super::trials::{Act, Trials};
 use super::{Finding, Version, tables};
+use crate::observe::exchange::Exchange;
 use crate::rules::NOISE;
 use crate::stores::{self, Snapshot};
 use invariants::outcomes::versions::Noise;
@@ -37,8 +38,27 @@ struct Varying {
     /// In the answers and calls of each operation.
     fields: BTreeMap<String, Noise>,
     columns: Noise,
-    /// The operations and tables whose rows only some runs write, as when a time in seconds is set to what it was.
-    writes: BTreeSet<(String, String)>,
+    writes: Unsteady,
+}
+
+/// How many rows are added, updated and removed.
+type Counts = [usize; 3];
+
+/// The operations and tables whose rows only some runs write, as when a time in seconds is set to what it was. Each has the counts
+/// of a run that differs from the recording.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Unsteady(BTreeSet<(String, String, Counts)>);
+
+impl Unsteady {
+    /// Whether an `exchange` of `operation` writes no less to `table` than the old version does in some run.
+    pub(super) fn explains(&self, operation: &str, table: &str, exchange: &Exchange) -> bool {
+        let counts = || writes(&exchange.before, &exchange.after).remove(table).unwrap_or_default();
+        self.0.iter().any(|(name, own, least)| {
+            name == operation
+                && own == table
+                && counts().iter().zip(least).all(|(count, least)| count >= least)
+        })
+    }
 }
 
 /// What is known of all operations.
@@ -106,7 +126,7 @@ impl Noises {
             self.all.fields.entry(operation).or_default().join(noise);
         }
         self.all.columns.join(found.columns);
-        self.all.writes.extend(found.writes);
+        self.all.writes.0.extend(found.writes.0);
         known != self.all
     }
 }
@@ -220,8 +240,8 @@ impl Suspects {
 }
 
 /// How many rows of each table are added, updated and removed between two snapshots.
-fn writes(before: &Snapshot, after: &Snapshot) -> BTreeMap<String, [usize; 3]> {
-    let mut all = BTreeMap::<_, [usize; 3]>::new();
+fn writes(before: &Snapshot, after: &Snapshot) -> BTreeMap<String, Counts> {
+    let mut all = BTreeMap::<_, Counts>::new();
     for entry in stores::changes(before, after) {
         let kind = match entry.change {
             Change::Added => 0,
@@ -256,9 +276,10 @@ async fn replay(rig: &mut Rig, mut pass: Pass, book: &Book, suspects: &Suspects)
             let has_worked = pass
                 .outcome(main_slot(*index))
                 .is_some_and(|got| got.status == Some(recorded.response.status));
-            found
-                .writes
-                .extend(varying.filter(|_| has_worked).map(|table| (script.name(*index), table.clone())));
+            let counted = |table: &String| {
+                (script.name(*index), table.clone(), now.get(table).copied().unwrap_or_default())
+            };
+            found.writes.0.extend(varying.filter(|_| has_worked).map(counted));
         }
         pass.step(rig, script, (count, act), Version::Old).await;
     }

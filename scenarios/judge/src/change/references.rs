@@ -27,8 +27,7 @@ pub(super) struct Book {
     pub(super) words: Rc<[Words; 2]>,
     /// Whether the new version does the same, as far as that repeats.
     pub(super) is_alike: bool,
-    /// The operations and tables whose rows the old version writes in only some runs.
-    pub(super) unsteady: BTreeSet<(String, String)>,
+    pub(super) unsteady: super::noise::Unsteady,
     /// Whether its clients have written more than the recording.
     is_worn: bool,
 }

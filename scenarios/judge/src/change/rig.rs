@@ -30,6 +30,8 @@ const RESTARTS: u32 = 1;
 const FIRST_RESTARTS: u32 = 8;
 /// The workers that a server may lose in a row, for each of those restarts and its first start. Several may race for a migration.
 const WORKERS_PER_START: u32 = 2;
+/// The pause before such a server's last tries. Its workers may lack a service that starts beside them.
+const WORKERS_PAUSE: Duration = Duration::from_secs(30);
 const LOSES_WORKERS: &str = "keeps replacing workers that end with an error";
 /// The most statements of a migration that are kept.
 const STATEMENTS_MAX: usize = 150;
@@ -59,6 +61,8 @@ struct Launch {
     probation: Probation,
     /// Its [`Rig::exits`] before it was launched.
     earlier: [u32; 2],
+    /// The workers that it had lost in a row before its [`WORKERS_PAUSE`].
+    lost_before_pause: Option<u32>,
 }
 
 pub(super) struct Rig {
@@ -183,7 +187,8 @@ impl Rig {
         let earlier = running.map_or_else(|| self.exits(&group, [0, 0]), |launch| launch.earlier);
         self.platform.launch(&group, replicas, disk);
         self.launches.retain(|launch| launch.group != group);
-        self.launches.push(Launch { unit, group, replicas, probation: Probation::new(now()), earlier });
+        let probation = Probation::new(now());
+        self.launches.push(Launch { unit, group, replicas, probation, earlier, lost_before_pause: None });
         self.prefer_last();
     }
 
@@ -256,8 +261,12 @@ impl Rig {
         } else {
             0
         };
-        if lost > WORKERS_PER_START * (restarts + 1) {
+        if launch.lost_before_pause.is_some_and(|before| lost > before + WORKERS_PER_START) {
             return Err(self.down(launch, LOSES_WORKERS));
+        } else if launch.lost_before_pause.is_none() && lost > WORKERS_PER_START * (restarts + 1) {
+            self.launches[at].lost_before_pause = Some(lost);
+            supervisor::pause(&status.nodes, WORKERS_PAUSE).await;
+            return Ok(false);
         }
         let statements = self.statements.borrow();
         let is_write =
@@ -517,8 +526,10 @@ impl Rig {
 
     /// A server that still listens, but has lost one worker after another since this time. Each further request would wait for its timeout.
     pub(super) fn without_workers(&self, since: Duration) -> Option<Down> {
-        let has_none =
-            |launch: &&Launch| self.lost_workers(launch, since) > WORKERS_PER_START * (RESTARTS + 1);
+        let has_none = |launch: &&Launch| {
+            self.lost_workers(launch, since)
+                > launch.lost_before_pause.unwrap_or(0) + WORKERS_PER_START * (RESTARTS + 1)
+        };
         self.launches.iter().find(has_none).map(|launch| self.down(launch, LOSES_WORKERS))
     }
 
