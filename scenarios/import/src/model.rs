@@ -80,6 +80,8 @@ pub(super) struct Container {
     pub(super) entrypoint: Option<Vec<String>>,
     pub(super) command: Option<Vec<String>>,
     pub(super) environment: Variables,
+    /// The env files that it names, which may be missing, and whether each is raw.
+    pub(super) env_files: Vec<(PathBuf, bool)>,
     pub(super) folder: Option<String>,
     pub(super) user: Option<String>,
     pub(super) health: Health,
@@ -110,7 +112,7 @@ pub(super) struct Deployment {
     /// It runs only with one of these profiles; with any if there are none.
     pub(super) profiles: Vec<String>,
     pub(super) own: Keys,
-    /// The command that `hogwash.toml` names as its migration; empty if it needs none.
+    /// The command that `hogwash.toml` names as its migration, or that is guessed; empty if it needs none.
     pub(super) migration: Option<String>,
     /// Whether it has rights at the API server of its cluster.
     pub(super) needs_api: bool,

@@ -328,6 +328,7 @@ fn add_migration(
         "that command is a guess, and counts only if it works with the old version on an empty database; `migrate` in hogwash.toml names your own, or turns it off".to_owned()
     }));
     migrate_before(services, index, format!("{command}{}", judge::change::AFTER_GUESS), is_change);
+    services[index].deployment.migration = Some(command);
 }
 
 /// Lets `script` run before the service with this `index`, with its files and variables.

@@ -26,7 +26,12 @@ impl Project {
     pub fn published_ports(&self) -> Vec<u16> {
         let target =
             self.workload.iter().find(|(key, _)| key == "target").map(|(_, role)| role.trim_matches('"'));
+        let (target, port) = target.map(role_and_port).unzip();
         let named = self.services.iter().find(|service| Some(&*service.role()) == target);
+        // A visit publishes it.
+        if let Some(port) = port.flatten().filter(|_| named.is_some_and(|one| one.outer_ports.is_empty())) {
+            return vec![port];
+        }
         let without_image = self.left_out.iter().find(|service| service.is_published);
         named
             .or_else(|| front(self))
@@ -39,6 +44,11 @@ impl Project {
     pub fn has_rate(&self) -> bool {
         self.workload.iter().any(|(key, _)| key == "rate")
     }
+}
+
+/// The parts of a `target` such as `web:8000`.
+pub(crate) fn role_and_port(target: &str) -> (&str, Option<u16>) {
+    target.split_once(':').map_or((target, None), |(role, port)| (role, port.parse().ok()))
 }
 
 /// The keys of `[workload]`, each with its value in TOML and a comment.

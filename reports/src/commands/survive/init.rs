@@ -161,6 +161,8 @@ fn write_workflow(program: &Program, folder: &Path, own_action: Option<&str>) ->
     Ok(())
 }
 
+const NO_ENTRANCE: &str = "no service is known to take HTTP requests; to record a visit, name one under `[workload]` in hogwash.toml, as in `target = \"web:8000\"`";
+
 /// Starts the system, asks for its front page, and names the next command.
 fn start(program: &Program, survey: &SurviveArgs) -> Result<Exit> {
     let described = described(program, survey)?;
@@ -206,6 +208,9 @@ fn start(program: &Program, survey: &SurviveArgs) -> Result<Exit> {
         return Ok(opened.not_served(program, &failure));
     } else {
         say_notes(program, &opened.notes());
+        if !survive::cluster::is_cluster(&opened.system.plan) && !has_requests {
+            say(program, NO_ENTRANCE);
+        }
     }
     match program.json() {
         true => println!("{}", json!({"v": 1, "type": "started", "next": next})),

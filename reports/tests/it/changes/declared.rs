@@ -233,3 +233,22 @@ fn what_a_visit_leaves_in_a_mounted_folder_reaches_no_version() {
     assert!(!project.run(&format!("{MIGRATE}; {LIST}"), 0, &[CHANGED]).contains("errands.db"));
     project.run(r#"sed -i 's/"db"/"bd"/' hogwash.toml; hogwash record"#, 2, &["no service mounts `bd`"]);
 }
+
+#[test]
+fn a_visit_gets_the_templates_of_missing_env_files() {
+    needs_programs!();
+    let old = r"echo A=1 | tee .env.example >web.env.sample; sed -i 's/^  web:/&\n    env_file: web.env/' compose.yaml";
+    let Some(project) = Errands::new(old) else { return };
+    let words = ["-visit --env-file .env.example -f", r#""env_file": !override ["#, "/web.env.sample"];
+    project.run("hogwash init; cat ../store/visit.yaml", 0, &words);
+}
+
+#[test]
+fn a_visit_reaches_the_target_without_the_services_that_are_left_out() {
+    needs_programs!();
+    let old = r#"sed -i 's/^    ports:.*//; s/^services:/&\n  front: {image: caddy, ports: ["443:443"]}/' compose.yaml"#;
+    let Some(project) = Errands::new(&format!("{old}; {DECLARE}")) else { return };
+    let declare = r#"sed -i '1i without = ["front"]\nworkload.target = "web:8000"' hogwash.toml"#;
+    let script = format!("{declare}; hogwash init; cat ../store/visit.yaml");
+    project.run(&script, 0, &["up --build web\n", "127.0.0.1:8000:8000"]);
+}

@@ -87,6 +87,9 @@ pub(super) fn read(
         entrypoint: command(name, value, "entrypoint", notes)?,
         command: command(name, value, "command", notes)?,
         environment: environment(name, value, around, notes)?,
+        env_files: entries(value.get("env_file"))
+            .map(|(path, options)| (path.into(), is_raw(options)))
+            .collect(),
         folder: get("working_dir").and_then(text),
         user: get("user").and_then(text),
         health: get("healthcheck").map(health).unwrap_or_default(),
@@ -126,8 +129,7 @@ fn environment(
     let outer = |name: &str| around.scope.get(name, around.outside).or_else(|| own.get(name)?.clone());
     let mut all = Variables::new();
     for (path, options) in entries(service.get("env_file")) {
-        let is_raw = options.get("format").is_some_and(|format| format == "raw");
-        let file = EnvFile { path: Path::new(&path), is_raw, outer: &outer, earlier: &all };
+        let file = EnvFile { path: Path::new(&path), is_raw: is_raw(options), outer: &outer, earlier: &all };
         match file.read(around.outside, notes)? {
             Some(variables) => all.extend(variables),
             None if is_optional(options) => {}
@@ -141,6 +143,10 @@ fn environment(
     all.retain(|name, _| !own.contains_key(name));
     all.extend(own.into_iter().filter_map(|(name, value)| Some((name, value?))));
     Ok(all)
+}
+
+fn is_raw(options: &Value) -> bool {
+    options.get("format").is_some_and(|format| format == "raw")
 }
 
 fn is_optional(options: &Value) -> bool {

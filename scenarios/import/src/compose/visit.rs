@@ -3,11 +3,12 @@
 use crate::files::{path_from, whole};
 use crate::model::{Container, Volume};
 use crate::project_file::ProjectFile;
+use crate::variables::template;
 use crate::{Project, Selection};
 use images::Dockerfile;
 use serde_json::{Map, Value, json};
 use sim::text::quoted;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The compose file that adds what `file` says to the `containers` of this `project`.
 pub(crate) fn overrides(project: &str, containers: &[Container], file: &ProjectFile) -> String {
@@ -20,9 +21,22 @@ pub(crate) fn overrides(project: &str, containers: &[Container], file: &ProjectF
             {
                 volumes.insert(format!("empty-{index}"), json!({}));
                 mounts.push(format!("empty-{index}:{target}"));
+            } else if let Volume::Bind(source) = volume
+                && let Some(template) = template(source).filter(|_| !source.exists())
+            {
+                mounts.push(format!("{}:{target}:ro", template.display()));
             }
         }
         let mut keys = json!({"environment": file.environment(&container.name), "volumes": mounts});
+        if let Some((role, port)) = file.target()
+            && role == crate::service::role(&container.name)
+            && container.ports.iter().all(|port| port.outer.is_none())
+        {
+            keys["ports"] = json!([format!("127.0.0.1:{port}:{port}")]);
+        }
+        if container.env_files.iter().any(|(path, _)| !path.is_file()) {
+            keys["env_file"] = container.env_files.iter().filter_map(env_file).collect();
+        }
         if let Some(build) =
             container.build.as_ref().filter(|_| container.is_build_added && container.base.is_none())
             && let Dockerfile::File(dockerfile) = &build.dockerfile
@@ -36,16 +50,37 @@ pub(crate) fn overrides(project: &str, containers: &[Container], file: &ProjectF
         services.insert(container.name.clone(), keys);
     }
     let all: Value = json!({"services": services, "volumes": volumes});
-    format!("{all:#}\n").replace('$', "$$")
+    // Without that tag, Compose would add the list to the one with the missing files.
+    format!("{all:#}\n").replace('$', "$$").replace(r#""env_file": ["#, r#""env_file": !override ["#)
+}
+
+/// The item of `env_file` for this file, or for its template; `None` if there is neither.
+fn env_file((path, is_raw): &(PathBuf, bool)) -> Option<Value> {
+    let found = Some(path.clone()).filter(|path| path.is_file()).or_else(|| template(path))?;
+    let path = found.to_string_lossy();
+    Some(if *is_raw { json!({"path": path, "format": "raw"}) } else { path.into() })
 }
 
 impl Project {
+    /// Many repositories keep their compose file in a folder such as `docker`, and their visits must not share volumes.
+    fn visit_name(&self) -> String {
+        let (top, folder) =
+            (whole(Path::new(".")), self.files.first().map(|first| crate::files::folder_of(first)));
+        let is_of_folder = folder.is_some_and(|folder| {
+            folder != top && folder.starts_with(&top) && folder.ends_with(&self.prefix)
+        });
+        match top.file_name().filter(|_| is_of_folder) {
+            Some(name) => format!("{}-{}", crate::service::role(&name.to_string_lossy()), self.prefix),
+            None => self.prefix.clone(),
+        }
+    }
+
     /// The line that starts it under Compose, unless it has manifests. With `hogwash.toml`, that needs a further compose file,
     /// which is written to `path`. A project of its own keeps the visit out of the developer's volumes.
     #[expect(clippy::disallowed_methods, reason = "Compose reads the file on the host")]
     pub fn compose_up(
         &self,
-        Selection { file, profile, .. }: &Selection,
+        Selection { file, profile, without, .. }: &Selection,
         path: &Path,
     ) -> std::io::Result<Option<String>> {
         if self.cluster.is_some() {
@@ -60,7 +95,11 @@ impl Project {
         let variables = file.iter().flat_map(|file| &file.variables);
         let mut compose =
             String::from_iter(variables.map(|(name, value)| format!("{}={} ", quoted(name), quoted(value))));
-        compose += &format!("docker compose -p {}-visit", self.prefix);
+        compose += &format!("docker compose -p {}-visit", self.visit_name());
+        let usual = files.first().map(|first| crate::files::folder_of(first).join(".env"));
+        if let Some(template) = usual.filter(|path| !path.is_file()).and_then(|path| template(&path)) {
+            compose += &format!(" --env-file {}", quoted(&path_from(Path::new("."), &template)));
+        }
         compose.extend(files.iter().map(|file| format!(" -f {}", quoted(&path_from(Path::new("."), file)))));
         compose.extend(profile.iter().map(|name| format!(" --profile {}", quoted(name))));
         let migrations = self.services.iter().filter_map(|service| {
@@ -71,6 +110,10 @@ impl Project {
                 quoted(command)
             ))
         });
-        Ok(Some(format!("{}{compose} up --build", String::from_iter(migrations))))
+        let is_declared = |role: &String| self.documents.iter().any(|one| one.role.as_ref() == Some(role));
+        let wanted =
+            self.services.iter().filter(|service| !without.is_empty() && is_declared(&service.role()));
+        let names = String::from_iter(wanted.map(|service| format!(" {}", quoted(&service.name))));
+        Ok(Some(format!("{}{compose} up --build{names}", String::from_iter(migrations))))
     }
 }

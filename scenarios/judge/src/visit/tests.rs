@@ -119,3 +119,11 @@ fn no_password_is_written_that_was_sent_earlier_or_looks_like_a_variable() {
     let Visit { hurl, .. } = visit(&requests.map(|request| exchange(request, "200")));
     assert!(hurl.contains("/rate") && !hurl.contains("4711"), "{hurl}");
 }
+
+#[test]
+fn a_route_and_the_address_of_a_page_are_not_taken_for_generated_values() {
+    let page = "200\n\n<meta content=\"http://h/notes/page2/\"><a href=\"javascript:showHelpDialog()\">";
+    let request = "POST /help/showHelpDialog\nreferer: http://h/notes/page2/\n\na=b";
+    let Visit { hurl, .. } = visit(&[exchange("GET /", page), exchange(request, "200")]);
+    assert!(!hurl.contains("Captures"), "{hurl}");
+}

@@ -77,13 +77,13 @@ pub(super) fn record(
     judge::visit::lend_variables(visit.secrets.clone());
     let checked =
         if is_whole { check(program, &sending, &recording, &visit) } else { Ok(Err(Exit::Interrupted)) };
-    if !matches!(checked, Ok(Ok(Checked { has_test_values: true, .. }))) {
-        visit
-            .secrets
-            .keys()
-            .for_each(|name| eprintln!("it needs what you have typed: export HURL_SECRET_{name}=…"));
-    }
+    let has_test_values = matches!(checked, Ok(Ok(Checked { has_test_values: true, .. })));
+    let name_secrets = || {
+        let names = visit.secrets.keys().filter(|_| !has_test_values);
+        names.for_each(|name| eprintln!("it needs what you have typed: export HURL_SECRET_{name}=…"));
+    };
     if !matches!(checked, Ok(Ok(_))) {
+        name_secrets();
         eprintln!("the recording is kept, and this checks it: {}", again(program, "record", next));
     }
     let Checked { recorded, plan, .. } = match checked? {
@@ -91,6 +91,7 @@ pub(super) fn record(
         Err(exit) => return Ok(exit),
     };
     show(program, arguments, &recorded, &plan)?;
+    name_secrets();
     let exit = exit(&recorded);
     match exit {
         Exit::Success => {

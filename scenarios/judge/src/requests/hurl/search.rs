@@ -186,9 +186,11 @@ impl Sources<'_> {
             };
             // The pattern that `find` has for a redirect takes the signs of this one ID for those of all.
             let named = named.filter(|source| !source.query.contains(" regex "));
+            // A route may be named like a function of its page, as in `showHelpDialog`.
+            let may_be_route = folder.is_some() && value.chars().all(char::is_alphabetic);
             named
                 .or_else(linked)
-                .or_else(|| self.within(index, "", anywhere))
+                .or_else(|| if may_be_route { None } else { self.within(index, "", anywhere) })
                 .or_else(|| self.in_mails(index, value))
         })
     }

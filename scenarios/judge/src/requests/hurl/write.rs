@@ -238,6 +238,10 @@ impl Writer<'_> {
         if let Some((name, _)) = self.called[self.index].iter().find(|(_, own)| own == value) {
             return Some(format!("{{{{{name}}}}}"));
         }
+        // The address of a page may stand anywhere in it by chance. Only its IDs change.
+        if name == "referer" && value.contains("://") {
+            return None;
+        }
         let find = if self.style.is_of_browser { Sources::search } else { Sources::find };
         let source = find(&self.sources, self.index, name, value, is_in_path)?;
         let known = self.captures.iter().find(|(own, _)| *own == source).map(|(_, name)| name.clone());
