@@ -158,6 +158,8 @@ fn unmatched(whole: &Whole) -> Vec<anyhow::Error> {
         !rehearsal.has_asked(&Selector::one(words))
             && !worse::has_asked(whole, words)
             && rehearsal.unfinished.is_none()
+            // The stages of a rollout that fails are never listed.
+            && !rehearsal.has(Kind::Rest)
     });
     unmatched.map(|words| anyhow!("`--only {words}` {UNMATCHED}")).collect()
 }

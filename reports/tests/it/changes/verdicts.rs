@@ -87,7 +87,7 @@ fn the_same_effects_may_come_in_another_way() {
         ("s/sleep(2)/sleep(30)/", "Can it roll out? yes"),
         (r#"s/db.*INTO outbox.*/__import__("mail").send(body["mail"].lower())/"#, "Can it roll out? yes"),
         ("s/900/950/; s/Thanks/Thank you/", "`hour` has `950` for `900`"),
-        (r#"s/^]/"UPDATE tickets SET id = 9 - id"]/"#, "The rows of desk.db.tickets have other keys"),
+        (r#"s/^]/"UPDATE tickets SET id = id + 1000"]/"#, "The rows of desk.db.tickets have other keys"),
     ];
     assert_verdicts("--set workload.regressions=off", 0, &cases);
 }

@@ -2,16 +2,19 @@
 
 use super::news::in_branch;
 use super::oracle::Flaw;
-use super::rig::{Down, Rig};
+use super::pass::Event;
+use super::rig::Rig;
 use super::script::Script;
 use super::{Clues, Harm, News, tell};
 use crate::clock::now;
 use crate::future::{self, Period, Schedules, Work};
 use crate::programs;
 use invariants::logs::Repeated;
+use sim::time::sleep;
+use std::time::Duration;
 
 /// Lets each schedule fire twice, in a branch. A job may work once more before it fails, and then gets a third period.
-pub(super) async fn watch(rig: &Rig, script: &Script) -> Option<Result<Vec<Period>, Down>> {
+pub(super) async fn watch(rig: &Rig, script: &Script) -> Option<Event> {
     let application = &rig.application;
     let schedules = Schedules::of(application, &script.exchanges);
     let fire = async {
@@ -29,16 +32,25 @@ pub(super) async fn watch(rig: &Rig, script: &Script) -> Option<Result<Vec<Perio
                 |one: &&Repeated| one.pattern == line.pattern && rig.change.name_of(&one.role) == line.role;
             line.source = sources.iter().find(is_own).map(|one| one.role.clone());
         }
-        (all, rig.crashed().map(|down| (down.unit, down.how, down.clues)))
+        (all, rig.crashed())
     };
     let Some((periods, down)) = in_branch(fire).await else {
         tell(&News::Warning("schedules aren't tried, since the simulation can't be branched".to_owned()));
         return None;
     };
     Some(match down {
-        Some((unit, how, clues)) => Err(Down { unit, how, clues }),
-        None => Ok(periods),
+        Some(down) => Event::Down(down),
+        None => Event::Future(periods),
     })
+}
+
+/// The end of a server within these `seconds`, in a branch.
+pub(super) async fn outlast(rig: &Rig, seconds: u64) -> Option<Event> {
+    let wait = async {
+        sleep(Duration::from_secs(seconds)).await;
+        rig.crashed()
+    };
+    in_branch(wait).await.flatten().map(Event::Down)
 }
 
 /// How the jobs of `periods` do worse than the old version's `usual` ones, each with its service. The control may have the same flaws.

@@ -45,7 +45,7 @@ pub(super) struct Checkpoint {
 }
 
 /// A service that doesn't start or stay up, or a job that doesn't end well.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub(super) struct Down {
     pub(super) unit: usize,
     pub(super) how: String,

@@ -32,6 +32,8 @@ pub(super) enum Act {
     Enter(Phase),
     /// Lets the schedules fire, in a branch.
     Future,
+    /// Waits this many seconds in a branch, in which no server may end.
+    Outlast(u64),
     /// Takes the system to the date that is this long ago. If that is over a day, each write comes once more.
     Date(Duration),
 }
@@ -169,7 +171,9 @@ impl Trials<'_> {
     fn future(&self, stage: Act) -> Vec<Act> {
         let later = Stage::new(StageKind::Finished, "at its next scheduled runs", true);
         let acts = [Act::Hold(Some(Stage { since: Some(Release::V0_10), ..later })), Act::Future, stage];
-        if self.change.is_released() { Vec::new() } else { acts.into() }
+        // A probe that fails in that time is no fault of a schedule.
+        let probes = self.probing().into_iter().flat_map(|(stage, seconds)| [stage, Act::Outlast(seconds)]);
+        if self.change.is_released() { Vec::new() } else { probes.chain(acts).collect() }
     }
 
     /// What makes the references of the old version.
@@ -249,19 +253,22 @@ impl Trials<'_> {
         all
     }
 
-    /// A liveness probe may begin after all other trials have ended.
-    fn probed(&self) -> Option<Trial> {
+    /// The stage in which the new version has liveness probes, and the seconds until those could have failed.
+    fn probing(&self) -> Option<(Act, u64)> {
         let changed = self.change.units.iter().filter(|unit| unit.is_changed() && unit.kind != Kind::Job);
         let seconds = changed.filter_map(|unit| Some(unit.groups.get(&New)?.liveness_seconds)).max()?;
-        let stage = hold(StageKind::Finished, "once its liveness probe has begun", true);
+        (seconds > 0).then(|| (hold(StageKind::Finished, "once its liveness probe has begun", true), seconds))
+    }
+
+    /// A liveness probe may begin after all other trials have ended.
+    fn probed(&self) -> Option<Trial> {
+        let (stage, seconds) = self.probing()?;
         let text = "the new version runs until its liveness probes could have failed";
-        (seconds > 0).then(|| {
-            trial(
-                QuestionKind::Probes,
-                text,
-                [self.finish(false), vec![stage, Act::Wait(seconds), Act::Read]],
-            )
-        })
+        Some(trial(
+            QuestionKind::Probes,
+            text,
+            [self.finish(false), vec![stage, Act::Wait(seconds), Act::Read]],
+        ))
     }
 
     /// In the other rollbacks, the new version has made the first write to each table.
