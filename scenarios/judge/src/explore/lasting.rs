@@ -18,9 +18,13 @@ impl Lab {
         let of = |index: usize| damage::all(&self.exchange(index).request, &self.operations.names[index]);
         let mut own = of(exchange);
         if self.application.has_past() {
-            let unusual =
-                damage::of_values(&self.exchange(exchange).request, &self.operations.names[exchange]);
+            let (recorded, name) = (self.exchange(exchange), &self.operations.names[exchange]);
+            let unusual = damage::of_values(&recorded.request, name);
             own.iter_mut().zip(unusual).for_each(|(field, more)| field.extend(more));
+            let related = super::rivals::related(recorded).filter(|_| !recorded.is_read());
+            let relation =
+                related.map(|[one, other]| damage::of_relation(&recorded.request, name, [&one, &other]));
+            own.extend(relation.filter(|all| !all.is_empty()));
         }
         if !self.examples().contains(&exchange) {
             for earlier in self.earlier_like(exchange).map(|index| of(index).concat()) {

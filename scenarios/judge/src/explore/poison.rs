@@ -2,6 +2,7 @@
 
 mod contrast;
 mod culprit;
+mod deliveries;
 mod retries;
 
 use crate::aftermath::Phase;
@@ -13,17 +14,16 @@ use crate::explore::scene::{Actor, elsewhere};
 use crate::explore::{Lab, Skip};
 use crate::lesson::Forgetting;
 use crate::observe::step::{Kind as StepKind, Step};
-use crate::observe::wire::USER_HEADER;
 use crate::programs;
 use crate::requests::Trace;
 use crate::requests::damage::{Poison, Validity};
 use crate::secrets;
-use crate::service::Kind as Program;
 use crate::stores::{self, Snapshot};
 use crate::supervisor::TICK;
-use crate::timeline::{Hop, Kind, Leftover};
+use crate::timeline::{Kind, Leftover};
 use contrast::Contrast;
 use decode::{HttpRequest, HttpResponse};
+use deliveries::Delivery;
 use invariants::outcomes::{HIDDEN_ERROR, Lasting, Request};
 use invariants::release::Release;
 use sim::history::{Fact, NodeIndex};
@@ -31,8 +31,6 @@ use sim::text::counted;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::rc::Rc;
-use std::time::Duration;
 
 /// By role and statement, how often it is made. A delivery of a message has no statement.
 pub(super) type Tries = BTreeMap<(String, String), usize>;
@@ -45,8 +43,6 @@ const SUSPECTS_MAX: usize = 2;
 /// The most system calls for the restarts of requests that a start reads. A large application gets fewer restarts.
 const RESTARTS_COST_MAX: u64 = 320_000;
 const QUOTED_MAX: usize = 160;
-/// The class and method of `basic.deliver` in a frame of AMQP.
-const DELIVER: [u8; 4] = [0, 60, 0, 60];
 
 /// What is judged after poison, beside that no program ends or spins.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,14 +68,6 @@ pub(super) struct Dose {
     may_linger: bool,
     /// Whether a program has ended while it waited for its answer, and it got none.
     pub(super) has_ended_server: bool,
-}
-
-/// Bytes on their way to a server.
-pub(super) struct Delivery {
-    at_ns: u64,
-    pub(super) ends: [NodeIndex; 2],
-    is_request: bool,
-    pub(super) is_message: bool,
 }
 
 pub(super) struct Client<'a> {
@@ -453,18 +441,9 @@ impl Client<'_> {
         dose.may_linger = sent.status().is_none_or(|status| {
             status > 500 || matches!(status, 500 | HIDDEN_ERROR) && has_step(|step| step.is_write)
         });
-        if is_accepted || has_step(|step| step.is_write) {
-            self.is_dirty.set(true);
-            ordinary.settle(*exchange).await?;
-            dose.is_kept = is_accepted
-                || recorded.has_effect()
-                    && !lab.application.entries(&recorded.before, &ordinary.snapshot().await?).is_empty();
-        } else {
-            lab.application.unpark();
-            watch.during(sleep(TICK)).await?;
-        }
-        watch.until_spread().await?;
-        self.tell_deliveries(&deliveries.take());
+        let may_have_written = is_accepted || has_step(|step| step.is_write);
+        let spread = self.spread(may_have_written, is_accepted).await;
+        dose.is_kept = self.with_deliveries(spread, &deliveries.take())?;
         watch.check()?;
         if let Some(live) = sent.response.as_ref().filter(|_| is_accepted) {
             self.go_on(live, &deliveries).await?;
@@ -477,6 +456,23 @@ impl Client<'_> {
         watch.check()
     }
 
+    /// Waits for all that follows from the latest request. Returns whether it is kept.
+    async fn spread(&self, may_have_written: bool, is_accepted: bool) -> Result<bool, Stop> {
+        let ordinary @ Ordinary { lab, exchange, watch, .. } = &self.ordinary;
+        let (recorded, mut is_kept) = (lab.exchange(*exchange), is_accepted);
+        if may_have_written {
+            self.is_dirty.set(true);
+            ordinary.settle(*exchange).await?;
+            is_kept = is_kept
+                || recorded.has_effect()
+                    && !lab.application.entries(&recorded.before, &ordinary.snapshot().await?).is_empty();
+        } else {
+            lab.application.unpark();
+            watch.during(sleep(TICK)).await?;
+        }
+        watch.until_spread().await.map(|()| is_kept)
+    }
+
     /// Uses what a damaged request has made, according to its `live` answer.
     async fn go_on(&self, live: &HttpResponse, deliveries: &RefCell<Vec<Delivery>>) -> Result<(), Stop> {
         let ordinary @ Ordinary { lab, exchange, watch, .. } = &self.ordinary;
@@ -485,8 +481,8 @@ impl Client<'_> {
         for follower in self.viewer.into_iter().chain(self.follower) {
             watch.tell(Kind::Request, "client", format!("goes on with {}", lab.operations.names[follower]));
             ordinary.perform(follower, &trace.apply(&ordinary.varied(follower, &[]))).await?;
-            watch.until_spread().await?;
-            self.tell_deliveries(&deliveries.take());
+            let spread = watch.until_spread().await;
+            self.with_deliveries(spread, &deliveries.take())?;
         }
         Ok(())
     }
@@ -513,44 +509,6 @@ impl Client<'_> {
             if retry.is_none() {
                 return Ok(sent);
             }
-        }
-    }
-
-    pub(super) fn follow_deliveries(&self) -> Rc<RefCell<Vec<Delivery>>> {
-        let all = Rc::<RefCell<Vec<Delivery>>>::default();
-        let noted = all.clone();
-        self.ordinary.lab.application.wire.borrow_mut().probe = Some(Box::new(move |written| {
-            let mut ends = [written.callee, written.caller];
-            ends.rotate_left(usize::from(written.is_callers));
-            if ends[0] != ends[1] && programs::kind(ends[1]) == Some(Program::Server) {
-                let is_request =
-                    written.is_callers && String::from_utf8_lossy(written.bytes).contains(USER_HEADER);
-                let is_message = !written.is_callers && written.bytes.get(7..11) == Some(&DELIVER);
-                noted.borrow_mut().push(Delivery { at_ns: written.at_ns, ends, is_request, is_message });
-            }
-            false
-        }));
-        all
-    }
-
-    /// Adds to the trail who has carried the request or its job to which replica.
-    fn tell_deliveries(&self, all: &[Delivery]) {
-        let Ordinary { lab, watch, .. } = &self.ordinary;
-        let (wire, mut counts) = (lab.application.wire.borrow(), BTreeMap::<NodeIndex, usize>::new());
-        let takes = Vec::from_iter(
-            wire.steps.iter().filter(|step| step.kind == StepKind::Take).map(|step| step.at_ns),
-        );
-        let carried = all.iter().filter(|one| one.is_request || one.is_message || takes.contains(&one.at_ns));
-        for Delivery { at_ns, ends: [from, to], is_request, .. } in carried {
-            let count = *counts.entry(*from).and_modify(|count| *count += 1).or_insert(1);
-            let (is_client, to) = (wire.nodes[from.0 as usize].is_client(), watch.name(*to).to_owned());
-            let text = match is_request {
-                true if is_client => format!("reaches {to}"),
-                true => format!("passes it on to {to} (try {count})"),
-                false => format!("gives its job to {to} (delivery {count})"),
-            };
-            let actor = if is_client { "client" } else { watch.name(*from) }.to_owned();
-            watch.add(Hop { at: Duration::from_nanos(*at_ns), kind: Kind::Request, actor, to, text });
         }
     }
 

@@ -128,10 +128,22 @@ fn mentions(exchange: &Exchange) -> Vec<Subject<'_>> {
     all
 }
 
+/// Two of the `named` rows that are in one table.
+fn of_one_table<'a, 'b>(named: &'a [Subject<'b>]) -> Option<(&'a Subject<'b>, &'a Subject<'b>)> {
+    let mut pairs = named.iter().flat_map(|one| named.iter().map(move |other| (one, other)));
+    pairs.find(|(one, other)| one.table == other.table && one.key != other.key)
+}
+
+/// Two places of its request that name rows of one table.
+pub(super) fn related(exchange: &Exchange) -> Option<[Place; 2]> {
+    [subjects(exchange), mentions(exchange)]
+        .iter()
+        .find_map(|named| of_one_table(named).map(|(one, other)| [one.place.clone(), other.place.clone()]))
+}
+
 /// Its request with two of the `named` rows of one table swapped, as a transfer in the other direction.
 fn swapped(exchange: &Exchange, named: &[Subject<'_>]) -> Option<HttpRequest> {
-    let mut pairs = named.iter().flat_map(|one| named.iter().map(move |other| (one, other)));
-    let (one, other) = pairs.find(|(one, other)| one.table == other.table && one.key != other.key)?;
+    let (one, other) = of_one_table(named)?;
     Some(vary::with(&vary::with(&exchange.request, &one.place, &other.key), &other.place, &one.key))
 }
 

@@ -2,7 +2,7 @@
 
 mod unusual;
 
-pub(crate) use unusual::{of_protocol, of_values};
+pub(crate) use unusual::{of_protocol, of_relation, of_values};
 
 use super::multipart;
 use super::vary::{self, Place};
@@ -91,8 +91,8 @@ pub(crate) struct Poison {
     /// The field's recorded value, if that is free text.
     pub(crate) usual: Option<String>,
     flaw: Flaw,
-    /// Other fields that it does without.
-    dropped: Vec<Field>,
+    /// What it does to other fields.
+    others: Vec<(Field, Edit)>,
 }
 
 fn set(how: &'static str, value: impl Into<Value>) -> Flaw {
@@ -415,7 +415,7 @@ impl Edit {
 
 impl Poison {
     fn new(field: Field, usual: Option<String>, flaw: Flaw) -> Self {
-        Self { validity: Validity::Damaged, field, usual, flaw, dropped: Vec::new() }
+        Self { validity: Validity::Damaged, field, usual, flaw, others: Vec::new() }
     }
 
     /// A request without damage, which stands in for poison in a control.
@@ -425,7 +425,7 @@ impl Poison {
 
     pub(crate) fn apply(&self, request: &HttpRequest) -> HttpRequest {
         let edits =
-            self.dropped.iter().map(|field| (&Edit::Remove, field)).chain([(&self.flaw.1, &self.field)]);
+            self.others.iter().map(|(field, edit)| (edit, field)).chain([(&self.flaw.1, &self.field)]);
         edits.fold(request.clone(), |request, (edit, field)| edit.apply(&request, field).unwrap_or(request))
     }
 
@@ -445,7 +445,8 @@ impl Poison {
     }
 
     pub(crate) fn without(&self, fields: &[Field]) -> Self {
-        Self { dropped: [&self.dropped, fields].concat(), ..self.clone() }
+        let dropped = fields.iter().map(|field| (field.clone(), Edit::Remove));
+        Self { others: self.others.iter().cloned().chain(dropped).collect(), ..self.clone() }
     }
 
     /// Such as `title is empty`.

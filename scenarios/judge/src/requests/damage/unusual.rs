@@ -1,7 +1,8 @@
 //! Valid requests that nobody may have expected: each part varies within what its form and HTTP allow.
 
 use super::{Edit, Field, Flaw, Poison, Validity, fields, has_secret, secrets_of, set};
-use crate::requests::{self, vary};
+use crate::requests;
+use crate::requests::vary::{self, Place};
 use decode::HttpRequest;
 use serde_json::{Value, json};
 use std::ops::Range;
@@ -128,6 +129,30 @@ pub(crate) fn of_values(request: &HttpRequest, name: &str) -> Vec<Vec<Poison>> {
     fields(request, name).into_iter().map(of_field).collect()
 }
 
+/// The forms of `request` in which its IDs at two `places` are equal, or swapped. That may make a cycle, such as a folder within its
+/// own child.
+pub(crate) fn of_relation(request: &HttpRequest, name: &str, places: [&Place; 2]) -> Vec<Poison> {
+    let all = fields(request, name);
+    let field_at = |place: &Place| {
+        all.iter().find(|(field, _)| match (field, place) {
+            (Field::Segment(own), Place::Segment(at)) => own == at,
+            (Field::Query(own), Place::Query(name)) | (Field::Json(own), Place::Body(name)) => own == name,
+            (Field::Form(own), Place::Body(pointer)) => *own == pointer[1..],
+            _ => false,
+        })
+    };
+    let [Some((first, one)), Some((second, other))] = places.map(field_at) else { return Vec::new() };
+    // An ID is a text in a path, and may be a number in JSON.
+    let like = |usual: &Value, id: &Value| match (usual, id) {
+        (Value::String(_), Value::Number(id)) => id.to_string().into(),
+        (Value::Number(_), Value::String(text)) => text.parse().unwrap_or_else(|_| id.clone()),
+        _ => id.clone(),
+    };
+    let equal = poison(second, None, unusual("repeats another of its IDs", like(other, one)));
+    let swapped = poison(second, None, unusual("is swapped with another of its IDs", like(other, one)));
+    vec![equal, Poison { others: vec![(first.clone(), Edit::Set(like(one, other)))], ..swapped }]
+}
+
 /// The forms of `request` with another method, header or address, which HTTP allows for any route.
 pub(crate) fn of_protocol(request: &HttpRequest) -> Vec<Poison> {
     let (path, query) = request.target.split_at(requests::path(request).len());
@@ -176,6 +201,17 @@ mod tests {
         assert_eq!(others("zone", json!("Europe/Rome"))[..2], ["Europf/Rome", "Europe/Romf"]);
         assert_eq!(others("day", json!("2026-03-01T10:00:00Z"))[0], "2028-02-29T10:00:00Z");
         assert_eq!(others("ids", json!([4]))[0], json!(vec![4; 1000]));
+    }
+
+    #[test]
+    fn two_ids_are_made_equal_and_swapped_and_keep_their_types() {
+        let request = request("PUT", "/folders/2", r#"{"parent":1}"#);
+        let places = [&Place::Segment(2), &Place::Body("/parent".into())];
+        let all =
+            of_relation(&request, "PUT /folders/{id}", places).into_iter().map(|one| one.apply(&request));
+        let all =
+            Vec::from_iter(all.map(|one| format!("{} {}", one.target, String::from_utf8_lossy(&one.body))));
+        assert_eq!(all, [r#"/folders/2 {"parent":2}"#, r#"/folders/1 {"parent":2}"#]);
     }
 
     #[test]
