@@ -101,7 +101,9 @@ impl<'a> Sign<'a> {
         // One error may come from any poison, and a power loss takes data whether or not the system recovers.
         let is_apart = self.story().is_some_and(|story| !story.odds.is_empty())
             || self.broken.is_some_and(|broken| !broken.is_outage && !self.answer.is_aimed)
-            || self.broken.is_none() && self.class() == Class::WrongResult;
+            || self.broken.is_none() && self.class() == Class::WrongResult
+            // That has a cure of its own, whatever has ended the program.
+            || matches!(self.symptom.cause, Cause::NoRestart { .. });
         (!is_apart).then(|| (line.role.clone(), judge::change::without_numbers(&line.line)))
     }
 

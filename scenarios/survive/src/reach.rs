@@ -165,6 +165,9 @@ impl System<'_> {
                 let failed = report.requests.iter().filter(|request| request.outcome == Outcome::Fails);
                 Reach { failed: failed.cloned().collect(), ..tally::tally(edits, &plan, &report, &coverage) }
             }
+            Err(_) if self.is_late() => {
+                edits.without_run(Some("`--time-limit` has ended that run".to_owned()))
+            }
             Err(why) => edits.without_run(Some(why)),
         }
     }

@@ -192,9 +192,11 @@ impl Watching {
         self.logs.first_new_line(role, strike.at_ns, u64::MAX)
     }
 
-    /// What programs log only since an experiment has first hit or stopped one.
-    pub(crate) fn logged(&self) -> Vec<Logged> {
-        let Some(from_ns) = self.disturbed_ns else { return Vec::new() };
+    /// What programs first log within `span_ns`, or else since an experiment has first hit or stopped one.
+    pub(crate) fn logged(&self, span_ns: Option<[u64; 2]>) -> Vec<Logged> {
+        let Some([from_ns, to_ns]) = span_ns.or(self.disturbed_ns.map(|at_ns| [at_ns, u64::MAX])) else {
+            return Vec::new();
+        };
         // A supervisor may just have started it once more.
         let mut down = self.down();
         let repeats = |one: &&Ending| {
@@ -207,7 +209,7 @@ impl Watching {
         };
         down.extend(self.logs.endings.iter().filter(repeats).cloned());
         down.retain(|one| one.at_ns >= from_ns && !one.is_success);
-        self.logs.news([from_ns, u64::MAX], &down)
+        self.logs.news([from_ns, to_ns], &down)
     }
 
     /// The roles that have had a leader.

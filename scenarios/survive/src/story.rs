@@ -118,6 +118,9 @@ pub struct Story {
     /// The log of the program that fails, until its line is found.
     #[serde(skip)]
     pub clues: Option<judge::change::Clues>,
+    /// When its poison was sent, and its last event. The run has tried other poison before and after that.
+    #[serde(skip)]
+    pub(crate) poisoned_ns: Option<[u64; 2]>,
     /// The usual fix.
     pub fix: String,
     /// Why it lacks lines, if they were looked for.

@@ -4,6 +4,7 @@
 use super::experiments::{answer, is_stuck, last_poison, of_fact};
 use super::{Job, Work};
 use crate::answer::{Answer, Broken, Outcome};
+use crate::logs::Logged;
 use crate::question::Question;
 use crate::seen::Watching;
 use crate::system::System;
@@ -40,6 +41,11 @@ struct Ran {
     cut: Option<Cut>,
     /// Whether it has left its time to confirmations and lines.
     has_yielded: bool,
+}
+
+/// The new lines of the run that has given `answer`. Those of other poison that it has tried are left out.
+fn logged(watching: &Watching, answer: &Answer) -> Vec<Logged> {
+    watching.logged(answer.broken.iter().find_map(|broken| broken.story.as_ref()?.poisoned_ns))
 }
 
 impl System<'_> {
@@ -205,18 +211,16 @@ impl Work<'_> {
         match run {
             Some(run) if answer.has_failed() && (before.is_some() || !answer.is_tolerated()) => {
                 answer.run = Some(run.name());
-                self.system.studied.pace.reserve_lines(if answer.is_aftermath {
-                    Duration::ZERO
-                } else {
-                    took
-                });
+                let for_lines = if answer.is_aftermath { Duration::ZERO } else { took };
+                self.system.studied.pace.reserve_lines(for_lines);
             }
             // It shows what the old version does instead.
             Some(run) if self.system.is_compared() => answer.run = Some(run.name()),
             run => run.into_iter().for_each(StoredRun::discard),
         }
         if answer.has_failed() && !self.questions[index].is_stage() {
-            answer.logged = self.telling(watching.logged(), is_stuck(&self.questions[index], &answer));
+            let lines = logged(&watching, &answer);
+            answer.logged = self.telling(lines, is_stuck(&self.questions[index], &answer));
         }
         // The story of an aftermath has its error.
         let complaint = watching.complaint(answer.roles.first()).filter(|_| !answer.is_aftermath);

@@ -164,7 +164,13 @@ impl Sources<'_> {
         }
         let mut code = Vec::from_iter(code.filter(|_| error.is_some()));
         code.sort_by_key(|line| !line.is_in_new_file);
-        let line = naming(code.into_iter(), &names, |line| &line.text)?;
+        // A browser's script may have the same names as the code that fails.
+        let frames = frames(&finding.clues.log);
+        let is_of_language = |line: &&Line| {
+            frames.iter().any(|(file, _)| Path::new(file).extension() == line.file.extension())
+        };
+        let line = naming(code.iter().copied().filter(is_of_language), &names, |line| &line.text)
+            .or_else(|| naming(code.into_iter(), &names, |line| &line.text))?;
         Some(("likely cause: the error mentions a name in this new line".to_owned(), Some(line)))
     }
 

@@ -18,6 +18,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
+const OUT_OF_TIME: &str = "the time was up before the upgrade was judged; raise `--time-limit`";
+
 impl System<'_> {
     /// The system that rehearses `change`, whose versions `plan` has.
     #[must_use]
@@ -65,10 +67,9 @@ impl System<'_> {
             // A run that dies may have died of the change.
             rehearsal.has_started &= rehearsal.outline.is_some() || self.is_late() || self.is_stopped();
             let why = cut.map(|cut| cut.to_string()).or(watching.all().error.filter(|_| !self.is_late()));
-            rehearsal.unfinished = rehearsal
-                .outline
-                .is_none()
-                .then(|| why.unwrap_or_else(|| "the rehearsal has ended early".to_owned()));
+            let early = if self.is_late() { OUT_OF_TIME } else { "the rehearsal has ended early" };
+            rehearsal.unfinished =
+                rehearsal.outline.is_none().then(|| why.unwrap_or_else(|| early.to_owned()));
             let summary = report.stored.as_ref().and_then(|stored| stored.summary().ok());
             self.studied.used().extend(summary.into_iter().flat_map(|summary| summary.programs));
             rehearsal.run = report.stored.map(|stored| stored.name());

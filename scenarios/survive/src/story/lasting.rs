@@ -11,6 +11,8 @@ use sim::text::counted;
 /// The most events that are told of a trail's start and of its end, and the most leftovers.
 const HOPS_MAX: [usize; 2] = [14, 4];
 const LEFT_MAX: usize = 3;
+/// How long after a trail's last event its error may be logged.
+const LOGGED_WITHIN_NS: u64 = 1_000_000_000;
 
 /// Its cause, and the harm that ended it. The team has accepted the earlier ones.
 fn parts(comparison: &Comparison) -> Option<(&Lasting, &Harm)> {
@@ -193,6 +195,11 @@ pub(super) fn story(comparison: &Comparison, verdict: &Verdict, trail: &Trail, q
         remove,
         odds: cause.and_then(|cause| odds(trail, cause, verdict.damage)).unwrap_or_default(),
         clues: Some(trail.clues.clone()),
+        poisoned_ns: trail
+            .sent_ns
+            .first()
+            .zip(trail.hops.last())
+            .map(|(sent_ns, last)| [*sent_ns, last.at.as_nanos() as u64 + LOGGED_WITHIN_NS]),
         fix: fix.to_owned(),
         told: comparison.story.len() + verdict.evidence.len(),
         ..Story::default()
