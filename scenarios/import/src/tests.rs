@@ -341,6 +341,18 @@ fn volumes_that_start_empty_are_folders() {
 }
 
 #[test]
+fn a_target_with_a_port_is_the_front_and_its_store_is_still_checked() {
+    let compose = "x-hogwash: { target: 'shop:8000' }\nservices:\n  \
+                   db: { image: postgres, environment: { POSTGRES_PASSWORD: p } }\n  \
+                   shop: { image: python, command: python3 shop.py }\n";
+    let text = imported(compose, &[]);
+    assert_has(
+        &text,
+        &["client = \"web\"", "port = 8000", "beside = \"postgres://postgres:p@db:5432/postgres\""],
+    );
+}
+
+#[test]
 fn a_connection_pool_is_neither_the_front_nor_a_store() {
     let compose = "services:\n  db: { image: postgres, environment: { POSTGRES_PASSWORD: p } }\n  \
                    pool: { image: edoburu/pgbouncer, ports: ['6432:5432'], environment: { DB_HOST: db } }\n  \

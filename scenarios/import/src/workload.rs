@@ -51,6 +51,13 @@ pub(crate) fn role_and_port(target: &str) -> (&str, Option<u16>) {
     target.split_once(':').map_or((target, None), |(role, port)| (role, port.parse().ok()))
 }
 
+/// The service that `target` names, and its port. A store with a port gets its own client.
+fn named<'a>(project: &'a Project, target: &str) -> Option<(&'a Service, Option<u16>)> {
+    let (role, port) = role_and_port(target);
+    let service = project.services.iter().find(|service| service.role() == role)?;
+    (!target.contains(':') || port.is_some() && service.may_serve_http()).then_some((service, port))
+}
+
 /// The keys of `[workload]`, each with its value in TOML and a comment.
 pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     let mut keys = Vec::new();
@@ -66,8 +73,7 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     let given = |key: &str| {
         project.workload.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
     };
-    let named =
-        given("target").and_then(|target| project.services.iter().find(|service| service.role() == target));
+    let (named, named_port) = given("target").and_then(|target| named(project, target)).unzip();
     if let Some(tested) = &project.tested {
         tested.workload.iter().for_each(|(name, value)| key(name, value.clone(), ""));
         stores.clear();
@@ -76,7 +82,7 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
             "Clients visit pages. To judge writes, name a command that uses the application in `traffic`.";
         key("client", quoted("web"), if given("traffic").is_none() { how } else { "" });
         key("target", quoted(&front.role()), "");
-        key("port", front.ports.first().copied().unwrap_or(80).to_string(), "");
+        key("port", named_port.flatten().or(front.ports.first().copied()).unwrap_or(80).to_string(), "");
         let others = Vec::from_iter(front.other_ports().map(|port| port.to_string()));
         if !others.is_empty() && given("port").is_none() && project.cluster.is_none() {
             key("other-ports", quoted(&others.join(" ")), "");

@@ -197,6 +197,10 @@ fn start(program: &Program, survey: &SurviveArgs) -> Result<Exit> {
             return Ok(Exit::NothingRan);
         };
         words += &format!(", and `GET /` gets {status}");
+        if status == 400 {
+            words +=
+                "\nit may refuse the name of its host; `environment` in hogwash.toml gives it test values";
+        }
         next = again(program, "record", survey);
         if !has_requests
             && let Some(up) = visit::compose_up(program, survey.unbuilt_project(program)?.as_ref(), survey)?

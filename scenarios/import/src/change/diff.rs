@@ -385,7 +385,8 @@ impl Account<'_> {
         // Where other services run the team's code, an image is someone else's unless something points to it.
         let is_only_code =
             !self.new.deployed().any(|other| self.has_own_code(other)) && diff.advised.is_empty();
-        let is_application = is_only_code || service.role() == self.new.key("workload", "target");
+        let is_application = is_only_code
+            || service.role() == crate::workload::role_and_port(self.new.key("workload", "target")).0;
         let mut builds =
             Vec::from_iter(ci::publishing(&self.steps, image).iter().map(|step| step.build.clone()));
         let is_of_ci = !builds.is_empty();
