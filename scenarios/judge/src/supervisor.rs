@@ -42,13 +42,6 @@ pub(crate) async fn until(is_done: impl Fn() -> bool) {
     }
 }
 
-/// Lets `time` pass without `nodes`, whose programs would use it for one costly start after another.
-pub(crate) async fn pause(nodes: &[NodeIndex], time: Duration) {
-    nodes.iter().copied().for_each(control::pause);
-    sleep(time).await;
-    nodes.iter().copied().for_each(control::resume);
-}
-
 impl Application {
     /// Stops `nodes` as an operator does.
     pub(crate) async fn stop(&self, nodes: &[NodeIndex]) {

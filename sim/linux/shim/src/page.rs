@@ -333,6 +333,8 @@ pub struct Page {
     pub lap_ns: u64,
     /// Number of threads that wait for a futex; if there are none, a wake needs no hand-over.
     pub sleepers: u32,
+    /// Set by a thread that has enlarged a mapping, before it hands over. The world clears it if the node has enough memory.
+    pub may_lack_memory: u32,
     /// Directories below `/` that the world simulates, by [`answered_bit`]; the machine answers reads in all
     /// others.
     pub answered: [u64; 4],

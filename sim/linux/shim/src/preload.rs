@@ -277,8 +277,18 @@ unsafe fn take_memory(number: i64, a: [u64; 6]) -> isize {
 /// Resizes a mapping on the machine, as `realloc` does with a large buffer, and lets the world check the total as it grows.
 unsafe fn resize_memory(a: [u64; 6]) -> isize {
     let result = raw(call::mremap, a);
-    if a[2] / GROWTH > a[1] / GROWTH {
-        unsafe { ask(page::notice::GREW, [0; 6]) };
+    // SAFETY: the page is mapped, and this thread has its turn.
+    unsafe {
+        if a[2] / GROWTH > a[1] / GROWTH {
+            // A call would take time, and so change the histories of stored plans.
+            let flag = &raw mut (*page()).may_lack_memory;
+            flag.write_volatile(1);
+            turn::switch(turn::slot());
+            if flag.read_volatile() != 0 {
+                flag.write_volatile(0);
+                ask(page::notice::GREW, [0; 6]);
+            }
+        }
     }
     result
 }

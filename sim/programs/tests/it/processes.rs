@@ -126,21 +126,6 @@ fn a_buffer_that_grows_in_place_counts_as_memory() {
 }
 
 #[test]
-#[ignore = "slow: fills gigabytes"]
-fn a_process_that_fills_one_huge_mapping_is_killed_before_its_end() {
-    needs_programs!();
-    let child = "import os\nif os.fork() == 0: b'x' * (3 << 30); print('too much')\nelse: print(os.wait()[1], flush=True)";
-    let script = format!("{child}; b'x' * (3 << 30)");
-    let run = World::new(1).memory(50 << 20).python("a", &script).run(1);
-    let killed = |number| {
-        format!(
-            "! out of memory: a kills process {number} (python3), which uses 1074 MiB; the node has 50 MiB"
-        )
-    };
-    assert_eq!(run.output("a")[..3], [&killed(101), "9", &killed(100)]);
-}
-
-#[test]
 fn a_script_on_the_path_is_told_where_it_is() {
     needs_programs!();
     // On most systems it is a shell script.

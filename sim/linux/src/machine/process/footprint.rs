@@ -21,8 +21,6 @@ const COUNT_NS: u64 = 1_000_000_000;
 const WATCH: Duration = Duration::from_millis(500);
 /// How far the kernel's total of a process may lag behind.
 const LAG_BYTES: u64 = 2 << 20;
-/// A process is killed in the middle of its turn if it has this much more than its node, so that the host doesn't run out.
-const EXCESS_BYTES: u64 = 1 << 30;
 /// About what a process writes just to be forked.
 const LEAST_BYTES: u64 = 32 << 10;
 
@@ -34,11 +32,6 @@ thread_local! {
 /// between it and the frozen programs. Nothing changes for a process that shares none.
 pub(crate) fn fix_shares() {
     ARE_SHARES_FIXED.set(true);
-}
-
-/// No process is said to use more: how far it has got beyond that depends on the host.
-fn counted_max() -> u64 {
-    sim::memory::limit().saturating_add(EXCESS_BYTES)
 }
 
 /// What is known of a process's memory.
@@ -87,15 +80,18 @@ impl Process {
         self.footprint.has_grown.set(true);
     }
 
-    /// Kills it if it is far beyond its node's limit, while it runs. It may fill one huge mapping without another call.
-    pub(super) fn ends_for_excess(&self) -> bool {
-        let [_, resident, of_files] = self.pages();
-        let is_excessive = resident.saturating_sub(of_files) * 4096 >= counted_max();
-        if is_excessive {
-            self.host.kill_for_memory(self, counted_max(), counted_max());
-            self.kill();
+    /// Whether it has handed over only to ask if its node still has enough memory. That is answered, and changes nothing.
+    pub(super) fn has_enlarged_mapping(&self) -> bool {
+        let host = &self.host;
+        let has_asked = host.shared.with(|page| page.may_lack_memory != 0);
+        if has_asked {
+            self.footprint.bound.set(None);
+            let lacks = host.is_near_limit()
+                && host.counted().iter().map(|(bytes, _)| bytes).sum::<u64>() > sim::memory::limit();
+            self.footprint.bound.set(None);
+            host.shared.with(|page| page.may_lack_memory = lacks.into());
         }
-        is_excessive
+        has_asked
     }
 
     fn check_memory(&self) {
@@ -193,45 +189,51 @@ impl Host {
         self.processes.borrow().values().map(|process| process.memory_bytes()).sum()
     }
 
-    /// Kills processes until the others fit into the node's memory.
-    fn enforce_memory(&self) {
+    /// Whether the kernel's rough totals call for a count.
+    fn is_near_limit(&self) -> bool {
         let limit = sim::memory::limit();
         let most: u64 = self.processes.borrow().values().map(|process| process.most_bytes()).sum();
         // The margin is for what a process has done in a turn that ended without a call.
-        if most <= limit - limit / 16 {
+        most > limit - limit / 16
+    }
+
+    /// The living processes, each with its memory.
+    fn counted(&self) -> Vec<(u64, Rc<Process>)> {
+        let processes = self.processes.borrow().values().cloned().collect::<Vec<_>>();
+        let alive = processes.into_iter().filter(|process| process.end.get().is_none());
+        alive.map(|process| (process.resident_bytes(), process)).collect()
+    }
+
+    /// Kills processes until the others fit into the node's memory.
+    fn enforce_memory(&self) {
+        if !self.is_near_limit() {
             return;
         }
+        let limit = sim::memory::limit();
         while !self.is_over() && !self.figures.is_ending.get() {
-            let processes = self.processes.borrow().values().cloned().collect::<Vec<_>>();
-            let alive = processes.into_iter().filter(|process| process.end.get().is_none());
-            let counted: Vec<_> = alive.map(|process| (process.resident_bytes(), process)).collect();
-            let used: u64 = counted.iter().map(|(bytes, _)| bytes).sum();
+            let counted = self.counted();
+            let used = counted.iter().map(|(bytes, _)| bytes).sum();
             let badness = |(bytes, process): &(u64, Rc<Process>)| {
                 i128::from(*bytes) + i128::from(limit) * i128::from(process.sacrifice.get()) / 1000
             };
             let mortal = counted.into_iter().filter(|(_, process)| process.sacrifice.get() > -1000);
             let Some((bytes, victim)) = mortal.max_by_key(badness).filter(|_| used > limit) else { return };
-            self.kill_for_memory(&victim, bytes.min(counted_max()), used.min(counted_max()));
-        }
-    }
-
-    /// `victim` has these `bytes` of all that are `used`.
-    fn kill_for_memory(&self, victim: &Process, bytes: u64, used: u64) {
-        self.figures.kills.set(self.figures.kills.get() + 1);
-        self.say(Line::Error(&format!(
-            "out of memory: {} kills process {} ({}), which uses {} MiB; the node has {} MiB",
-            self.name(),
-            victim.number,
-            victim.name(None),
-            bytes >> 20,
-            sim::memory::limit() >> 20
-        )));
-        if victim.number == FIRST {
-            self.figures.is_ending.set(true);
-            // The node's service ends with its first process, and the history has the reason.
-            drop(sim::memory::reserve(used));
-        } else {
-            victim.signal(libc::SIGKILL);
+            self.figures.kills.set(self.figures.kills.get() + 1);
+            self.say(Line::Error(&format!(
+                "out of memory: {} kills process {} ({}), which uses {} MiB; the node has {} MiB",
+                self.name(),
+                victim.number,
+                victim.name(None),
+                bytes >> 20,
+                limit >> 20
+            )));
+            if victim.number == FIRST {
+                self.figures.is_ending.set(true);
+                // The node's service ends with its first process, and the history has the reason.
+                drop(sim::memory::reserve(used));
+            } else {
+                victim.signal(libc::SIGKILL);
+            }
         }
     }
 }

@@ -249,7 +249,7 @@ pub(crate) async fn live(thread: Rc<Thread>) {
     let process = thread.process.clone();
     let mut reply = Reply::Answer(0);
     loop {
-        if process.is_over() || thread.gone.get() {
+        if process.is_over() || thread.gone.get() || process.host.figures.is_ending.get() {
             return;
         }
         thread.await_continue().await;

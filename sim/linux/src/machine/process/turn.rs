@@ -155,7 +155,7 @@ impl Thread {
                 wait_at(turn, 1, interval);
             }
             if turn.load(Acquire) == 0 {
-                if !self.has_mapped_code() && !self.has_met_site() {
+                if !self.has_mapped_code() && !self.process.has_enlarged_mapping() && !self.has_met_site() {
                     return true;
                 }
                 give(turn);
@@ -173,9 +173,6 @@ impl Thread {
             }
             if host.is_debugged.get() && super::super::inspect::is_traced(pid) {
                 continue;
-            }
-            if interval == LOOK && self.process.ends_for_excess() {
-                return false;
             }
             let now = computed(pid);
             let begun = begun.get_or_insert(now);
