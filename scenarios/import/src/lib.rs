@@ -363,7 +363,7 @@ fn declared(path: &Path, arguments: &Selection, notes: &mut Vec<String>) -> Resu
 
 /// Adds what flags and `hogwash.toml` say to the containers of `system`, and returns what that file changes.
 fn complete(
-    System { containers, cluster, project, .. }: &mut System,
+    System { containers, cluster, project, workload, .. }: &mut System,
     path: &Path,
     arguments: &Selection,
     notes: &mut Vec<String>,
@@ -375,7 +375,9 @@ fn complete(
     let replaced = arguments.file.as_ref().map(|file| file.add_services(containers));
     own_images::add_builds(containers, cluster.is_none().then_some(path), arguments, notes)?;
     containers.iter_mut().filter(|_| cluster.is_none()).for_each(clusters::recognize);
-    let overrides = arguments.file.as_ref().map(|file| compose::visit::overrides(project, containers, file));
+    let overrides = arguments.file.as_ref().map(|file| {
+        compose::visit::overrides(project, containers, file, workload::target(workload), &arguments.without)
+    });
     Ok(replaced.zip(overrides).map(|(replaced, overrides)| project_file::Applied { replaced, overrides }))
 }
 

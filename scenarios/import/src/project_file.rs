@@ -141,12 +141,6 @@ impl ProjectFile {
             .collect()
     }
 
-    /// The service that users call, and its port, if it names both.
-    pub(crate) fn target(&self) -> Option<(&str, u16)> {
-        let (role, port) = crate::workload::role_and_port(self.workload.get("target")?.as_str()?);
-        Some((role, port?))
-    }
-
     /// It, its recording, its rules and the folders with data, in both versions. They are no part of the system.
     pub fn own_files(&self) -> Vec<PathBuf> {
         let rules = self.workload.get("rules").and_then(Value::as_str);

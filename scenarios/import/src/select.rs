@@ -102,8 +102,7 @@ pub(super) fn left_out(
 
 /// Refuses a `target` in `workload` that doesn't run.
 pub(super) fn check_target(workload: &Keys, services: &[Service], absent: &[Absent]) -> Result<()> {
-    let target = workload.iter().find(|(key, _)| key == "target").map(|(_, name)| name.trim_matches('"'));
-    let target = target.map(|target| crate::workload::role_and_port(target).0);
+    let target = crate::workload::target(workload).map(|(role, _)| role);
     let is_lacking = services.iter().all(|service| Some(&*service.role()) != target);
     let is_target = |names: &[String]| names.iter().any(|name| Some(&**name) == target);
     if let Some((_, why)) = absent.iter().find(|(names, _)| is_lacking && is_target(names)) {

@@ -24,12 +24,11 @@ impl Project {
 
     /// The ports of the host at which users reach it under Compose.
     pub fn published_ports(&self) -> Vec<u16> {
-        let target =
-            self.workload.iter().find(|(key, _)| key == "target").map(|(_, role)| role.trim_matches('"'));
-        let (target, port) = target.map(role_and_port).unzip();
+        let (target, port) = target(&self.workload).unzip();
         let named = self.services.iter().find(|service| Some(&*service.role()) == target);
         // A visit publishes it.
-        if let Some(port) = port.flatten().filter(|_| named.is_some_and(|one| one.outer_ports.is_empty())) {
+        let is_unpublished = self.applied.is_some() && named.is_some_and(|one| one.outer_ports.is_empty());
+        if let Some(port) = port.flatten().filter(|_| is_unpublished) {
             return vec![port];
         }
         let without_image = self.left_out.iter().find(|service| service.is_published);
@@ -44,6 +43,14 @@ impl Project {
     pub fn has_rate(&self) -> bool {
         self.workload.iter().any(|(key, _)| key == "rate")
     }
+}
+
+/// The role and the port that the `target` of `workload` names.
+pub(crate) fn target(workload: &crate::model::Keys) -> Option<(&str, Option<u16>)> {
+    workload
+        .iter()
+        .find(|(key, _)| key == "target")
+        .map(|(_, target)| role_and_port(target.trim_matches('"')))
 }
 
 /// The parts of a `target` such as `web:8000`.

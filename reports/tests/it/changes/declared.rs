@@ -250,5 +250,5 @@ fn a_visit_reaches_the_target_without_the_services_that_are_left_out() {
     let Some(project) = Errands::new(&format!("{old}; {DECLARE}")) else { return };
     let declare = r#"sed -i '1i without = ["front"]\nworkload.target = "web:8000"' hogwash.toml"#;
     let script = format!("{declare}; hogwash init; cat ../store/visit.yaml");
-    project.run(&script, 0, &["up --build web\n", "127.0.0.1:8000:8000"]);
+    project.run(&script, 0, &["left-out", "127.0.0.1:8000:8000"]);
 }

@@ -3,6 +3,7 @@
 use crate::files::{path_from, whole};
 use crate::model::{Container, Volume};
 use crate::project_file::ProjectFile;
+use crate::service::Service;
 use crate::variables::template;
 use crate::{Project, Selection};
 use images::Dockerfile;
@@ -10,8 +11,15 @@ use serde_json::{Map, Value, json};
 use sim::text::quoted;
 use std::path::{Path, PathBuf};
 
-/// The compose file that adds what `file` says to the `containers` of this `project`.
-pub(crate) fn overrides(project: &str, containers: &[Container], file: &ProjectFile) -> String {
+/// The compose file that adds what `file` says to the `containers` of this `project`. It publishes the port of the `target`, and
+/// starts the system `without` these services.
+pub(crate) fn overrides(
+    project: &str,
+    containers: &[Container],
+    file: &ProjectFile,
+    target: Option<(&str, Option<u16>)>,
+    without: &[String],
+) -> String {
     let (mut services, mut volumes, empty) = (Map::new(), Map::new(), file.empty_folders());
     for container in containers {
         let mut mounts = Vec::new();
@@ -28,11 +36,17 @@ pub(crate) fn overrides(project: &str, containers: &[Container], file: &ProjectF
             }
         }
         let mut keys = json!({"environment": file.environment(&container.name), "volumes": mounts});
-        if let Some((role, port)) = file.target()
+        if let Some((role, Some(port))) = target
             && role == crate::service::role(&container.name)
             && container.ports.iter().all(|port| port.outer.is_none())
         {
             keys["ports"] = json!([format!("127.0.0.1:{port}:{port}")]);
+        }
+        if without.contains(&container.name) {
+            keys["profiles"] = json!(["left-out"]);
+        }
+        for (name, _) in container.deployment.after.iter().filter(|(name, _)| without.contains(name)) {
+            keys["depends_on"][name] = json!({"condition": "service_started", "required": false});
         }
         if container.env_files.iter().any(|(path, _)| !path.is_file()) {
             keys["env_file"] = container.env_files.iter().filter_map(env_file).collect();
@@ -80,7 +94,7 @@ impl Project {
     #[expect(clippy::disallowed_methods, reason = "Compose reads the file on the host")]
     pub fn compose_up(
         &self,
-        Selection { file, profile, without, .. }: &Selection,
+        Selection { file, profile, .. }: &Selection,
         path: &Path,
     ) -> std::io::Result<Option<String>> {
         if self.cluster.is_some() {
@@ -102,18 +116,30 @@ impl Project {
         }
         compose.extend(files.iter().map(|file| format!(" -f {}", quoted(&path_from(Path::new("."), file)))));
         compose.extend(profile.iter().map(|name| format!(" --profile {}", quoted(name))));
-        let migrations = self.services.iter().filter_map(|service| {
+        Ok(Some(format!("{}{compose} up --build", self.migrations(&compose))))
+    }
+
+    /// The commands that migrate before the start, each with `&&`. Compose doesn't wait until a database is ready, and a guess may be
+    /// wrong, so each has some tries, and stops nothing.
+    fn migrations(&self, compose: &str) -> String {
+        let migrate = |service: &Service| {
             let command = service.deployment.migration.as_ref().filter(|command| !command.is_empty())?;
+            let script = format!("for try in 1 2 3 4 5; do ({command}) && break; sleep 4; done");
             Some(format!(
                 "{compose} run --rm --build --entrypoint sh {} -c {} && ",
                 quoted(&service.name),
-                quoted(command)
+                quoted(&script)
             ))
-        });
-        let is_declared = |role: &String| self.documents.iter().any(|one| one.role.as_ref() == Some(role));
-        let wanted =
-            self.services.iter().filter(|service| !without.is_empty() && is_declared(&service.role()));
-        let names = String::from_iter(wanted.map(|service| format!(" {}", quoted(&service.name))));
-        Ok(Some(format!("{}{compose} up --build{names}", String::from_iter(migrations))))
+        };
+        let all = String::from_iter(self.services.iter().filter_map(migrate));
+        let is_database =
+            |service: &&Service| service.known().is_some_and(|product| product.protocol.is_sql());
+        let databases =
+            Vec::from_iter(self.services.iter().filter(is_database).map(|service| quoted(&service.name)));
+        if all.is_empty() || databases.is_empty() {
+            all
+        } else {
+            format!("{compose} up --detach {} && {all}", databases.join(" "))
+        }
     }
 }

@@ -101,7 +101,7 @@ pub(super) fn record(
             "error: the visit has no write that changes anything: record it again with `--force`, and save something"
         ),
         _ => eprintln!(
-            "the visit must make its own account and data, and `empty` in hogwash.toml must name the mounted folders that it has filled\nto check an edit: {}",
+            "the visit must make its own account and data, and `empty` in hogwash.toml must name the mounted folders that it has filled; if those also have tracked files, `git clean -nX` shows what to remove\nto check an edit: {}",
             again(program, "record", next)
         ),
     }
