@@ -44,8 +44,10 @@ mod statements;
 mod tables;
 mod traffic;
 mod trials;
+mod unsteady;
 mod verdict;
 mod versions;
+mod workers;
 
 pub use crate::service::{Clues, Kind, without_numbers};
 pub use acceptance::{AcceptLines, Accepted, fingerprint, with_fingerprint};

@@ -55,7 +55,7 @@ fn a_write_whose_number_varies_is_still_missed_if_it_vanishes() {
 sed -i 's/^import json/import json, time/
     s/^        body = /        for n in range(bool(values) * (1 + time.time_ns() \/\/ 1000 % 7)):\n            sqlite3.connect("\/data\/book.db", isolation_level=None).execute("INSERT INTO visits VALUES (1)")\n&/' app.py"#;
     let Some(project) = Project::new(old) else { return };
-    assert_clean(&project.run(&format!("{COMMENT}; {REHEARSE} --only change:rollout"), 0, &[]));
+    assert_clean(&project.run(&format!("{COMMENT}; {REHEARSE}"), 0, &[]));
     let script = format!("sed -i 's/bool(values)/0/' app.py; {REHEARSE} --only change:rollout");
     project.run(&script, 1, &["visits"]);
 }

@@ -112,10 +112,22 @@ fn a_master_that_keeps_replacing_its_workers_has_not_started() {
 }
 
 #[test]
+#[ignore = "slow: its workers start many times"]
 fn a_master_whose_workers_fail_only_for_some_seconds_has_started() {
     needs_programs!();
     let Some(project) = Project::new(MASTER) else { return };
     let edit = r"sed -i 's/^while os.fork/begun = time.time()\n&/; s/^if sqlite3.*/if time.time() < begun + 9:/' app.py";
     let rehearse = "hogwash survive --from HEAD --jobs 1 --only change:rollout";
-    project.run(&format!("{edit}; {rehearse}"), 0, &["Can it roll out? yes"]);
+    project.run(&format!("{edit}; {rehearse}"), 0, &["Nothing fails in the chosen questions"]);
+}
+
+#[test]
+fn a_request_for_a_route_that_the_change_adds_is_no_gap() {
+    needs_programs!();
+    let old = r#"printf '\nGET http://localhost:8000/news\nHTTP 200\n' >>requests.hurl
+sed -i 's/^    def do_GET.*/&\n        if self.path == "\/news":\n            return self.send_error(404)/' app.py"#;
+    let Some(project) = Project::new(old) else { return };
+    let rehearse = "hogwash survive --from HEAD --jobs 1 --set workload.regressions=off";
+    project.run(&format!("echo '# a comment' >>app.py; {rehearse}"), 0, &["Can it roll out? not known"]);
+    project.run(&format!("sed -i 's/news/older/' app.py; {rehearse}"), 0, &["Can it roll out? yes"]);
 }

@@ -2,8 +2,7 @@
 
 use super::news::in_branch;
 use super::oracle::Flaw;
-use super::pass::Event;
-use super::rig::Rig;
+use super::rig::{Down, Rig};
 use super::script::Script;
 use super::{Clues, Harm, News, tell};
 use crate::clock::now;
@@ -14,7 +13,7 @@ use sim::time::sleep;
 use std::time::Duration;
 
 /// Lets each schedule fire twice, in a branch. A job may work once more before it fails, and then gets a third period.
-pub(super) async fn watch(rig: &Rig, script: &Script) -> Option<Event> {
+pub(super) async fn watch(rig: &Rig, script: &Script) -> Option<Result<Vec<Period>, Down>> {
     let application = &rig.application;
     let schedules = Schedules::of(application, &script.exchanges);
     let fire = async {
@@ -38,19 +37,16 @@ pub(super) async fn watch(rig: &Rig, script: &Script) -> Option<Event> {
         tell(&News::Warning("schedules aren't tried, since the simulation can't be branched".to_owned()));
         return None;
     };
-    Some(match down {
-        Some(down) => Event::Down(down),
-        None => Event::Future(periods),
-    })
+    Some(down.map_or(Ok(periods), Err))
 }
 
 /// The end of a server within these `seconds`, in a branch.
-pub(super) async fn outlast(rig: &Rig, seconds: u64) -> Option<Event> {
+pub(super) async fn outlast(rig: &Rig, seconds: u64) -> Option<Down> {
     let wait = async {
         sleep(Duration::from_secs(seconds)).await;
         rig.crashed()
     };
-    in_branch(wait).await.flatten().map(Event::Down)
+    in_branch(wait).await.flatten()
 }
 
 /// How the jobs of `periods` do worse than the old version's `usual` ones, each with its service. The control may have the same flaws.

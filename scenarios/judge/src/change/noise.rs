@@ -8,12 +8,11 @@ use super::references::{Book, main_slot};
 use super::rig::{Checkpoint, Rig};
 use super::script::Script;
 use super::trials::{Act, Trials};
+use super::unsteady::Unsteady;
 use super::{Finding, Version, tables};
-use crate::observe::exchange::Exchange;
 use crate::rules::NOISE;
-use crate::stores::{self, Snapshot};
 use invariants::outcomes::versions::Noise;
-use invariants::outcomes::{ACCEPT, Change, Difference, Part, Value};
+use invariants::outcomes::{ACCEPT, Difference, Part, Value};
 use serde::{Deserialize, Serialize};
 use sim::time::sleep;
 use std::borrow::Cow;
@@ -39,26 +38,6 @@ struct Varying {
     fields: BTreeMap<String, Noise>,
     columns: Noise,
     writes: Unsteady,
-}
-
-/// How many rows are added, updated and removed.
-type Counts = [usize; 3];
-
-/// The operations and tables whose rows only some runs write, as when a time in seconds is set to what it was. Each has the counts
-/// of a run that differs from the recording.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Unsteady(BTreeSet<(String, String, Counts)>);
-
-impl Unsteady {
-    /// Whether an `exchange` of `operation` writes no less to `table` than the old version does in some run.
-    pub(super) fn explains(&self, operation: &str, table: &str, exchange: &Exchange) -> bool {
-        let counts = || writes(&exchange.before, &exchange.after).remove(table).unwrap_or_default();
-        self.0.iter().any(|(name, own, least)| {
-            name == operation
-                && own == table
-                && counts().iter().zip(least).all(|(count, least)| count >= least)
-        })
-    }
 }
 
 /// What is known of all operations.
@@ -126,7 +105,7 @@ impl Noises {
             self.all.fields.entry(operation).or_default().join(noise);
         }
         self.all.columns.join(found.columns);
-        self.all.writes.0.extend(found.writes.0);
+        self.all.writes.join(found.writes);
         known != self.all
     }
 }
@@ -239,20 +218,6 @@ impl Suspects {
     }
 }
 
-/// How many rows of each table are added, updated and removed between two snapshots.
-fn writes(before: &Snapshot, after: &Snapshot) -> BTreeMap<String, Counts> {
-    let mut all = BTreeMap::<_, Counts>::new();
-    for entry in stores::changes(before, after) {
-        let kind = match entry.change {
-            Change::Added => 0,
-            Change::Updated(_) => 1,
-            Change::Removed(_) => 2,
-        };
-        all.entry(entry.part.name().to_owned()).or_default()[kind] += 1;
-    }
-    all
-}
-
 /// Sends the recording as far as the `suspects` need, and returns where that differs from `book`.
 async fn replay(rig: &mut Rig, mut pass: Pass, book: &Book, suspects: &Suspects) -> Varying {
     let (script, mut found) = (&*book.script, Varying::default());
@@ -271,15 +236,12 @@ async fn replay(rig: &mut Rig, mut pass: Pass, book: &Book, suspects: &Suspects)
             pass.step(rig, script, (count, &Act::Send(index + 1)), Version::Old).await;
             let (Ok(before), Ok(after)) = (before, tables::read(&rig.application).await) else { continue };
             let recorded = &script.exchanges[*index];
-            let [usual, now] = [writes(&recorded.before, &recorded.after), writes(&before, &after)];
-            let varying = usual.keys().filter(|table| usual.get(*table) != now.get(*table));
             let has_worked = pass
                 .outcome(main_slot(*index))
                 .is_some_and(|got| got.status == Some(recorded.response.status));
-            let counted = |table: &String| {
-                (script.name(*index), table.clone(), now.get(table).copied().unwrap_or_default())
-            };
-            found.writes.0.extend(varying.filter(|_| has_worked).map(counted));
+            if has_worked {
+                found.writes.learn(&script.name(*index), recorded, [&before, &after]);
+            }
         }
         pass.step(rig, script, (count, act), Version::Old).await;
     }

@@ -1,6 +1,6 @@
 //! Performs the acts of a trial, and keeps what comes of each request.
 
-use super::future;
+use super::future::{outlast, watch};
 use super::outcome::{Outcome, effects, send};
 use super::player::Player;
 use super::rig::{Checkpoint, Down, Rig, push};
@@ -346,8 +346,10 @@ impl Pass {
                 events.extend(rig.crashed().map(Event::Down));
             }
             Act::Wait(seconds) => sleep(Duration::from_secs(*seconds)).await,
-            Act::Future => events.extend(future::watch(rig, script).await),
-            Act::Outlast(seconds) => events.extend(future::outlast(rig, *seconds).await),
+            Act::Future => {
+                events.extend(watch(rig, script).await.map(|all| all.map_or_else(Event::Down, Event::Future)))
+            }
+            Act::Outlast(seconds) => events.extend(outlast(rig, *seconds).await.map(Event::Down)),
             Act::Date(ago) => {
                 rig.travel(*ago).await?;
                 self.log_in_again(rig, script).await;

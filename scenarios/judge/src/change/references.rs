@@ -6,6 +6,7 @@ use super::pass::{Event, Pass, Seen, Slot};
 use super::script::Script;
 use super::tables::Rows;
 use super::traffic::Words;
+use super::unsteady::Unsteady;
 use super::{Change, Clues, Finding, Harm, Stage, StageKind, fingerprint, without_numbers};
 use crate::future::Period;
 use invariants::outcomes::versions::{self, Deviation, Renumbering, Tables};
@@ -27,7 +28,9 @@ pub(super) struct Book {
     pub(super) words: Rc<[Words; 2]>,
     /// Whether the new version does the same, as far as that repeats.
     pub(super) is_alike: bool,
-    pub(super) unsteady: super::noise::Unsteady,
+    pub(super) unsteady: Unsteady,
+    /// If only the new version can tell its [gaps](Self::gaps): those of the requests without any answer.
+    pub(super) open_gaps: Option<Vec<String>>,
     /// Whether its clients have written more than the recording.
     is_worn: bool,
 }
@@ -98,7 +101,17 @@ impl Book {
             }
         }
         let (known, words, unsteady) = Default::default();
-        Self { script, old, new: None, known, words, is_alike: false, unsteady, is_worn: false }
+        Self {
+            script,
+            old,
+            new: None,
+            known,
+            words,
+            is_alike: false,
+            unsteady,
+            open_gaps: None,
+            is_worn: false,
+        }
     }
 
     /// That of the reads of `clients`, who have written more. Where the new version alone drops no value, it must keep theirs.
@@ -145,6 +158,18 @@ impl Book {
             .filter(|again| again.class() != self.script.exchanges[request].response.status / 100)
     }
 
+    /// Whether its version lacks the route of a request. A visit is made with the new version, which may add it.
+    pub(super) fn lacks_route(&self, request: usize) -> bool {
+        let recorded = &self.script.exchanges[request];
+        matches!(recorded.response.status, 404 | 405) && recorded.problem().is_some()
+    }
+
+    /// Whether only the new version has that route, and serves the request both when it is installed and after the rollout.
+    fn is_added(&self, request: usize) -> bool {
+        let serves = |pass: &Pass| pass.outcome(main_slot(request)).is_some_and(|got| got.class() < 4);
+        self.lacks_route(request) && self.new.as_ref().is_some_and(|both| both.iter().all(serves))
+    }
+
     /// Why some requests can't be judged.
     pub(super) fn gaps(&self) -> BTreeSet<String> {
         let gap = |request: usize| {
@@ -154,7 +179,7 @@ impl Book {
                 None => recorded.problem().map(|why| format!("{name} fails in the recording: {why}")),
             }
         };
-        (0..self.script.cuts.end).filter_map(gap).collect()
+        (0..self.script.cuts.end).filter(|request| !self.is_added(*request)).filter_map(gap).collect()
     }
 
     pub(super) fn references(&self, slot: Slot) -> Option<References<'_>> {

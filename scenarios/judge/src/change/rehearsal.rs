@@ -6,7 +6,7 @@ use super::news::{collect, in_branch, reply};
 use super::references::Book;
 use super::rig::{Down, Rig};
 use super::stages::Stages;
-use super::versions::{record, references};
+use super::versions::{close_gaps, record, references};
 use super::{
     Change, Kind, News, Platform, Users, Version, admission, first, load, migrations, pooled, race, tell,
 };
@@ -54,6 +54,7 @@ pub(super) async fn run(
     }
     had_pooled_lock |= pooled::take(&examiner.rig).is_some();
     let new_book = references(&mut examiner, &mut book, &start, new).await;
+    close_gaps(&examiner, &mut book);
     if !had_pooled_lock {
         pooled::report(&examiner);
     }

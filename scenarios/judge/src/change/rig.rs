@@ -3,6 +3,7 @@
 use super::commands::{Commands, Start};
 use super::statements::{Statement, Statements};
 use super::traffic::Traffic;
+use super::workers::{self, Workers};
 use super::{Change, Clues, Disk, Group, Kind, Platform, Unit, Version};
 use crate::aftermath::Programs;
 use crate::clock::now;
@@ -28,11 +29,6 @@ pub(super) const POLL: Duration = Duration::from_millis(250);
 /// The restarts that a new version gets. At a start of the whole system, services may also fail for lack of each other.
 const RESTARTS: u32 = 1;
 const FIRST_RESTARTS: u32 = 8;
-/// The workers that a server may lose in a row, for each of those restarts and its first start. Several may race for a migration.
-const WORKERS_PER_START: u32 = 2;
-/// The pause before such a server's last tries. Its workers may lack a service that starts beside them.
-const WORKERS_PAUSE: Duration = Duration::from_secs(30);
-const LOSES_WORKERS: &str = "keeps replacing workers that end with an error";
 /// The most statements of a migration that are kept.
 const STATEMENTS_MAX: usize = 150;
 /// The text of a longer statement may be cut, and so hide a change at its end.
@@ -61,8 +57,7 @@ struct Launch {
     probation: Probation,
     /// Its [`Rig::exits`] before it was launched.
     earlier: [u32; 2],
-    /// The workers that it had lost in a row before its [`WORKERS_PAUSE`].
-    lost_before_pause: Option<u32>,
+    workers: Workers,
 }
 
 pub(super) struct Rig {
@@ -188,7 +183,7 @@ impl Rig {
         self.platform.launch(&group, replicas, disk);
         self.launches.retain(|launch| launch.group != group);
         let probation = Probation::new(now());
-        self.launches.push(Launch { unit, group, replicas, probation, earlier, lost_before_pause: None });
+        self.launches.push(Launch { unit, group, replicas, probation, earlier, workers: Workers::default() });
         self.prefer_last();
     }
 
@@ -261,12 +256,9 @@ impl Rig {
         } else {
             0
         };
-        if launch.lost_before_pause.is_some_and(|before| lost > before + WORKERS_PER_START) {
-            return Err(self.down(launch, LOSES_WORKERS));
-        } else if launch.lost_before_pause.is_none() && lost > WORKERS_PER_START * (restarts + 1) {
-            self.launches[at].lost_before_pause = Some(lost);
-            supervisor::pause(&status.nodes, WORKERS_PAUSE).await;
-            return Ok(false);
+        self.launches[at].workers.lost = lost;
+        if self.launches[at].workers.are_given_up() {
+            return Err(self.down(launch, workers::ARE_LOST));
         }
         let statements = self.statements.borrow();
         let is_write =
@@ -308,6 +300,8 @@ impl Rig {
             if is_enough(self) {
                 return Ok(false);
             }
+            let nodes = self.platform.status(&self.launches[at].group).nodes;
+            self.launches[at].workers.pause_if_failing(&nodes, restarts).await;
             sleep(POLL).await;
         }
         self.check_commands(at).map(|()| true)
@@ -376,7 +370,10 @@ impl Rig {
         for (unit, replicas) in units {
             self.launch(*unit, version, *replicas);
             let end = now() + HEAD_START;
-            self.await_with(*unit, restarts, |_| now() > end).await?;
+            // Its workers may lack the next one.
+            let loses_workers =
+                |rig: &Self| rig.launches.last().is_some_and(|own| own.workers.keep_failing(restarts));
+            self.await_with(*unit, restarts, |rig| now() > end || loses_workers(rig)).await?;
         }
         for (unit, _) in units {
             self.await_with(*unit, restarts, |_| false).await?;
@@ -527,10 +524,9 @@ impl Rig {
     /// A server that still listens, but has lost one worker after another since this time. Each further request would wait for its timeout.
     pub(super) fn without_workers(&self, since: Duration) -> Option<Down> {
         let has_none = |launch: &&Launch| {
-            self.lost_workers(launch, since)
-                > launch.lost_before_pause.unwrap_or(0) + WORKERS_PER_START * (RESTARTS + 1)
+            Workers { lost: self.lost_workers(launch, since), ..launch.workers }.keep_failing(RESTARTS)
         };
-        self.launches.iter().find(has_none).map(|launch| self.down(launch, LOSES_WORKERS))
+        self.launches.iter().find(has_none).map(|launch| self.down(launch, workers::ARE_LOST))
     }
 
     /// A server that has failed since it started.

@@ -60,21 +60,37 @@ pub(super) async fn record(
     pass.resume(rig, start, &script, &acts, New).await;
     let mut book = Book::new(script, pass);
     book.words = [recorded, rig.traffic.borrow_mut().end()].into();
-    let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered));
+    let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered.iter().cloned()));
     let is_refused = book.script.exchanges.iter().all(|exchange| exchange.response.status >= 400);
     if is_guessed && start.version == Old || is_optional && (is_refused || !gaps.is_empty()) {
         tell(&News::NoTraffic {});
     }
+    let may_be_added = start.version == Old
+        && !is_optional
+        && !rig.change.is_released()
+        && rig.change.units.iter().any(Unit::is_changed)
+        && (0..book.script.cuts.end).any(|request| book.lacks_route(request));
     // Where the new version fails its test, that is a finding.
     let must_work = start.version == Old || book.script.failures.is_empty();
     if let Some(Event::Down(down)) = book.old.seen.last().map(|seen| &seen.event).filter(|_| must_work) {
         return Err(down.clone().into());
     } else if must_work && !is_guessed && !is_optional && is_refused {
         return Err(format!("no request works. {}", gaps.join("; ")));
+    } else if may_be_added {
+        book.open_gaps = Some(unanswered);
     } else if is_optional && is_refused || !gaps.is_empty() {
         examiner.answer(unrecorded(start.version, gaps.join("; ")));
     }
     Ok(book)
+}
+
+/// Answers for the gaps of the old version's `book` that the new version has left.
+pub(super) fn close_gaps(examiner: &Examiner, book: &mut Book) {
+    let Some(unanswered) = book.open_gaps.take() else { return };
+    let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered));
+    if !gaps.is_empty() {
+        examiner.answer(unrecorded(Old, gaps.join("; ")));
+    }
 }
 
 /// All that was said while `script` was recorded.

@@ -94,7 +94,7 @@ impl Client<'_> {
         let (mut tries, mut busy, mut last) = (0, 0, 0);
         for periods in 1.. {
             let (begun, counts) = (now(), self.period().await?);
-            if is_control {
+            if is_control && ordinary.lab.application.has_past() {
                 self.raise_timers(&counts);
             }
             let logged = ordinary.complaints(begun).into_iter().next().map(|line| (line.count, line.role));
