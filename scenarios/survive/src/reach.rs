@@ -110,7 +110,7 @@ pub struct Unmeasured {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Obstacle {
-    /// The run with probes has failed.
+    /// The run with probes has failed, or was cut short.
     NoRun,
     /// The change has too many lines.
     TooLarge,
@@ -168,6 +168,7 @@ impl System<'_> {
             Err(_) if self.is_late() => {
                 edits.without_run(Some("`--time-limit` has ended that run".to_owned()))
             }
+            Err(_) if self.is_stopped() => edits.without_run(Some("that run was interrupted".to_owned())),
             Err(why) => edits.without_run(Some(why)),
         }
     }
