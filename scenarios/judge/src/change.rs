@@ -42,6 +42,8 @@ mod script;
 mod stages;
 mod statements;
 mod tables;
+#[cfg(test)]
+pub(crate) mod tests;
 mod traffic;
 mod trials;
 mod unsteady;

@@ -275,3 +275,6 @@ async fn read_often(rig: &Rig, pass: &Pass, script: &Script, index: usize) -> No
     }
     noise
 }
+
+#[cfg(test)]
+mod tests;

@@ -108,3 +108,6 @@ impl Recording {
         self.unanswered.iter().map(|one| format!("{} fails in the recording: {}", one.name, one.why))
     }
 }
+
+#[cfg(test)]
+mod tests;
