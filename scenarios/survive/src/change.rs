@@ -137,4 +137,15 @@ mod tests {
         rehearsal.hear(News::Answer(whole.clone().into()));
         assert_eq!(rehearsal.answers, [whole]);
     }
+
+    #[test]
+    fn a_missing_smoke_test_or_a_wrong_guess_of_the_migration_limits_the_yes_once() {
+        let mut rehearsal = Rehearsal::default();
+        for news in
+            [News::Begins(String::new()), News::WrongGuess {}, News::NoTraffic {}, News::WrongGuess {}]
+        {
+            rehearsal.hear(news);
+        }
+        assert_eq!(rehearsal.qualifications, [Qualification::Unmigrated, Qualification::UpgradeOnly]);
+    }
 }

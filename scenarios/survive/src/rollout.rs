@@ -2,6 +2,8 @@
 
 mod accepted;
 mod summary;
+#[cfg(test)]
+mod tests;
 
 pub use summary::{Order, Summary};
 

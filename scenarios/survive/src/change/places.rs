@@ -374,4 +374,44 @@ mod tests {
             assert_eq!(quoted_code(line, &Mask::default()), line);
         }
     }
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "sources are files of the host")]
+    fn a_finding_quotes_a_changed_line_only_with_evidence_against_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("app.py");
+        let texts =
+            ["run('alter table orders drop mail')", "total = price * count", "name = row['nickname']"];
+        std::fs::write(&file, texts.join("\n")).unwrap();
+        let line = |(number, text): (usize, &str)| Line {
+            file: file.clone(),
+            number,
+            text: text.to_owned(),
+            is_in_new_file: false,
+        };
+        let added = Vec::from_iter((1..).zip(texts).map(line));
+        let mut plan = crate::plan_of("nodes.web.run = 'true'");
+        plan.settings.insert("web.volumes".to_owned(), format!("{}:/app", folder.path().display()));
+        let migration = ["alter table orders drop mail".to_owned()];
+        let quoted = |harm, error: &str, log: &str, added: &[Line]| {
+            let (error, log) = (Some(error.to_owned()), vec![log.to_owned()]);
+            let statement = (harm == Harm::NoStart).then(|| migration[0].clone());
+            let clues = Clues { error, statement, role: Some("web".to_owned()), log };
+            let (kind, when) = (StageKind::Finished, String::new());
+            let stage = judge::change::Stage { kind, when, is_reached: true, is_rollout: false, since: None };
+            let finding = Finding { clues, ..Finding::new(harm, String::new(), stage, Vec::new()) };
+            let steps = Sources { plan: &plan, added, checkout: None }.steps(
+                &finding,
+                &Change::default(),
+                &migration,
+            );
+            steps.into_iter().find_map(|step| Some(step.location?.line))
+        };
+        assert_eq!(quoted(Harm::NoStart, "permission denied", "", &added), Some(1));
+        assert_eq!(quoted(Harm::Fails, "column \"mail\" does not exist", "", &added), Some(1));
+        assert_eq!(quoted(Harm::Fails, "TypeError", "File \"/app/app.py\", line 2, in sum", &added), Some(2));
+        assert_eq!(quoted(Harm::Fails, "KeyError: 'nickname'", "", &added), Some(3));
+        assert_eq!(quoted(Harm::Fails, "TypeError", "", &added), None);
+        assert_eq!(quoted(Harm::Fails, "TypeError", "", &added[1..2]), Some(2));
+    }
 }
