@@ -11,6 +11,8 @@ mod harms;
 mod operations;
 mod settings;
 mod tally;
+#[cfg(test)]
+mod tests;
 mod version;
 
 pub(crate) use harms::harms_other_data;
