@@ -52,7 +52,8 @@ const SIBLINGS_MAX: usize = 4;
 const LOADS_PER_START: usize = 2;
 
 /// Asks the questions that lack an earlier answer, keeps the answers for an interrupted call, and shows them. Returns all.
-pub type Ask<'a> = dyn Fn(&System<'_>, &[Question], &Start, &[Answer]) -> Result<Vec<Answer>> + 'a;
+/// The number also counts the questions that later calls will add.
+pub type Ask<'a> = dyn Fn(&System<'_>, &[Question], usize, &Start, &[Answer]) -> Result<Vec<Answer>> + 'a;
 
 /// What is to be compared.
 pub struct Order<'a> {
@@ -193,7 +194,7 @@ impl Work<'_, '_> {
                 break;
             }
             end += batch.len();
-            answers = (self.order.ask)(&self.new.system, &chosen[..end], start, &answers)?;
+            answers = (self.order.ask)(&self.new.system, &chosen[..end], chosen.len(), start, &answers)?;
             for question in batch {
                 let Some(answer) = answers.iter().find(|answer| answer.is_to(question)) else { continue };
                 self.tally.left -= 1;

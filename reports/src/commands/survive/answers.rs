@@ -76,6 +76,18 @@ pub(super) fn ask(
     journal: &Journal,
     earlier: &[Answer],
 ) -> Asked {
+    ask_some(program, system, (questions, questions.len()), start, journal, earlier)
+}
+
+/// The same for the first `questions` of a `total` that several calls ask.
+pub(super) fn ask_some(
+    program: &Program,
+    system: &System<'_>,
+    (questions, total): (&[Question], usize),
+    start: &Start,
+    journal: &Journal,
+    earlier: &[Answer],
+) -> Asked {
     let by_id = BTreeMap::from_iter(questions.iter().map(|question| (&question.id, question)));
     let question = |answer: &Answer| by_id.get(&answer.id).copied().filter(|own| answer.is_to(own));
     // A rehearsal completes the others, and they are shown then.
@@ -98,7 +110,7 @@ pub(super) fn ask(
             .for_each(|answer| println!("{}", forms::line(answer)));
     }
     known.extend(earlier.iter().filter(|answer| question(answer).is_some()).cloned());
-    let progress = Mutex::new(Progress::new(questions.len(), known.len(), program.common.quiet));
+    let progress = Mutex::new(Progress::new(total, known.len(), program.common.quiet));
     let unkept = OnceLock::new();
     let on = |answer: &Answer| {
         let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
@@ -128,10 +140,7 @@ pub(super) fn ask(
             if is_json {
                 println!("{}", forms::line(answer));
             } else if answer.outcome != Outcome::NotTested || answer.has_stand_ins {
-                say(
-                    program,
-                    &format!("{done:4}/{} {}: {}", questions.len(), answer.question, answer.brief()),
-                );
+                say(program, &format!("{done:4}/{total} {}: {}", answer.question, answer.brief()));
             }
         });
     };

@@ -187,7 +187,7 @@ impl Lab {
         dropped.retain(|kind| steady.writes.iter().all(|write| write.spot.0 != *kind));
         (!dropped.is_empty() && !self.has_old_plan()).then(|| {
             let kinds = Vec::from_iter(dropped).join(", ");
-            format!("the steady load lacks the reads that write, redirect, or need another state than its writes: {kinds}")
+            format!("these reads aren't sent under load, since they write, redirect, or fail once the load has written: {kinds}")
         })
     }
 

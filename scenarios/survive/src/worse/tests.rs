@@ -95,7 +95,7 @@ fn reported(mut all: Vec<Regression>, operations: &Operations) -> Vec<Answer> {
         project: None,
         has_baseline: false,
         scratch: Path::new(""),
-        ask: &|_, _, _, _| unreachable!("all questions have their answers"),
+        ask: &|_, _, _, _, _| unreachable!("all questions have their answers"),
     };
     all.retain(Regression::is_finding);
     finding::answers(all, &order, &Touch::default(), operations)

@@ -102,7 +102,7 @@ fn ask(
     whole: &Whole,
 ) -> (Tally, Vec<Answer>, Vec<Journal>) {
     let journals = RefCell::new(Vec::new());
-    let ask = |system: &System<'_>, questions: &[Question], start: &Start, earlier: &[Answer]| {
+    let ask = |system: &System<'_>, questions: &[Question], total: usize, start: &Start, earlier: &[Answer]| {
         let part = format!(" {WORSE} {}", questions[0].id);
         let mut journals = journals.borrow_mut();
         if earlier.is_empty() {
@@ -115,7 +115,7 @@ fn ask(
             ));
         }
         let journal = journals.last().expect("the earlier answers have one");
-        let got = answers::ask(program, system, questions, start, journal, earlier);
+        let got = answers::ask_some(program, system, (questions, total), start, journal, earlier);
         got.left(system, arguments, questions).iter().for_each(|left| say(program, left));
         got.error.map_or(Ok(got.answers), Err)
     };
