@@ -199,12 +199,9 @@ pub(super) async fn take_over(
         findings
             .iter_mut()
             .for_each(|one| one.wrong.push("that doesn't happen with recent rows only".to_owned()));
-        // A failure may leave later requests unjudged, and a recent one has its own finding.
-        note = old
-            .answer
-            .unjudged
-            .filter(|_| findings.is_empty() && taken.answer.findings.is_empty())
-            .map(|why| refused(&why));
+        // A failure may leave later requests unjudged. The date is to blame only if recent rows work.
+        let recent_works = taken.answer.findings.is_empty() && taken.answer.unjudged.is_none();
+        note = old.answer.unjudged.filter(|_| findings.is_empty() && recent_works).map(|why| refused(&why));
         taken.answer.findings.extend(findings);
     }
     taken.news.extend(note.map(News::Warning));

@@ -102,23 +102,24 @@ fn ask(
     whole: &Whole,
 ) -> (Tally, Vec<Answer>, Vec<Journal>) {
     let journals = RefCell::new(Vec::new());
-    let ask = |system: &System<'_>, questions: &[Question], total: usize, start: &Start, earlier: &[Answer]| {
-        let part = format!(" {WORSE} {}", questions[0].id);
-        let mut journals = journals.borrow_mut();
-        if earlier.is_empty() {
-            let journal = answers::journal(program, arguments, &system.plan, &part);
-            journals.push(answers::resumed(
-                program,
-                arguments,
-                start,
-                journal.with_programs(system.studied.programs()),
-            ));
-        }
-        let journal = journals.last().expect("the earlier answers have one");
-        let got = answers::ask_some(program, system, (questions, total), start, journal, earlier);
-        got.left(system, arguments, questions).iter().for_each(|left| say(program, left));
-        got.error.map_or(Ok(got.answers), Err)
-    };
+    let ask =
+        |system: &System<'_>, questions: &[Question], total: usize, start: &Start, earlier: &[Answer]| {
+            let part = format!(" {WORSE} {}", questions[0].id);
+            let mut journals = journals.borrow_mut();
+            if earlier.is_empty() {
+                let journal = answers::journal(program, arguments, &system.plan, &part);
+                journals.push(answers::resumed(
+                    program,
+                    arguments,
+                    start,
+                    journal.with_programs(system.studied.programs()),
+                ));
+            }
+            let journal = journals.last().expect("the earlier answers have one");
+            let got = answers::ask_some(program, system, (questions, total), start, journal, earlier);
+            got.left(system, arguments, questions).iter().for_each(|left| say(program, left));
+            got.error.map_or(Ok(got.answers), Err)
+        };
     let project = (!arguments.no_lines).then(|| fixes::project(opened.described.file.as_deref()));
     let scratch = match tempfile::tempdir() {
         Ok(folder) => folder,
