@@ -171,6 +171,20 @@ fn a_stripped_program_in_go_is_measured_unless_it_is_of_another_version() {
 }
 
 #[test]
+#[ignore = "slow: it compiles programs"]
+fn a_committed_program_is_measured_by_sources_that_no_service_has() {
+    needs_programs!();
+    if has("go") && has("git") {
+        let build = "mv shop.go ..; go build ../shop.go";
+        let project = Project::new("shop.go", "/app/shop", build);
+        let commit =
+            "git init -q; git --work-tree ../old add .; git -c user.name=a -c user.email=a@b commit -qm old";
+        let script = format!("{commit}; hogwash record --from HEAD");
+        project.run(&script, 0, &["? 1 of 3 changed lines;", "shop.go:13 in price"]);
+    }
+}
+
+#[test]
 fn an_operation_knows_its_deleted_lines_its_libraries_and_its_lack_of_a_partner() {
     needs_programs!();
     let project = Project::bank();

@@ -75,6 +75,8 @@ pub struct Comparison {
     pub lines: Vec<Line>,
     /// The files that differ, for each service that runs them.
     pub files: Vec<ChangedFile>,
+    /// The changed files that no service has, for each service whose changed program may be built of them.
+    pub sources: Vec<ChangedFile>,
 }
 
 impl Description {
@@ -255,6 +257,7 @@ pub fn compare(old: Description, new: &Description, skipped: &[PathBuf]) -> Resu
         lines: contents::added_lines(&pairs, &skipped),
         is_single: BTreeSet::from_iter(all.iter().flat_map(|own| &own.words)).len() <= 1,
         files: all.iter().flat_map(|own| own.changed.clone()).collect(),
+        sources: Vec::new(),
         plan,
         change,
         steps,

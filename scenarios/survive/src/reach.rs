@@ -149,7 +149,7 @@ impl System<'_> {
     /// Measures what its requests run of the files that `comparison` has found changed. `on_run` is called if that takes a run.
     pub fn reach(&self, comparison: &Comparison, extent: Extent, on_run: impl FnOnce()) -> Reach {
         let mut plan = judge::touring(&self.plan_for_judge());
-        let edits = Edits::of(&comparison.files, &plan);
+        let edits = Edits::of(&[&comparison.files[..], &comparison.sources].concat(), &plan);
         if edits.watched.is_empty() {
             return edits.without_run(None);
         }

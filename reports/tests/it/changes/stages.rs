@@ -122,6 +122,17 @@ fn a_master_whose_workers_fail_only_for_some_seconds_has_started() {
 }
 
 #[test]
+fn a_request_that_only_the_new_version_serves_is_no_failure_of_the_change() {
+    needs_programs!();
+    let old = r#"printf '\nGET http://localhost:8000/news\nHTTP 200\n' >>requests.hurl
+sed -i 's/^    def do_GET.*/&\n        if self.path == "\/news":\n            return self.send_error(403)/' app.py"#;
+    let Some(project) = Project::new(old) else { return };
+    let script =
+        "sed -i 's/news/older/' app.py; hogwash survive --from HEAD --jobs 1 --set workload.regressions=off";
+    project.run(script, 0, &["Can it roll out? not known", "record the requests with the old one"]);
+}
+
+#[test]
 fn a_request_for_a_route_that_the_change_adds_is_no_gap() {
     needs_programs!();
     let old = r#"printf '\nGET http://localhost:8000/news\nHTTP 200\n' >>requests.hurl

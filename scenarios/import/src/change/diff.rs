@@ -1,7 +1,7 @@
 //! Accounts for git's diff: which files reach which service, and which could be in code that both versions share.
 
 use super::builds::Inputs;
-use super::{Checkout, Description};
+use super::{ChangedFile, Checkout, Description};
 use crate::dockerfile::{Recipe, image_name};
 use crate::notes::some_of;
 use crate::own_images::{self, DECLARE, ImageBuild};
@@ -9,6 +9,7 @@ use crate::service::Service;
 use crate::{ci, files, repository, select};
 use anyhow::Result;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -46,6 +47,8 @@ pub struct Diff {
     pub has_code: bool,
     /// Whether the old version is only a merge base, and the named branch has changed a service since.
     pub is_behind: bool,
+    /// The changed code and settings that reach no service: where the old version has each, and where the new one does.
+    unused: Vec<[Option<PathBuf>; 2]>,
 }
 
 /// A changed file of the working tree.
@@ -69,6 +72,14 @@ struct Account<'a> {
 fn may_be_code(path: &Path) -> bool {
     !path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".") && !path.is_dir())
         && path.extension().is_none_or(|end| NO_CODE.split(' ').all(|known| end != known))
+}
+
+/// Whether a compiler has made the file at `path`.
+fn is_compiled(path: &Path) -> bool {
+    let mut start = [0; 4];
+    path.extension().is_some_and(|end| ["class", "jar", "war"].iter().any(|known| end == *known))
+        || std::fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+            && start == *b"\x7fELF"
 }
 
 /// The programs of the working tree that the start of `service` names, unless it may compile them itself.
@@ -168,6 +179,10 @@ impl Diff {
             .code
             .iter()
             .any(|file| may_be_code(&file.path) && file.path.extension().is_none_or(|end| end != "hurl"));
+        let unused = account.code.iter().filter(|file| file.roles.is_empty() && !account.is_for_tools(file));
+        diff.unused = unused
+            .map(|File { path, .. }| [checkout.find(path), Some(path.clone()).filter(|path| path.exists())])
+            .collect();
         let later = accounted(
             checkout.base.later.iter().map(|name| checkout.repository.join(name)),
             checkout,
@@ -203,6 +218,23 @@ impl Diff {
             }));
         }
         Ok(diff)
+    }
+
+    /// What the compiled ones among the `changed` files may be built of, if the repository has both them and their sources.
+    pub fn sources(&self, changed: &[ChangedFile]) -> Vec<ChangedFile> {
+        let programs = changed.iter().filter(|file| file.new.as_deref().is_some_and(is_compiled));
+        let services = BTreeSet::from_iter(programs.map(|file| &file.service));
+        let of_service = |service: &String| {
+            let unused = self.unused.iter().cloned();
+            Vec::from_iter(unused.map(|[old, new]| ChangedFile {
+                service: service.clone(),
+                path: None,
+                old,
+                new,
+                library: None,
+            }))
+        };
+        services.into_iter().flat_map(of_service).collect()
     }
 }
 

@@ -51,6 +51,8 @@ pub(super) struct References<'a> {
     pub(super) is_served: bool,
     /// The paths at which users log in.
     pub(super) logins: &'a BTreeSet<String>,
+    /// The status that the team's test demands, if the old version gives another.
+    pub(super) missed_status: Option<u16>,
 }
 
 impl<'a> References<'a> {
@@ -73,9 +75,12 @@ impl<'a> References<'a> {
             || format!("the answer is `{}`, and was {} before", got.brief, usual.status.unwrap_or(0));
         // A logout or a signup leads to the login too, after its write.
         let was_denied = self.is_denied(usual) && (usual.class() == 4 || usual.work.written.is_empty());
-        Some(if was_denied && succeeds {
+        // A wrong answer is no reference for the right one.
+        let is_cured = self.missed_status.is_some() && got.status == self.missed_status;
+        Some(if was_denied && succeeds && !is_cured {
             Flaw::whole(Harm::Admits, status())
         } else if got.class() != usual.class()
+            && !is_cured
             && (usual.class() < 4 || got.class() == 5)
             && !(was_denied && self.is_denied(got))
         {
@@ -196,6 +201,7 @@ mod tests {
             new: new.map(|new| [new; 2]),
             is_served: false,
             logins: &["/login".to_owned()].into(),
+            missed_status: None,
         };
         references
             .judge(&Part::Read(String::new()), got, &sent, &Renumbering::default())
@@ -255,11 +261,34 @@ mod tests {
     }
 
     #[test]
+    fn the_status_that_the_test_demands_is_no_failure_where_the_old_version_gives_another() {
+        for (old, demanded, got, harm) in [
+            (200, Some(302), 302, None),
+            (403, Some(200), 200, None),
+            (200, Some(302), 500, Some(Harm::Fails)),
+            (403, Some(401), 200, Some(Harm::Admits)),
+            (200, None, 302, Some(Harm::Fails)),
+        ] {
+            let [old, got] = [old, got].map(|status| outcome(status, ""));
+            let logins = &BTreeSet::new();
+            let references =
+                References { old: &old, new: None, is_served: true, logins, missed_status: demanded };
+            assert_eq!(references.failure(&old, &got).map(|flaw| flaw.harm), harm, "{demanded:?}");
+        }
+    }
+
+    #[test]
     fn a_redirect_may_change_unless_the_request_names_it() {
         for (next, is_wrong) in [("/cart/7?a=b", true), ("cart", false)] {
             let [old, new] = ["/cart/*", "/home"]
                 .map(|url| Outcome { values: [next.to_owned()].into(), ..outcome(302, url) });
-            let references = References { old: &old, new: None, is_served: true, logins: &BTreeSet::new() };
+            let references = References {
+                old: &old,
+                new: None,
+                is_served: true,
+                logins: &BTreeSet::new(),
+                missed_status: None,
+            };
             assert_eq!(references.misleads(&new).is_some(), is_wrong);
         }
     }

@@ -158,28 +158,34 @@ impl Book {
             .filter(|again| again.class() != self.script.exchanges[request].response.status / 100)
     }
 
-    /// Whether its version lacks the route of a request. A visit is made with the new version, which may add it.
-    pub(super) fn lacks_route(&self, request: usize) -> bool {
-        let recorded = &self.script.exchanges[request];
-        matches!(recorded.response.status, 404 | 405) && recorded.problem().is_some()
+    /// Whether the new version's outcome of a request is `such`, both when it is installed and after the rollout.
+    fn is_in_new(&self, request: usize, such: impl Fn(&Outcome) -> bool) -> bool {
+        let has = |pass: &Pass| pass.outcome(main_slot(request)).is_some_and(&such);
+        self.new.as_ref().is_some_and(|both| both.iter().all(has))
     }
 
-    /// Whether only the new version has that route, and serves the request both when it is installed and after the rollout.
-    fn is_added(&self, request: usize) -> bool {
-        let serves = |pass: &Pass| pass.outcome(main_slot(request)).is_some_and(|got| got.class() < 4);
-        self.lacks_route(request) && self.new.as_ref().is_some_and(|both| both.iter().all(serves))
+    /// Why a request can't be judged. A visit is made with the new version, which may add its route.
+    fn gap(&self, request: usize) -> Option<String> {
+        let (name, recorded) = (self.script.name(request), &self.script.exchanges[request]);
+        let lacks_route = matches!(recorded.response.status, 404 | 405) && recorded.problem().is_some();
+        match self.unrepeated(request) {
+            _ if lacks_route && self.is_in_new(request, |got| got.class() < 4) => None,
+            Some(again) => Some(format!("{name} gets {} when the recording is sent again", again.brief)),
+            None => recorded.problem().map(|why| format!("{name} fails in the recording: {why}")),
+        }
     }
 
     /// Why some requests can't be judged.
     pub(super) fn gaps(&self) -> BTreeSet<String> {
-        let gap = |request: usize| {
-            let (name, recorded) = (self.script.name(request), &self.script.exchanges[request]);
-            match self.unrepeated(request) {
-                Some(again) => Some(format!("{name} gets {} when the recording is sent again", again.brief)),
-                None => recorded.problem().map(|why| format!("{name} fails in the recording: {why}")),
-            }
-        };
-        (0..self.script.cuts.end).filter(|request| !self.is_added(*request)).filter_map(gap).collect()
+        (0..self.script.cuts.end).filter_map(|request| self.gap(request)).collect()
+    }
+
+    /// The first gap, if the new version gives the demanded status there. Later gaps may follow from it.
+    pub(super) fn gap_of_old_version(&self) -> Option<String> {
+        let (request, gap) =
+            (0..self.script.cuts.end).find_map(|request| Some((request, self.gap(request)?)))?;
+        let demanded = self.script.exchanges[request].missed_status()?;
+        self.is_in_new(request, |got| got.status == Some(demanded)).then_some(gap)
     }
 
     pub(super) fn references(&self, slot: Slot) -> Option<References<'_>> {
@@ -191,6 +197,7 @@ impl Book {
             new,
             is_served: self.script.served[slot.request],
             logins: &self.script.logins,
+            missed_status: self.script.exchanges[slot.request].missed_status(),
         })
     }
 

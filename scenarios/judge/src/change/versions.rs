@@ -65,18 +65,18 @@ pub(super) async fn record(
     if is_guessed && start.version == Old || is_optional && (is_refused || !gaps.is_empty()) {
         tell(&News::NoTraffic {});
     }
-    let may_be_added = start.version == Old
+    let may_suit_new = start.version == Old
         && !is_optional
         && !rig.change.is_released()
         && rig.change.units.iter().any(Unit::is_changed)
-        && (0..book.script.cuts.end).any(|request| book.lacks_route(request));
+        && book.script.exchanges.iter().any(|exchange| exchange.problem().is_some());
     // Where the new version fails its test, that is a finding.
     let must_work = start.version == Old || book.script.failures.is_empty();
     if let Some(Event::Down(down)) = book.old.seen.last().map(|seen| &seen.event).filter(|_| must_work) {
         return Err(down.clone().into());
     } else if must_work && !is_guessed && !is_optional && is_refused {
         return Err(format!("no request works. {}", gaps.join("; ")));
-    } else if may_be_added {
+    } else if may_suit_new {
         book.open_gaps = Some(unanswered);
     } else if is_optional && is_refused || !gaps.is_empty() {
         examiner.answer(unrecorded(start.version, gaps.join("; ")));
@@ -88,7 +88,10 @@ pub(super) async fn record(
 pub(super) fn close_gaps(examiner: &Examiner, book: &mut Book) {
     let Some(unanswered) = book.open_gaps.take() else { return };
     let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered));
-    if !gaps.is_empty() {
+    if let Some(gap) = book.gap_of_old_version() {
+        let advice = "Only the new version serves that request, so record the requests with the old one";
+        examiner.answer(unrecorded(Old, format!("{gap}. {advice}")));
+    } else if !gaps.is_empty() {
         examiner.answer(unrecorded(Old, gaps.join("; ")));
     }
 }

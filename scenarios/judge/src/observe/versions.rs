@@ -54,6 +54,11 @@ impl Exchange {
             .clone()
             .or_else(|| is_error.then(|| format!("it gets {}", requests::brief(&self.response))))
     }
+
+    /// The status that the team's test demands of it, if it has got another.
+    pub(crate) fn missed_status(&self) -> Option<u16> {
+        self.label.expected.filter(|expected| *expected != self.response.status)
+    }
 }
 
 /// One thing in which the team's test fails.

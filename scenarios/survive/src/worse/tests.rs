@@ -85,6 +85,7 @@ fn reported(mut all: Vec<Regression>, operations: &Operations) -> Vec<Answer> {
         steps: Vec::new(),
         lines: Vec::new(),
         files: Vec::new(),
+        sources: Vec::new(),
     };
     let order = Order {
         plans: [&plan; 2],

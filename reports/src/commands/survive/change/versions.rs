@@ -292,6 +292,7 @@ pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Re
         check_application(program, "new", &new, flags.as_deref())?;
     }
     let mut comparison = comparison?;
+    comparison.sources = diff.sources(&comparison.files);
     comparison.unapplied.extend(diff.unapplied);
     comparison.unapplied.extend(charts.unapplied());
     comparison.unapplied.extend(shared_files(&earlier, arguments));
