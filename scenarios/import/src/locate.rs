@@ -94,6 +94,9 @@ fn in_folder(folder: &Path, notes: &mut Vec<String>) -> Result<PathBuf> {
 pub(crate) fn no_compose_file(folder: &Path) -> String {
     let mut found = repository::compose_files_below(folder);
     if found.is_empty() {
+        found = repository::files_with_services(folder);
+    }
+    if found.is_empty() {
         let patterns = ["*compose*.y*ml", "*/*compose*.y*ml", "*/*/*compose*.y*ml"];
         found.extend(patterns.iter().flat_map(|pattern| crate::files::matching(folder, pattern)));
     }
@@ -103,7 +106,7 @@ pub(crate) fn no_compose_file(folder: &Path) -> String {
         format!("`{folder}` has no compose file ({usual}): name one, or write a scenario file")
     } else {
         format!(
-            "`{folder}` has no compose file of a usual name: name one of {found}\n`system` in {PROJECT_FILE} names it for all commands, and `hogwash init` writes that file"
+            "`{folder}` has no compose file of a usual name: name one of {found}\n`system` in {PROJECT_FILE} names it for all commands, and `hogwash init FILE` writes that line"
         )
     }
 }

@@ -120,7 +120,12 @@ pub(crate) fn compose_files_below(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// The likeliest of those; several for a tie.
+/// The files below `folder` that have services as a compose file does, whatever their names.
+pub(crate) fn files_with_services(folder: &Path) -> Vec<PathBuf> {
+    data_files(folder).into_iter().filter(|file| count_services(file).is_some()).collect()
+}
+
+/// The likeliest of the [`compose_files_below`]; several for a tie.
 pub(crate) fn likeliest_compose_files(folder: &Path) -> Vec<PathBuf> {
     let rank = |file: &PathBuf| {
         let path = file.strip_prefix(folder).unwrap_or(file).to_string_lossy();

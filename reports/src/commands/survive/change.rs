@@ -53,7 +53,9 @@ fn say_unusable(program: &Program, why: &str, flags: Option<&str>) {
     eprintln!("error: the old version doesn't work, even without the change\n  {}", harmless(why));
     match flags {
         Some(flags) => eprintln!("{}", program.advice(flags)),
-        None => eprintln!("next: get `record` to work with it, or name another in `--from`"),
+        None => eprintln!(
+            "next: correct that, or name another version in `--from`. `record` shows whether its first start works"
+        ),
     }
 }
 

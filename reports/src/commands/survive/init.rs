@@ -202,9 +202,9 @@ fn start(program: &Program, survey: &SurviveArgs) -> Result<Exit> {
                 "\nit may refuse the name of its host; `environment` in hogwash.toml gives it test values";
         }
         next = again(program, "record", survey);
-        if !has_requests
-            && let Some(up) = visit::compose_up(program, survey.unbuilt_project(program)?.as_ref(), survey)?
-        {
+        // The command of an earlier call must get today's test values, too.
+        let up = visit::compose_up(program, survey.unbuilt_project(program)?.as_ref(), survey)?;
+        if let Some(up) = up.filter(|_| !has_requests) {
             words += &format!("\nto record a visit, start the application in another terminal: {up}");
             next += " --proxy";
         }

@@ -252,3 +252,17 @@ fn a_visit_reaches_the_target_without_the_services_that_are_left_out() {
     let script = format!("{declare}; hogwash init; cat ../store/visit.yaml");
     project.run(&script, 0, &["left-out", "127.0.0.1:8000:8000"]);
 }
+
+#[test]
+fn a_compose_file_of_any_name_is_offered_and_a_secret_without_a_value_names_its_variable() {
+    needs_programs!();
+    let old = r"mkdir deploy; rm compose.yaml
+printf 'services:\n  web: { command: python3 -m http.server, ports: [8000], secrets: [key] }\n' >deploy/basic.yml
+printf 'secrets:\n  key: { environment: BOOK_KEY }\n' >>deploy/basic.yml";
+    let Some(project) = Errands::new(old) else { return };
+    project.run("hogwash init", 2, &["name one of ./deploy/basic.yml", "`hogwash init FILE`"]);
+    project.run("hogwash init deploy/basic.yml", 0, &["BOOK_KEY isn't set; give it under `[variables]`"]);
+    let values = r#"echo 'services.web.environment.MODE = "trial"' >hogwash.toml
+echo 'system = "deploy/basic.yml"' >>hogwash.toml; echo 'GET http://localhost:8000/' >hogwash.hurl"#;
+    project.run(&format!("{values}; hogwash init; cat \"$HOME/store/visit.yaml\""), 0, &["trial"]);
+}

@@ -222,7 +222,9 @@ impl Diff {
 
     /// What the compiled ones among the `changed` files may be built of, if the repository has both them and their sources.
     pub fn sources(&self, changed: &[ChangedFile]) -> Vec<ChangedFile> {
-        let programs = changed.iter().filter(|file| file.new.as_deref().is_some_and(is_compiled));
+        let programs = changed
+            .iter()
+            .filter(|file| file.library.is_none() && file.new.as_deref().is_some_and(is_compiled));
         let services = BTreeSet::from_iter(programs.map(|file| &file.service));
         let of_service = |service: &String| {
             let unused = self.unused.iter().cloned();

@@ -224,7 +224,13 @@ fn add_secrets(container: &mut Container, service: &Value, around: &Surroundings
             }
             match file.map(Volume::File).or_else(|| of("content").map(Volume::Text)) {
                 Some(volume) => container.volumes.push((target, volume)),
-                None => container.left_out.push(format!("{kind} `{name}`, which has no file here")),
+                None => container.left_out.push(match of("environment") {
+                    Some(variable) => format!(
+                        "{kind} `{name}`, since {variable} isn't set; give it under `[variables]` in {}",
+                        crate::PROJECT_FILE
+                    ),
+                    None => format!("{kind} `{name}`, which has no file here"),
+                }),
             }
         }
     }

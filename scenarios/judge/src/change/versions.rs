@@ -23,6 +23,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+const FAILS_AT_RESTART: &str = "; its first start works, and this is a restart on the data of that start";
+
 /// Records the team's requests, and sends them once more.
 pub(super) async fn record(
     examiner: &mut Examiner,
@@ -31,7 +33,8 @@ pub(super) async fn record(
 ) -> Result<Book, String> {
     let rig = &mut examiner.rig;
     rig.traffic.borrow_mut().begin();
-    rig.resume(start, &[]).await?;
+    let again = if rig.change.is_released() { "" } else { FAILS_AT_RESTART };
+    rig.resume(start, &[]).await.map_err(|down| String::from(down) + again)?;
     let recording = rig.application.record(shell, None).await;
     let is_optional = rig.change.lacks_smoke_test && start.version == Old;
     let is_guessed = match &recording {
