@@ -75,6 +75,7 @@ fn may_be_code(path: &Path) -> bool {
 }
 
 /// Whether a compiler has made the file at `path`.
+#[expect(clippy::disallowed_methods, reason = "a project's files are the host's")]
 fn is_compiled(path: &Path) -> bool {
     let mut start = [0; 4];
     path.extension().is_some_and(|end| ["class", "jar", "war"].iter().any(|known| end == *known))

@@ -130,7 +130,9 @@ impl<'a> References<'a> {
             failure.filter(|_| got.class() != new.class() || self.failure(new, got).is_some())
         {
             return vec![failure];
-        } else if (old.class(), &old.location) != (new.class(), &new.location) {
+        } else if (old.class(), &old.location) != (new.class(), &new.location)
+            || old.class() >= 4 && self.missed_status.is_some()
+        {
             return Vec::new();
         } else if (got.class(), &got.location) != (old.class(), &old.location) {
             let harm = if old.class() < 4 { Harm::Fails } else { Harm::Differs };
@@ -152,7 +154,12 @@ impl<'a> References<'a> {
             ));
         }
         found.sort_by_key(|one| one.difference.severity);
-        found.into_iter().map(Flaw::from).collect()
+        let flaws = found.into_iter().map(Flaw::from);
+        // A refusal confirms nothing, so it can't lose data.
+        let is_refusal = |flaw: &Flaw| flaw.harm == Harm::Lost && old.class() >= 4;
+        flaws
+            .map(|flaw| if is_refusal(&flaw) { Flaw { harm: Harm::Differs, ..flaw } } else { flaw })
+            .collect()
     }
 
     /// The old outcome, and the two new ones.
@@ -275,6 +282,17 @@ mod tests {
                 References { old: &old, new: None, is_served: true, logins, missed_status: demanded };
             assert_eq!(references.failure(&old, &got).map(|flaw| flaw.harm), harm, "{demanded:?}");
         }
+    }
+
+    #[test]
+    fn another_refusal_loses_no_data_and_is_not_judged_if_the_test_demands_a_success() {
+        let [old, got] = [(400, r#"{"why": "stale"}"#), (401, r#"{"why": null}"#)]
+            .map(|(status, body)| outcome(status, body));
+        assert_eq!(worst(&old, Some(&old), &got), Some(Harm::Differs));
+        let (new, logins) = (Some([&old; 2]), &BTreeSet::new());
+        let references = References { old: &old, new, is_served: true, logins, missed_status: Some(200) };
+        let part = Part::Read(String::new());
+        assert!(references.judge(&part, &got, &Sent::default(), &Renumbering::default()).is_empty());
     }
 
     #[test]
