@@ -90,6 +90,9 @@ fn in_folder(folder: &Path, notes: &mut Vec<String>) -> Result<PathBuf> {
     }
 }
 
+/// The smallest compose file for a repository that has only a Dockerfile.
+const FOR_DOCKERFILE: &str = "services:\n  web: { build: ., ports: [\"8000:8000\"], volumes: [\"data:/data\"] }\nvolumes: { data: {} }";
+
 /// The error for a `folder` without a compose file of a usual name, with those that it has nearby.
 pub(crate) fn no_compose_file(folder: &Path) -> String {
     let mut found = repository::compose_files_below(folder);
@@ -101,8 +104,13 @@ pub(crate) fn no_compose_file(folder: &Path) -> String {
         found.extend(patterns.iter().flat_map(|pattern| crate::files::matching(folder, pattern)));
     }
     let found = Vec::from_iter(found.iter().take(8).map(|file| file.display().to_string())).join(", ");
+    let has_dockerfile = folder.join("Dockerfile").is_file();
     let (folder, usual) = (folder.display(), USUAL.join(", "));
-    if found.is_empty() {
+    if found.is_empty() && has_dockerfile {
+        format!(
+            "`{folder}` has no compose file ({usual}). To run its Dockerfile, save this as compose.yaml, with your port and your data folder:\n{FOR_DOCKERFILE}"
+        )
+    } else if found.is_empty() {
         format!("`{folder}` has no compose file ({usual}): name one, or write a scenario file")
     } else {
         format!(

@@ -64,10 +64,12 @@ impl Proposal {
             .or_else(|error| if systems.len() > 1 { Ok(Default::default()) } else { Err(error) })?;
         own_images::add_builds(&mut system.containers, None, flags, &mut Vec::new())?;
         let mut images = own_images_of(folder, &system.containers, flags);
+        let mut has_build = system.containers.iter().any(|one| one.build.is_some());
         for other in systems[1..].iter().filter_map(|path| read(path).ok()) {
+            has_build |= other.containers.iter().any(|one| one.build.is_some());
             images.retain(|image| other.containers.iter().any(|one| own_images::concerns(&image.name, one)));
         }
-        if !images.is_empty() || builds.is_some() || system.containers.iter().any(|one| one.build.is_some()) {
+        if !images.is_empty() || builds.is_some() || has_build {
             proposal
                 .add("\n# Build the images of this repository's code before each run, as `--build` does.");
             proposal.add(&format!("build = {}", builds.unwrap_or(true)));

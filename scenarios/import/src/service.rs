@@ -53,8 +53,8 @@ pub(super) struct Service {
     /// Ports that others can reach, those published first.
     pub(super) ports: Vec<u16>,
     pub(super) is_published: bool,
-    /// The ports of the host that lead to it.
-    pub(super) outer_ports: Vec<u16>,
+    /// The ports of the host that lead to it, each with its own port there.
+    pub(super) outer_ports: Vec<(u16, u16)>,
     /// The files of its image, and those that are mounted over them.
     pub(super) files: Vec<(PathBuf, String)>,
     pub(super) mounts: Vec<(PathBuf, String)>,
@@ -101,7 +101,7 @@ impl Service {
                 Health::Check(line) => Some(line),
             },
             ports: ports(&container.ports, &stage.ports, &environment),
-            outer_ports: container.ports.iter().filter_map(|port| port.outer).collect(),
+            outer_ports: container.ports.iter().filter_map(|port| Some((port.outer?, port.number))).collect(),
             is_published: container.ports.iter().any(|port| port.is_published),
             folder: container.folder.unwrap_or(stage.folder),
             deployment: container.deployment,

@@ -26,16 +26,18 @@ impl Project {
     pub fn published_ports(&self) -> Vec<u16> {
         let (target, port) = target(&self.workload).unzip();
         let named = self.services.iter().find(|service| Some(&*service.role()) == target);
-        // A visit publishes it.
-        let is_unpublished = self.applied.is_some() && named.is_some_and(|one| one.outer_ports.is_empty());
-        if let Some(port) = port.flatten().filter(|_| is_unpublished) {
-            return vec![port];
+        if let Some((service, port)) = named.zip(port.flatten()) {
+            let outer = service.outer_ports.iter().find(|(_, inner)| *inner == port).map(|(outer, _)| *outer);
+            // A visit publishes it otherwise.
+            if let Some(outer) = outer.or(self.applied.is_some().then_some(port)) {
+                return vec![outer];
+            }
         }
         let without_image = self.left_out.iter().find(|service| service.is_published);
         named
             .or_else(|| front(self))
             .or(without_image)
-            .map(|service| service.outer_ports.clone())
+            .map(|service| service.outer_ports.iter().map(|(outer, _)| *outer).collect())
             .unwrap_or_default()
     }
 
@@ -148,7 +150,7 @@ fn routes(project: &Project, front: &Service) -> Routes {
 
 /// The ports at which the host reaches `front`, if the file fixes any.
 fn published(front: &Service) -> Option<String> {
-    let ports = Vec::from_iter(front.outer_ports.iter().map(u16::to_string));
+    let ports = Vec::from_iter(front.outer_ports.iter().map(|(outer, _)| outer.to_string()));
     (!ports.is_empty()).then(|| quoted(&ports.join(" ")))
 }
 

@@ -254,6 +254,16 @@ fn a_visit_reaches_the_target_without_the_services_that_are_left_out() {
 }
 
 #[test]
+fn a_repository_with_only_a_dockerfile_is_shown_a_compose_file_that_builds_it() {
+    let Some(project) = Errands::new("rm -r compose.yaml .github; echo 'FROM python:3.11' >Dockerfile")
+    else {
+        return;
+    };
+    project.run("hogwash init", 2, &["save this as compose.yaml"]);
+    project.run("hogwash init 2>&1 | tail -n 3 >compose.yaml; hogwash import compose.yaml", 0, &["web"]);
+}
+
+#[test]
 fn a_compose_file_of_any_name_is_offered_and_a_secret_without_a_value_names_its_variable() {
     needs_programs!();
     let old = r"mkdir deploy; rm compose.yaml

@@ -38,7 +38,7 @@ pub(crate) fn overrides(
         let mut keys = json!({"environment": file.environment(&container.name), "volumes": mounts});
         if let Some((role, Some(port))) = target
             && role == crate::service::role(&container.name)
-            && container.ports.iter().all(|port| port.outer.is_none())
+            && container.ports.iter().all(|own| own.number != port || own.outer.is_none())
         {
             keys["ports"] = json!([format!("127.0.0.1:{port}:{port}")]);
         }

@@ -154,7 +154,14 @@ impl Examiner {
         };
         let mut all = sifted(&self.noises.mask(origin.book));
         if trial.has_control && all.iter().any(|one| !one.place.is_empty()) {
-            self.learn_noise(origin, |book| sifted(book).into_iter().map(|one| one.finding).collect()).await;
+            all.retain(|one| self.accepted.accepting(&one.finding).is_none());
+            // After a failed write, most values differ, and repeats would cost minutes.
+            let consequences = Verdict::consequences(origin.book, &change, pass, &all);
+            let suspects = |book: &Book| {
+                let own = sifted(book).into_iter().filter(|one| !consequences.contains(&one.event));
+                own.map(|one| one.finding).collect()
+            };
+            self.learn_noise(origin, suspects).await;
             all = sifted(&self.noises.mask(origin.book));
         }
         self.drop_accepted(&mut all, |one| &one.finding);

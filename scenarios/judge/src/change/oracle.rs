@@ -154,12 +154,7 @@ impl<'a> References<'a> {
             ));
         }
         found.sort_by_key(|one| one.difference.severity);
-        let flaws = found.into_iter().map(Flaw::from);
-        // A refusal confirms nothing, so it can't lose data.
-        let is_refusal = |flaw: &Flaw| flaw.harm == Harm::Lost && old.class() >= 4;
-        flaws
-            .map(|flaw| if is_refusal(&flaw) { Flaw { harm: Harm::Differs, ..flaw } } else { flaw })
-            .collect()
+        found.into_iter().map(Flaw::from).collect()
     }
 
     /// The old outcome, and the two new ones.
@@ -285,10 +280,10 @@ mod tests {
     }
 
     #[test]
-    fn another_refusal_loses_no_data_and_is_not_judged_if_the_test_demands_a_success() {
+    fn another_refusal_is_not_judged_if_the_test_demands_a_success() {
         let [old, got] = [(400, r#"{"why": "stale"}"#), (401, r#"{"why": null}"#)]
             .map(|(status, body)| outcome(status, body));
-        assert_eq!(worst(&old, Some(&old), &got), Some(Harm::Differs));
+        assert!(worst(&old, Some(&old), &got).is_some());
         let (new, logins) = (Some([&old; 2]), &BTreeSet::new());
         let references = References { old: &old, new, is_served: true, logins, missed_status: Some(200) };
         let part = Part::Read(String::new());

@@ -31,6 +31,8 @@ pub(super) struct Book {
     pub(super) unsteady: Unsteady,
     /// If only the new version can tell its [gaps](Self::gaps): those of the requests without any answer.
     pub(super) open_gaps: Option<Vec<String>>,
+    /// Whether an answer that the team's test refuses is no reference. In released versions, it is one.
+    pub(super) heeds_test: bool,
     /// Whether its clients have written more than the recording.
     is_worn: bool,
 }
@@ -110,6 +112,7 @@ impl Book {
             is_alike: false,
             unsteady,
             open_gaps: None,
+            heeds_test: true,
             is_worn: false,
         }
     }
@@ -134,6 +137,7 @@ impl Book {
         Self {
             new: Some([same.clone(), same]),
             known: self.known.clone(),
+            heeds_test: self.heeds_test,
             is_worn: true,
             ..Self::new(self.script.clone(), clients)
         }
@@ -167,7 +171,10 @@ impl Book {
     /// Why a request can't be judged. A visit is made with the new version, which may add its route.
     fn gap(&self, request: usize) -> Option<String> {
         let (name, recorded) = (self.script.name(request), &self.script.exchanges[request]);
-        let lacks_route = matches!(recorded.response.status, 404 | 405) && recorded.problem().is_some();
+        let status = recorded.response.status;
+        // The 404 of a known route may hide another user's data.
+        let lacks_route =
+            (status == 405 || status == 404 && !self.script.served[request]) && recorded.problem().is_some();
         match self.unrepeated(request) {
             _ if lacks_route && self.is_in_new(request, |got| got.class() < 4) => None,
             Some(again) => Some(format!("{name} gets {} when the recording is sent again", again.brief)),
@@ -197,7 +204,7 @@ impl Book {
             new,
             is_served: self.script.served[slot.request],
             logins: &self.script.logins,
-            missed_status: self.script.exchanges[slot.request].missed_status(),
+            missed_status: self.script.exchanges[slot.request].missed_status().filter(|_| self.heeds_test),
         })
     }
 

@@ -4,6 +4,7 @@ use super::pass::{Event, Pass, Seen};
 use super::references::{Book, Mismatch};
 use super::{Answer, Change, Finding, Harm, Health, Kind, StageKind, Version, Visit};
 use crate::requests;
+use std::collections::BTreeSet;
 
 /// The most sentences about one answer.
 const WRONG_MAX: usize = 3;
@@ -42,6 +43,8 @@ pub(super) struct Verdict<'a> {
     statuses: Vec<Option<u16>>,
     /// The writing requests that have failed so far.
     failed: Vec<usize>,
+    /// The indices of the events that those may explain.
+    consequences: BTreeSet<usize>,
 }
 
 impl<'a> Verdict<'a> {
@@ -53,14 +56,31 @@ impl<'a> Verdict<'a> {
         open: &[Mismatch],
         excused: &[Mismatch],
     ) -> Answer {
-        let mut verdict =
-            Self { book, change, answer: Answer::default(), statuses: Vec::new(), failed: Vec::new() };
+        Self::new(book, change, pass, open, excused).answer
+    }
+
+    /// The indices of the events whose `open` mismatches aren't reported, since an earlier write has failed.
+    pub(super) fn consequences(
+        book: &'a Book,
+        change: &'a Change,
+        pass: &Pass,
+        open: &[Mismatch],
+    ) -> BTreeSet<usize> {
+        Self::new(book, change, pass, open, &[]).consequences
+    }
+
+    fn new(book: &'a Book, change: &'a Change, pass: &Pass, open: &[Mismatch], excused: &[Mismatch]) -> Self {
+        let (answer, statuses, failed, consequences) = Default::default();
+        let mut verdict = Self { book, change, answer, statuses, failed, consequences };
         for (index, seen) in pass.seen.iter().enumerate() {
             let own = Vec::from_iter(open.iter().filter(|one| one.event == index));
+            if verdict.is_consequence(seen, !own.is_empty()) {
+                verdict.consequences.insert(index);
+            }
             verdict.hear(seen, &own, excused.iter().any(|one| one.event == index && one.place.is_empty()));
         }
         assert_eq!(verdict.statuses.len(), verdict.answer.findings.len(), "each finding has its status");
-        verdict.answer
+        verdict
     }
 
     fn hear(&mut self, seen: &Seen, own: &[&Mismatch], is_excused: bool) {

@@ -62,6 +62,7 @@ pub(super) async fn record(
     rig.traffic.borrow_mut().begin();
     pass.resume(rig, start, &script, &acts, New).await;
     let mut book = Book::new(script, pass);
+    book.heeds_test = !rig.change.is_released();
     book.words = [recorded, rig.traffic.borrow_mut().end()].into();
     let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered.iter().cloned()));
     let is_refused = book.script.exchanges.iter().all(|exchange| exchange.response.status >= 400);

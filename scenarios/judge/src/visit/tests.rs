@@ -121,6 +121,14 @@ fn no_password_is_written_that_was_sent_earlier_or_looks_like_a_variable() {
 }
 
 #[test]
+fn an_id_without_a_digit_is_captured_from_a_script() {
+    let page = "200\n\n<script>open(\"kQzxWvbnRtYp\")</script>";
+    let Visit { hurl, .. } =
+        visit(&[exchange("GET /", page), exchange("POST /paste/kQzxWvbnRtYp\n\na=b", "200")]);
+    assert!(hurl.contains("/paste/{{"), "{hurl}");
+}
+
+#[test]
 fn a_route_and_the_address_of_a_page_are_not_taken_for_generated_values() {
     let page = "200\n\n<meta content=\"http://h/notes/page2/\"><a href=\"javascript:showHelpDialog()\">";
     let request = "POST /help/showHelpDialog\nreferer: http://h/notes/page2/\n\na=b";

@@ -177,6 +177,8 @@ impl Sources<'_> {
                 })
             };
             let anywhere = |text: &str| {
+                // A route may be named like a function of its page, as in `showHelpDialog()`.
+                (folder.is_none() || !text.contains(&format!("{value}("))).then_some(())?;
                 let mut others = escaped.iter().filter(|(form, _)| form != value);
                 in_text(text, value, |_| true).or_else(|| {
                     others.find_map(|(form, filter)| {
@@ -186,11 +188,9 @@ impl Sources<'_> {
             };
             // The pattern that `find` has for a redirect takes the signs of this one ID for those of all.
             let named = named.filter(|source| !source.query.contains(" regex "));
-            // A route may be named like a function of its page, as in `showHelpDialog`.
-            let may_be_route = folder.is_some() && value.chars().all(char::is_alphabetic);
             named
                 .or_else(linked)
-                .or_else(|| if may_be_route { None } else { self.within(index, "", anywhere) })
+                .or_else(|| self.within(index, "", anywhere))
                 .or_else(|| self.in_mails(index, value))
         })
     }
