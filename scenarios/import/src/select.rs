@@ -323,7 +323,10 @@ fn add_migration(
     let found = services.iter().enumerate().find_map(guess).or_else(|| of_release(services, release?));
     let Some((index, command)) = found else { return };
     let service = &services[index];
-    notes.push(format!("no service runs the migrations of {}, so `{command}` runs before it", service.name));
+    notes.push(format!(
+        "no command is known to run the migrations of {}, so `{command}` runs before it",
+        service.name
+    ));
     notes.extend(is_change.then(|| {
         "that command is a guess, and counts only if it works with the old version on an empty database; `migrate` in hogwash.toml names your own, or turns it off".to_owned()
     }));
