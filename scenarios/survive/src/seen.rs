@@ -208,7 +208,7 @@ impl Watching {
             alike.filter(|other| other.at_ns >= from_ns && !other.is_success).count() >= ENDINGS_MOST - 2
         };
         down.extend(self.logs.endings.iter().filter(repeats).cloned());
-        down.retain(|one| (from_ns..=to_ns).contains(&one.at_ns) && !one.is_success);
+        down.retain(|one| one.at_ns >= from_ns && !one.is_success);
         self.logs.news([from_ns, to_ns], &down)
     }
 

@@ -164,7 +164,7 @@ fn the_load_has_the_reads_after_a_repeated_write_and_names_those_that_it_lacks()
     let folder = system(POOLS);
     append(&folder, "\nGET http://localhost:8000/products/1/orders\n");
     let arguments = [survive(&["down:outside"]), vec!["--costs=none"]].concat();
-    let words = ["than its writes: GET /products/", "orders\n", "outside is down"];
+    let words = ["once the load has written: GET /products/", "orders\n", "outside is down"];
     super::edit(
         &folder,
         "app.py",
