@@ -37,7 +37,7 @@ fn a_column_or_a_write_that_varies_is_masked_and_a_steady_one_is_not() {
     needs_programs!();
     let Some(project) = Project::new(STORED_BY_CHANCE) else { return };
     let mut log = String::new();
-    for seed in 0..4 {
+    for seed in 0..6 {
         log += &project.run(&format!("{COMMENT}; {REHEARSE} -v --only change:rollout --seed {seed}"), 0, &[]);
     }
     assert!(

@@ -29,8 +29,12 @@ fn counts([before, after]: [&Snapshot; 2]) -> BTreeMap<String, Counts> {
 
 impl Unsteady {
     /// Notes where the `repeat` of an `operation` writes otherwise than the `recorded` request.
-    pub(super) fn learn(&mut self, operation: &str, recorded: &Exchange, repeat: [&Snapshot; 2]) {
-        let now = counts(repeat);
+    pub(super) fn learn(&mut self, operation: &str, recorded: &Exchange, [before, after]: [&Snapshot; 2]) {
+        // An SQLite file is known only once a program has opened it. Until then, it is as in the recording.
+        let mut whole = Snapshot::clone(&recorded.before);
+        whole.extend(before.clone());
+        whole.retain(|name, _| after.contains_key(name));
+        let now = counts([&whole, after]);
         for (table, usual) in counts([&recorded.before, &recorded.after]) {
             let own = now.get(&table).copied().unwrap_or_default();
             self.0.extend((own != usual).then(|| (operation.to_owned(), table, own)));
