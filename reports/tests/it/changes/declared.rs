@@ -255,8 +255,9 @@ fn a_visit_reaches_the_target_without_the_services_that_are_left_out() {
 
 #[test]
 fn a_repository_with_only_a_dockerfile_is_shown_a_compose_file_that_builds_it() {
-    let Some(project) = Errands::new("rm -r compose.yaml .github; echo 'FROM python:3.11' >Dockerfile")
-    else {
+    let Some(project) = Errands::new(
+        "rm -r compose.yaml .github; printf 'FROM python:3.11\\nCMD python3 -m http.server\\n' >Dockerfile",
+    ) else {
         return;
     };
     project.run("hogwash init", 2, &["save this as compose.yaml"]);

@@ -9,6 +9,7 @@ use crate::requests::vary::{self, Place};
 use invariants::outcomes::versions::{Sent, Source};
 use invariants::outcomes::{Change, Entry, Part};
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// The most reads that are repeated in a stage.
 const READS_MAX: usize = 40;
@@ -122,27 +123,17 @@ impl Script {
     /// Whether a client brings back a session, a token or another long value that it has got in an answer or a mail.
     pub(super) fn has_tokens(&self) -> bool {
         let has_token = |(index, Exchange { request, .. }): (usize, &Exchange)| {
-            let earlier = &self.exchanges[..index];
-            let is_given = |one: &Exchange, word: &str| {
-                requests::gives(&one.response, word)
-                    || one.label.mails.iter().any(|mail| mail.text.contains(word) || mail.html.contains(word))
-            };
-            // An answer may only echo what a user has sent before.
-            let is_issued = |word: &str| {
-                let is_sent = |one: &Exchange| vary::values(&one.request).iter().any(|(_, own)| own == word);
-                earlier.iter().take_while(|one| !is_sent(one)).any(|one| is_given(one, word))
-            };
             let headers = request.headers.iter().filter(|(name, _)| requests::is_credential(name));
             let values = vary::values(request);
             let words = headers.flat_map(|(_, value)| value.split([' ', ';', '=']));
             words
                 .chain(values.iter().map(|(_, value)| value.as_str()))
-                .any(|word| word.len() >= TOKEN_MIN && is_issued(word))
+                .any(|word| is_issued(word, &self.exchanges[..index]))
         };
         self.captures.iter().any(|one| one.reads_mail) || self.exchanges.iter().enumerate().any(has_token)
     }
 
-    /// The requests that give the client of `request` a new session: its login, and the pages with the tokens of both forms.
+    /// The requests that give the client of `request` a new session: its login, and the pages with the tokens of its forms.
     /// Empty without a login, or if that client has logged out within the first `sent` requests.
     pub(super) fn login_for(&self, request: usize, sent: usize) -> Vec<usize> {
         let all = &self.exchanges;
@@ -173,11 +164,27 @@ impl Script {
         let Some(login) = login.copied().filter(|_| !(request..sent).any(logs_out)) else {
             return Vec::new();
         };
-        let page = |from: usize, form: usize| {
-            let has_token = |index: &usize| self.is_repeatable(*index) && self.needs_answer(form, *index);
-            (from..form).rfind(has_token).filter(|_| !requests::is_read(&all[form].request))
-        };
-        [page(0, login), Some(login), page(login, request)].into_iter().flatten().collect()
+        let is_form = |index: &usize| !requests::is_read(&all[*index].request) && credentials(*index) == own;
+        // The page of the next form has been read already, in the session that has ended.
+        let next = (sent..all.len()).find(is_form).and_then(|form| self.page_of(form, login..sent));
+        let pages = [self.page_of(login, 0..login), self.page_of(request, login..request), next];
+        Vec::from_iter(BTreeSet::from_iter(pages.into_iter().flatten().chain([login])))
+    }
+
+    /// The last read `within` these requests that gives the write `form` a token or a cookie. It may also store a new session.
+    fn page_of(&self, form: usize, within: Range<usize>) -> Option<usize> {
+        let own = Some(&self.exchanges[form].request).filter(|own| !requests::is_read(own))?;
+        let values = vary::values(own).into_iter().filter(|(place, _)| matches!(place, Place::Body(_)));
+        let tokens = Vec::from_iter(
+            values.map(|(_, value)| value).filter(|value| is_issued(value, &self.exchanges[..form])),
+        );
+        within.into_iter().rfind(|index| {
+            let Exchange { request, response, .. } = &self.exchanges[*index];
+            requests::is_read(request)
+                && response.status == 200
+                && (self.needs_answer(form, *index)
+                    || tokens.iter().any(|token| requests::gives(response, token)))
+        })
     }
 
     /// Whether `request` may have another outcome if `write` has. What a write without visible rows changes isn't known.
@@ -333,6 +340,16 @@ impl Script {
             tables.any(|table| table.object == object)
         })
     }
+}
+
+/// Whether `word` is a long value that first came in an `earlier` answer or mail. An answer may only echo what a user has sent before.
+fn is_issued(word: &str, earlier: &[Exchange]) -> bool {
+    let is_sent = |one: &Exchange| vary::values(&one.request).iter().any(|(_, own)| own == word);
+    let is_given = |one: &Exchange| {
+        requests::gives(&one.response, word)
+            || one.label.mails.iter().any(|mail| mail.text.contains(word) || mail.html.contains(word))
+    };
+    word.len() >= TOKEN_MIN && earlier.iter().take_while(|one| !is_sent(one)).any(is_given)
 }
 
 /// The values of the rows that it writes.

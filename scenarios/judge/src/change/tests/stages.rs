@@ -116,6 +116,20 @@ fn what_fails_in_the_control_too_is_not_judged() {
 }
 
 #[test]
+fn a_new_login_comes_with_the_pages_whose_tokens_its_forms_send() {
+    let session = r#"GET /login; set sessions 1 token=a; 200 <input value="Tk11aa22bb33">
+        POST /login {"form": "Tk11aa22bb33", "password": "horse7391"}; 204; header set-cookie: id=Zx81Kq02Lm93
+        GET /edit; sends cookie: id=Zx81Kq02Lm93; 200 <input value="Tk44cc55dd66">
+        GET /account; sends cookie: id=Zx81Kq02Lm93; 200
+        POST /edit {"form": "Tk44cc55dd66"}; sends cookie: id=Zx81Kq02Lm93; set tags 1 name=a; 204"#;
+    let script = Run::of(session, OLD, 0).script();
+    let [login_page, login, edit_page, account, edit] = [2, 3, 4, 5, 6];
+    assert_eq!(script.login_for(edit, edit), [login_page, login, edit_page]);
+    assert_eq!(script.login_for(account, edit), [login_page, login, edit_page]);
+    assert_eq!(script.login_for(account, edit + 1), [login_page, login]);
+}
+
+#[test]
 fn a_client_that_is_turned_away_repeats_its_login_unless_it_has_logged_out() {
     let session = r#"POST /login {"password": "horse7391"}; 204; header set-cookie: id=Zx81Kq02Lm93
         GET /account; sends cookie: id=Zx81Kq02Lm93; 200
