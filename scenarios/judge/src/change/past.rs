@@ -68,6 +68,18 @@ impl Worn {
     }
 
     async fn take_over(&self, examiner: &mut Examiner, book: &Book, trial: &Trial) -> TakenOver {
+        let renewed_logins = examiner.rig.renews_logins;
+        let first = self.roll_out(examiner, book, trial).await;
+        if examiner.rig.renews_logins == renewed_logins {
+            return first;
+        }
+        // Its control has shown that any rollout ends sessions.
+        let mut again = self.roll_out(examiner, book, trial).await;
+        again.news.splice(..0, first.news);
+        again
+    }
+
+    async fn roll_out(&self, examiner: &mut Examiner, book: &Book, trial: &Trial) -> TakenOver {
         let pass = examiner.perform(self.origin(), &trial.acts, Version::New).await;
         // Of SQLite, neither the statements nor the schema are known.
         let has_migrated = examiner.rig.migration.is_empty()
