@@ -262,7 +262,7 @@ fn a_repository_with_only_a_dockerfile_is_shown_a_compose_file_that_builds_it() 
     };
     project.run("hogwash init", 2, &["save this as compose.yaml"]);
     project.run(
-        "hogwash init 2>&1 | tail -n 3 >../printed; mv ../printed compose.yaml; hogwash import compose.yaml",
+        "hogwash init 2>&1 | tail -n 3 >../printed; mv ../printed compose.yaml; hogwash import compose.yaml; cat book.toml",
         0,
         &["web"],
     );
