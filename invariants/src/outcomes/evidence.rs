@@ -90,6 +90,16 @@ impl<'a> Evidence<'a> {
             || row.fields.iter().flat_map(|(_, value)| value).any(|value| setup.may_have_sent(value))
     }
 
+    /// Whether a new row of the outcome has `value` in a column whose values all vary, as generated IDs do.
+    pub(super) fn has_generated(&self, value: &str) -> bool {
+        let mut added = self.trial.observed.entries.iter().filter(|entry| entry.change == Change::Added);
+        added.any(|Entry { part, fields, .. }| {
+            let varies = |path| values_at(&self.observed, part, path).iter().all(|own| *own == VOLATILE);
+            matches!(part, Part::Table(_))
+                && fields.iter().any(|(path, own)| own.as_deref() == Some(value) && varies(path))
+        })
+    }
+
     /// Whether no serial order has the answers of the trial.
     pub(super) fn is_refused_in_order(&self) -> bool {
         !self.trial.references.iter().any(|reference| self.trial.fits(reference))

@@ -10,9 +10,10 @@ use super::{Change, Circumstance, Delivery, Disturbance, Entry, Part, Reason};
 type Rule = fn(&Case<'_>) -> bool;
 
 /// The first rule that applies gives the reason. Without one, a difference is [`Reason::Unexplained`].
-const TABLE: [(Rule, Reason); 21] = [
+const TABLE: [(Rule, Reason); 22] = [
     (|case| case.is_part_of_giving_up(), Reason::RecordedFailure),
     (|case| case.follows_from_the_experiment(), Reason::Trace),
+    (|case| case.is_equal_by_chance(), Reason::Trace),
     (|case| case.is_spare_key(), Reason::Trace),
     (|case| case.records_an_attempt(), Reason::Trace),
     (|case| case.records_a_repeat(), Reason::Trace),
@@ -220,6 +221,15 @@ impl Case<'_> {
                     && self.rows(&self.evidence.observed).contains(&self.delta.entry)
             }
         }
+    }
+
+    /// A column may refer to old and new rows of several tables. The ID of a new one escapes the mask if it equals an old one's.
+    fn is_equal_by_chance(&self) -> bool {
+        self.evidence.comparison.context.allows_equal_ids
+            && self.value.is_some_and(|Value { found, expected, .. }| {
+                expected.as_deref() == Some(VOLATILE)
+                    && found.as_deref().is_some_and(|found| self.evidence.has_generated(found))
+            })
     }
 
     /// Beside other effects or after a failure, a key that expires is a cache or a lock.

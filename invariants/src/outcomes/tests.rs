@@ -79,6 +79,22 @@ fn a_lost_update_is_wrong_whoever_reads_its_table() {
 }
 
 #[test]
+fn a_new_id_may_equal_an_old_one_of_another_table_but_not_be_replaced_by_it() {
+    let rows = |post: &str, event: &str| {
+        let events = [format!("kind=post entity={event}"), "kind=tag entity=11".to_owned()];
+        [added("posts", &format!("id={post}")), added("events", &events[0]), added("events", &events[1])]
+    };
+    let class = |post: &str, allows_equal_ids: bool| {
+        let references = vec![reference(&[200, 200], &rows("#", "#"))];
+        let mut race = comparison(Disturbance::Race, outcome(&[200, 200], &rows(post, "11")), references);
+        race.context.allows_equal_ids = allows_equal_ids;
+        graded(&race).map(|(class, _)| class)
+    };
+    assert_eq!(class("11", true), Some(Class::Note));
+    assert_eq!([class("12", true), class("11", false)], [Some(Class::WrongResult); 2]);
+}
+
+#[test]
 fn an_accepted_column_excuses_no_other() {
     let verdict = |column: &str| {
         let accepted = [accepting("any", column, "POST /orders")].into();
