@@ -20,7 +20,7 @@ mod rollout;
 mod tests;
 mod validation;
 
-pub use builds::ChangedFile;
+pub use builds::{ChangedFile, Compiled};
 pub use contents::{Line, differing, sources};
 pub use declared::Declared;
 pub use diff::Diff;

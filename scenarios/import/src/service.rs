@@ -23,6 +23,13 @@ const NOT_HTTP: [u16; 13] = [22, 25, 143, 465, 587, 993, 443, 8443, 2345, 5005, 
 /// Each port that a survey tries costs a start.
 const OTHER_PORTS_MOST: usize = 4;
 
+/// A port of the host, and the container's port that it leads to.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OuterPort {
+    pub(super) host: u16,
+    pub(super) container: u16,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Service {
     pub(super) name: String,
@@ -53,8 +60,8 @@ pub(super) struct Service {
     /// Ports that others can reach, those published first.
     pub(super) ports: Vec<u16>,
     pub(super) is_published: bool,
-    /// The ports of the host that lead to it, each with its own port there.
-    pub(super) outer_ports: Vec<(u16, u16)>,
+    /// The ports of the host that lead to it.
+    pub(super) outer_ports: Vec<OuterPort>,
     /// The files of its image, and those that are mounted over them.
     pub(super) files: Vec<(PathBuf, String)>,
     pub(super) mounts: Vec<(PathBuf, String)>,
@@ -101,7 +108,11 @@ impl Service {
                 Health::Check(line) => Some(line),
             },
             ports: ports(&container.ports, &stage.ports, &environment),
-            outer_ports: container.ports.iter().filter_map(|port| Some((port.outer?, port.number))).collect(),
+            outer_ports: container
+                .ports
+                .iter()
+                .filter_map(|port| Some(OuterPort { host: port.outer?, container: port.number }))
+                .collect(),
             is_published: container.ports.iter().any(|port| port.is_published),
             folder: container.folder.unwrap_or(stage.folder),
             deployment: container.deployment,

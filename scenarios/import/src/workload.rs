@@ -27,7 +27,7 @@ impl Project {
         let (target, port) = target(&self.workload).unzip();
         let named = self.services.iter().find(|service| Some(&*service.role()) == target);
         if let Some((service, port)) = named.zip(port.flatten()) {
-            let outer = service.outer_ports.iter().find(|(_, inner)| *inner == port).map(|(outer, _)| *outer);
+            let outer = service.outer_ports.iter().find(|one| one.container == port).map(|one| one.host);
             // A visit publishes it otherwise.
             if let Some(outer) = outer.or(self.applied.is_some().then_some(port)) {
                 return vec![outer];
@@ -37,7 +37,7 @@ impl Project {
         named
             .or_else(|| front(self))
             .or(without_image)
-            .map(|service| service.outer_ports.iter().map(|(outer, _)| *outer).collect())
+            .map(|service| service.outer_ports.iter().map(|one| one.host).collect())
             .unwrap_or_default()
     }
 
@@ -150,7 +150,7 @@ fn routes(project: &Project, front: &Service) -> Routes {
 
 /// The ports at which the host reaches `front`, if the file fixes any.
 fn published(front: &Service) -> Option<String> {
-    let ports = Vec::from_iter(front.outer_ports.iter().map(|(outer, _)| outer.to_string()));
+    let ports = Vec::from_iter(front.outer_ports.iter().map(|one| one.host.to_string()));
     (!ports.is_empty()).then(|| quoted(&ports.join(" ")))
 }
 

@@ -8,6 +8,7 @@ use crate::select;
 use crate::service::Service;
 use programs::cluster::{STAND_IN, StandIn};
 use std::collections::BTreeSet;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 /// A file of a service that differs between the versions.
@@ -25,7 +26,27 @@ pub struct ChangedFile {
     pub library: Option<String>,
 }
 
+/// What a compiler has made a file for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Compiled {
+    /// The processor.
+    Native,
+    /// A JVM.
+    Jvm,
+}
+
 impl ChangedFile {
+    /// `None` if no compiler has made it. If it is removed, that is about its old version.
+    #[expect(clippy::disallowed_methods, reason = "a project's files are the host's")]
+    pub fn compiled(&self) -> Option<Compiled> {
+        let (path, mut start) = (self.new.as_ref().or(self.old.as_ref())?, [0; 4]);
+        if path.extension().is_some_and(|end| ["class", "jar", "war"].iter().any(|known| end == *known)) {
+            return Some(Compiled::Jvm);
+        }
+        std::fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).ok()?;
+        (start == *b"\x7fELF").then_some(Compiled::Native)
+    }
+
     /// The file at `path` below both `roots`, which `service` has at `target`.
     pub(super) fn new(service: &str, roots: [&Path; 2], target: Option<&str>, path: &Path) -> Self {
         let [old, new] = roots.map(|root| Some(below(root, path)).filter(|file| file.exists()));

@@ -9,7 +9,6 @@ use crate::service::Service;
 use crate::{ci, files, repository, select};
 use anyhow::Result;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -72,15 +71,6 @@ struct Account<'a> {
 fn may_be_code(path: &Path) -> bool {
     !path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".") && !path.is_dir())
         && path.extension().is_none_or(|end| NO_CODE.split(' ').all(|known| end != known))
-}
-
-/// Whether a compiler has made the file at `path`.
-#[expect(clippy::disallowed_methods, reason = "a project's files are the host's")]
-fn is_compiled(path: &Path) -> bool {
-    let mut start = [0; 4];
-    path.extension().is_some_and(|end| ["class", "jar", "war"].iter().any(|known| end == *known))
-        || std::fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok()
-            && start == *b"\x7fELF"
 }
 
 /// The programs of the working tree that the start of `service` names, unless it may compile them itself.
@@ -225,7 +215,7 @@ impl Diff {
     pub fn sources(&self, changed: &[ChangedFile]) -> Vec<ChangedFile> {
         let programs = changed
             .iter()
-            .filter(|file| file.library.is_none() && file.new.as_deref().is_some_and(is_compiled));
+            .filter(|file| file.library.is_none() && file.new.is_some() && file.compiled().is_some());
         let services = BTreeSet::from_iter(programs.map(|file| &file.service));
         let of_service = |service: &String| {
             let unused = self.unused.iter().cloned();

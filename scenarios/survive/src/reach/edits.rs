@@ -4,7 +4,7 @@
 use super::diff::Diff;
 use super::{Obstacle, Reach, Unmeasured};
 use crate::lines::installed;
-use import::change::{ChangedFile, differing};
+use import::change::{ChangedFile, Compiled, differing};
 use invariants::outcomes::ACCEPT;
 use programs::stacks::coverage::{Coverage, Runtime, Source};
 use sim::fault::FilePattern;
@@ -44,7 +44,7 @@ struct Other {
     roles: BTreeSet<String>,
     why: Obstacle,
     is_library: bool,
-    is_program: bool,
+    compiled: Option<Compiled>,
 }
 
 #[derive(Default)]
@@ -125,7 +125,7 @@ impl Edits {
         let exempt = exemptions(plan);
         let mut edits = Self::default();
         for ((is_library, _, file, _), (changed, roles)) in all {
-            let mut other = Other { file, roles, why: Obstacle::Exempt, is_library, is_program: false };
+            let mut other = Other { file, roles, why: Obstacle::Exempt, is_library, compiled: None };
             if !is_library && exempt.iter().any(|pattern| pattern.matches(&format!("/{}", other.file))) {
                 edits.others.push(other);
             } else if let Err(why) = edits.watch(&mut other, &changed, plan) {
@@ -138,8 +138,8 @@ impl Edits {
 
     fn watch(&mut self, named: &mut Other, changed: &ChangedFile, plan: &Plan) -> Result<(), Obstacle> {
         let read = |file: &Option<PathBuf>| std::fs::read(file.as_ref()?).ok();
+        named.compiled = changed.compiled().filter(|kind| changed.new.is_some() || *kind == Compiled::Jvm);
         let content = read(&changed.new).ok_or(Obstacle::Deleted)?;
-        named.is_program = content.starts_with(b"\x7fELF");
         let unknown = if content.contains(&0) { Obstacle::Binary } else { Obstacle::OtherKind };
         let runtime = Runtime::of(&named.file).ok_or(unknown)?;
         if runtime == Runtime::Php && !content.windows(5).take(100).any(|start| start == b"<?php") {
@@ -200,7 +200,7 @@ impl Edits {
             roles,
             why: Obstacle::TooLarge,
             is_library: false,
-            is_program: false,
+            compiled: None,
         }));
         self.watched.sort_by(|one, other| one.file.cmp(&other.file));
     }
@@ -209,8 +209,8 @@ impl Edits {
     pub(super) fn drop_built(&mut self, coverage: &Coverage) {
         for edit in coverage.outlines.keys().filter_map(|source| self.watched.get(*source)) {
             let is_built = |other: &Other| match edit.runtime {
-                Runtime::Go => other.is_program,
-                Runtime::Jvm => [".class", ".jar", ".war"].iter().any(|ending| other.file.ends_with(ending)),
+                Runtime::Go => other.compiled == Some(Compiled::Native),
+                Runtime::Jvm => other.compiled == Some(Compiled::Jvm),
                 _ => other.file.ends_with("js.map"),
             };
             self.others.retain(|other| !is_built(other) || other.roles.is_disjoint(&edit.roles));
@@ -221,10 +221,10 @@ impl Edits {
     pub(super) fn without_run(self, error: Option<String>) -> Reach {
         let mut reach = Reach { error, ..Reach::default() };
         self.watched.iter().for_each(|edit| reach.skip(edit, Obstacle::NoRun));
-        for Other { file, roles, why, is_library, is_program } in self.others {
+        for Other { file, roles, why, is_library, compiled } in self.others {
             reach.unknown.extend(roles);
             // Each release of a library changes its lists and translations.
-            if !is_library || is_program || why == Obstacle::TooLarge {
+            if !is_library || compiled == Some(Compiled::Native) || why == Obstacle::TooLarge {
                 reach.not_measured.push(Unmeasured { why, file, lines: BTreeSet::new() });
             }
         }
