@@ -8,6 +8,7 @@ mod answers;
 mod computed;
 mod dump;
 mod noise;
+mod rest;
 mod rows;
 mod sent;
 #[cfg(test)]
@@ -20,6 +21,7 @@ pub use answers::{changes, compare_answer, emptied};
 pub use computed::{Served, Source, compare_results};
 pub use dump::compare_dump;
 pub use noise::Noise;
+pub use rest::{compare_other_columns, compare_other_fields};
 pub use rows::{Renumbering, Table, Tables, changed_columns, compare_carried, compare_written};
 pub use sent::Sent;
 pub use texts::compare_stored;

@@ -294,6 +294,17 @@ pub fn unstored(
     sent: &Sent,
     elsewhere: &[&View],
 ) -> Vec<(usize, Deviation)> {
+    unstored_unless(references, got, sent, elsewhere, true)
+}
+
+/// The same. A new figure with the digits of a sent one stands for it only if `digits_suffice`.
+pub(super) fn unstored_unless(
+    references: &[&Tables],
+    got: &Tables,
+    sent: &Sent,
+    elsewhere: &[&View],
+    digits_suffice: bool,
+) -> Vec<(usize, Deviation)> {
     let stored = Vec::from_iter(references.iter().map(|tables| {
         let lasting = tables.iter().filter(|(_, table)| !table.is_transient);
         let values = lasting.flat_map(|(name, table)| table.values().map(move |value| (name, value)));
@@ -309,8 +320,9 @@ pub fn unstored(
         let may_be_converted = references.len() == 1 && is_figure(&input.value);
         let is_new =
             |value: &str| !references[0].values().flat_map(|table| table.values()).any(|old| old == value);
-        let has_its_digits =
-            |value: &str| is_figure(value) && digits(value) == digits(&input.value) && is_new(value);
+        let has_its_digits = |value: &str| {
+            digits_suffice && is_figure(value) && digits(value) == digits(&input.value) && is_new(value)
+        };
         let is_lost = !kept.contains(input)
             && stored.iter().all(|own| own.contains_key(input))
             // A database that no program has opened yet isn't seen.

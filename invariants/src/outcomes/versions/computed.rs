@@ -1,6 +1,7 @@
-//! What the application makes of users' data: counts, totals, flags, states and order. Wording may change, and these may not.
+//! What the application makes of users' data: counts, totals, flags, states and order.
 //!
-//! A rule that goes by a value's looks is a guess. It may lower a failure to a warning, and no further.
+//! A rule that goes by a value's looks is a guess. It may lower a failure to a warning, and no further: [`super::rest`] warns of all
+//! that these rules leave out.
 
 use super::alone::{compare_echoes, field_name, format_of, has_empty_list};
 use super::sent::{is_figure, number};
@@ -61,7 +62,8 @@ pub fn compare_results(all: &[Served], sent: &Sent, keys: &Renumbering) -> Vec<(
         own.extend(results.shortened());
         if one.source == Source::Users && !(old.is_page && one.is_repeat) {
             for place in old.differing(new).iter().filter(|place| !is_code(place)) {
-                let all = [results.recomputed(place), results.restated(place), results.blanked(place)];
+                let state = results.restated(place, |value| template(value).1.is_empty());
+                let all = [results.recomputed(place), state, results.blanked(place)];
                 own.extend(worst(all.into_iter().flatten()));
             }
             own.extend(answers::swapped_by_new(part, *views, sent, keys));
@@ -81,12 +83,12 @@ pub(super) fn unless_guessed(is_excused: bool, reason: Reason) -> Reason {
 }
 
 /// A flag counts as 0 or 1.
-fn quantity(word: &str) -> Option<f64> {
+pub(super) fn quantity(word: &str) -> Option<f64> {
     word.parse::<bool>().ok().map(f64::from).or_else(|| number(&word.replace(',', "")))
 }
 
 /// `text` without its figures and flags, and those.
-fn template(text: &str) -> (Vec<&str>, Vec<&str>) {
+pub(super) fn template(text: &str) -> (Vec<&str>, Vec<&str>) {
     let words = text.split_whitespace();
     let words = words.map(|word| word.trim_matches(|sign: char| !sign.is_alphanumeric() && sign != '-'));
     words.partition(|word| quantity(word).is_none() && !(is_figure(word) && word.contains(char::is_numeric)))
@@ -122,15 +124,15 @@ fn lengths(view: &View) -> BTreeMap<&str, usize> {
     lists
 }
 
-struct Results<'a> {
-    one: &'a Served<'a>,
-    all: &'a [Served<'a>],
-    sent: &'a Sent,
-    keys: &'a Renumbering,
+pub(super) struct Results<'a> {
+    pub(super) one: &'a Served<'a>,
+    pub(super) all: &'a [Served<'a>],
+    pub(super) sent: &'a Sent,
+    pub(super) keys: &'a Renumbering,
 }
 
 impl<'a> Results<'a> {
-    fn of_operation(&self) -> impl Iterator<Item = &'a Served<'a>> {
+    pub(super) fn of_operation(&self) -> impl Iterator<Item = &'a Served<'a>> {
         self.all.iter().filter(|other| other.part == self.one.part)
     }
 
@@ -144,7 +146,7 @@ impl<'a> Results<'a> {
         })
     }
 
-    fn changed(&self, place: &str, found: &Values, lost: &Values, reason: Reason) -> Deviation {
+    pub(super) fn changed(&self, place: &str, found: &Values, lost: &Values, reason: Reason) -> Deviation {
         let [has, had] = [found, lost].map(|values| self.sent.quote(values));
         let text =
             format!("it gives {has} instead of {had}{}, for the same data", self.one.views[0].within(place));
@@ -163,7 +165,7 @@ impl<'a> Results<'a> {
         own.min_by_key(|entity| entity.len()).into_iter().flatten().collect()
     }
 
-    fn is_in_entry(&self, place: &str, value: &str) -> bool {
+    pub(super) fn is_in_entry(&self, place: &str, value: &str) -> bool {
         let mut neighbours = self.neighbours(place, value).into_iter();
         neighbours.any(|(own, value)| self.sent.is_in(value) || self.sent.has_number(field_name(own), value))
     }
@@ -275,16 +277,17 @@ impl<'a> Results<'a> {
     }
 
     /// A field of a user's entry with a value that the old version gives only to other entries, or at other times.
-    fn restated(&self, place: &str) -> Option<Deviation> {
+    /// Only values that are `such` count.
+    pub(super) fn restated(&self, place: &str, such: fn(&str) -> bool) -> Option<Deviation> {
         let [lost, found] = self.exchanged(place).filter(|_| !self.one.views[0].is_page)?;
-        let is_word = |value: &str| !is_blank(value) && template(value).1.is_empty();
+        let counts = |value: &str| !is_blank(value) && such(value);
         let is_known = |value: &str| {
             let mut fields = self.all.iter().flat_map(|one| &one.views[0].fields);
             fields.any(|(own, known)| known == value && field_name(own) == field_name(place))
         };
-        let lost = lost.only(|value| is_word(value) && self.is_in_entry(place, value));
+        let lost = lost.only(|value| counts(value) && self.is_in_entry(place, value));
         let found = found.only(|value| {
-            is_word(value) && is_known(value) && lost.distinct().all(|old| !old.eq_ignore_ascii_case(value))
+            counts(value) && is_known(value) && lost.distinct().all(|old| !old.eq_ignore_ascii_case(value))
         });
         (!lost.is_empty() && !found.is_empty())
             .then(|| self.changed(place, &found, &lost, Reason::Unexplained))

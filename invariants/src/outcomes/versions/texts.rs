@@ -66,7 +66,7 @@ fn is_echo(input: &Input, value: &str) -> bool {
     input.value == value || value.rsplit_once("… ").is_some_and(|(start, _)| input.value.starts_with(start))
 }
 
-fn deviation(
+pub(super) fn deviation(
     part: &Part,
     [place, within]: [&str; 2],
     found: &Values,
