@@ -15,6 +15,7 @@ const LISTING: &str = "experiments";
 const SCREEN: &str = "screen";
 const REPORT: &str = "report";
 const TOUR: &str = "tour";
+const REQUESTS: &str = "requests";
 const NOTHING: &str = "nothing";
 /// The settings with the command. A run that [has the common start](crate::has_common_start) reads them only after its recording.
 pub const LATE_SETTINGS: [&str; 2] = [AIMS, LEARNED];
@@ -47,6 +48,8 @@ pub(crate) enum Depth {
     Report,
     /// With a report on further requests, in place of all that.
     Tour,
+    /// With a report on the recorded requests alone.
+    Requests,
 }
 
 impl Command {
@@ -56,6 +59,7 @@ impl Command {
             [_, LISTING] => Self::Study(Depth::Draft),
             [REPORT, NOW] => Self::Study(Depth::Report),
             [TOUR, NOW] => Self::Study(Depth::Tour),
+            [REQUESTS, NOW] => Self::Study(Depth::Requests),
             [_, NOW] => Self::Study(Depth::Whole),
             ["", _] => Self::Load,
             [ALL_AIMS, _] => Self::AskAll,
@@ -80,6 +84,7 @@ impl Command {
             Self::Study(Depth::Whole) => vec![word(LEARNED, NOW)],
             Self::Study(Depth::Report) => vec![word(AIMS, REPORT), word(LEARNED, NOW)],
             Self::Study(Depth::Tour) => vec![word(AIMS, TOUR), word(LEARNED, NOW)],
+            Self::Study(Depth::Requests) => vec![word(AIMS, REQUESTS), word(LEARNED, NOW)],
             Self::Load => Vec::new(),
             Self::AskAll => vec![word(AIMS, ALL_AIMS)],
             Self::Ask { ids, is_screening } => {
@@ -144,6 +149,11 @@ pub fn touring(system: &Plan) -> Plan {
     study(system, Depth::Tour)
 }
 
+/// The run that only sends the recorded requests, and replies with a [`Report`](crate::Report) on those.
+pub fn sending(system: &Plan) -> Plan {
+    study(system, Depth::Requests)
+}
+
 /// The run that ends where those with [experiments](crate::experiments) begin to differ.
 pub fn starting(system: &Plan) -> Plan {
     Command::Study(Depth::Start).plan(system)
@@ -169,8 +179,8 @@ mod tests {
     #[test]
     fn each_command_is_read_as_it_was_written() {
         let ask = |is_screening| Command::Ask { ids: vec!["GET /:a".into(), "start".into()], is_screening };
-        let studies =
-            [Depth::Start, Depth::Draft, Depth::Whole, Depth::Report, Depth::Tour].map(Command::Study);
+        let studies = [Depth::Start, Depth::Draft, Depth::Whole, Depth::Report, Depth::Tour, Depth::Requests]
+            .map(Command::Study);
         for command in studies.into_iter().chain([Command::Load, Command::AskAll, ask(true), ask(false)]) {
             let settings = BTreeMap::from_iter(command.settings());
             assert_eq!(Command::read(|name| settings.get(name).map_or("", String::as_str)), command);

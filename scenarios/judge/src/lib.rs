@@ -43,7 +43,9 @@ pub mod timeline;
 pub mod visit;
 
 use command::{Command, Depth};
-pub use command::{LATE_SETTINGS, NOW, focus, learning, listing, reporting, starting, studying, touring};
+pub use command::{
+    LATE_SETTINGS, NOW, focus, learning, listing, reporting, sending, starting, studying, touring,
+};
 pub use explore::released::learned::{Aim, Learned};
 use explore::{Interruption, Lab};
 use invariants::effects::ALL_AIMS;
@@ -233,6 +235,9 @@ async fn learn(lab: &Lab, depth: Depth) -> Result<(), Failure> {
         return Ok(());
     } else if depth == Depth::Tour {
         record(&Ok(lab.reporter().tour().await));
+        return Ok(());
+    } else if depth == Depth::Requests {
+        record(&Ok(lab.reporter().requests()));
         return Ok(());
     }
     let overview = lab.overview().await?;

@@ -56,6 +56,8 @@ pub struct Rehearsal {
     pub(crate) safe_order: Option<Vec<String>>,
     /// The number of stages that are left out, since both versions do the same.
     pub(crate) skipped: usize,
+    /// The number of further ones, in which no changed code runs.
+    pub(crate) untouched: usize,
 }
 
 impl Rehearsal {

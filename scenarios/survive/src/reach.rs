@@ -62,6 +62,18 @@ pub struct Reach {
     pub accepted_by: Vec<judge::change::Accepted>,
     /// Why the run with probes shows nothing.
     pub error: Option<String>,
+    /// Set if each changed function runs for a recorded request, and for nothing else, such as a start or a timer.
+    #[serde(skip)]
+    pub(crate) confinement: Option<Confinement>,
+}
+
+/// The recorded requests that run changed code.
+#[derive(Clone, Debug, Default)]
+pub struct Confinement {
+    /// Their indices.
+    pub(crate) requests: BTreeSet<usize>,
+    /// The number of all requests.
+    pub(crate) of: usize,
 }
 
 /// A function of the new version.

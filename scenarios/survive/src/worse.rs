@@ -15,6 +15,7 @@ mod tally;
 mod tests;
 mod version;
 
+pub use choice::confinement;
 pub(crate) use harms::harms_other_data;
 pub use settings::Parts;
 pub use tally::Tally;
@@ -63,7 +64,7 @@ pub struct Order<'a> {
     pub comparison: &'a Comparison,
     /// Which operations run changed code, if that was measured.
     pub reach: Option<&'a Reach>,
-    /// Whether both versions, each alone, have the same statements, rows, messages and answers.
+    /// Whether both versions, each alone, make the same calls, and have the same rows and answers.
     pub is_alike: bool,
     /// The changed lines.
     pub sources: &'a Sources<'a>,
@@ -173,12 +174,11 @@ impl Work<'_, '_> {
         self.tally.left += touched.len();
         let is_thorough = self.order.comparison.change.is_thorough;
         let mut chosen = Vec::from_iter(touched.extract_if(.., |one| is_thorough || self.touch.names(one)));
-        chosen.extend(
-            budget
-                .take(touched)
-                .into_iter()
-                .filter(|one| !self.touch.has_equal_outcome(one, &self.operations)),
-        );
+        let mut affordable = budget.take(touched);
+        let skipped =
+            affordable.extract_if(.., |one| self.touch.has_equal_outcome(one, &self.operations)).count();
+        self.tally.skipped += skipped;
+        chosen.append(&mut affordable);
         // What needs further seeds comes last, when another failure may have made it needless.
         chosen.sort_by_key(|one| {
             (one.kind.spec().has_crowd, !self.touch.is_changed_race(one, &self.operations))

@@ -78,14 +78,17 @@ pub(super) fn rehearse(
     files::make_folders(&files::files_of(arguments))?;
     let Some(opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
     let mut notes = opened.notes();
+    let mut reach = None;
+    let confine =
+        || reach::confine(program, arguments, &opened.system, (&origin.plans, &comparison), &mut reach);
     let stages::Asked { staged, journal, left } =
-        stages::ask(program, arguments, &opened.system, &comparison)?;
+        stages::ask(program, arguments, &opened.system, &comparison, confine)?;
     let unapplied = comparison.unapplied.clone();
     let accept_lines = AcceptLines::of(&comparison.plan, change).about_changes();
     let from = from.to_owned();
     let mut whole =
         Whole { from, outline, unapplied, scope, has_other_files, accept_lines, staged, ..Whole::default() };
-    whole.is_adoption = is_adoption;
+    (whole.is_adoption, whole.reach) = (is_adoption, reach);
     let rehearsal = whole.rehearsal();
     let logs = |run| format!("all that the programs say: {} events {run} --kind note", call(program));
     notes.extend(rehearsal.run.clone().map(logs));

@@ -72,7 +72,7 @@ impl Rehearsed {
             Ok(comparison) => {
                 (comparison.change.only, comparison.change.is_thorough) = (only, arguments.all);
                 outline(comparison).iter().for_each(|line| say(program, line));
-                let asked = stages::ask(program, arguments, system, comparison)?;
+                let asked = stages::ask(program, arguments, system, comparison, || None)?;
                 asked
                     .journal
                     .iter()

@@ -4,13 +4,15 @@
 
 use super::script::Cuts;
 use super::trials::{Act, Trial, Trials};
-use super::{Change, Finding, Harm, Kind, Question, Stage, Unit, Version};
+use super::untouched::Uses;
+use super::{Change, Finding, Harm, Kind, Question, Stage, Unit, Version, past};
 use crate::study::Experiment;
 use Version::{New, Old};
 use catalogue::{Isolation, Kind as QuestionKind, Selector};
 use serde::{Deserialize, Serialize};
 use sim::history::Digest;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// The most partial rollouts that are tried.
 const PARTIAL_MAX: usize = 16;
@@ -29,18 +31,27 @@ pub struct Outline {
     pub(super) new_cuts: Option<Cuts>,
     /// Whether a request leaves work to a worker.
     pub(super) has_jobs: bool,
+    /// The requests whose jobs wait for the new version, if others need the results of jobs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) queued: Option<Range<usize>>,
     /// Whether any can race.
     #[serde(default)]
     pub(super) has_writes: bool,
     /// Whether the rehearsal [may be brief](Change::is_brief), and its only request is a `GET /` that writes nothing.
     #[serde(default)]
     pub(super) is_brief: bool,
-    /// Whether both versions, each alone, have the same statements, rows, messages and answers.
+    /// Whether both versions, each alone, make the same calls, and have the same rows and answers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_alike: bool,
     /// Whether their clients also bring back tokens. Those differ in each run, so only a stage can compare them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_tokens: bool,
+    /// What their stages do with the requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) uses: Option<Uses>,
+    /// The indices of the requests that run changed code, if nothing else does. A run of its own measures that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) changed_requests: Option<BTreeSet<usize>>,
     /// Whether a request calls a store or a service.
     #[serde(default)]
     pub(super) has_steps: bool,
@@ -50,6 +61,13 @@ pub struct Outline {
     pub(super) called: BTreeSet<usize>,
     /// Those whose new version writes to a database at its start.
     pub(super) migrating: BTreeSet<usize>,
+}
+
+impl Outline {
+    /// Notes that only the `changed` ones of `all` requests, and their jobs, run changed code.
+    pub fn confine(&mut self, changed: &BTreeSet<usize>, all: usize) {
+        self.changed_requests = (all == self.cuts.end).then(|| changed.clone());
+    }
 }
 
 /// How a question is answered.
@@ -90,6 +108,8 @@ pub struct Agenda {
     pub safe_order: Option<Vec<String>>,
     /// The number of stages that are left out, since both versions do the same.
     pub skipped: usize,
+    /// The number of further ones, in which no changed code runs.
+    pub untouched: usize,
 }
 
 impl Agenda {
@@ -122,6 +142,7 @@ impl Agenda {
         }
         if outline.is_alike {
             agenda.skip_mixed(&change, outline);
+            agenda.skip_untouched(&Trials { change: &change, cuts: outline.cuts }, outline);
         }
         agenda.choose(&change.only);
         let ids = BTreeSet::from_iter(agenda.items.iter().map(|item| &item.question.id));
@@ -175,6 +196,21 @@ impl Agenda {
             _ => true,
         });
         self.skipped = all - self.items.len();
+    }
+
+    /// Leaves out the stages in which the new version runs no changed code. The rollback stays, since it has an answer of its own.
+    fn skip_untouched(&mut self, trials: &Trials, outline: &Outline) {
+        let Some((uses, changed)) = outline.uses.as_ref().zip(outline.changed_requests.as_ref()) else {
+            return;
+        };
+        let all = self.items.len();
+        self.items.retain(|Item { question, probe }| match probe {
+            _ if question.rolls_back || self.decisive.contains(&question.id) => true,
+            Probe::Stage(trial) => uses.touch(&trial.acts, changed),
+            Probe::VariedData => uses.touch(&[trials.wear(), past::aged(trials).acts].concat(), changed),
+            _ => true,
+        });
+        self.untouched = all - self.items.len();
     }
 
     fn choose(&mut self, only: &[String]) {
@@ -284,7 +320,8 @@ impl Draft<'_> {
         }
         let workers = self.servers(|_, is_called| !is_called);
         if !workers.is_empty() && self.outline.has_jobs {
-            self.stage(self.trials.queued(&workers));
+            let requests = self.outline.queued.clone().unwrap_or(0..self.outline.cuts.full);
+            self.stage(self.trials.queued(&workers, requests));
         }
     }
 

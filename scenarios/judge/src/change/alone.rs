@@ -15,11 +15,11 @@ use crate::requests::{self, vary};
 use crate::rules::{self, Rules};
 use crate::stores;
 use crate::terms::Terms;
-use invariants::outcomes::versions::{self, Deviation, Renumbering, Sent, Served, View};
-use invariants::outcomes::{Change, Entry, Mismatch, Part};
+use invariants::outcomes::versions::{self, Deviation, Renumbering, Sent, Served, Source, Tables, View};
+use invariants::outcomes::{Change, Entry, Mismatch, Part, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
-fn finding(harm: Harm, subject: String, text: String) -> Finding {
+pub(super) fn finding(harm: Harm, subject: String, text: String) -> Finding {
     Finding::new(harm, subject, Stage::new(StageKind::Finished, "in the new version", true), vec![text])
 }
 
@@ -35,9 +35,15 @@ pub(super) fn of_deviation(subject: String, deviation: Deviation, mild: Harm) ->
     Finding { differences: Vec::from_iter(difference), ..finding(harm, subject, text) }
 }
 
+/// That of another value, or of one that is missing.
+fn of_value((subject, one): (String, Deviation)) -> Finding {
+    let is_other = one.difference.kind == Mismatch::Changed;
+    of_deviation(subject, one, if is_other { Harm::OtherResult } else { Harm::Emptied })
+}
+
 /// The requests that both versions serve alike, and that depend on no write that fails.
 pub(super) struct Alone<'a> {
-    book: &'a Book,
+    pub(super) book: &'a Book,
     outcomes: Vec<(Slot, [&'a Outcome; 3])>,
     sent: Sent,
     has_failed_write: bool,
@@ -114,9 +120,7 @@ impl<'a> Alone<'a> {
                 ));
             }
         }
-        let shown = reads.iter().map(|(_, [_, new, _])| *new);
-        let elsewhere =
-            Vec::from_iter(shown.chain(self.outcomes.iter().map(|(_, [_, new, _])| &new.outgoing)));
+        let elsewhere = self.shown();
         let cuts = self.book.script.cuts;
         for rows in [cuts.full, cuts.end]
             .into_iter()
@@ -130,39 +134,88 @@ impl<'a> Alone<'a> {
         let emptied = reads.iter().filter_map(|(part, [old, new, _])| {
             Some((part.name().to_owned(), versions::emptied(part, old, new, &self.sent)?))
         });
-        findings.extend(found.into_iter().chain(emptied).map(|(name, one)| {
-            let is_other = one.difference.kind == Mismatch::Changed;
-            of_deviation(name, one, if is_other { Harm::OtherResult } else { Harm::Emptied })
-        }));
+        findings.extend(found.into_iter().chain(emptied).map(of_value));
         findings
+    }
+
+    /// What its reads show, and its calls pass on.
+    fn shown(&self) -> Vec<&'a View> {
+        let reads = self.reads().map(|(_, [_, new, _])| &new.answer);
+        reads.chain(self.outcomes.iter().map(|(_, [_, new, _])| &new.outgoing)).collect()
+    }
+
+    /// The users' rows of the old version, and those of two runs of the new one, at each cut.
+    fn tables(&self) -> impl Iterator<Item = [&'a Tables; 3]> {
+        let Book { script, old, new, .. } = self.book;
+        let [fresh, migrated] = new.as_ref().expect("the new version is judged after its passes");
+        let cuts = BTreeSet::from([script.cuts.full, script.cuts.end]).into_iter();
+        cuts.filter_map(move |cut| Some([old.tables(cut)?, fresh.tables(cut)?, migrated.tables(cut)?]))
+    }
+
+    fn keys(&self) -> Renumbering {
+        let mut keys = Renumbering::default();
+        self.tables().for_each(|[old, new, _]| keys.learn(old, new, &self.sent));
+        keys
+    }
+
+    /// The requests that succeed in all runs and are `such`, each with this `view` of its outcomes.
+    fn served(
+        &self,
+        view: fn(&Outcome) -> &View,
+        such: impl Fn(usize, [&Outcome; 3]) -> bool,
+    ) -> Vec<Served<'a>> {
+        let working = self.outcomes.iter().filter(|(_, all)| all.iter().all(|one| one.class() == 2));
+        Vec::from_iter(working.filter(|(slot, all)| such(slot.request, *all)).map(|(slot, all)| {
+            let source = self.book.script.source(slot.request);
+            let mut one = Served::new(Part::Read(self.name(*slot)), all.map(view), source);
+            one.asked.clone_from(&all[0].values);
+            one.is_repeat = slot.repeat.is_some();
+            one
+        }))
+    }
+
+    /// The other values in its answers, calls and users' rows that nothing `found` explains.
+    /// `with_old_hosts` gives a text the host names of the old version, since only a rehearsal changes those.
+    pub(super) fn of_rest(&self, found: &[Finding], with_old_hosts: impl Fn(&str) -> String) -> Vec<Finding> {
+        if self.book.is_released {
+            return Vec::new();
+        }
+        let (script, keys) = (&self.book.script, self.keys());
+        let known = Vec::from_iter(found.iter().flat_map(|one| &one.differences));
+        // A file or page that reads no store is a part of the change itself.
+        let has_data = |request: usize, _: [&Outcome; 3]| {
+            script.source(request) > Source::Code
+                || crate::fields::parsed(&script.exchanges[request].response.body).is_some()
+        };
+        // A call may come with a later request.
+        let has_same_calls = |_, [old, new, repeat]: [&Outcome; 3]| {
+            !old.calls.is_empty() && old.calls == new.calls && old.calls == repeat.calls
+        };
+        let mut all = Vec::new();
+        for served in
+            [self.served(|one| &one.answer, has_data), self.served(|one| &one.outgoing, has_same_calls)]
+        {
+            let own = versions::compare_other_fields(&served, &self.sent, &keys, &known).into_iter();
+            all.extend(own.map(|(at, one)| (served[at].part.name().to_owned(), one)));
+        }
+        for tables in self.tables().filter(|_| !self.has_failed_write) {
+            let own = versions::compare_other_columns(tables, &self.sent, &self.shown(), &known).into_iter();
+            all.extend(own.map(|one| (subject_of(&one), one)));
+        }
+        let is_host = |Value { found, expected, .. }: &Value| {
+            found != expected && found.as_deref().map(&with_old_hosts) == *expected
+        };
+        all.retain(|(_, one)| !one.difference.values.iter().any(is_host));
+        all.into_iter().map(of_value).collect()
     }
 
     /// What it computes and stores differently, each with its operation or column.
     fn of_results(&self) -> Vec<(String, Deviation)> {
-        let Book { script, old, new, .. } = self.book;
-        let [fresh, migrated] = new.as_ref().expect("the new version is judged after its passes");
-        let mut keys = Renumbering::default();
-        let mut stored = Vec::new();
-        for cut in BTreeSet::from([script.cuts.full, script.cuts.end]) {
-            if let [Some(old), Some(new), Some(repeat)] = [old, fresh, migrated].map(|pass| pass.tables(cut))
-            {
-                keys.learn(old, new, &self.sent);
-                stored.extend(versions::compare_stored([old, new, repeat], &self.sent));
-            }
-        }
-        let working = self.outcomes.iter().filter(|(_, all)| all.iter().all(|one| one.class() == 2));
-        let served = Vec::from_iter(working.map(|(slot, all)| {
-            let mut one = Served::new(
-                Part::Read(self.name(*slot)),
-                all.map(|one| &one.answer),
-                script.source(slot.request),
-            );
-            one.asked.clone_from(&all[0].values);
-            one.is_repeat = slot.repeat.is_some();
-            one
-        }));
-        let answers = versions::compare_results(&served, &self.sent, &keys).into_iter();
-        let stored = stored.into_iter().filter(|_| !self.has_failed_write).map(|one| (subject_of(&one), one));
+        let served = self.served(|one| &one.answer, |_, _| true);
+        let answers = versions::compare_results(&served, &self.sent, &self.keys()).into_iter();
+        let tables = self.tables().filter(|_| !self.has_failed_write);
+        let stored = tables.flat_map(|all| versions::compare_stored(all, &self.sent));
+        let stored = stored.map(|one| (subject_of(&one), one));
         answers.map(|(at, one)| (served[at].part.name().to_owned(), one)).chain(stored).collect()
     }
 

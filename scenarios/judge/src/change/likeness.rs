@@ -34,6 +34,13 @@ impl Evidence<'_> {
                 && unit.is_in(Version::Old)
                 && unit.is_in(Version::New)
         };
+        // A proxy may mount the programs' code, to serve their static files. The stage of its push stays.
+        let is_beside_programs = |unit: &super::Unit| {
+            unit.kind == Kind::Proxy
+                && unit.update == Update::Push
+                && change.units.iter().any(|other| other.is_changed() && is_replaced_program(other))
+        };
+        let is_other = |unit: &super::Unit| !is_replaced_program(unit) && !is_beside_programs(unit);
         let has_other_writes = |request: usize| {
             let all = book.references(main_slot(request)).and_then(|both| both.all());
             all.is_none_or(|[old, new, again]| old.work != new.work && old.work != again.work)
@@ -42,7 +49,7 @@ impl Evidence<'_> {
         Some(match () {
             () if !change.may_skip_stages => "the command names them",
             () if change.has_new_requests => "the smoke test has changed",
-            () if change.units.iter().any(|unit| unit.is_changed() && !is_replaced_program(unit)) => {
+            () if change.units.iter().any(|unit| unit.is_changed() && is_other(unit)) => {
                 "the change does more than replace the team's programs"
             }
             () if !rig.migrating.is_empty() => "the new version writes to a database at its start",

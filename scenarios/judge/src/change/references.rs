@@ -4,6 +4,7 @@ use super::oracle::{Flaw, Places, References};
 use super::outcome::{Outcome, answer_view, call_names, calls_view};
 use super::pass::{Event, Pass, Seen, Slot};
 use super::script::Script;
+use super::strangers::Attempt;
 use super::tables::Rows;
 use super::traffic::Words;
 use super::unsteady::Unsteady;
@@ -29,10 +30,13 @@ pub(super) struct Book {
     /// Whether the new version does the same, as far as that repeats.
     pub(super) is_alike: bool,
     pub(super) unsteady: Unsteady,
+    /// What the old version has made of its requests from other senders.
+    pub(super) strangers: Vec<Attempt>,
     /// If only the new version can tell its [gaps](Self::gaps): those of the requests without any answer.
     pub(super) open_gaps: Option<Vec<String>>,
-    /// Whether an answer that the team's test refuses is no reference. In released versions, it is one.
-    pub(super) heeds_test: bool,
+    /// Whether its plan comes from 0.9.0. That takes an answer which the team's test refuses for a reference, and only lists
+    /// the values that no rule names.
+    pub(super) is_released: bool,
     /// Whether its clients have written more than the recording.
     is_worn: bool,
 }
@@ -102,7 +106,7 @@ impl Book {
                 );
             }
         }
-        let (known, words, unsteady) = Default::default();
+        let (known, words, unsteady, strangers) = Default::default();
         Self {
             script,
             old,
@@ -111,8 +115,9 @@ impl Book {
             words,
             is_alike: false,
             unsteady,
+            strangers,
             open_gaps: None,
-            heeds_test: true,
+            is_released: false,
             is_worn: false,
         }
     }
@@ -137,7 +142,7 @@ impl Book {
         Self {
             new: Some([same.clone(), same]),
             known: self.known.clone(),
-            heeds_test: self.heeds_test,
+            is_released: self.is_released,
             is_worn: true,
             ..Self::new(self.script.clone(), clients)
         }
@@ -204,7 +209,7 @@ impl Book {
             new,
             is_served: self.script.served[slot.request],
             logins: &self.script.logins,
-            missed_status: self.script.exchanges[slot.request].missed_status().filter(|_| self.heeds_test),
+            missed_status: self.script.exchanges[slot.request].missed_status().filter(|_| !self.is_released),
         })
     }
 

@@ -6,6 +6,7 @@ use super::news::{collect, in_branch, reply};
 use super::references::Book;
 use super::rig::{Down, Rig};
 use super::stages::Stages;
+use super::untouched::Uses;
 use super::versions::{close_gaps, record, references};
 use super::{
     Change, Kind, News, Platform, Users, Version, admission, first, load, migrations, pooled, race, tell,
@@ -14,6 +15,7 @@ use crate::command::{Command, Depth};
 use crate::lesson::{LEARNED, Lesson};
 use crate::settings;
 use Version::Old;
+use catalogue::Kind as QuestionKind;
 use std::rc::Rc;
 
 impl From<Down> for String {
@@ -63,7 +65,14 @@ pub(super) async fn run(
     if outline.serves && outline.migrating.is_empty() {
         admission::doubt_migrations(&examiner);
     }
-    let has_stages = !Agenda::new(&examiner.rig.change, &outline, &[].into()).items.is_empty();
+    let stages = Agenda::new(&examiner.rig.change, &outline, &[].into()).items;
+    let queued =
+        outline.queued.clone().filter(|_| stages.iter().any(|one| one.question.is(QuestionKind::QueuedJobs)));
+    queued
+        .and_then(|queued| book.script.note_of_unqueued(queued))
+        .into_iter()
+        .for_each(|note| tell(&News::Warning(note)));
+    let has_stages = !stages.is_empty();
     examiner.rig.is_ready = outline.serves && has_stages && examiner.rig.resume(&start, &[]).await.is_ok();
 
     let late = linux::branch::point().await;
@@ -82,13 +91,7 @@ pub(super) async fn run(
         "" => Lesson::default(),
         json => serde_json::from_str(json).map_err(|error| format!("`{LEARNED}` is damaged: {error}"))?,
     };
-    let mut items = Agenda::new(&examiner.rig.change, &outline, &lesson.unsafe_stages).items;
-    if let Command::Ask { ids, .. } = &command {
-        items.retain(|item| ids.contains(&item.question.id));
-    }
-    for item in &items {
-        tracing::info!(id = item.question.id, "chosen: {}", item.probe.reason());
-    }
+    let items = chosen(Agenda::new(&examiner.rig.change, &outline, &lesson.unsafe_stages), &command);
     let stages = Stages {
         examiner: &mut examiner,
         origin: Origin { book: &book, disks: &start, clients: None },
@@ -97,6 +100,17 @@ pub(super) async fn run(
     };
     ask(stages, new_book.as_ref(), &items).await;
     Ok(())
+}
+
+/// The questions of `agenda` that `command` asks.
+fn chosen(Agenda { mut items, .. }: Agenda, command: &Command) -> Vec<Item> {
+    if let Command::Ask { ids, .. } = command {
+        items.retain(|item| ids.contains(&item.question.id));
+    }
+    for item in &items {
+        tracing::info!(id = item.question.id, "chosen: {}", item.probe.reason());
+    }
+    items
 }
 
 /// Ends a rehearsal that has no stages to ask.
@@ -120,6 +134,7 @@ fn outline(rig: &Rig, book: &Book, new_book: Option<&Book>) -> Outline {
         cuts: book.script.cuts,
         new_cuts: new_book.map(|book| book.script.cuts),
         has_jobs: book.script.exchanges.iter().any(|exchange| exchange.has_job()),
+        queued: book.script.queued().filter(|_| !book.is_released),
         has_writes: !book.script.plain_writes(book.script.cuts.end).is_empty(),
         is_brief: rig.change.is_brief
             && book.script.api.is_none()
@@ -127,6 +142,8 @@ fn outline(rig: &Rig, book: &Book, new_book: Option<&Book>) -> Outline {
             && book.script.exchanges.iter().all(|exchange| exchange.entries.is_empty()),
         is_alike: book.is_alike,
         has_tokens: book.is_alike && book.script.has_tokens(),
+        uses: book.is_alike.then(|| Uses::of(book)),
+        changed_requests: None,
         has_steps: book.script.exchanges.iter().any(|exchange| !exchange.path.is_empty()),
         ending: units().filter(|unit| rig.change.units[*unit].kind == Kind::Job).collect(),
         called: units().filter(is_called).collect(),

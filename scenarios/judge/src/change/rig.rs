@@ -80,7 +80,7 @@ pub(super) struct Rig {
     /// Those whose new version writes to a database at its start, and their first statements that do.
     pub(super) migrating: BTreeSet<usize>,
     pub(super) migration: Vec<String>,
-    /// Whether the old version has just started from its first checkpoint, for the next trial.
+    /// Whether the system has just started from the checkpoint of the next trial.
     pub(super) is_ready: bool,
     /// When the running system began to start from its checkpoint.
     pub(super) resumed_at: Duration,
@@ -472,7 +472,6 @@ impl Rig {
     /// Starts the system of `checkpoint`, without its jobs and the units that are `spared`.
     pub(super) async fn resume(&mut self, checkpoint: &Checkpoint, spared: &[usize]) -> Result<(), Down> {
         if std::mem::take(&mut self.is_ready) {
-            assert_eq!(checkpoint.version, Version::Old, "each stage begins with the old version");
             return Ok(());
         }
         self.resumed_at = now();

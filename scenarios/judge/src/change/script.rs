@@ -14,7 +14,7 @@ use std::ops::Range;
 /// The most reads that are repeated in a stage.
 const READS_MAX: usize = 40;
 /// A shorter word in a credential is a scheme, a name or a setting.
-const TOKEN_MIN: usize = 8;
+pub(super) const TOKEN_MIN: usize = 8;
 
 /// Numbers of requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

@@ -303,6 +303,9 @@ pub(super) fn of_new_version(book: &Book, transcript: &str) -> Vec<Finding> {
     let (alone, test) = (Alone::new(book), Run::of(transcript, NEW, 4).script());
     let (of_test, _) = collect(async { alone.of_test(&test, None, &failed) }).now_or_never().unwrap();
     let mut found = [alone.of_writes(&test), of_test, alone.of_outcomes()].concat();
+    if found.iter().chain(&failures).all(|one| one.harm >= super::Harm::Link) {
+        found.extend(alone.of_rest(&found, |text| text.replace("web+new-", "web-")));
+    }
     acceptance::fingerprint_together(&mut found, &book.script.sent);
     [failures, judged(book, &upgrade), found].concat()
 }

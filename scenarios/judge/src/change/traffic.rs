@@ -83,7 +83,7 @@ impl Traffic {
     }
 
     /// `text` with the host names of the old version. Only a rehearsal gives the new one others.
-    fn with_old_hosts(&self, text: &str) -> String {
+    pub(super) fn with_old_hosts(&self, text: &str) -> String {
         self.hosts.iter().fold(text.to_owned(), |text, [own, old]| text.replace(own, old))
     }
 

@@ -6,6 +6,7 @@ use crate::aftermath::Phase;
 use Version::{New, Old};
 use catalogue::{Id, Kind as QuestionKind};
 use invariants::release::Release;
+use std::ops::Range;
 use std::time::Duration;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -294,22 +295,23 @@ impl Trials<'_> {
         )
     }
 
-    pub(super) fn queued(&self, workers: &[usize]) -> Trial {
+    /// The `workers` are stopped for these `requests`.
+    pub(super) fn queued(&self, workers: &[usize], requests: Range<usize>) -> Trial {
+        let send = |count: usize, is_due: bool| Vec::from_iter(is_due.then_some(Act::Send(count)));
         trial(
             QuestionKind::QueuedJobs,
             "the new version takes over the jobs that the old one has queued",
             [
+                send(requests.start, requests.start > 0),
                 workers.iter().map(|worker| Act::Stop(*worker, Old)).collect(),
                 vec![
-                    Act::Send(self.cuts.full),
+                    Act::Send(requests.end),
                     hold(StageKind::Finished, "if the old version has queued it", true),
                 ],
                 self.rollout([Old, New], false),
-                vec![
-                    Act::Drain,
-                    hold(StageKind::Finished, "after a rollout with queued jobs", true),
-                    Act::Read,
-                ],
+                vec![Act::Drain, hold(StageKind::Finished, "after a rollout with queued jobs", true)],
+                send(self.cuts.full, requests.end < self.cuts.full),
+                vec![Act::Read],
             ],
         )
     }

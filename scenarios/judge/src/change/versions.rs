@@ -8,6 +8,7 @@ use super::pass::{Event, Pass, Purpose};
 use super::references::{Book, Mismatch, subject_of};
 use super::rig::{self, Checkpoint};
 use super::script::Script;
+use super::strangers::{self, Attempt};
 use super::traffic::Words;
 use super::trials::Trials;
 use super::verdict::merged;
@@ -60,9 +61,12 @@ pub(super) async fn record(
     let acts = if start.version == Old { trials.alone() } else { trials.rest(0) };
     let recorded = words_of(rig, &script);
     rig.traffic.borrow_mut().begin();
+    let attempts =
+        if start.version == Old { strangers::attempts(rig, start, &script).await } else { Vec::new() };
     pass.resume(rig, start, &script, &acts, New).await;
     let mut book = Book::new(script, pass);
-    book.heeds_test = !rig.change.is_released();
+    book.strangers = attempts;
+    book.is_released = rig.change.is_released();
     book.words = [recorded, rig.traffic.borrow_mut().end()].into();
     let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered.iter().cloned()));
     let is_refused = book.script.exchanges.iter().all(|exchange| exchange.response.status >= 400);
@@ -171,7 +175,7 @@ pub(super) async fn references(
         answer.visits.iter().any(|visit| visit.operations.contains(&(name.clone(), super::Health::Fails)))
     };
     book.known = failures.into_iter().map(|one| one.finding).filter(|one| is_blamed(&one.subject)).collect();
-    let Installed { answer: of_install, pass, script, book: new_book, words } =
+    let Installed { answer: of_install, pass, script, book: new_book, words, attempts } =
         install(examiner, book, start, &trials, users).await;
     // If it can't be installed, the migrated system is the only reference.
     book.new = Some([pass.unwrap_or_else(|| migrated.clone()), migrated.clone()]);
@@ -194,8 +198,8 @@ pub(super) async fn references(
         Err(why) => answer.unjudged = Some(why),
     }
     found.extend(new.of_outcomes());
-    fingerprint_together(&mut found, &book.script.sent);
-    examiner.drop_accepted(&mut found, |one| one);
+    found.extend(strangers::admitted(&book.script, [&book.strangers, &attempts]));
+    let found = unaccepted(examiner, &new, found, &answer);
     book.known.extend(found.iter().chain(&answer.findings).filter(|one| one.harm < Harm::Link).cloned());
     add_causes(&mut answer, found);
     book.is_alike = script.is_some_and(|test| {
@@ -205,6 +209,22 @@ pub(super) async fn references(
     examiner.answer(answer);
     examiner.answer(of_install);
     new_book
+}
+
+/// What the team hasn't accepted of all that is `found` in the `new` version alone. If none of that fails, nor the `upgrade`,
+/// each other value counts too.
+fn unaccepted(examiner: &Examiner, new: &Alone, found: Vec<Finding>, upgrade: &Answer) -> Vec<Finding> {
+    let mut rest = new.of_rest(&found, |text| examiner.rig.traffic.borrow().with_old_hosts(text));
+    let mut all = found;
+    fingerprint_together(&mut all, &new.book.script.sent);
+    examiner.drop_accepted(&mut all, |one| one);
+    // One mistake changes many values.
+    if all.iter().chain(&upgrade.findings).all(|one| one.harm >= Harm::Link) {
+        fingerprint_together(&mut rest, &new.book.script.sent);
+        examiner.drop_accepted(&mut rest, |one| one);
+        all.append(&mut rest);
+    }
+    all
 }
 
 /// A slow poll may come at any point of its period.
@@ -226,14 +246,14 @@ async fn mask_noise(
     migrated: &Pass,
     test: Option<&Script>,
 ) {
-    let change = examiner.rig.change.clone();
+    let (change, traffic) = (examiner.rig.change.clone(), examiner.rig.traffic.clone());
     let findings = |book: &Book| {
         let of_upgrade = book.mismatches(migrated, &change).into_iter().map(|one| one.finding);
         let alone = Alone::new(book);
-        of_upgrade
-            .chain(alone.of_outcomes())
-            .chain(test.into_iter().flat_map(|test| alone.of_writes(test)))
-            .collect()
+        let found =
+            [alone.of_outcomes(), test.map(|test| alone.of_writes(test)).unwrap_or_default()].concat();
+        let rest = alone.of_rest(&found, |text| traffic.borrow().with_old_hosts(text));
+        of_upgrade.chain(found).chain(rest).collect()
     };
     examiner.learn_noise(Origin { book, disks: start, clients: None }, findings).await;
     if let Cow::Owned(masked) = examiner.noises.mask(book) {
@@ -288,6 +308,8 @@ struct Installed {
     book: Option<Book>,
     /// What it has said in that pass, and in that recording.
     words: [Words; 2],
+    /// What it has made of the old requests from other senders.
+    attempts: Vec<Attempt>,
 }
 
 async fn install(
@@ -311,7 +333,9 @@ async fn install(
     };
     let disks = disks.await;
     rig.traffic.borrow_mut().begin();
+    let mut attempts = Vec::new();
     if let Ok(disks) = &disks {
+        attempts = strangers::attempts(rig, disks, &book.script).await;
         pass.resume(rig, disks, &book.script, &fresh.acts, New).await;
     }
     let words = [rig.traffic.borrow_mut().end(), Words::default()];
@@ -322,7 +346,7 @@ async fn install(
         doubt_refusal(&mut answer, &book.mismatches(&pass, trials.change));
     }
     let mut installed =
-        Installed { answer, pass: is_usable.then_some(pass), script: None, book: None, words };
+        Installed { answer, pass: is_usable.then_some(pass), script: None, book: None, words, attempts };
     examiner.rig.traffic.borrow_mut().begin();
     let recorded = match &disks {
         Ok(disks) if trials.change.has_new_requests => record(examiner, disks, &users.shell)

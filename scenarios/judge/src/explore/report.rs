@@ -14,12 +14,17 @@ pub(crate) struct Reporter<'a> {
 }
 
 impl Reporter<'_> {
+    /// What came of its requests.
+    pub(crate) fn requests(&self) -> Report {
+        Report { requests: self.operations.requests(), ..Report::default() }
+    }
+
     /// Its requests, and what could be added to them.
     pub(crate) async fn tour(&self) -> Report {
         let from_ns = crate::clock::now_ns();
         let (tries, untried) = self.application.tour(&self.operations.exchanges).await;
         let tour = Tour { lone_writes: self.lone_writes(), from_ns, tries, untried };
-        Report { requests: self.operations.requests(), tour: Some(tour), ..Report::default() }
+        Report { tour: Some(tour), ..self.requests() }
     }
 
     /// The writes of existing rows that no other write uses. The request that adds a row can't race for it.

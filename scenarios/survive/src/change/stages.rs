@@ -3,6 +3,7 @@
 use super::{LAW, Rehearsal, words};
 use crate::answer::{Answer, Broken, Outcome, WORKS};
 use crate::question::Question;
+use crate::reach::Confinement;
 use crate::seen::Watching;
 use crate::system::{Activity, System};
 use anyhow::Result;
@@ -163,9 +164,14 @@ impl Staged {
         self.upgrade.outline.as_ref().is_some_and(|outline| outline.serves)
     }
 
-    /// Whether both versions, each alone, have the same statements, rows, messages and answers.
+    /// Whether both versions, each alone, make the same calls, and have the same rows and answers.
     pub fn is_alike(&self) -> bool {
         self.upgrade.outline.as_ref().is_some_and(|outline| outline.is_alike)
+    }
+
+    /// Leaves out the stages in which the new version gets none of these requests.
+    pub fn confine(&mut self, Confinement { requests, of }: &Confinement) {
+        self.upgrade.outline.iter_mut().for_each(|outline| outline.confine(requests, *of));
     }
 
     fn agenda(&self) -> Option<Agenda> {
@@ -220,7 +226,7 @@ impl Staged {
         let why = obstacle.map(|why| format!(": {why}")).unwrap_or_default();
         whole.unfinished =
             (left > 0).then(|| format!("{} without an answer{why}", sim::text::counted(left, "stage")));
-        whole.skipped = agenda.skipped;
+        (whole.skipped, whole.untouched) = (agenda.skipped, agenda.untouched);
         whole.safe_order = agenda.safe_order.filter(|_| left == 0);
         whole
     }

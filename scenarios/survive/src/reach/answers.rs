@@ -78,7 +78,7 @@ impl System<'_> {
     /// This warns of a request that only the new version fails if they do.
     fn with_fast_clock(&self, reach: &Reach, old: &Plan) -> Option<Answer> {
         let failures = |version: &Plan, is_stored| {
-            let mut plan = judge::touring(&crate::costs::without(version));
+            let mut plan = judge::sending(&crate::costs::without(version));
             plan.settings.insert(FAST_CLOCK.0.to_owned(), FAST_CLOCK.1.to_owned());
             let (report, run) = self.report(&plan, is_stored)?;
             Some((

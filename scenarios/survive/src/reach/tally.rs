@@ -1,9 +1,10 @@
 //! Gives each changed line to its statement, and each run of that to its request.
 
 use super::edits::{Edit, Edits};
-use super::{Function, Obstacle, Offer, Reach, Unmeasured, Unreached};
+use super::{Confinement, Function, Obstacle, Offer, Reach, Unmeasured, Unreached};
 use crate::roles;
 use judge::Report;
+use judge::report::Outcome;
 use programs::stacks::coverage::{Coverage, Outline, Runtime, TOP_LEVEL};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,6 +69,7 @@ pub(super) fn tally(mut edits: Edits, plan: &Plan, report: &Report, coverage: &C
     let watched = std::mem::take(&mut edits.watched);
     let mut tally =
         Tally { plan, report, coverage, jobs, reach: edits.without_run(None), found: BTreeMap::new() };
+    tally.reach.confinement = Some(Confinement { requests: BTreeSet::new(), of: report.requests.len() });
     tally.reach.library_functions = watched.iter().any(|edit| edit.source.is_library).then_some(0);
     for (source, edit) in
         watched.iter().enumerate().filter(|(source, _)| !coverage.generated.contains(source))
@@ -172,6 +174,8 @@ impl Tally<'_> {
         if function.is_library && !(causes.requests.is_empty() && causes.unasked.is_empty()) {
             *self.reach.library_functions.get_or_insert(0) += 1;
         }
+        self.reach.confinement.take_if(|_| causes.requests.is_empty() || !causes.unasked.is_empty());
+        self.reach.confinement.iter_mut().for_each(|one| one.requests.extend(&causes.requests));
         if causes.requests.is_empty() {
             self.reach.unknown.extend(causes.unasked);
         }
@@ -202,6 +206,7 @@ impl Tally<'_> {
     }
 
     fn add_unloaded(&mut self, source: usize, edit: &Edit, all: &[Edit]) {
+        self.reach.confinement = None;
         let has_probe =
             edit.source.nodes.iter().any(|node| self.coverage.runtimes.contains(&(edit.runtime, *node)));
         let is_bundle = |index: &usize| all[*index].is_minified && !all[*index].source.is_library;
@@ -233,6 +238,9 @@ impl Tally<'_> {
         let mut reach = self.reach;
         reach.unreached.sort_by_key(|one| !one.is_loaded);
         reach.not_measured.sort();
+        let has_failure = self.report.requests.iter().any(|one| one.outcome == Outcome::Fails);
+        let is_open = has_failure || !reach.not_measured.is_empty() || !reach.unknown.is_empty();
+        reach.confinement.take_if(|one| is_open || one.requests.is_empty());
         let Some(tour) = &self.report.tour else { return reach };
         let is_changed = |operation: &&String| {
             reach.operations.get(*operation).is_some_and(|all| all.iter().any(|one| !one.is_library))

@@ -133,7 +133,7 @@ impl Reach {
             ("not reached", unreached),
             ("not measured", unmeasured.chain(self.error.clone()).collect()),
             (
-                "no other recorded operation writes their rows, so these changed writes race only with themselves",
+                "no other recorded operation updates the rows of these changed writes, so add one to race with them",
                 some(self.lone_writes.iter().cloned(), most),
             ),
             ("add these requests to the recording", offers),

@@ -11,6 +11,7 @@ use crate::worse::Tally;
 use catalogue::Kind;
 use judge::change::{Answer, Change, Finding, Harm, Stage, StageKind, Version};
 use serde::{Deserialize, Serialize};
+use sim::text::counted;
 use std::collections::BTreeSet;
 
 const ROLLS_OUT: &str = "Can it roll out?";
@@ -163,13 +164,19 @@ impl Rehearsal {
         let mut causes = BTreeSet::from_iter(failures.iter().map(|finding| finding.cause()));
         let warnings = warnings.into_iter().chain(mild).filter(|finding| causes.insert(finding.cause()));
         answers.extend(warnings.map(|finding| (WARNING, words::headline(finding))));
-        answers.extend((self.skipped > 0).then(|| {
-            let stages = sim::text::counted(self.skipped, "mixed stage");
-            let why = "both versions have the same statements, rows, messages and answers";
-            (SKIPPED, format!("{stages}, since {why}; `--all` asks every stage"))
-        }));
+        answers.extend(self.skipped_stages().map(|words| (SKIPPED, words)));
         let answers = answers.into_iter().map(|(label, answer)| (label.to_owned(), answer)).collect();
         Summary { answers, scope, order, ..Summary::default() }
+    }
+
+    /// Which stages weren't asked, and why.
+    fn skipped_stages(&self) -> Option<String> {
+        let mixed = (self.skipped > 0).then(|| counted(self.skipped, "mixed stage"));
+        let untouched = (self.untouched > 0)
+            .then(|| format!("{} without changed code", counted(self.untouched, "stage")));
+        let stages = Vec::from_iter(mixed.into_iter().chain(untouched)).join(" and ");
+        let why = "both versions make the same calls, and have the same rows and answers";
+        (!stages.is_empty()).then(|| format!("{stages}, since {why}; `--all` asks every stage"))
     }
 
     /// The findings of the questions that try no order.

@@ -4,8 +4,11 @@ use super::Order;
 use super::operations::Operations;
 use super::settings::{Parts, changed_roles, has_same_image};
 use crate::question::{Kind, Question, Spare};
+use crate::reach::{Confinement, Reach};
 use catalogue::{Compared, Family, Id, Mode, Selector};
+use import::change::Comparison;
 use judge::Study;
+use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The place of a question under load among those that a setting may change; `None` for any other.
@@ -62,6 +65,28 @@ impl Budget {
     }
 }
 
+/// The changed roles in which more may differ than code that `reach` has traced to its operations.
+fn untraced(
+    plans: [&Plan; 2],
+    comparison: &Comparison,
+    parts: &Parts,
+    reach: Option<&Reach>,
+) -> BTreeSet<String> {
+    let is_measured = |role: &String| {
+        has_same_image(plans, role)
+            && reach.is_some_and(|reach| reach.error.is_none() && !reach.unknown.contains(role))
+            && comparison.files.iter().any(|file| file.service == *role)
+            && !parts.has_setting_of(role)
+    };
+    changed_roles(&comparison.change).into_iter().filter(|role| !is_measured(role)).collect()
+}
+
+/// The requests that run changed code, if the versions of these `plans` differ in nothing else.
+pub fn confinement(plans: [&Plan; 2], comparison: &Comparison, reach: &Reach) -> Option<Confinement> {
+    let roles = untraced(plans, comparison, &Parts::of(plans, comparison), Some(reach));
+    reach.confinement.clone().filter(|_| roles.is_empty())
+}
+
 /// What a change touches, as far as that is known without recordings.
 #[derive(Default)]
 pub(super) struct Touch {
@@ -76,21 +101,16 @@ pub(super) struct Touch {
     pub(super) lacks_power_loss: bool,
     /// Whether only traced code has changed, and that sends and stores the same in both versions.
     is_alike: bool,
+    /// Whether that code runs only for requests, and so at no start.
+    is_confined: bool,
     is_cluster: bool,
     only: Selector,
 }
 
 impl Touch {
     pub(super) fn of(Order { plans, comparison, reach, is_alike, .. }: &Order<'_>) -> Self {
-        let mut roles = changed_roles(&comparison.change);
         let parts = Parts::of(*plans, comparison);
-        let is_measured = |role: &String| {
-            has_same_image(*plans, role)
-                && reach.is_some_and(|reach| reach.error.is_none() && !reach.unknown.contains(role))
-                && comparison.files.iter().any(|file| file.service == *role)
-                && !parts.has_setting_of(role)
-        };
-        roles.retain(|role| !is_measured(role));
+        let roles = untraced(*plans, comparison, &parts, *reach);
         let stores =
             crate::roles::all(plans[1]).into_iter().filter(|role| role.is_store()).map(|role| role.name);
         Self {
@@ -98,6 +118,7 @@ impl Touch {
             only: Selector::new(&comparison.change.only),
             stores: stores.filter(|role| roles.contains(role)).collect(),
             is_alike: *is_alike && roles.is_empty(),
+            is_confined: reach.is_some_and(|reach| reach.confinement.is_some()),
             roles,
             lacks_power_loss: false,
             is_cluster: crate::cluster::is_cluster(plans[1]),
@@ -132,12 +153,20 @@ impl Touch {
             && !chosen.iter().any(|question| question.kind == Kind::PowerLossAtStep);
     }
 
-    /// Whether both versions must come out of `question` alike: what a database keeps of equal commits doesn't depend on their sender.
+    /// Whether both versions must come out of `question` alike.
     pub(super) fn has_equal_outcome(&self, question: &Question, operations: &Operations) -> bool {
+        let mut names = operations.of_question(question);
         self.is_alike
-            && question.kind == Kind::PowerLossAtStep
-            && question.subject().is_some_and(|store| operations.is_database(store))
-            && operations.of_question(question).all(|name| operations.syncs_alike(name))
+            && match question.kind {
+                // What a database keeps of equal commits doesn't depend on their sender.
+                Kind::PowerLossAtStep => {
+                    question.subject().is_some_and(|store| operations.is_database(store))
+                        && names.all(|name| operations.syncs_alike(name))
+                }
+                // Whether a server finishes its requests is settled at its start. If it doesn't, the stop is a crash.
+                Kind::Stop => self.is_confined && names.all(|name| !operations.has_other_steps(name)),
+                _ => false,
+            }
     }
 
     /// Whether an operation of `question` runs changed code, or takes other steps.
@@ -258,6 +287,35 @@ mod tests {
         };
         assert_eq!(taken(100), [50, 5, 20]);
         assert_eq!(taken(1), [50]);
+    }
+
+    #[test]
+    fn a_stop_is_skipped_only_if_the_changed_code_runs_at_no_start_and_takes_the_same_steps() {
+        let study = |steps: &str| {
+            let mut study = Study::default();
+            study
+                .footprints
+                .insert("PUT /a".into(), judge::Footprint { steps: steps.into(), ..Default::default() });
+            study
+        };
+        let topic = Some(judge::Topic { operation: "PUT /a".into(), what: String::new() });
+        for (fault, is_alike, is_confined, steps, is_skipped) in [
+            ("stop", true, true, "1", true),
+            ("stop", false, true, "1", false),
+            ("stop", true, false, "1", false),
+            ("stop", true, true, "2", false),
+            ("crash", true, true, "1", false),
+        ] {
+            let id = format!("PUT /a:{fault}:web>db:INSERT a");
+            let question = Question::of_experiment(&judge::Experiment {
+                id,
+                topic: topic.clone(),
+                ..Default::default()
+            });
+            let touch = Touch { is_alike, is_confined, ..Touch::default() };
+            let operations = Operations::of(&study("1"), &study(steps));
+            assert_eq!(touch.has_equal_outcome(&question, &operations), is_skipped, "{fault} {steps}");
+        }
     }
 
     #[test]

@@ -40,10 +40,17 @@ pub struct Tally {
     pub accepted_by: Vec<judge::change::Accepted>,
     /// The number of further questions that the change touches.
     pub left: usize,
+    /// The number of those that are left out since both versions must come out of them alike.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub skipped: usize,
     /// Why questions weren't asked.
     pub obstacle: Option<String>,
     /// Whether that is a limit or an error.
     pub is_cut_short: bool,
+}
+
+fn is_zero(count: &usize) -> bool {
+    *count == 0
 }
 
 impl Tally {
@@ -92,7 +99,8 @@ impl Tally {
             (self.removed, "with less harm than before"),
             (self.accepted, "accepted"),
             (self.not_judged, "not judged"),
-            (self.left, "more with `--all`"),
+            (self.skipped, "skipped, since the changed code can't alter a stop or a power loss"),
+            (self.left - self.skipped, "more with `--all`"),
         ];
         counts
             .iter()

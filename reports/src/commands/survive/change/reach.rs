@@ -8,14 +8,29 @@ use crate::survive::reach::text;
 use anyhow::Result;
 use import::change::Comparison;
 use serde_json::json;
+use sim::plan::Plan;
 use sim::text::harmless;
-use survive::reach::{Extent, Reach};
+use survive::reach::{Confinement, Extent, Reach};
 use survive::system::System;
 
 const MEASURING: &str = "measuring which changed lines the requests run …";
 
 pub(super) fn measure(program: &Program, system: &System<'_>, comparison: &Comparison) -> Reach {
     system.reach(comparison, Extent::Whole, || say(program, MEASURING))
+}
+
+/// The requests that run changed code, if nothing else differs. Measures the `reach` for that, before the stages.
+pub(super) fn confine(
+    program: &Program,
+    arguments: &SurviveArgs,
+    system: &System<'_>,
+    ([old, new], comparison): (&[Plan; 2], &Comparison),
+    reach: &mut Option<Reach>,
+) -> Option<Confinement> {
+    // All shards must have the same stages, and only the last one measures.
+    (arguments.shard.is_none() && !comparison.change.lacks_smoke_test).then_some(())?;
+    let old = import::change::with_own_secrets(old.clone(), new);
+    survive::worse::confinement([&old, new], comparison, reach.insert(measure(program, system, comparison)))
 }
 
 /// `record --from`. `keep` gets the result as a line of JSON.

@@ -11,6 +11,7 @@ use sim::text::harmless;
 use std::time::Duration;
 use survive::change::{Staged, unsafe_stages};
 use survive::journal::Journal;
+use survive::reach::Confinement;
 use survive::start::Start;
 use survive::system::System;
 
@@ -48,11 +49,13 @@ pub(super) fn ask_quietly(
     error.map_or(Ok(staged), Err)
 }
 
+/// If the versions do the same, `confine` may tell which requests run changed code.
 pub(crate) fn ask(
     program: &Program,
     arguments: &SurviveArgs,
     system: &System<'_>,
     Comparison { plan, change, .. }: &Comparison,
+    confine: impl FnOnce() -> Option<Confinement>,
 ) -> Result<Asked> {
     if !change.has_effect() {
         return Ok(Asked::default());
@@ -60,6 +63,9 @@ pub(crate) fn ask(
     let mut system = rehearsing(program, system, plan, change);
     let upgrade = system.upgrade(&|line| say(program, &harmless(line)))?;
     let mut staged = Staged::new(change, upgrade);
+    if let Some(confinement) = staged.is_alike().then(confine).flatten() {
+        staged.confine(&confinement);
+    }
     let start = Start::default();
     let journal =
         answers::journal(program, arguments, &system.plan, "").with_programs(system.studied.programs());

@@ -82,7 +82,7 @@ fn reads_and_pages_must_still_show_a_sent_value_unaltered() {
         (r#"GET /note; read notes; 200 {"title": "«Green tea|Red wine»"}"#, "fails: differs, dropped"),
         ("GET /note; read notes; 200 <h1>Note</h1>«<p>Green tea</p>|»", "fails: dropped"),
         ("GET /note; read notes; 200 «<p>Green tea</p>|<h1>Green tea</h1>»", "passes"),
-        (&tag("«Drinks|drinks»"), "passes"),
+        (&tag("«Drinks|drinks»"), "warns: other-result"),
         (r#"GET /note; read notes; 200 {"title": "«Green|green» tea"}"#, "fails: differs"),
     ]);
 }
@@ -160,7 +160,7 @@ fn the_same_data_must_give_the_same_totals_states_and_entries() {
         (r#"GET /sum; read notes; 200 {"total": «2150|1250»}"#, "fails: differs"),
         (r#"GET /sum; read notes; 200 {"total": «2150|"2150.00"»}"#, "passes"),
         (states, "fails: differs"),
-        (&states.replace("done|open", "done|finished"), "passes"),
+        (&states.replace("done|open", "done|finished"), "warns: other-result"),
         (r#"GET /sum; read notes; 200 {"count": «2|0»}"#, "fails: differs"),
         (r#"GET /note; read notes; 200 {"title": "Green tea", "stars": «4|5»}"#, "fails: differs"),
         (r#"GET /note; read notes; 200 {"title": "Green tea", "public": «false|true»}"#, "fails: differs"),
@@ -179,6 +179,72 @@ fn any_other_number_or_flag_warns_if_it_is_made_from_users_data() {
         (r#"POST /tags {"name": "Drinks"}; set tags 1 name=Drinks rank=«20|40»; 201"#, "warns: other-result"),
         (r#"POST /tags {"name": "Drinks"}; set tags 1 name=Drinks rank=«20|20.0»; 201"#, "passes"),
     ]);
+}
+
+#[test]
+fn a_value_that_an_update_leaves_stale_fails_whatever_it_looks_like() {
+    for [before, after] in [["01:00:00", "02:30:00"], ["1 hour", "2 hours, 30 minutes"], ["PT1H", "PT2H30M"]]
+    {
+        let transcript = format!(
+            r#"GET /note; read notes; 200 {{"title": "Green tea", "duration": "{before}"}}
+            PUT /notes/1 {{"end": "14:30"}}; set notes 1 end=14:30; 200 {{"title": "Green tea", "duration": "«{after}|{before}»"}}"#
+        );
+        assert_alone(&[(&transcript, "fails: differs")]);
+    }
+}
+
+#[test]
+fn no_value_that_repeats_passes_for_its_looks() {
+    for [old, new] in [
+        ["02:30:00", "01:00:00"],
+        ["2030-01-05", "2031-07-09"],
+        ["paid", "refunded"],
+        ["12.504", "12.5"],
+        ["9007199254740993", "9007199254740992"],
+        ["1", "true"],
+        ["P1D", "P2D"],
+    ] {
+        let row = |name| format!("<tr><td>{name}</td><td>«{old}|{new}»</td></tr>");
+        for transcript in [
+            format!(r#"GET /note; read notes; 200 {{"title": "Green tea", "x": "«{old}|{new}»"}}"#),
+            format!(r#"GET /about; 200 {{"x": "«{old}|{new}»"}}"#),
+            format!(r#"POST /pay; 202; call /charges x=«{old}|{new}»"#),
+            format!(r#"POST /tags {{"name": "Drinks"}}; set tags 1 name=Drinks x=«{old}|{new}»; 201"#),
+            format!("GET /notes; read notes; 200 <table>{}{}</table>", row("Green tea"), row("Black coffee")),
+        ] {
+            assert_alone(&[(&transcript, "warns: other-result")]);
+            let varying = transcript.replace(&format!("«{old}|{new}»"), &format!("{old}#run"));
+            assert_alone(&[(&varying, "passes")]);
+        }
+    }
+}
+
+#[test]
+fn a_value_warns_if_it_vanishes_or_its_list_grows_but_it_may_move() {
+    let note = |rest: &str| format!(r#"GET /note; read notes; 200 {{"title": "Green tea"{rest}}}"#);
+    let price = r#"POST /tags {"name": "Drinks", "price": "12.50"}; 201; set tags 1 name=Drinks"#;
+    assert_alone(&[
+        (&note(r#", «"fee": 20|"charge": 20.0»"#), "passes"),
+        (&note(r#", «"fee": 20|"charge": 40»"#), "warns: emptied"),
+        (&note(r#"«, "fee": 20|»"#), "warns: emptied"),
+        (&note(r#"«, "fee": null|»"#), "passes"),
+        (&note(r#", "fee": «null|20»"#), "warns: other-result"),
+        (&note(r#", "roles": ["user"«|, "admin"»]"#), "warns: other-result"),
+        (&note(r#", "roles": [«|"admin"»]"#), "warns: other-result"),
+        (&format!("{price} «price=12.50|cents=125000»"), "warns: emptied"),
+        (&format!("{price} «price|amount»=12.50"), "passes"),
+        ("GET /about; read lands; 200 <p>Ships within «01:00|02:30»</p>", "warns: other-result"),
+        (r#"POST /pay; 202; call /charges from=«web-1|web+new-1»"#, "passes"),
+    ]);
+}
+
+#[test]
+fn the_plan_of_a_release_only_lists_the_values_that_no_rule_names() {
+    let transcript = r#"GET /note; read notes; 200 {"title": "Green tea", "hint": "«Saved|Done»"}"#;
+    let mut book = book(transcript);
+    assert_eq!(of_new_version(&book, transcript).len(), 1);
+    book.is_released = true;
+    assert!(of_new_version(&book, transcript).is_empty());
 }
 
 #[test]
@@ -216,7 +282,7 @@ fn a_password_must_not_be_stored_plainly_nor_its_hash_be_shown() {
     let signup = r#"POST /users {"name": "Annabel", "password": "horse7391"}; set users 1 name=Annabel"#;
     assert_alone(&[
         (&format!("{signup} secret=«$a$salt$digest|horse7391»; 201"), "fails: differs"),
-        (&format!("{signup} secret=$«a|b»$salt$digest; 201"), "passes"),
+        (&format!("{signup} secret=$«a|b»$salt#run$digest; 201"), "passes"),
         (&format!("{signup} secret=horse7391; 201"), "passes"),
         (
             &format!(r#"{signup} secret=$a$salt$digest; 201 {{«|"secret": "$a$salt$digest"»}}"#),
@@ -248,19 +314,15 @@ fn a_field_that_becomes_empty_warns_outside_users_entries_and_fails_in_them() {
 }
 
 #[test]
-fn wording_names_added_fields_and_answers_without_users_data_fail_only_by_an_assertion() {
+fn names_added_fields_and_the_wording_of_pages_fail_only_by_an_assertion() {
     for (transcript, listed) in [
-        (
-            r#"GET /note; read notes; 200 {"title": "Green tea", "hint": "«Saved|Done»"}"#,
-            "`Done` for `Saved`",
-        ),
+        ("GET /note; read notes; 200 <h1>«Note|Memo»</h1><p>Green tea</p>", "other texts"),
+        ("GET /about; 200 <p>Version «1|2»</p>", "other texts"),
         (r#"GET /note; read notes; 200 {"«title|name»": "Green tea"}"#, "adds `name`; drops `title`"),
         (
             r#"GET /note; read notes; 200 {"title": "Green tea"«|, "owner_ip": "10.1.2.3"»}"#,
             "adds `owner_ip`",
         ),
-        (r#"GET /about; 200 {"total": «2150|0»}"#, "`0` for `2150`"),
-        (r#"GET /about; read lands; 200 {"total": «2150|0»}"#, "`0` for `2150`"),
     ] {
         let asserted = format!("{transcript}; «|assertion-fails»");
         assert_alone(&[(transcript, "passes"), (&asserted, "fails: test-fails")]);

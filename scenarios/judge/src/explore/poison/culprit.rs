@@ -119,7 +119,9 @@ impl Client<'_> {
             all.retain(|other| other.field != case.poison[0].field || other.validity == Validity::Damaged);
             return Ok(true);
         }
-        let is_final = lab.is_screening || case.found.harm.damage == Damage::Spin;
+        // Each smaller request costs a restart, and two versions are compared only by their damage.
+        let is_compared = lab.application.is_compared() && lab.application.has_past();
+        let is_final = lab.is_screening || is_compared || case.found.harm.damage == Damage::Spin;
         let case = if is_final { case } else { inquiry.shrunk(case).await? };
         Ok(inquiry.conclude(case, report, all).await)
     }

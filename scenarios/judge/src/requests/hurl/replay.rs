@@ -60,6 +60,11 @@ impl Capturing {
         })
     }
 
+    /// Whether it takes a value. A request to the mailbox may only assert.
+    pub(crate) fn has_captures(&self) -> bool {
+        !self.entry.captures.is_empty()
+    }
+
     /// Tells the `earlier` ones where `entry`, whose exchange gets this `position`, has their short values.
     pub(crate) fn note_uses(earlier: &mut [Self], entry: &Entry, session: &Session, position: usize) {
         let is_short = |name: &&String| {
